@@ -39,7 +39,10 @@ result<json::array> fetch_links(const command_context& context, const std::strin
 // "queue orders at amqp://paris:5672"
 std::string link_end_text(const json::value& link, std::string_view which) {
   const auto& end = part(link, which);
-  const std::string type = part(end, "exchange").is_string() ? "exchange" : "queue";
+  std::string type = "queue";
+  for (const auto* const other : {"exchange", "address"}) {
+    if (part(end, other).is_string()) type = other;
+  }
   auto object = part(end, type).is_string() ? type + ' ' + text_at(end, type) : "same exchange";
   if (part(end, "local") != json::value(true)) return object + " at " + text_at(end, "uri");
   if (text_at(end, "vhost") != text_at(link, "vhost")) return object + " in " + text_at(end, "vhost");

@@ -20,7 +20,8 @@ namespace {
 
 // Ansible disables every explicitly enabled plugin that a task does not name, so only this one counts as explicit.
 constexpr std::string_view explicit_plugin = "rabbitmq_management";
-constexpr auto built_in_plugins = std::to_array<std::string_view>({"rabbitmq_auth_mechanism_ssl",
+constexpr auto built_in_plugins = std::to_array<std::string_view>({"rabbitmq_amqp1_0",
+                                                                   "rabbitmq_auth_mechanism_ssl",
                                                                    "rabbitmq_consistent_hash_exchange",
                                                                    "rabbitmq_delayed_message_exchange",
                                                                    "rabbitmq_event_exchange",
@@ -42,6 +43,7 @@ constexpr auto built_in_plugins = std::to_array<std::string_view>({"rabbitmq_aut
                                                                    "rabbitmq_shovel",
                                                                    "rabbitmq_shovel_management",
                                                                    "rabbitmq_stomp",
+                                                                   "rabbitmq_web_amqp",
                                                                    "rabbitmq_web_dispatch",
                                                                    "rabbitmq_web_mqtt",
                                                                    "rabbitmq_web_stomp"});
@@ -58,7 +60,7 @@ bool is_built_in(const std::string& name) {
 
 // Returns the setting that opens or closes the port of a protocol's plugin; empty for other plugins.
 std::string listen_setting_of(const std::string& plugin) {
-  if (!plugin.ends_with("_mqtt") && !plugin.ends_with("_stomp")) return {};
+  if (!plugin.ends_with("_mqtt") && !plugin.ends_with("_stomp") && !plugin.ends_with("_web_amqp")) return {};
   return plugin.substr(plugin.find('_') + 1) + ".listen";
 }
 
@@ -101,6 +103,11 @@ exit_code disable_plugins(const command_context& context, const plugin_words& gi
     if (const auto setting = listen_setting_of(name); !setting.empty()) {
       context.err << "posthorn: warning: " << name << " is built in: to disable it, set " << setting
                   << " to none\n";
+      continue;
+    }
+    if (name == "rabbitmq_amqp1_0") {
+      context.err << "posthorn: warning: " << name
+                  << " is built in: the AMQP listeners always serve AMQP 1.0\n";
       continue;
     }
     if (name.find("shovel") != std::string::npos || name.find("federation") != std::string::npos) {

@@ -32,7 +32,7 @@ struct compat_list {
   bool has_titles = true;
   std::string_view protocol{};  // keeps only the connections whose protocol begins with this
 };
-constexpr std::array<compat_list, 29> lists = {
+constexpr std::array<compat_list, 31> lists = {
     {{"list_queues", "/api/queues/{vhost}", "name messages", "Listing queues for vhost {vhost} ..."},
      {"list_exchanges", "/api/exchanges/{vhost}", "name type", "Listing exchanges for vhost {vhost} ..."},
      {"list_bindings", "/api/bindings/{vhost}",
@@ -47,6 +47,10 @@ constexpr std::array<compat_list, 29> lists = {
       "STOMP"},
      {"list_web_stomp_connections", "/api/connections", "user conn_name", "Listing Web STOMP connections ...",
       true, "Web STOMP"},
+     {"list_amqp10_connections", "/api/connections", "container_id conn_name",
+      "Listing AMQP 1.0 connections ...", true, "AMQP 1-0"},
+     {"list_zmtp_connections", "/api/connections", "socket_type exchange queue conn_name",
+      "Listing ZeroMQ connections ...", true, "ZMTP"},
      {"list_channels", "/api/channels", "pid user consumer_count messages_unacknowledged",
       "Listing channels ..."},
      {"list_consumers", "/api/consumers/{vhost}",
@@ -78,7 +82,8 @@ constexpr std::array<compat_list, 29> lists = {
      {"shovel_status", "/api/shovels/{vhost}",
       "name vhost type state source source_protocol source_queue source_exchange source_exchange_key "
       "destination destination_protocol destination_queue destination_exchange destination_exchange_key "
-      "forwarded pending remaining remaining_unacked last_changed termination_reason",
+      "forwarded pending remaining remaining_unacked last_changed termination_reason source_address "
+      "destination_address",
       "Listing shovels for vhost {vhost} ..."},
      {"federation_status", "/api/federation-links{down}",
       "id vhost upstream type exchange upstream_exchange queue upstream_queue status uri last_changed error",
@@ -108,7 +113,7 @@ constexpr std::array<std::pair<std::string_view, std::string_view>, 11> fields =
 // Columns that entries have only at times. Others that no entry has are a slip of whoever typed them.
 constexpr std::string_view at_times =
     " acks_uncommitted activity_status applied_definition arguments auth_mechanism auto_delete channel_max "
-    "channels client_id "
+    "channels client_id container_id socket_type subscriptions "
     "client_properties cluster_state confirm connected_at connection consumer_capacity consumer_details "
     "consumer_utilisation consumers default_queue_type definition description disk_reads disk_writes durable "
     "effective_policy_definition exclusive exclusive_consumer_pid exclusive_consumer_tag frame_max "

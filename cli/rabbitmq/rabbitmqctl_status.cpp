@@ -17,8 +17,11 @@ namespace {
 namespace json = boost::json;
 
 std::string_view purpose_of(std::string_view protocol) {
-  if (protocol == "amqp") return "AMQP 0-9-1";
-  if (protocol == "amqp/ssl") return "AMQP 0-9-1 over TLS";
+  if (protocol == "amqp") return "AMQP 0-9-1 and AMQP 1.0";
+  if (protocol == "amqp/ssl") return "AMQP 0-9-1 and AMQP 1.0 over TLS";
+  if (protocol == "http/web-amqp") return "AMQP 1.0 over WebSockets";
+  if (protocol == "https/web-amqp") return "AMQP 1.0 over WebSockets with TLS";
+  if (protocol == "zmtp") return "ZeroMQ";
   if (protocol == "kafka") return "Kafka";
   if (protocol == "kafka/ssl") return "Kafka over TLS";
   if (protocol == "mqtt") return "MQTT";

@@ -55,16 +55,15 @@ std::string connection_name_of(const client_report& client) {
 }
 
 std::string given_name_of(const client_report& client, std::string_view fallback) {
-  if (!client.client_id.empty()) return client.client_id;
   const auto table = decode_table(std::as_bytes(std::span{client.properties}));
-  if (!table) return {};
+  if (!table) return client.client_id;
   std::string out;
   for (const auto& [name, value] : *table) {
     const auto text = as_string(value).value_or("");
     if (name == "connection_name" && !text.empty()) return std::string{text};
     if (!fallback.empty() && name == fallback) out = text;
   }
-  return out;
+  return client.client_id.empty() ? out : client.client_id;
 }
 
 }  // namespace posthorn::http

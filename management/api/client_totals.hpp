@@ -22,7 +22,7 @@ struct client_totals {
 // Returns the connection's name in RabbitMQ's format: "127.0.0.1:53644 -> 127.0.0.1:5672".
 [[nodiscard]] std::string connection_name_of(const client_report& client);
 
-// Returns the client id, or else the client property `connection_name` or `fallback`; empty if it has none.
+// Returns the client property `connection_name`, the client id or the property `fallback`; empty if it has none.
 [[nodiscard]] std::string given_name_of(const client_report& client, std::string_view fallback = {});
 
 }  // namespace posthorn::http

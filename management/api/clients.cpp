@@ -48,6 +48,68 @@ json::object table_as_json(const std::string& encoded) {
   return table ? to_json(*table) : json::object{};
 }
 
+bool has_sessions(const client_report& one) { return one.protocol.ends_with("AMQP 1-0"); }
+
+json::value text_unless_empty(const std::string& text) {
+  return text.empty() ? json::value(nullptr) : json::value(text_of(text));
+}
+
+json::object session_link_as_json(const session_link_report& link) {
+  constexpr std::array<std::string_view, 3> settle_modes{"unsettled", "settled", "mixed"};
+  const auto mode = settle_modes.at(std::min<std::size_t>(link.snd_settle_mode, settle_modes.size() - 1));
+  json::object out;
+  out["handle"] = link.handle;
+  out["link_name"] = text_of(link.name);
+  out["delivery_count"] = link.delivery_count;
+  out["credit"] = link.credit;
+  out["max_message_size"] =
+      link.max_message_size == 0 ? json::value("unlimited") : json::value(link.max_message_size);
+  if (link.is_incoming) {
+    out["target_address"] = text_unless_empty(link.address);
+    out["snd_settle_mode"] = mode;
+    out["unconfirmed_messages"] = link.unsettled;
+    return out;
+  }
+  out["source_address"] = text_unless_empty(link.address);
+  out["queue_name"] = text_of(link.queue);
+  out["send_settled"] = mode == "settled";
+  out["messages_unacknowledged"] = link.unsettled;
+  auto& filters = out["filter"].emplace_array();
+  for (const auto& each : link.filters) {
+    filters.push_back(json::object{{"name", text_of(each.name)},
+                                   {"descriptor", text_of(each.descriptor)},
+                                   {"value", text_of(each.value)}});
+  }
+  return out;
+}
+
+json::object session_as_json(const session_report& one) {
+  json::array incoming, outgoing;
+  for (const auto& link : one.links)
+    (link.is_incoming ? incoming : outgoing).push_back(session_link_as_json(link));
+  json::object out;
+  out["channel_number"] = one.channel;
+  out["handle_max"] = one.handle_max;
+  out["next_incoming_id"] = one.next_incoming_id;
+  out["incoming_window"] = one.incoming_window;
+  out["next_outgoing_id"] = one.next_outgoing_id;
+  out["remote_incoming_window"] = one.remote_incoming_window;
+  out["remote_outgoing_window"] = one.remote_outgoing_window;
+  out["outgoing_unsettled_deliveries"] = one.outgoing_unsettled;
+  out["incoming_links"] = std::move(incoming);
+  out["outgoing_links"] = std::move(outgoing);
+  return out;
+}
+
+void add_protocol_fields(const client_report& one, json::object& to) {
+  if (has_sessions(one)) to["container_id"] = text_of(one.client_id);
+  if (one.socket.type.empty()) return;
+  to["socket_type"] = text_of(one.socket.type);
+  to["exchange"] = text_unless_empty(one.socket.exchange);
+  to["queue"] = text_unless_empty(one.socket.queue);
+  to["subscriptions"] = one.socket.subscriptions;
+}
+
 json::object connection_as_json(const client_report& one, const std::string& node) {
   auto properties = table_as_json(one.properties);
   json::object out;
@@ -62,6 +124,7 @@ json::object connection_as_json(const client_report& one, const std::string& nod
     out["client_id"] = text_of(one.client_id);
     properties["client_id"] = text_of(one.client_id);  // RabbitMQ's tools read it here.
   }
+  add_protocol_fields(one, out);
   out["type"] = "network";
   out["auth_mechanism"] = text_of(one.mechanism);
   out["channels"] = one.channels.size();
@@ -238,10 +301,15 @@ void show_connection(const call& asked, const responder& answer) {
       });
 }
 
-void refuse_sessions(const call& asked, const responder& answer) {
+void list_sessions(const call& asked, const responder& answer) {
   look_at_clients(asked, answer, [name = asked["connection"]](const clients& all) {
-    if (find_client(all, name) == nullptr) return no_connection(name);
-    return error_response(400, "only AMQP 1.0 has sessions: ask for the channels of this connection");
+    const auto* const found = find_client(all, name);
+    if (found == nullptr) return no_connection(name);
+    if (!has_sessions(*found))
+      return error_response(400, "only AMQP 1.0 has sessions: ask for the channels of this connection");
+    json::array out;
+    for (const auto& each : found->sessions) out.push_back(session_as_json(each));
+    return json_response(out);
   });
 }
 

@@ -116,7 +116,7 @@ void set_cluster_name(const call& asked, const responder& answer);
 // clients.cpp
 void list_connections(const call& asked, const responder& answer);
 void show_connection(const call& asked, const responder& answer);
-void refuse_sessions(const call& asked, const responder& answer);
+void list_sessions(const call& asked, const responder& answer);
 void close_connection_named(const call& asked, const responder& answer);
 response close_connections_of_user(const call& asked);
 response close_connections_to_vhost(const call& asked);

@@ -25,6 +25,7 @@ json::object link_end_as_json(const link_end_report& end) {
   if (end.queue) out["queue"] = text_of(*end.queue);
   if (end.exchange) out["exchange"] = text_of(*end.exchange);
   if (end.exchange_key) out["exchange_key"] = text_of(*end.exchange_key);
+  if (end.address) out["address"] = text_of(*end.address);
   return out;
 }
 
@@ -91,7 +92,7 @@ json::object as_shovel_status(const json::value& link) {
   for (const auto* const field : {"remaining", "remaining_unacked"})
     out[field] = remaining.is_null() ? json::value("unlimited") : remaining;
   for (const auto& [end, prefix] : {std::pair{"source", "src_"}, std::pair{"destination", "dest_"}}) {
-    for (const auto* const field : {"uri", "protocol", "queue", "exchange", "exchange_key"}) {
+    for (const auto* const field : {"uri", "protocol", "queue", "exchange", "exchange_key", "address"}) {
       const auto& value = part(part(link, end), field);
       if (!value.is_null()) out[std::string{prefix} + field] = value;
     }

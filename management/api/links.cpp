@@ -55,7 +55,8 @@ bool has_no_links(const part_of_answer& node) {
 
 link_end_report planned_link_end(const shovel_end& end) {
   const auto& uri = end.uris.front();
-  return {uri.shown(), end.protocol, uri.vhost, uri.is_local(), end.queue, end.exchange, end.exchange_key};
+  return {uri.shown(), end.protocol, uri.vhost,        uri.is_local(),
+          end.queue,   end.exchange, end.exchange_key, end.address};
 }
 
 // Returns the requested shovels as they look before a node has started them.

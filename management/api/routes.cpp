@@ -326,7 +326,7 @@ constexpr route table[] = {
   {"GET",    "/api/connections/{connection}",      any_tag,              show_connection,    answered::surveyed},
   {"DELETE", "/api/connections/{connection}",      any_tag,              close_connection_named, answered::everywhere},
   {"GET",    "/api/connections/{connection}/channels", any_tag,          list_channels,      answered::surveyed},
-  {"GET",    "/api/connections/{connection}/sessions", any_tag,          refuse_sessions},
+  {"GET",    "/api/connections/{connection}/sessions", any_tag,          list_sessions,      answered::surveyed},
   {"GET",    "/api/connections/username/{user}",   oneself,              list_connections_of_user, answered::surveyed},
   {"DELETE", "/api/connections/username/{user}",   oneself,              close_connections_of_user, answered::everywhere},
   {"DELETE", "/api/connections/vhost/{vhost}",     administrators,       close_connections_to_vhost, answered::everywhere},

@@ -246,7 +246,10 @@ std::string peer_of(const client_report& client) {
          std::to_string(client.peer_port);
 }
 
-std::string client_name_of(const client_report& client) { return given_name_of(client, "product"); }
+std::string client_name_of(const client_report& client) {
+  auto given = given_name_of(client, "product");
+  return given.empty() && !client.socket.type.empty() ? client.socket.type + " socket" : given;
+}
 
 std::optional<table_key> connection_key_of(std::string_view column, const client_report& client,
                                            const std::string& node) {

@@ -191,6 +191,47 @@ struct Management {  # topic management: a question, or the answer with its id
     channels @23 :List(Channel);
     protocol @24 :Data = "AMQP 0-9-1";  # Older nodes do not send it, and have no other protocol.
     clientId @25 :Data;
+    sessions @26 :List(Session);
+    socket @27 :Socket;
+  }
+
+  struct Socket {  # of a ZeroMQ peer
+    type @0 :Data;
+    exchange @1 :Data;
+    queue @2 :Data;
+    subscriptions @3 :UInt64;
+  }
+
+  struct Session {  # of AMQP 1.0
+    channel @0 :UInt16;
+    handleMax @1 :UInt32;
+    nextIncomingId @2 :UInt32;
+    incomingWindow @3 :UInt32;
+    nextOutgoingId @4 :UInt32;
+    remoteIncomingWindow @5 :UInt32;
+    remoteOutgoingWindow @6 :UInt32;
+    outgoingUnsettled @7 :UInt64;
+    links @8 :List(SessionLink);
+  }
+
+  struct SessionLink {
+    handle @0 :UInt32;
+    name @1 :Data;
+    isIncoming @2 :Bool;
+    address @3 :Data;
+    queue @4 :Data;
+    sndSettleMode @5 :UInt8;
+    maxMessageSize @6 :UInt64;
+    deliveryCount @7 :UInt32;
+    credit @8 :UInt32;
+    unsettled @9 :UInt64;
+    filters @10 :List(Filter);
+  }
+
+  struct Filter {
+    name @0 :Data;
+    descriptor @1 :Data;
+    value @2 :Data;
   }
 
   struct Channel {

@@ -70,6 +70,80 @@ void get(Management::Channel::Reader from, channel_report& to) {
   get_all(from.getConsumers(), to.consumers);
 }
 
+void put(Management::Socket::Builder to, const socket_report& from) {
+  to.setType(as_data(from.type));
+  to.setExchange(as_data(from.exchange));
+  to.setQueue(as_data(from.queue));
+  to.setSubscriptions(from.subscriptions);
+}
+void get(Management::Socket::Reader from, socket_report& to) {
+  to.type = text_of(from.getType());
+  to.exchange = text_of(from.getExchange());
+  to.queue = text_of(from.getQueue());
+  to.subscriptions = from.getSubscriptions();
+}
+
+void put(Management::Filter::Builder to, const filter_report& from) {
+  to.setName(as_data(from.name));
+  to.setDescriptor(as_data(from.descriptor));
+  to.setValue(as_data(from.value));
+}
+void get(Management::Filter::Reader from, filter_report& to) {
+  to.name = text_of(from.getName());
+  to.descriptor = text_of(from.getDescriptor());
+  to.value = text_of(from.getValue());
+}
+
+void put(Management::SessionLink::Builder to, const session_link_report& from) {
+  to.setHandle(from.handle);
+  to.setName(as_data(from.name));
+  to.setIsIncoming(from.is_incoming);
+  to.setAddress(as_data(from.address));
+  to.setQueue(as_data(from.queue));
+  to.setSndSettleMode(from.snd_settle_mode);
+  to.setMaxMessageSize(from.max_message_size);
+  to.setDeliveryCount(from.delivery_count);
+  to.setCredit(from.credit);
+  to.setUnsettled(from.unsettled);
+  put_all(to.initFilters(length_of(from.filters)), from.filters);
+}
+void get(Management::SessionLink::Reader from, session_link_report& to) {
+  to.handle = from.getHandle();
+  to.name = text_of(from.getName());
+  to.is_incoming = from.getIsIncoming();
+  to.address = text_of(from.getAddress());
+  to.queue = text_of(from.getQueue());
+  to.snd_settle_mode = from.getSndSettleMode();
+  to.max_message_size = from.getMaxMessageSize();
+  to.delivery_count = from.getDeliveryCount();
+  to.credit = from.getCredit();
+  to.unsettled = from.getUnsettled();
+  get_all(from.getFilters(), to.filters);
+}
+
+void put(Management::Session::Builder to, const session_report& from) {
+  to.setChannel(from.channel);
+  to.setHandleMax(from.handle_max);
+  to.setNextIncomingId(from.next_incoming_id);
+  to.setIncomingWindow(from.incoming_window);
+  to.setNextOutgoingId(from.next_outgoing_id);
+  to.setRemoteIncomingWindow(from.remote_incoming_window);
+  to.setRemoteOutgoingWindow(from.remote_outgoing_window);
+  to.setOutgoingUnsettled(from.outgoing_unsettled);
+  put_all(to.initLinks(length_of(from.links)), from.links);
+}
+void get(Management::Session::Reader from, session_report& to) {
+  to.channel = from.getChannel();
+  to.handle_max = from.getHandleMax();
+  to.next_incoming_id = from.getNextIncomingId();
+  to.incoming_window = from.getIncomingWindow();
+  to.next_outgoing_id = from.getNextOutgoingId();
+  to.remote_incoming_window = from.getRemoteIncomingWindow();
+  to.remote_outgoing_window = from.getRemoteOutgoingWindow();
+  to.outgoing_unsettled = from.getOutgoingUnsettled();
+  get_all(from.getLinks(), to.links);
+}
+
 void put(Management::Client::Builder to, const client_report& from) {
   to.setId(from.id);
   to.setPeerHost(as_data(from.peer_host));
@@ -96,6 +170,8 @@ void put(Management::Client::Builder to, const client_report& from) {
   to.setReadsSlowly(from.reads_slowly);
   to.setProtocol(as_data(from.protocol));
   to.setClientId(as_data(from.client_id));
+  put_all(to.initSessions(length_of(from.sessions)), from.sessions);
+  if (!from.socket.type.empty()) put(to.initSocket(), from.socket);
   put_all(to.initChannels(length_of(from.channels)), from.channels);
 }
 void get(Management::Client::Reader from, client_report& to) {
@@ -124,6 +200,8 @@ void get(Management::Client::Reader from, client_report& to) {
   to.reads_slowly = from.getReadsSlowly();
   to.protocol = text_of(from.getProtocol());
   to.client_id = text_of(from.getClientId());
+  get_all(from.getSessions(), to.sessions);
+  get(from.getSocket(), to.socket);
   get_all(from.getChannels(), to.channels);
 }
 
