@@ -35,6 +35,8 @@ struct GroupChange {
     attempts @1 :UInt16;
     returns @2 :UInt16;
     out @3 :Bool;
+    annotations @4 :Data;  # this and the next need protocol 10
+    due @5 :Int64;
   }
 
   struct Writes {  # persist/tables/actor_records.hpp explains the fields

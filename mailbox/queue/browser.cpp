@@ -19,12 +19,13 @@ std::vector<delivery> queue_browser::read(const mailbox& box, const mailbox::sto
       spec.browse_from = one.at;
       if (!can_read()) return copies;
       if (one.state != message_state::ready || (one.expires_at != 0 && one.expires_at <= now)) continue;
-      if (spec.selector && !spec.selector->matches(one.message->properties())) continue;
-      spec.credit -= static_cast<std::int64_t>(one.message->footprint());
+      if (spec.selector && !spec.selector->matches(*one.message)) continue;
+      one.message = box.annotated(one.at, std::move(one.message));
+      spec.spend_credit(*one.message);
       copies.push_back({spec.id, one.at, std::move(one.message), one.redelivered, one.failures, one.failures,
                         false, one.expires_at});
     }
-    spec.browse_from = page.next.value_or(sequence_end);
+    spec.browse_from = page.next.value_or(sequence{last.value + 1});
   }
   return copies;
 }

@@ -70,6 +70,7 @@ mailbox::mailbox(bool durable, mailbox_limits limits, const recovered_mailbox& r
   for (const auto& m : recovered.deliveries->returned) {
     auto& counts = return_counts_[m.at];
     counts = {.attempts = m.attempts, .returns = m.returns, .stored = true};
+    if (!m.change.empty()) set_modification(m.at, m.change);
     if (m.out) {
       count_up(counts.attempts);
       count_up(counts.returns);

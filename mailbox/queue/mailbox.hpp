@@ -44,7 +44,8 @@
 // The code stands in parts: mailbox.cpp has how a mailbox begins and how messages come in; _dispatch how they go out;
 // _holders has consumers, their answers, and how long they may take; _aside has messages that are neither ready nor held;
 // _journal what becomes durable; _memory what is only in the store for want of memory; _repair what operators do;
-// _replicated what only the leader of a replicated mailbox does; _selection serves consumers with a selector.
+// _replicated what only the leader of a replicated mailbox does; _selection serves consumers with a selector;
+// _modified keeps the annotations and delays that consumers add.
 //
 // Time      is told by the caller, in milliseconds since 1970. A message that expires in the very millisecond in which it
 //           comes reaches a consumer that waits for it; nobody gets it later, in that millisecond or after it.
@@ -156,6 +157,9 @@ public:
   void grant(consumer_id id, std::int64_t bytes);
   // So many bytes may be on their way to it from now on, whatever was granted before.
   void set_credit(consumer_id id, std::int64_t bytes);
+  void set_sent_max(consumer_id id, std::uint64_t sent_max);
+  // Returns true if the consumer has message credit, and ready messages wait only for its byte credit or its selector.
+  [[nodiscard]] bool has_more_for(consumer_id id) const;
 
   // A holder enters a group, if it was in none. Says how many messages it holds by now; 0, too, if it is not there.
   std::uint64_t join_group(consumer_id id, std::uint32_t group);
@@ -197,6 +201,20 @@ public:
   void give_back(consumer_id holder, std::span<const sequence_range> which, effects& out,
                  blame why = blame::yes, std::int64_t now = 0);
   void give_back(consumer_id holder, std::span<const sequence_range> which);
+  // Requeues messages that never reached their client, without counting a delivery.
+  void return_unsent(consumer_id holder, std::span<const sequence_range> which, std::int64_t now);
+
+  // Modifies held messages, before they are requeued or rejected. The annotations are merged with earlier ones, or replace
+  // them if both do not fit. Returns false if `annotations_max` has made it leave out annotations.
+  bool modify(consumer_id holder, std::span<const sequence_range> which, const modification& change);
+  // Returns the message with the annotations that consumers have added.
+  [[nodiscard]] envelope_ptr annotated(sequence at, envelope_ptr message) const;
+  // Sets aside the recovered messages that are still delayed. Call it before the first `dispatch`.
+  void restore_delays(const store_reader& read, std::int64_t now);
+  // Returns true if a modification may not be in a batch yet.
+  [[nodiscard]] bool has_unsent_modifications() const noexcept {
+    return book_ && !book_->modified.empty() && !book_->counts_changed.empty();
+  }
 
   // The messages go from `holder` to `aside`, who consumes nothing: they go on being held, and `holder` has room for
   // others. No one is blamed, and nothing is written.
@@ -461,6 +479,8 @@ private:
     // The store has these, perhaps within the range of a hole, which does not count them: the messages in the bin, and
     // others that selectors or an operator's work have left between ready ones.
     sequence_set binned, skipped;
+    std::map<sequence, modification> modified;  // Each of these messages is also in return_counts_.
+    std::size_t annotations_size = 0;
   };
 
   class selection;  // mailbox_selection.hpp
@@ -470,7 +490,7 @@ private:
   [[nodiscard]] bool given(sequence at) const noexcept;
   [[nodiscard]] bool able(const holder& h) const noexcept;
   [[nodiscard]] static bool has_capacity(const holder& h) noexcept {
-    return h.consuming && h.spec.credit > 0 && (h.spec.prefetch == 0 || h.held_count < h.spec.prefetch) &&
+    return h.consuming && h.spec.has_credit() && (h.spec.prefetch == 0 || h.held_count < h.spec.prefetch) &&
            (h.group == nullptr || h.group->room != 0);
   }
   void join_turns(holder& h);
@@ -565,6 +585,9 @@ private:
   void count_failure(entry& e);
   void count_return(entry& e);
   [[nodiscard]] bool keeps_counts() const noexcept;
+  [[nodiscard]] bool is_modified(sequence at) const { return book_ && book_->modified.contains(at); }
+  [[nodiscard]] const modification& modification_of(sequence at) const;
+  void set_modification(sequence at, modification change);
   void store_counts(entry& e);
   void forget_counts(sequence at);
   void note_delivery(holder& h, entry& e, effects& out);

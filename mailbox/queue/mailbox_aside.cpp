@@ -48,9 +48,11 @@ void mailbox::stand_aside(entry e, std::int64_t now) {
   if (e.message) held_resident_ -= e.message->footprint();
   count_return(e);
   store_counts(e);
-  const auto delay = retry_delay(book_->rules, counts_of(e).attempts, e.at);
-  if (delay.count() == 0) return put_ready(std::move(e));
-  park({.e = std::move(e), .due = now + delay.count()});
+  // The consumer's own delivery time overrides the queue's retry delay.
+  auto due = modification_of(e.at).due;
+  if (due == 0) due = now + retry_delay(book_->rules, counts_of(e).attempts, e.at).count();
+  if (due <= now) return put_ready(std::move(e));
+  park({.e = std::move(e), .due = due});
 }
 
 // Its body counts as in memory, if it has one.
@@ -62,8 +64,14 @@ void mailbox::park(parked_entry p) {
     book_->dead_size += p.e.size;
   }
   if (p.due != 0) book_->wakes.emplace(p.due, at);
-  if (p.e.message) book_->unshed.push_back(at);
+  if (p.e.message && stored(p.e)) resident_ -= std::exchange(p.e.message, nullptr)->footprint();
+  auto& unshed = book_->unshed;
+  if (p.e.message) unshed.push_back(at);
   book_->parked.emplace(at, std::move(p));
+  // Non-persistent messages may never see a commit, which would prune the list.
+  if (unshed.size() <= 2 * book_->parked.size()) return;
+  std::sort(unshed.begin(), unshed.end());
+  unshed.erase(std::unique(unshed.begin(), unshed.end()), unshed.end());
   shed_parked();
 }
 
@@ -107,6 +115,7 @@ void mailbox::tell_dead(const parked_entry& p, const envelope_ptr& message, effe
   dead_letter dead{p.e.at, message, p.why};
   if (p.e.counted) dead.failures = return_counts_.at(p.e.at).attempts;
   dead.waits = p.dead;
+  dead.annotations = modification_of(p.e.at).annotations;
   out.dead_letters.push_back(std::move(dead));
 }
 

@@ -38,8 +38,20 @@ struct consumer_spec {
   selector_ptr selector{};            // It gets only matching messages; null if it takes all.
   // A browser gets copies of the ready messages from this sequence on, and never acknowledges. 0 for a consumer.
   sequence browse_from{};
+  // Message credit: it gets messages while `sent_count` is below `sent_max`. Both count from the consumer's start, so
+  // a grant means the same whatever is in flight, and may be repeated.
+  std::uint64_t sent_count = 0, sent_max = UINT64_MAX;
 
   [[nodiscard]] bool browses() const noexcept { return browse_from != sequence{}; }
+  [[nodiscard]] bool uses_message_credit() const noexcept { return sent_max != UINT64_MAX; }
+  [[nodiscard]] std::uint64_t messages_left() const noexcept {
+    return sent_count < sent_max ? sent_max - sent_count : 0;
+  }
+  [[nodiscard]] bool has_credit() const noexcept { return credit > 0 && sent_count < sent_max; }
+  void spend_credit(const envelope& sent) noexcept {
+    credit -= static_cast<std::int64_t>(sent.footprint());
+    ++sent_count;
+  }
 };
 
 // Limits how many messages one step of an actor examines for selectors and browsers.

@@ -437,10 +437,14 @@ void mailbox::hand_out(holder& h, entry&& e, effects& out, std::int64_t now) {
     out.deliveries.back().attempts = counts.attempts;
     // As in RabbitMQ, failures elsewhere count here, too, until the message comes back here.
     out.deliveries.back().returns = counts.returns != 0 ? counts.returns : counts.attempts;
+    if (is_modified(e.at)) {
+      book_->modified.at(e.at).due = 0;
+      out.deliveries.back().message = annotated(e.at, e.message);
+    }
   }
   if (book_ && (book_->suspects != 0 || e.counted)) [[unlikely]]
     note_delivery(h, e, out);
-  h.spec.credit -= static_cast<std::int64_t>(footprint);
+  h.spec.spend_credit(*out.deliveries.back().message);
   if (!h.spec.acknowledges) {
     resident_ -= footprint;
     forget(e, out);

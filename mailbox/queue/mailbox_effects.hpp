@@ -21,6 +21,8 @@ struct settlement {
   publisher_id by{};
   std::uint64_t first = 0, last = 0;
   bool rejected = false;
+  bool is_full =
+      false;  // The reason of the rejection is the queue's length limit. The queue's actor sets this.
 };
 
 // A copy of it is to go to the dead-letter exchange, in the transaction that writes the next batch of this mailbox.
@@ -35,6 +37,7 @@ struct dead_letter {
   bool waits = false;
   // Why, in the words of whoever gave it up; may be empty.
   std::string text{};
+  std::string annotations{};  // The copy gets these: see modification.hpp.
 };
 
 // The mailbox can go on only with these messages, to be read from the store and given to `on_loaded`.

@@ -141,6 +141,22 @@ void mailbox::set_credit(consumer_id id, std::int64_t bytes) {
   join_turns(*found->second);
 }
 
+void mailbox::set_sent_max(consumer_id id, std::uint64_t sent_max) {
+  const auto found = holders_.find(id);
+  if (found == holders_.end()) return;
+  found->second->spec.sent_max = sent_max;
+  join_turns(*found->second);
+}
+
+bool mailbox::has_more_for(consumer_id id) const {
+  const auto found = holders_.find(id);
+  if (found == holders_.end()) return false;
+  const holder& h = *found->second;
+  if (!h.consuming || h.spec.messages_left() == 0 || ready_count() == 0) return false;
+  return h.spec.credit <= 0 ||
+         (h.selects && selection_->is_unfinished() && !selection_->has_seen_all(h, next_));
+}
+
 void mailbox::claim(const consumer_spec& as, std::span<loaded_message> messages, std::int64_t now) {
   std::vector<loaded_message*> in_order;
   in_order.reserve(messages.size());
@@ -399,6 +415,18 @@ void mailbox::give_back(consumer_id id, std::span<const sequence_range> which) {
   after_taking(*found->second);
 }
 
+void mailbox::return_unsent(consumer_id holder, std::span<const sequence_range> which, std::int64_t now) {
+  const auto found = holders_.find(holder);
+  if (found == holders_.end()) return;
+  take_held(*found->second, which, left::unanswered, [&](entry& e) {
+    if (e.counted && std::exchange(return_counts_.at(e.at).out, false)) store_counts(e);
+    const auto due = modification_of(e.at).due;
+    if (due > now) return park({.e = std::move(e), .due = due});
+    put_ready(std::move(e));
+  });
+  after_taking(*found->second);
+}
+
 void mailbox::set_aside(consumer_id from, consumer_id aside, std::span<const sequence_range> which) {
   const auto found = holders_.find(from);
   if (found == holders_.end()) return;
@@ -427,7 +455,7 @@ void mailbox::come_back(entry e, effects& out, blame why, std::int64_t now) {
       return end(e, death_reason::delivery_limit, out);
     }
   }
-  if (stands_aside(why)) return stand_aside(std::move(e), now);
+  if (stands_aside(why) || modification_of(e.at).due != 0) return stand_aside(std::move(e), now);
   put_back(std::move(e));
 }
 

@@ -73,7 +73,7 @@ bool mailbox::keeps_counts() const noexcept {
 // The counts are written with the next batch.
 void mailbox::store_counts(entry& e) {
   const bool survives = e.where != kept::in_memory && e.where != kept::being_stored;
-  if (survives && keeps_counts()) book_->counts_changed.insert(e.at);
+  if (survives && (keeps_counts() || (durable_ && is_modified(e.at)))) book_->counts_changed.insert(e.at);
 }
 
 void mailbox::forget_counts(sequence at) {
@@ -81,7 +81,9 @@ void mailbox::forget_counts(sequence at) {
   if (book_) {
     book_->counts_changed.erase(at);
     if (found->second.over_limit) --book_->over_limit_count;
-    if (found->second.stored && keeps_counts()) book_->counts_gone.push_back(at);
+    const auto change = book_->modified.extract(at);
+    if (change) book_->annotations_size -= change.mapped().annotations.size();
+    if (found->second.stored && (keeps_counts() || change)) book_->counts_gone.push_back(at);
   }
   return_counts_.erase(found);
 }
@@ -314,14 +316,16 @@ void mailbox::complete_batch(journal_batch& batch, batch_limits max) {
 // Takes all notes for which deliveries wait, and so many of the others.
 void mailbox::take_counts(journal_batch& batch, std::size_t count_max) {
   auto& changed = book_->counts_changed;
+  std::size_t size = 0;
   for (auto at = changed.begin(); at != changed.end();) {
     auto& its = return_counts_.at(*at);
-    if (!its.out && batch.counts.size() >= count_max) {
+    if (!its.out && (batch.counts.size() >= count_max || size >= batch_limits{}.size_max)) {
       ++at;
       continue;
     }
     its.stored = true;
-    batch.counts.push_back({*at, its.attempts, its.returns, its.out});
+    batch.counts.push_back({*at, its.attempts, its.returns, its.out, modification_of(*at)});
+    size += batch.counts.back().change.annotations.size();
     at = changed.erase(at);
   }
   auto& gone = book_->counts_gone;
@@ -347,7 +351,8 @@ journal_batch mailbox::take_last_batch() {
     known->doubtful_up_to = {next_.value - 1};
   } else {
     auto& returned = known->returned;
-    for (const auto& [at, counts] : return_counts_) returned.push_back({at, counts.attempts, counts.returns});
+    for (const auto& [at, counts] : return_counts_)
+      returned.push_back({at, counts.attempts, counts.returns, false, modification_of(at)});
     std::sort(returned.begin(), returned.end(), [](const auto& a, const auto& b) { return a.at < b.at; });
   }
   batch.deliveries = std::move(known);

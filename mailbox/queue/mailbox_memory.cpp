@@ -57,7 +57,7 @@ void mailbox::keep_within_memory() {
       spills_.push_back({e.at, e.message, true, e.expires_at});
     }
   }
-  if (levels_) sort_spills();
+  if (book_) sort_spills();
 }
 
 std::uint64_t mailbox::memory_only_count() const noexcept {

@@ -76,7 +76,8 @@ std::uint64_t mailbox::promised_count() const noexcept {
   std::uint64_t room = 0;
   for (const auto& [id, h] : holders_) {
     if (!able(*h) || (active && id != *active)) continue;
-    const std::uint64_t own = h->spec.prefetch == 0 ? most : h->spec.prefetch - h->held_count;
+    const auto own = std::min<std::uint64_t>(h->spec.prefetch == 0 ? most : h->spec.prefetch - h->held_count,
+                                             h->spec.messages_left());
     room += h->group != nullptr ? std::min(own, h->group->room) : own;
     if (room >= most) return most;
   }

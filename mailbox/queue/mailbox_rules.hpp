@@ -20,6 +20,8 @@ struct mailbox_limits {
   std::chrono::milliseconds consumer_timeout{0};
   // A dead letter that no queue has taken waits so long before it is tried again.
   std::chrono::milliseconds dead_letter_retry{5000};
+  // The annotations of all modified messages may take this many bytes of memory.
+  std::size_t annotations_max = std::size_t{64} << 20;
 };
 
 // The arguments of a queue ask for these; `rules_of` reads them. Nothing is set if there are no arguments.

@@ -98,8 +98,8 @@ private:
   }
 
   bool selects(const cursor& by, const envelope& message) {
-    budget_.spend(message.properties().size());
-    return by.consumer->spec.selector->matches(message.properties());
+    budget_.spend(message.properties().size() + message.native().size());
+    return by.consumer->spec.selector->matches(message);
   }
 
   // Visits the ready messages in the order of `dispatch`.

@@ -4,6 +4,7 @@
 #pragma once
 
 #include "mailbox/message/ids.hpp"
+#include "mailbox/queue/modification.hpp"
 
 #include <cstddef>
 #include <cstdint>
@@ -19,9 +20,12 @@ struct past_deliveries {
     std::uint16_t returns = 0;   // these, and all others
     // It was handed out again, and has not come back: had the node been killed then, that was one failure more.
     bool out = false;
+    modification change{};
 
     // Whether nothing is to be remembered of it any more.
-    [[nodiscard]] bool is_nothing() const noexcept { return attempts == 0 && returns == 0 && !out; }
+    [[nodiscard]] bool is_nothing() const noexcept {
+      return attempts == 0 && returns == 0 && !out && change.empty();
+    }
     friend bool operator==(const returned_message&, const returned_message&) = default;
   };
   // No more than so many messages are remembered one by one.

@@ -187,7 +187,7 @@ std::uint32_t stream_log::room_of(const reader& r) noexcept {
   return r.held_count >= r.spec.prefetch ? 0 : r.spec.prefetch - static_cast<std::uint32_t>(r.held_count);
 }
 
-bool stream_log::able(const reader& r) noexcept { return r.spec.credit > 0 && room_of(r) > 0; }
+bool stream_log::able(const reader& r) noexcept { return r.spec.has_credit() && room_of(r) > 0; }
 
 bool stream_log::has_more(const reader& r) const noexcept { return r.looking || r.next <= readable_last_; }
 
@@ -286,6 +286,18 @@ void stream_log::set_credit(consumer_id id, std::int64_t bytes) {
   if (r == nullptr) return;
   r->spec.credit = bytes;
   take_turn(*r);
+}
+
+void stream_log::set_sent_max(consumer_id id, std::uint64_t sent_max) {
+  auto* r = find(id);
+  if (r == nullptr) return;
+  r->spec.sent_max = sent_max;
+  take_turn(*r);
+}
+
+bool stream_log::has_more_for(consumer_id id) const {
+  const auto* r = find(id);
+  return r != nullptr && r->spec.messages_left() != 0 && room_of(*r) != 0 && has_more(*r);
 }
 
 void stream_log::answer(consumer_id id, std::span<const sequence_range> which) {
@@ -418,8 +430,9 @@ void stream_log::ask(reader& r, sequence_range where, bool searches, effects& ou
     out.load = load_request{where, 1, 0};
     return;
   }
-  const auto room =
-      r.filter.takes_all() && !r.spec.selector ? std::size_t{room_of(r)} : load_request::count_most;
+  const auto room = r.filter.takes_all() && !r.spec.selector
+                        ? std::min<std::size_t>(room_of(r), r.spec.messages_left())
+                        : load_request::count_most;
   const auto credit = static_cast<std::size_t>(std::max<std::int64_t>(r.spec.credit, 1));
   out.load = load_request{where, std::min(load_request::count_most, room),
                           std::min(load_request::size_most, credit)};
@@ -455,11 +468,11 @@ void stream_log::offer(reader& r, sequence at, const envelope_ptr& message, effe
   r.next = behind(at);
   if (hidden(at) || !r.filter.takes(message->properties())) return;
   if (r.spec.selector) [[unlikely]] {
-    budget_.spend(message->properties().size());
-    if (!r.spec.selector->matches(message->properties())) return;
+    budget_.spend(message->properties().size() + message->native().size());
+    if (!r.spec.selector->matches(*message)) return;
   }
   hold(r, {at, at});
-  r.spec.credit -= static_cast<std::int64_t>(message->footprint());
+  r.spec.spend_credit(*message);
   delivery d;
   d.to = r.spec.id;
   d.at = at;

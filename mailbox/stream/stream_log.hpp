@@ -76,6 +76,9 @@ public:
   // `bytes` more may be on their way to it.
   void grant(consumer_id id, std::int64_t bytes);
   void set_credit(consumer_id id, std::int64_t bytes);
+  void set_sent_max(consumer_id id, std::uint64_t sent_max);
+  // Returns true if the reader has message credit and prefetch left, and has not reached the end.
+  [[nodiscard]] bool has_more_for(consumer_id id) const;
   // Acknowledged, rejected or returned: a stream makes no difference, the reader has room for others. What it does not hold
   // is skipped.
   void answer(consumer_id id, std::span<const sequence_range> which);

@@ -63,8 +63,13 @@ private:
     }
     for (const auto one : from.getErasures())
       out.erasures.push_back({{one.getFirst()}, std::min(sequence{one.getLast()}, sequence_end)});
-    for (const auto one : from.getCounts())
-      out.counts.push_back({{one.getAt()}, one.getAttempts(), one.getReturns(), one.getOut()});
+    for (const auto one : from.getCounts()) {
+      if (one.getAnnotations().size() > modification::annotations_size_max)
+        return corrupted("the annotations of a message are too large");
+      modification change{text(one.getAnnotations()), shifted(one.getDue())};
+      out.counts.push_back(
+          {{one.getAt()}, one.getAttempts(), one.getReturns(), one.getOut(), std::move(change)});
+    }
     if (!from.hasWith()) return {};
     if (auto r = read_actors(from.getWith(), out.with); !r) return r;
     if (auto r = read_notes(from.getWith(), out); !r) return r;

@@ -108,6 +108,8 @@ void encode_counts(wire::GroupChange::Batch::Builder to, const journal_batch& ba
     count.setAttempts(from.attempts);
     count.setReturns(from.returns);
     count.setOut(from.out);
+    if (!from.change.annotations.empty()) count.setAnnotations(wire_data(from.change.annotations));
+    count.setDue(from.change.due);
   }
 }
 

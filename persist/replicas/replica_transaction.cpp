@@ -177,6 +177,10 @@ result<void> replica_transaction::write_notes(mailbox_id mailbox, const mailbox_
       big_endian::append(content, count.returns);
       content += count.out ? '\1' : '\0';
     }
+    if (!count.change.empty()) {
+      big_endian::append(content, static_cast<std::uint64_t>(count.change.due));
+      content += count.change.annotations;
+    }
     if (auto r = note(key_under(mailbox.value, replica_key::count, at.value), content); !r) return r;
   }
   for (const auto& [key, value] : delta.records) {

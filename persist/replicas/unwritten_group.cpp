@@ -57,7 +57,10 @@ void unwritten_group::add_messages(const carried_batch& batch, change_serial ser
   if (batch.counts.empty() && batch.erasures.empty()) return;
   auto& its = touch(batch.mailbox, serial);
   auto& counts = its.delta.counts;
-  for (const auto& one : batch.counts) counts[one.at] = one;
+  for (const auto& one : batch.counts) {
+    counts[one.at] = one;
+    notes_size_ += one.change.annotations.size();
+  }
   for (const auto& range : batch.erasures) {
     if (range.last < range.first) continue;
     erase_messages(its, range);

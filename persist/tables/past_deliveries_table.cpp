@@ -5,8 +5,9 @@
 #include "persist/lmdb/record.hpp"
 
 #include <algorithm>
-#include <array>
 #include <limits>
+#include <optional>
+#include <string>
 #include <vector>
 
 namespace posthorn {
@@ -16,6 +17,9 @@ namespace {
 constexpr std::size_t head_size = 8, returned_size = 12;
 // A bit of `returns`, in the record of one message: it was handed out again, and has not come back.
 constexpr std::uint16_t is_out = 0x8000;
+// A bit of the sequence: a due time, a size and annotations follow the counts.
+constexpr std::uint64_t has_modification = std::uint64_t{1} << 63;
+constexpr std::size_t modification_head_size = 10;
 
 // The key of one message: a number that no mailbox has, so that a program that knows only whole mailboxes passes it over. Two
 // messages may share one, if more than 2^31 mailboxes or 2^32 messages lie between them: the record says which it is.
@@ -26,11 +30,44 @@ id_key key_of(mailbox_id mailbox, sequence at) noexcept {
   return id_key{is_message | (mailbox.value ^ apart) << 32 | (at.value & UINT32_MAX)};
 }
 
-char* put(char* to, const past_deliveries::returned_message& m) noexcept {
-  big_endian::store(to, m.at.value);
-  big_endian::store(to + 8, m.attempts);
-  big_endian::store(to + 10, m.returns);
-  return to + returned_size;
+void append_returned(std::string& to, const past_deliveries::returned_message& m) {
+  big_endian::append(to, m.change.empty() ? m.at.value : m.at.value | has_modification);
+  big_endian::append(to, m.attempts);
+  big_endian::append(to, m.returns);
+  if (m.change.empty()) return;
+  big_endian::append(to, static_cast<std::uint64_t>(m.change.due));
+  big_endian::append(to, static_cast<std::uint16_t>(m.change.annotations.size()));
+  to += m.change.annotations;
+}
+
+// Returns nullopt if `rest` is too short.
+std::optional<past_deliveries::returned_message> take_returned(std::span<const std::byte>& rest) {
+  if (rest.size() < returned_size) return std::nullopt;
+  const auto at = big_endian::load<std::uint64_t>(rest.data());
+  past_deliveries::returned_message out{{at & ~has_modification},
+                                        big_endian::load<std::uint16_t>(rest.data() + 8),
+                                        big_endian::load<std::uint16_t>(rest.data() + 10)};
+  rest = rest.subspan(returned_size);
+  if ((at & has_modification) == 0) return out;
+  if (rest.size() < modification_head_size) return std::nullopt;
+  out.change.due = static_cast<std::int64_t>(big_endian::load<std::uint64_t>(rest.data()));
+  const std::size_t size = big_endian::load<std::uint16_t>(rest.data() + 8);
+  rest = rest.subspan(modification_head_size);
+  if (rest.size() < size) return std::nullopt;
+  out.change.annotations = as_text(rest.first(size));
+  rest = rest.subspan(size);
+  return out;
+}
+
+result<void> put_deliveries(write_transaction& txn, table_id table, const id_key& key, std::uint64_t head,
+                            std::span<const past_deliveries::returned_message> returned) {
+  std::string bytes;
+  big_endian::append(bytes, head);
+  for (const auto& m : returned) append_returned(bytes, m);
+  const auto buffer = txn.reserve(table, key, record::header_size + bytes.size());
+  if (!buffer) return buffer.error();
+  write_record(*buffer, {0, std::as_bytes(std::span{bytes})}, seed_of_key(key));
+  return {};
 }
 
 struct noted_message {
@@ -55,15 +92,13 @@ result<past_deliveries> read_past_deliveries(std::span<const std::byte> key,
   if (key.size() != 8) return corrupted("the key of past deliveries has an invalid size");
   const auto bytes = read_plain_record(value, seed_of_key(key));
   if (!bytes) return bytes.error();
-  if (bytes->size() < head_size || (bytes->size() - head_size) % returned_size != 0)
-    return corrupted("the record of past deliveries has an invalid size");
+  if (bytes->size() < head_size) return corrupted("the record of past deliveries has an invalid size");
   past_deliveries out;
   out.doubtful_up_to = {big_endian::load<std::uint64_t>(bytes->data())};
-  out.returned.reserve((bytes->size() - head_size) / returned_size);
-  for (auto rest = bytes->subspan(head_size); !rest.empty(); rest = rest.subspan(returned_size)) {
-    out.returned.push_back({{big_endian::load<std::uint64_t>(rest.data())},
-                            big_endian::load<std::uint16_t>(rest.data() + 8),
-                            big_endian::load<std::uint16_t>(rest.data() + 10)});
+  for (auto rest = bytes->subspan(head_size); !rest.empty();) {
+    auto one = take_returned(rest);
+    if (!one) return corrupted("the record of past deliveries has an invalid size");
+    out.returned.push_back(std::move(*one));
   }
   return out;
 }
@@ -77,32 +112,17 @@ result<void> past_deliveries_table::write(write_transaction& txn, mailbox_id mai
   // The id of an outbox between journals would be taken for the key of a message.
   if ((mailbox.value & is_message) != 0) return {};
   if (known.interrupted) return txn.erase(table_, id_key{mailbox.value});
-  std::vector<std::byte> bytes(head_size + known.returned.size() * returned_size);
-  auto* to = reinterpret_cast<char*>(bytes.data());
-  big_endian::store(to, known.doubtful_up_to.value);
-  to += head_size;
-  for (const auto& m : known.returned) to = put(to, m);
-  const id_key key{mailbox.value};
-  const auto buffer = txn.reserve(table_, key, record::header_size + bytes.size());
-  if (!buffer) return buffer.error();
-  write_record(*buffer, {0, bytes}, seed_of_key(key));
-  return {};
+  return put_deliveries(txn, table_, id_key{mailbox.value}, known.doubtful_up_to.value, known.returned);
 }
 
 result<void> past_deliveries_table::note(write_transaction& txn, mailbox_id mailbox,
                                          std::span<const past_deliveries::returned_message> counts) const {
-  std::array<std::byte, head_size + returned_size> bytes{};
   for (auto m : counts) {
     if (m.is_nothing()) continue;
     const auto key = key_of(mailbox, m.at);
     m.returns =
         static_cast<std::uint16_t>(std::min<std::uint16_t>(m.returns, is_out - 1) | (m.out ? is_out : 0));
-    auto* to = reinterpret_cast<char*>(bytes.data());
-    big_endian::store(to, mailbox.value);
-    put(to + head_size, m);
-    const auto buffer = txn.reserve(table_, key, record::header_size + bytes.size());
-    if (!buffer) return buffer.error();
-    write_record(*buffer, {0, bytes}, seed_of_key(key));
+    if (auto r = put_deliveries(txn, table_, key, mailbox.value, {&m, 1}); !r) return r;
   }
   return {};
 }

@@ -6,6 +6,9 @@ namespace posthorn {
 
 namespace {
 
+// A count is followed by a due time and annotations if its message was modified.
+constexpr std::size_t plain_count_size = 5, modified_count_size_min = 13;
+
 bool has_replica_sizes(std::string_view table, std::string_view key, std::size_t content) noexcept {
   if (table == "groups") return key.size() == 8 && content == 8;
   if (table == "replicas") return key.size() == 8 && content == 16;
@@ -13,7 +16,8 @@ bool has_replica_sizes(std::string_view table, std::string_view key, std::size_t
   switch (static_cast<replica_key>(key[8])) {
     case replica_key::listed:
     case replica_key::mailbox: return key.size() == 17;
-    case replica_key::count: return key.size() == 17 && content == 5;
+    case replica_key::count:
+      return key.size() == 17 && (content == plain_count_size || content >= modified_count_size_min);
     case replica_key::outlines: return key.size() == 17 && content % message_outline::stored_size == 0;
     case replica_key::path:
     case replica_key::record: return true;
@@ -136,6 +140,11 @@ result<std::vector<past_deliveries::returned_message>> replica_tables::counts(ma
     if (where.last < at) return false;
     out.push_back({at, big_endian::load<std::uint16_t>(content.data()),
                    big_endian::load<std::uint16_t>(content.data() + 2), content[4] != std::byte{0}});
+    if (content.size() == plain_count_size) return true;
+    auto& change = out.back().change;
+    change.due =
+        static_cast<std::int64_t>(big_endian::load<std::uint64_t>(content.data() + plain_count_size));
+    change.annotations = as_text(content.subspan(modified_count_size_min));
     return true;
   };
   const auto read = each("replica_notes", tables_.replica_notes, key_under(mailbox.value, replica_key::count),
