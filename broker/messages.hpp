@@ -96,6 +96,17 @@ struct publish_batch {
   // A queue may wait this long for an ack, which would save the write (ADR 30).
   std::chrono::milliseconds write_delay_max{0};
 };
+// Asks for a `credit_report`. With `drains`, the queue first sends all that the credit allows, and cancels the rest.
+struct report_request {
+  std::uint64_t number = 0;  // 0 if no report is wanted.
+  bool drains = false;
+};
+// Replaces the consumer's message credit and its pending request for a report.
+struct message_grant {
+  consumer_id to{};
+  std::uint64_t sent_max = 0;  // See `consumer_spec`.
+  report_request report{};
+};
 struct consume {
   connection_actor from;
   connection_id by{};
@@ -105,6 +116,17 @@ struct consume {
   std::shared_ptr<const stream_reading> reading{};  // what only a stream looks at; null: the next messages
   std::shared_ptr<channel_limit> limit{};      // that its channel has for all of its consumers; null: none
   std::shared_ptr<const link_request> link{};  // Null unless it gets parcels: broker/queues/link_parcels.hpp.
+  report_request report{};                     // A claim repeats the request that is still pending.
+
+  // Those who keep this request for a rebuild or a failover keep it current with these two.
+  void on_grant(const message_grant& grant) noexcept {
+    consumer.sent_max = grant.sent_max;
+    report = grant.report;
+  }
+  void on_reported() noexcept {
+    if (report.drains) consumer.sent_max = 0;
+    report = {};
+  }
 };
 // The channel of these consumers has a limit for all of them from now on. Answered when what they hold counts in it.
 struct share_limit {
@@ -131,14 +153,16 @@ enum class outcome : std::uint8_t {
   returned,   // back to where it stood, as a failed delivery
   discarded,  // for good
   released,  // back to where it stood; only a quorum queue makes a difference between this and `returned` [amqp 47]
+  unsent,  // requeued as if it had never been delivered; needs member protocol 10
 };
 [[nodiscard]] constexpr bool comes_back(outcome how) noexcept {
-  return how == outcome::returned || how == outcome::released;
+  return how == outcome::returned || how == outcome::released || how == outcome::unsent;
 }
 struct held_answer {
   consumer_id holder{};
   outcome how = outcome::acknowledged;
   std::vector<sequence_range> which;
+  modification_ptr change{};  // May be null.
 };
 struct credit_grant {
   consumer_id to{};
@@ -146,7 +170,12 @@ struct credit_grant {
 };
 struct answer_held {
   std::vector<held_answer> answers;
-  std::vector<credit_grant> grants;  // bytes that left for the consumers' sockets
+  std::vector<credit_grant> grants;             // bytes that left for the consumers' sockets
+  std::vector<message_grant> message_grants{};  // They take effect after the answers.
+
+  [[nodiscard]] bool empty() const noexcept {
+    return answers.empty() && grants.empty() && message_grants.empty();
+  }
 };
 // Their channel is closed: what they hold goes back.
 struct release_holders {
@@ -240,12 +269,21 @@ using queue_message =
 
 // --- to a connection --------------------------------------------------------------------------------------------
 
+// Only consumers with message credit get these.
+struct credit_report {
+  consumer_id to{};
+  std::uint64_t number = 0;  // Of the `report_request`; 0 if the report only says `is_active`.
+  std::uint64_t available = 0;
+  bool is_active = false;  // It is the single active consumer.
+};
 struct deliver {
   std::vector<delivery> deliveries;
   std::shared_ptr<delivery_lease> permit{};  // null: their queue is not replicated
+  std::vector<credit_report> reports{};      // They follow the deliveries.
 };
 struct settled {
   std::vector<settlement> settlements;
+  std::string rejected_by{};  // The name of the queue, if it is known and has rejected some of them.
 };
 struct done {};
 struct queue_declared {

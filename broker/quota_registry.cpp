@@ -178,6 +178,13 @@ std::optional<quota_wait> quota_registry::admit(quota_account& of, quota_turn* t
   return std::nullopt;
 }
 
+std::optional<quota_wait> quota_registry::blocking_wait(quota_account& of) noexcept {
+  if (!is_in_use()) return std::nullopt;
+  if (const auto wait = wait_for_size(of, 0); wait && wait->blocks()) return wait;
+  if (rate_of(of) == 0) return quota_wait{wait_reason::no_rate, room_look_interval};
+  return std::nullopt;
+}
+
 quota_registry::time quota_registry::charge(quota_account& of, std::uint64_t count, time now) noexcept {
   auto& line = line_of(of);
   const auto rate = line.rate.load(std::memory_order_relaxed);

@@ -78,6 +78,12 @@ public:
   // none of the rate.
   [[nodiscard]] std::optional<quota_wait> admit(quota_account& of, quota_turn* turn, std::uint64_t in_flight,
                                                 time now);
+  // Returns the wait of the next publish if that `blocks`. It uses none of the rate.
+  [[nodiscard]] std::optional<quota_wait> blocking_wait(quota_account& of) noexcept;
+  // Returns the allowed publishes per second, or a negative number if there is no limit.
+  [[nodiscard]] std::int64_t rate_of(quota_account& of) noexcept {
+    return line_of(of).rate.load(std::memory_order_relaxed);
+  }
   // Uses the rate for further publishes that came with an admitted one. Returns how long the next has to wait.
   [[nodiscard]] time charge(quota_account& of, std::uint64_t count, time now) noexcept;
   // Counts messages that were routed to queues, and the bytes of their bodies.

@@ -339,6 +339,7 @@ private:
     if (where && writer_.is_free()) write(*where, is_current);
     parts_->consumers.dispatch(out_);
     send_out();
+    parts_->consumers.send_reports(self_);
     if (writer_.is_finishing() && writer_.is_free()) return self_->quit();
     publish_counts();
     const auto now = node_.now();

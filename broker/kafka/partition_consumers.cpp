@@ -70,6 +70,25 @@ void partition_consumers::answer(const answer_held& message) {
     if (const auto found = all_.find(grant.to); found != all_.end())
       found->second.request.consumer.credit += grant.bytes;
   }
+  for (const auto& grant : message.message_grants) {
+    peers_.on_grant(grant);
+    if (const auto found = all_.find(grant.to); found != all_.end())
+      found->second.request.consumer.sent_max = grant.sent_max;
+  }
+}
+
+void partition_consumers::send_reports(worker_actor::pointer self) {
+  if (!peers_.owes_reports()) return;
+  const auto finish_drain = [this](consumer_id id) {
+    auto& one = all_.at(id);
+    auto& spec = one.request.consumer;
+    if (spec.messages_left() != 0 && one.held.size() < spec.prefetch && !one.cursor->is_at_end())
+      return false;
+    spec.sent_max = 0;
+    return true;
+  };
+  peers_.send_reports(self,
+                      {finish_drain, [this](consumer_id id) { return all_.at(id).cursor->figures(id).lag; }});
 }
 
 void partition_consumers::remove(consumer_id id) {
@@ -104,15 +123,15 @@ void partition_consumers::dispatch(effects& out) {
 
 void partition_consumers::deliver_to(consumer& one, effects& out) {
   auto& spec = one.request.consumer;
-  while (!one.cursor->ready().empty() && spec.credit > 0 && one.held.size() < spec.prefetch) {
+  while (!one.cursor->ready().empty() && spec.has_credit() && one.held.size() < spec.prefetch) {
     auto next = one.cursor->ready().front();
     one.cursor->skip_to(next.offset + 1);
     const auto properties = next.message->properties();
     if (one.request.reading && !one.request.reading->filter.takes(properties)) continue;
-    if (spec.selector && !spec.selector->matches(properties)) continue;
+    if (spec.selector && !spec.selector->matches(*next.message)) continue;
     delivery made{spec.id, {static_cast<std::uint64_t>(next.offset) + 1}, std::move(next.message)};
     if (one.request.link) wrap_for_link(of_.port, made);
-    spec.credit -= static_cast<std::int64_t>(made.message->footprint());
+    spec.spend_credit(*made.message);
     one.held.insert(one.held.end(), made.at);
     out.deliveries.push_back(std::move(made));
   }

@@ -27,6 +27,8 @@ public:
   void reply_to_all();
 
   void dispatch(effects& out);
+  // Call this after the deliveries were sent.
+  void send_reports(worker_actor::pointer self);
 
   [[nodiscard]] std::size_t count() const noexcept { return all_.size(); }
   [[nodiscard]] std::uint64_t held_count() const noexcept;

@@ -27,6 +27,8 @@ public:
   // Reads on in the background if no record is ready.
   void fill();
   [[nodiscard]] const std::deque<entry>& ready() const noexcept { return ready_; }
+  // After `fill`, returns true if the cursor has passed every record.
+  [[nodiscard]] bool is_at_end() const noexcept { return ready_.empty() && !is_busy_; }
   // Drops the records before this offset.
   void skip_to(std::int64_t offset);
 

@@ -23,8 +23,8 @@ struct claims {
   // In the order in which they first subscribed. Among single active consumers, one with unacked messages
   // stays the active one.
   std::vector<holder> holders;
-  // Final acks and rejects that may not be committed yet. Each applies to messages that no consumer holds,
-  // regardless of which consumer sent it.
+  // Final acks, rejects and modifications that may not be committed yet. Each applies to messages that no
+  // consumer holds, regardless of which consumer sent it.
   std::vector<held_answer> answers;
 };
 

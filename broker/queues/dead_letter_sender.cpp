@@ -3,6 +3,7 @@
 #include "broker/actor_registry.hpp"
 #include "broker/queues/target_capacity.hpp"
 #include "broker/queues/vhost.hpp"
+#include "mailbox/message/amqp10_annotations.hpp"
 #include "mailbox/queue/dead_letter.hpp"
 
 #include <algorithm>
@@ -98,7 +99,8 @@ result<envelope_ptr> dead_letter_sender::copy_of(dead_letter& dead, const mailbo
   event.failures = std::max(dead.failures, dead.message->failures());
   event.text = dead.text;
   if (rules.dead_letter_routing_key) event.routing_key = *rules.dead_letter_routing_key;
-  return make_dead_letter(*dead.message, event);
+  if (dead.annotations.empty()) return make_dead_letter(*dead.message, event);
+  return make_dead_letter(*amqp10::with_annotations(dead.message, dead.annotations), event);
 }
 
 // False, and no copy goes: with `all_or_none`, there is no way for one of them, or its queue takes no more.

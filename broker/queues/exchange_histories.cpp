@@ -29,7 +29,7 @@ void exchange_histories::replay(const binding_definition& to, const topology& wh
   const auto messages = history->second.messages();  // a copy: they may pass the same exchange once more
   std::map<std::shared_ptr<queue_port>, arrived> parcels;
   for (const auto& message : messages) {
-    if (to.selector && !to.selector->matches(message->properties())) continue;
+    if (to.selector && !to.selector->matches(*message)) continue;
     std::vector<queue_ptr> targets;
     std::vector<std::string_view> passed;
     if (next != nullptr) {
@@ -37,7 +37,8 @@ void exchange_histories::replay(const binding_definition& to, const topology& wh
                   {.chance = node_.next_chance(),
                    .histories = &passed,
                    .by_key_alone = message->by_key_alone(),
-                   .is_first = true});
+                   .is_first = true,
+                   .message = message.get()});
     } else if (const auto* queue = where.find_queue(to.destination)) {
       targets.push_back(*queue);
     }

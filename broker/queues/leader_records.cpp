@@ -14,6 +14,7 @@ constexpr const char* consumed_key = "consumed";
 
 leader_records::leader_records(const queue_port& port, const recovered_mailbox& recovered)
     : mailbox_{port.id},
+      is_stream_{port.stream != nullptr},
       had_consumer_{recovered.records.contains(consumed_key)},
       is_consumer_recorded_{had_consumer_} {
   auto& node = port.origin->node;
@@ -42,6 +43,7 @@ void leader_records::answer(worker_actor::pointer self, std::vector<settlement>&
   if (is_deleted) publishes_.answer_decided();
   for (auto& [node, answers] : publishes_.take_answers()) {
     copies_.settle(node, answers);
+    for (auto& one : answers) one.is_full = one.rejected && !is_stream_;
     self->send(handles_.at(node), settled{std::move(answers)});
   }
 }

@@ -46,6 +46,7 @@ public:
 
 private:
   mailbox_id mailbox_;
+  bool is_stream_;  // Any other mailbox rejects a publish only when it is full.
   counted_publishes publishes_;
   counted_copies copies_;
   std::map<node_number, connection_actor> handles_;

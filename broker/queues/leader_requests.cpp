@@ -3,6 +3,7 @@
 #include "broker/queues/removed_queue.hpp"
 #include "broker/queues/salvaged_state.hpp"
 
+#include <algorithm>
 #include <utility>
 #include <variant>
 
@@ -18,6 +19,9 @@ bool is_message_of(const queue_message& message) noexcept {
 }  // namespace
 
 bool leader_requests::looks(const queue_message& message) const noexcept {
+  if (const auto* held = std::get_if<answer_held>(&message))
+    return std::ranges::any_of(held->message_grants,
+                               [](const message_grant& one) { return one.report.drains; });
   if (port_.stream) return is_message_of<consume>(message);
   return is_message_of<consume, cancel_consumer, fetch_message, inspect_queue, purge_queue, delete_queue>(
       message);
@@ -25,7 +29,8 @@ bool leader_requests::looks(const queue_message& message) const noexcept {
 
 // A purge must not take later messages, and a new consumer must not miss them.
 bool leader_requests::stops_publishes(const queue_message& message) const noexcept {
-  return is_message_of<publish_batch, purge_queue, repair>(message) || (port_.stream && looks(message));
+  return is_message_of<publish_batch, purge_queue, repair>(message) ||
+         (port_.stream && is_message_of<consume>(message));
 }
 
 bool leader_requests::holds_back(queue_message& message, sequence unwritten) {

@@ -33,6 +33,7 @@ mailbox_actor::mailbox_actor(queue_port& port, const recovered_mailbox& recovere
       limits_{port, box_},
       dead_letters_{port, box_, writer_},
       last_used_{node_.now()} {
+  peers_.explain_rejections(origin_.name);
   if (!origin_.journal.hands_out_unwritten()) box_.hand_out_written_only();
   if (port.is_replicated()) {
     box_.replicate(/*may_end_node=*/!port.path.empty());
@@ -270,7 +271,7 @@ void mailbox_actor::write() {
     lingers_until_ = 0;
   }
   auto batch = defers ? box_.take_erasures(writer_.batch_max()) : box_.take_batch(writer_.batch_max());
-  if (!box_.has_unsent_erasures()) {
+  if (!purges_.empty() && !box_.has_unsent_erasures() && !box_.has_unsent_modifications()) {
     for (auto& p : purges_) p.sent = true;
   }
   if (batch.empty()) {

@@ -45,6 +45,7 @@ public:
     peers_.watch_all(self_);
     if (!is_open()) return;
     restore_parcels();
+    box_.restore_delays(reader(), node_.now());
     run();
   }
 
@@ -105,6 +106,8 @@ private:
 
   void take_effects(std::int64_t now) override {
     limits_.give_room_back();
+    if (rules_->single_active) [[unlikely]]
+      peers_.report_active(self_, box_.active_consumer().value_or(consumer_id{}));
     if (!fx().deliveries.empty()) watch(fx().deliveries.front(), now);
     export_deliveries();
     if (!fx().timeouts.empty()) [[unlikely]]
@@ -118,6 +121,8 @@ private:
   void end_run(std::int64_t now) override {
     if (!browsers_.empty()) [[unlikely]]
       serve_browsers(now);
+    if (peers_.owes_reports() && noted_.empty()) [[unlikely]]
+      send_reports();
     if (parcels_) [[unlikely]] {
       for (const auto id : parcels_->finished_consumers()) end_link_consumer(id);
       arm_expiry(now, parcels_->next_abandoned_at());
@@ -161,6 +166,8 @@ private:
       if (a.holder == watched_.by) look_for_watched(a);
       if (parcels_) [[unlikely]]
         acknowledge_parcels(a);
+      if (a.change) [[unlikely]]
+        modify(a.holder, a);
       switch (a.how) {
         case outcome::acknowledged:
           box_.acknowledge(a.holder, a.which, fx());
@@ -172,6 +179,7 @@ private:
         case outcome::discarded: box_.reject(a.holder, a.which, fx()); break;
         case outcome::returned: box_.give_back(a.holder, a.which, fx(), blame::yes, node_.now()); break;
         case outcome::released: box_.give_back(a.holder, a.which, fx(), blame::no, node_.now()); break;
+        case outcome::unsent: box_.return_unsent(a.holder, a.which, node_.now()); break;
       }
       // As in RabbitMQ, what one consumer gave back goes out again before another one's comes back.
       if (comes_back(a.how) && &a != &message.answers.back()) dispatch(node_.now());
@@ -183,7 +191,44 @@ private:
     for (auto& one : browsers_) {
       for (const auto& g : message.grants) one.spec.credit += g.to == one.spec.id ? g.bytes : 0;
     }
+    for (const auto& g : message.message_grants) {
+      peers_.on_grant(g);
+      set_sent_max(g.to, g.sent_max);
+    }
     run();
+  }
+
+  void modify(consumer_id holder, const held_answer& answer) {
+    // A timer cannot wait for an arbitrary time.
+    constexpr std::chrono::milliseconds delay_max = std::chrono::years{10};
+    const auto now = node_.now();
+    auto change = *answer.change;
+    if (change.due != 0)
+      change.due = std::clamp(node_.clock.time_of(change.due), now, now + delay_max.count());
+    if (box_.modify(holder, answer.which, change) || std::exchange(has_dropped_annotations_, true)) return;
+    node_.log(node_context::severity::warning,
+              port_.described + " drops new annotations while those of its modified messages take " +
+                  std::to_string(node_.limits.annotations_max) + " bytes");
+  }
+
+  void set_sent_max(consumer_id id, std::uint64_t sent_max) {
+    box_.set_sent_max(id, sent_max);
+    if (auto* browser = find_browser(id)) browser->spec.sent_max = sent_max;
+  }
+
+  void send_reports() {
+    const auto finish_drain = [this](consumer_id id) {
+      const auto* browser = find_browser(id);
+      const bool has_more = browser != nullptr ? !browser->is_done() && browser->spec.messages_left() != 0
+                                               : box_.has_more_for(id);
+      if (!has_more) set_sent_max(id, 0);
+      return !has_more;
+    };
+    const auto available = [this](consumer_id id) -> std::uint64_t {
+      if (const auto* browser = find_browser(id)) return std::min(box_.ready_count(), browser->unread_max());
+      return rules_->single_active && box_.active_consumer() != id ? 0 : box_.ready_count();
+    };
+    peers_.send_reports(self_, {finish_drain, available});
   }
 
   // The response time is that of one message at a time, so that it costs a look for a batch.
@@ -269,7 +314,7 @@ private:
   }
 
   void handle(consume& request) {
-    if (!deletions_.empty() && is_share_queue(origin_.name))
+    if (removal_asked_ && is_subscription_queue(origin_.name))
       return refuse(request, refusal::kind::not_found, port_.described + " is being deleted");
     if (request.link && !parcels().has_capacity_for(request.link->link)) {
       return refuse(request, refusal::kind::precondition_failed,
@@ -290,7 +335,9 @@ private:
       return true;
     }
     if (request.link) return enter_link(request);
-    const bool exclusive = request.exclusive && !port_.is_quorum;  // a quorum queue ignores it [amqp 38]
+    // Other quorum queues ignore the flag [amqp 38].
+    const bool exclusive =
+        request.exclusive && (!port_.is_quorum || origin_.name.starts_with(durable_subscription_prefix));
     const bool taken =
         exclusive_consumer_ || (exclusive && (box_.consumer_count() > 0 || rules_->single_active));
     if (taken) return false;
@@ -392,22 +439,34 @@ private:
 
   void add_browser(const consume& request) {
     peers_.enter(self_, request).acknowledges = false;
-    sequence last{port_.last_sequence.load(std::memory_order_relaxed)};
-    if (records_) last = std::min(last, {box_.first_unwritten().value - 1});
-    browsers_.push_back({request.consumer, last});
+    browsers_.push_back({request.consumer, last_browsable()});
+  }
+
+  [[nodiscard]] sequence last_browsable() const noexcept {
+    const sequence last{port_.last_sequence.load(std::memory_order_relaxed)};
+    return records_ ? std::min(last, {box_.first_unwritten().value - 1}) : last;
+  }
+
+  [[nodiscard]] queue_browser* find_browser(consumer_id id) {
+    const auto found = std::ranges::find_if(browsers_, [id](const auto& one) { return one.spec.id == id; });
+    return found == browsers_.end() ? nullptr : &*found;
   }
 
   void serve_browsers(std::int64_t now) {
     scan_budget budget;
     std::vector<consumer_id> ended;
     for (auto& one : browsers_) {
-      const auto* known = peers_.find(one.spec.id);
+      auto* known = peers_.find(one.spec.id);
       if (known == nullptr) continue;  // The queue is removed.
+      // A browser with message credit finds the end by draining.
+      const bool ends = !one.spec.uses_message_credit();
+      if (!ends) one.last = last_browsable();
       auto copies = one.read(box_, reader(), budget, now);
       node_.counters.browsed->inc(static_cast<std::int64_t>(copies.size()));
       if (!copies.empty()) self_->send(known->of->handle, deliver{std::move(copies)});
       known->request->consumer = one.spec;  // A rebuilt queue continues from here.
-      if (one.is_done()) ended.push_back(one.spec.id);
+      known->sent_count = one.spec.sent_count;
+      if (ends && one.is_done()) ended.push_back(one.spec.id);
     }
     std::rotate(browsers_.begin(), browsers_.begin() + 1, browsers_.end());
     for (const auto id : ended) end_browser(id, /*is_complete=*/true);
@@ -465,7 +524,7 @@ private:
 
   void handle(delete_queue& request) {
     const bool has_condition = request.if_unused || request.if_empty;
-    if (port_.is_quorum && has_condition && !is_share_queue(origin_.name)) {  // [amqp 13]
+    if (port_.is_quorum && has_condition && !is_subscription_queue(origin_.name)) {  // [amqp 13]
       refuse(request, refusal::kind::not_implemented,
              "cannot delete " + port_.described + ". queue.delete operations with " +
                  (request.if_unused ? "if-unused" : "if-empty") +
@@ -574,6 +633,7 @@ private:
       for (const auto& answer : message.of->answers) take_on(answer);
       message.of.reset();
     }
+    box_.restore_delays(reader(), node_.now());
     run();
     remove_if_unused();
   }
@@ -609,10 +669,16 @@ private:
   }
 
   void take_on(const held_answer& answer) {
-    if (comes_back(answer.how)) return;
+    if (comes_back(answer.how) && !answer.change) return;
     if (parcels_) acknowledge_parcels(answer);
     constexpr consumer_id nobody{};
     claim(nobody, answer.which);
+    if (answer.change) {
+      modify(nobody, answer);
+      modify(answer.holder, answer);  // It may have got the message again.
+    }
+    // The earlier leader may have counted the delivery already.
+    if (comes_back(answer.how)) return box_.return_unsent(nobody, answer.which, node_.now());
     if (answer.how == outcome::acknowledged) return box_.acknowledge(nobody, answer.which, fx());
     box_.reject(nobody, answer.which, fx(), answer.how == outcome::rejected ? blame::yes : blame::no);
   }
@@ -652,7 +718,7 @@ private:
   std::optional<consumer_id> exclusive_consumer_;
   std::vector<consumer_id> late_;        // whose time for an answer is over, in this run
   std::vector<queue_browser> browsers_;  // in the order of their turns
-  bool had_consumer_ = false, has_listed_bin_ = false;
+  bool had_consumer_ = false, has_listed_bin_ = false, has_dropped_annotations_ = false;
   struct watched_delivery {
     consumer_id by{};  // none: nothing is watched
     sequence at{};

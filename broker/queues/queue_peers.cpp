@@ -25,6 +25,16 @@ std::uint64_t count_of_settled(const std::vector<settlement>& all) noexcept {
   return count;
 }
 
+settled explained(std::vector<settlement> all, const std::string* full_queue) {
+  settled out{std::move(all)};
+  for (auto& one : out.settlements) {
+    if (!one.rejected || full_queue == nullptr) continue;
+    one.is_full = true;
+    out.rejected_by = *full_queue;
+  }
+  return out;
+}
+
 }  // namespace
 
 void queue_peers::watch_all(worker_actor::pointer self) {
@@ -65,7 +75,42 @@ queue_peers::consumer& queue_peers::enter(worker_actor::pointer self, const cons
   entered.request->consumer.group = 0;
   entered.rank = ++last_rank_;
   entered.consuming = true;
+  entered.sent_count = request.consumer.sent_count;
+  if (request.consumer.uses_message_credit()) reported_active_.reset();
+  if (request.report.number != 0) awaiting_report_.push_back(request.consumer.id);
   return entered;
+}
+
+void queue_peers::on_grant(const message_grant& grant) {
+  const auto* to = find(grant.to);
+  if (to == nullptr || !to->request) return;
+  std::erase(awaiting_report_, grant.to);
+  if (grant.report.number != 0) awaiting_report_.push_back(grant.to);
+  to->request->on_grant(grant);
+}
+
+void queue_peers::send_reports(worker_actor::pointer self, const credit_source& source) {
+  std::erase_if(awaiting_report_, [&](consumer_id id) {
+    const auto* to = find(id);
+    if (to == nullptr || !to->request || to->request->report.number == 0) return true;
+    if (to->request->report.drains && !source.finish_drain(id)) return false;
+    const credit_report report{id, to->request->report.number, source.available(id)};
+    self->send(to->of->handle, deliver{{}, nullptr, {report}});
+    to->request->on_reported();
+    return true;
+  });
+}
+
+void queue_peers::report_active(worker_actor::pointer self, consumer_id active) {
+  if (std::exchange(reported_active_, active) == active) return;
+  for (auto& [id, one] : consumers_) {
+    if (!one.consuming || !one.request) continue;
+    const auto& spec = one.request->consumer;
+    const credit_report report{.to = id, .is_active = id == active};
+    if (spec.uses_message_credit() && !spec.browses() &&
+        std::exchange(one.is_active, report.is_active) != report.is_active)
+      self->send(one.of->handle, deliver{{}, nullptr, {report}});
+  }
 }
 
 void queue_peers::salvage(salvaged_state& into) {
@@ -83,6 +128,7 @@ void queue_peers::salvage(salvaged_state& into) {
   }
   for (const auto& [rank, c] : in_order) {
     auto& as = into.consumers.emplace_back(claims::holder{*c->request}).as;
+    as.consumer.sent_count = c->sent_count;
     if (!as.reading || c->last_sent == sequence{}) continue;
     const stream_start next{stream_start::from::offset,
                             c->last_sent.value};  // an offset is a sequence less one
@@ -166,6 +212,7 @@ void queue_peers::send(worker_actor::pointer self, effects& out, queue_stats* fi
     ++*count;
     redelivered += d.redelivered ? 1 : 0;
     touch(*to);
+    ++receiver->sent_count;
     receiver->last_sent = to->deliveries.emplace_back(std::move(d)).at;
   }
   for (const auto& s : out.settlements) {
@@ -179,7 +226,7 @@ void queue_peers::send(worker_actor::pointer self, effects& out, queue_stats* fi
     fault_site("mailbox.sending");
     p->open.settle(p->settlements);
     const bool is_done = p->unsettled != 0 && (p->unsettled -= count_of_settled(p->settlements)) == 0;
-    if (!p->settlements.empty()) self->send(p->handle, settled{std::exchange(p->settlements, {})});
+    if (!p->settlements.empty()) self->send(p->handle, explained(std::exchange(p->settlements, {}), queue_));
     if (is_done && peers_.size() > unwatched_kept_max) peers_.erase(connection_id{p->id});
   }
   if (figures != nullptr && !out.deliveries.empty()) {

@@ -10,8 +10,10 @@
 
 #include <cstddef>
 #include <cstdint>
+#include <functional>
 #include <memory>
 #include <optional>
+#include <string>
 #include <unordered_map>
 #include <vector>
 
@@ -39,6 +41,8 @@ public:
     std::unique_ptr<consume> request{};
     std::uint64_t rank = 0;  // consumers that came later have higher ones
     sequence last_sent{};
+    std::uint64_t sent_count = 0;
+    std::optional<bool> is_active{};  // As it was last reported.
   };
 
   // A new actor watches the connections that its predecessor watched.
@@ -72,6 +76,22 @@ public:
   // consumer or a publisher that is gone are dropped: the mailbox has heard of that, or will. Deliveries count in `figures`.
   void send(worker_actor::pointer self, effects& out, queue_stats* figures = nullptr);
 
+  // The rejections that `send` passes on mean that the queue of this name is full. The name outlives this object.
+  void explain_rejections(const std::string& queue) noexcept { queue_ = &queue; }
+
+  // Records a grant, which the caller also passes to its mailbox.
+  void on_grant(const message_grant& grant);
+  [[nodiscard]] bool owes_reports() const noexcept { return !awaiting_report_.empty(); }
+  struct credit_source {
+    // Cancels the consumer's message credit. Returns false instead if more deliveries will follow soon.
+    std::function<bool(consumer_id)> finish_drain;
+    std::function<std::uint64_t(consumer_id)> available;
+  };
+  // Sends the credit reports that are due. Call it when all deliveries so far are sent.
+  void send_reports(worker_actor::pointer self, const credit_source& source);
+  // Notifies the consumers with message credit that are new, or whose role has changed.
+  void report_active(worker_actor::pointer self, consumer_id active);
+
   // A handler has failed. Sends what was ready to go, rejects all other open publishes, and saves the consumers. The readers
   // of a stream go on after the last message that they were sent.
   void salvage(salvaged_state& into);
@@ -86,6 +106,9 @@ private:
   std::unordered_map<caf::actor_id, peer*> watched_;
   std::unordered_map<consumer_id, consumer> consumers_;
   std::uint64_t last_rank_ = 0;
+  const std::string* queue_ = nullptr;
+  std::vector<consumer_id> awaiting_report_;
+  std::optional<consumer_id> reported_active_;  // nullopt if a consumer with message credit has entered since
 };
 
 }  // namespace posthorn

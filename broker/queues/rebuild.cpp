@@ -48,6 +48,14 @@ void cancel_claimed(const take_over& message) {
   }
 }
 
+void keep_grants(const answer_held& failed, std::vector<claims::holder>& consumers) {
+  for (const auto& grant : failed.message_grants) {
+    for (auto& one : consumers) {
+      if (one.as.consumer.id == grant.to) one.as.on_grant(grant);
+    }
+  }
+}
+
 // Answers a message that the mailbox will not handle, although it is still there.
 void reject_unhandled(queue_port& port, queue_message& message, const std::string& why) {
   std::visit(
@@ -231,6 +239,8 @@ private:
       forget(cancel->consumer);
     } else if (const auto* wish = std::get_if<consume>(&failed); wish != nullptr && wish->from) {
       forget(wish->consumer.id);
+    } else if (const auto* held = std::get_if<answer_held>(&failed)) {
+      keep_grants(*held, consumers);
     }
     return std::visit(
         [](const auto& one) {

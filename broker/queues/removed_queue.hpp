@@ -5,6 +5,7 @@
 #include "broker/queues/repair_command.hpp"
 
 #include <string>
+#include <string_view>
 #include <utility>
 
 namespace posthorn {
@@ -14,6 +15,7 @@ namespace posthorn {
 struct removed_queue {
   const std::string& described;
   bool rejects = false;
+  std::string_view name{};  // Publishers learn it with a rejection; it may be empty.
 
   void operator()(const arrived&) const {}
   void operator()(const change_rules&) const {}
@@ -22,7 +24,7 @@ struct removed_queue {
     message.order->answer(error{errc::unreachable, "there is no " + described});
   }
   void operator()(const publish_batch& message) const {
-    settled answer;
+    settled answer{{}, std::string{name}};
     for (const auto& m : message.messages) {
       answer.settlements.push_back({m.from, m.number, m.number, rejects});
     }

@@ -244,7 +244,20 @@ private:
     }
     fault_site("mailbox.answered", port_.described);
     for (const auto& g : message.grants) log_.grant(g.to, g.bytes);
+    for (const auto& g : message.message_grants) {
+      peers_.on_grant(g);
+      log_.set_sent_max(g.to, g.sent_max);
+    }
     run();
+  }
+
+  void send_reports() {
+    const auto finish_drain = [this](consumer_id id) {
+      if (log_.has_more_for(id)) return false;
+      log_.set_sent_max(id, 0);
+      return true;
+    };
+    peers_.send_reports(self_, {finish_drain, [this](consumer_id id) { return log_.lag_of(id); }});
   }
 
   // --- requests ---
@@ -387,6 +400,7 @@ private:
     // A publisher that gets its confirm may ask the management API next.
     if (!out_.settlements.empty()) publish_counts();
     send_out();
+    if (peers_.owes_reports()) send_reports();
     arm_retention();
     publish_counts();
     if (std::exchange(figures_due_, true)) return;

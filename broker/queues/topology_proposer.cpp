@@ -3,6 +3,7 @@
 #include "base/fault_injection.hpp"
 #include "broker/access_registry.hpp"
 #include "broker/actor_registry.hpp"
+#include "broker/queues/consumer_selection.hpp"
 #include "broker/queues/queue_port.hpp"
 #include "broker/queues/vhost.hpp"
 #include "broker/queues/vhost_topics.hpp"
@@ -26,7 +27,12 @@ std::optional<refusal> enable_selector(topology_command& command, const node_con
   if (binding == nullptr || binding->arguments.find(selector_argument) == std::string::npos)
     return std::nullopt;
   binding->selects = true;
-  if (node.members_support_gateways()) return std::nullopt;
+  if (node.members_support_gateways()) {
+    const auto arguments = decode_arguments(binding->arguments);
+    if (!arguments) return std::nullopt;
+    const auto selector = selector_in(*arguments);
+    return selector && *selector ? check_members_support(node, **selector) : std::nullopt;
+  }
   topology trial{*vhost.snapshot()};
   topology::changes changes;
   if (auto no = trial.on(*binding, changes)) return no;

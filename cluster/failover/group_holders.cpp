@@ -53,13 +53,13 @@ bool group_holders::is_orphan(const call_message& request) const {
 }
 
 void group_holders::answer(const port_ptr& to, answer_held message) {
-  if (message.answers.empty() && message.grants.empty()) return limited_.look_again(*to, lead_.permit());
+  if (message.empty()) return limited_.look_again(*to, lead_.permit());
   std::vector<held_answer> late;
   std::vector<limit_answered> room;
   std::vector<consumer_id> ended;
   for (auto& given : message.answers) {
     const bool erases = !comes_back(given.how) && !to->stream;
-    if (erases) {
+    if (erases || (given.change && !to->stream)) {
       auto& kept = answered_[to->id];
       kept.queue = to;
       kept.answers.add(given);
@@ -67,7 +67,7 @@ void group_holders::answer(const port_ptr& to, answer_held message) {
     auto* one = find(given.holder);
     auto unheld = one != nullptr ? one->messages.answer(given) : std::exchange(given.which, {});
     const bool is_late = erases && !unheld.empty();
-    if (is_late) late.push_back({given.holder, given.how, std::move(unheld)});
+    if (is_late) late.push_back({given.holder, given.how, std::move(unheld), given.change});
     if (one == nullptr) continue;
     auto& by = clients_.at(one->as.from.id());
     by.has_answered = by.has_answered || (erases && !one->as.consumer.is_answered_by_proxy);
@@ -77,6 +77,9 @@ void group_holders::answer(const port_ptr& to, answer_held message) {
   }
   for (const auto& grant : message.grants) {
     if (auto* one = find(grant.to)) one->as.consumer.credit += grant.bytes;
+  }
+  for (const auto& grant : message.message_grants) {
+    if (auto* one = find(grant.to)) one->as.on_grant(grant);
   }
   std::erase_if(message.answers, [](const held_answer& given) { return given.which.empty(); });
   if (!late.empty()) lead_.answer_late(*to, std::move(late));
@@ -174,6 +177,7 @@ void group_holders::on(deliver& message) {
       continue;
     }
     to->as.consumer.credit -= static_cast<std::int64_t>(size);
+    to->as.consumer.sent_count += static_cast<std::uint64_t>(end - first);
     if (to->queue->stream) to->next_offset = offset_of(which.last) + 1;
     if (!to->consumes || to->as.consumer.is_answered_by_proxy) {
       queue = to->queue;
@@ -191,7 +195,15 @@ void group_holders::on(deliver& message) {
     }
   }
   for (auto& [id, one] : by_client) caf::anon_send(one.first, deliver{std::move(one.second), lead_.permit()});
+  for (const auto& report : message.reports) pass_on(report);
   if (queue) answer(queue, std::move(own));
+}
+
+void group_holders::pass_on(const credit_report& report) {
+  auto* to = find(report.to);
+  if (to == nullptr) return;
+  if (report.number == to->as.report.number) to->as.on_reported();
+  caf::anon_send(to->as.from, deliver{{}, lead_.permit(), {report}});
 }
 
 void group_holders::on(const consumer_cancelled& message) {

@@ -81,6 +81,7 @@ private:
   [[nodiscard]] holder* find(consumer_id id);
   holder& enter(const port_ptr& to, const consume& as);
   void share(holder& one, const std::shared_ptr<channel_limit>& limit);
+  void pass_on(const credit_report& report);
   void end_consumer(consumer_id id);
   void return_waiting(consumer_id id);
   void release_if_idle(consumer_id id);

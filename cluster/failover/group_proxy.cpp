@@ -249,19 +249,21 @@ void group_proxy::share_doubt(const reply& told) {
 }
 
 void group_proxy::on_settled(const std::vector<settlement>& all) {
-  std::map<caf::actor_id, std::pair<connection_actor, settled>> by_client;
+  // Rejections are sent for each queue apart, with its name.
+  std::map<std::pair<caf::actor_id, mailbox_id>, std::pair<connection_actor, settled>> by_client;
   for (const auto& one : all) {
-    publishes_.settle(one.first, one.last, one.rejected,
-                      [&](const sender& of, const std::vector<settlement>& told) {
-                        if (!of.client) return;
-                        // A queue that goes while a publish is pending counts as one that has it [amqp 26].
-                        const bool rejected =
-                            one.rejected && (source_of(of.to->id) == id_source::name || !is_deleted(*of.to));
-                        auto& [client, out] = by_client[of.client.id()];
-                        client = of.client;
-                        for (const auto& part : told)
-                          out.settlements.push_back({part.by, part.first, part.last, rejected});
-                      });
+    publishes_.settle(
+        one.first, one.last, one.rejected, [&](const sender& of, const std::vector<settlement>& told) {
+          if (!of.client) return;
+          // A queue that goes while a publish is pending counts as one that has it [amqp 26].
+          const bool rejected =
+              one.rejected && (source_of(of.to->id) == id_source::name || !is_deleted(*of.to));
+          auto& [client, out] = by_client[{of.client.id(), rejected ? of.to->id : mailbox_id{}}];
+          if (rejected) out.rejected_by = of.to->origin->name;
+          client = of.client;
+          for (const auto& part : told)
+            out.settlements.push_back({part.by, part.first, part.last, rejected, one.is_full});
+        });
   }
   for (auto& [id, one] : by_client) caf::anon_send(one.first, std::move(one.second));
 }

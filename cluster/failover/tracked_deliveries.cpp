@@ -46,20 +46,23 @@ std::vector<sequence_range> tracked_deliveries::answer(held_answer& given) {
 }
 
 void kept_answers::add(const held_answer& given) {
-  auto& all = unasked_[given.how];
+  if (given.change) return unasked_.modified.push_back(given);
+  auto& all = unasked_.plain[given.how];
   for (const auto& range : given.which) all.add(range);
 }
 
 bool kept_answers::ask() {
   if (!asked_.empty()) return false;
-  asked_.swap(unasked_);
+  std::swap(asked_, unasked_);
   return true;
 }
 
 std::vector<held_answer> kept_answers::repeat() {
-  for (const auto& [how, which] : std::exchange(asked_, {})) unasked_[how].add(which);
-  std::vector<held_answer> out;
-  for (const auto& [how, which] : unasked_) out.push_back({{}, how, which.ranges()});
+  const auto earlier = std::exchange(asked_, {});
+  for (const auto& [how, which] : earlier.plain) unasked_.plain[how].add(which);
+  unasked_.modified.insert(unasked_.modified.begin(), earlier.modified.begin(), earlier.modified.end());
+  auto out = unasked_.modified;
+  for (const auto& [how, which] : unasked_.plain) out.push_back({{}, how, which.ranges()});
   return out;
 }
 

@@ -36,20 +36,27 @@ private:
   sequence_set held_, lost_;
 };
 
-// The final answers sent to one mailbox that may not be committed yet.
+// The final answers and modifications sent to one mailbox that may not be committed yet.
 class kept_answers {
 public:
   void add(const held_answer& given);
   // Returns true if the caller must now ask the mailbox to report when all answers so far are committed, and
   // false if such a request is already pending.
   [[nodiscard]] bool ask();
-  void on_committed() { asked_.clear(); }
+  void on_committed() { asked_ = {}; }
   // Returns all kept answers, to resend them to a new leader, and forgets any pending request.
   [[nodiscard]] std::vector<held_answer> repeat();
   [[nodiscard]] bool empty() const noexcept { return asked_.empty() && unasked_.empty(); }
 
 private:
-  std::map<outcome, sequence_set> asked_, unasked_;
+  struct answer_set {
+    std::vector<held_answer> modified;  // In order.
+    std::map<outcome, sequence_set> plain;
+
+    [[nodiscard]] bool empty() const noexcept { return modified.empty() && plain.empty(); }
+  };
+
+  answer_set asked_, unasked_;
 };
 
 }  // namespace posthorn::cluster

@@ -40,7 +40,8 @@ void proxies::take(const port_ptr& to, Message& message) {
 }
 
 void proxies::take(const port_ptr& to, publish_batch& message) {
-  if (!way_.network.is_up(*to->remote_home)) return removed_queue{to->described, true}(message);
+  if (!way_.network.is_up(*to->remote_home))
+    return removed_queue{to->described, true, to->origin->name}(message);
   const auto from = message.from;
   const auto& made = call(*to, from, std::move(message));
   if (from) clients_.at(made.client).homes[*to->remote_home].add(std::get<publish_batch>(made.what).messages);
@@ -56,7 +57,7 @@ void proxies::take(const port_ptr& to, arrived& message) {
 }
 
 void proxies::take(const port_ptr& to, answer_held& message) {
-  if (message.answers.empty() && message.grants.empty()) return holders_.look_again(*to);
+  if (message.empty()) return holders_.look_again(*to);
   // After its node was down, a queue may have given the same sequences to other messages.
   std::erase_if(message.answers,
                 [&](const held_answer& answer) { return holders_.find(answer.holder) == nullptr; });

@@ -81,6 +81,7 @@ struct Traffic {
       answer :group {
         answers @7 :List(Answer);
         grants @8 :List(Grant);
+        messageGrants @25 :List(MessageGrant);  # needs protocol 10
       }
       consume @9 :Consumer;
       cancel @10 :UInt64;
@@ -111,8 +112,19 @@ struct Traffic {
   }
   struct Answer {
     holder @0 :UInt64;
-    how @1 :UInt8;  # 0: acknowledged, 1: rejected, 2: returned, 3: discarded, 4: released
+    how @1 :UInt8;  # 0: acknowledged, 1: rejected, 2: returned, 3: discarded, 4: released, 5: unsent
     which @2 :List(Range);
+    change @3 :Modification;  # needs protocol 10, like `unsent`
+  }
+  struct Modification {
+    annotations @0 :Data;
+    due @1 :Int64;  # milliseconds since 1970 by the wall clock
+  }
+  struct MessageGrant {
+    to @0 :UInt64;
+    sentMax @1 :UInt64;
+    report @2 :UInt64;
+    drains @3 :Bool;
   }
   struct Grant {
     to @0 :UInt64;
@@ -132,6 +144,8 @@ struct Traffic {
     selector @10 :Data;
     browseFrom @11 :UInt64;  # 0 unless it is a browser
     link @12 :LinkRequest;  # if it asks for parcels
+    grant @13 :MessageGrant;  # if it uses message credit, which needs protocol 10
+    sentCount @14 :UInt64;
   }
   struct LinkRequest {
     link @0 :UInt64;
@@ -175,6 +189,14 @@ struct Traffic {
     }
     firstOffset @15 :UInt64;
     rank @16 :UInt64;
+    reports @18 :List(CreditReport);  # with `deliver`
+    rejectedBy @19 :Data;  # with `settled`
+  }
+  struct CreditReport {
+    to @0 :UInt64;
+    number @1 :UInt64;
+    available @2 :UInt64;
+    active @3 :Bool;
   }
   struct Delivery {
     message @0 :UInt32;
@@ -190,6 +212,7 @@ struct Traffic {
     first @1 :UInt64;
     last @2 :UInt64;
     rejected @3 :Bool;
+    full @4 :Bool;
   }
 
   struct Parcel {

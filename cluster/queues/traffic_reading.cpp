@@ -57,7 +57,21 @@ private:
     return {message_at(r.getMessage()), {r.getPublisher()}, r.getNumber()};
   }
   held_answer get(Traffic::Answer::Reader r) {
-    return {{r.getHolder()}, up_to(outcome::released, r.getHow()), all<sequence_range>(r.getWhich())};
+    return {{r.getHolder()},
+            up_to(outcome::unsent, r.getHow()),
+            all<sequence_range>(r.getWhich()),
+            r.hasChange() ? get(r.getChange()) : nullptr};
+  }
+  modification_ptr get(Traffic::Modification::Reader r) {
+    if (r.getAnnotations().size() > modification::annotations_size_max)
+      fault_ = "annotations that are too large";
+    return std::make_shared<const modification>(modification{text_of(r.getAnnotations()), r.getDue()});
+  }
+  static message_grant get(Traffic::MessageGrant::Reader r) {
+    return {{r.getTo()}, r.getSentMax(), {r.getReport(), r.getDrains()}};
+  }
+  static credit_report get(Traffic::CreditReport::Reader r) {
+    return {{r.getTo()}, r.getNumber(), r.getAvailable(), r.getActive()};
   }
   static credit_grant get(Traffic::Grant::Reader r) { return {{r.getTo()}, r.getBytes()}; }
   stream_reading get(Traffic::Reading::Reader r) {
@@ -76,7 +90,7 @@ private:
   }
   settlement get(Traffic::Settlement::Reader r) {
     if (r.getLast() < r.getFirst()) fault_ = "a range that ends before it begins";
-    return {{r.getPublisher()}, r.getFirst(), r.getLast(), r.getRejected()};
+    return {{r.getPublisher()}, r.getFirst(), r.getLast(), r.getRejected(), r.getFull()};
   }
   parcel::letter get(Traffic::Letter::Reader r) {
     return {{r.getAt()}, text_of(r.getActor()), message_at(r.getMessage())};
@@ -92,6 +106,8 @@ private:
     if (r.getTimeout() >= 0) out.consumer.timeout = std::chrono::milliseconds{r.getTimeout()};
     out.consumer.is_answered_by_proxy = r.getAnsweredByProxy();
     out.consumer.browse_from = {r.getBrowseFrom()};
+    out.consumer.sent_count = r.getSentCount();
+    if (r.hasGrant()) out.on_grant(get(r.getGrant()));
     if (auto selector = message_selector::parse(text_of(r.getSelector()))) {
       out.consumer.selector = std::move(*selector);
     } else {
@@ -116,7 +132,8 @@ private:
       case Call::ARRIVE: return arrived{{}, all<arrival>(r.getArrive())};
       case Call::ANSWER:
         return answer_held{all<held_answer>(r.getAnswer().getAnswers()),
-                           all<credit_grant>(r.getAnswer().getGrants())};
+                           all<credit_grant>(r.getAnswer().getGrants()),
+                           all<message_grant>(r.getAnswer().getMessageGrants())};
       case Call::CONSUME: return consumer_in(r.getConsume(), token);
       case Call::CANCEL: return cancel_consumer{{}, token, {r.getCancel()}};
       case Call::FETCH:
@@ -139,8 +156,9 @@ private:
     using News = Traffic::News;
     const auto token = r.getToken();
     switch (r.which()) {
-      case News::DELIVER: return deliver{all<delivery>(r.getDeliver())};
-      case News::SETTLED: return settled{all<settlement>(r.getSettled())};
+      case News::DELIVER:
+        return deliver{all<delivery>(r.getDeliver()), nullptr, all<credit_report>(r.getReports())};
+      case News::SETTLED: return settled{all<settlement>(r.getSettled()), text_of(r.getRejectedBy())};
       case News::CANCELLED: {
         // A queue that gets a new port takes back all that is held.
         const auto told = r.getCancelled();

@@ -81,6 +81,22 @@ private:
     to.setHolder(answer.holder.value);
     to.setHow(static_cast<std::uint8_t>(answer.how));
     put_all(to.initWhich(size(answer.which)), answer.which);
+    if (!answer.change) return;
+    auto change = to.initChange();
+    change.setAnnotations(as_data(answer.change->annotations));
+    change.setDue(answer.change->due);
+  }
+  static void put(Traffic::MessageGrant::Builder to, const message_grant& grant) {
+    to.setTo(grant.to.value);
+    to.setSentMax(grant.sent_max);
+    to.setReport(grant.report.number);
+    to.setDrains(grant.report.drains);
+  }
+  static void put(Traffic::CreditReport::Builder to, const credit_report& report) {
+    to.setTo(report.to.value);
+    to.setNumber(report.number);
+    to.setAvailable(report.available);
+    to.setActive(report.is_active);
   }
   static void put(Traffic::Grant::Builder to, const credit_grant& grant) {
     to.setTo(grant.to.value);
@@ -107,6 +123,7 @@ private:
     to.setFirst(one.first);
     to.setLast(one.last);
     to.setRejected(one.rejected);
+    to.setFull(one.is_full);
   }
   void put(Traffic::Letter::Builder to, const parcel::letter& one) {
     to.setMessage(index_of(one.message));
@@ -126,6 +143,7 @@ private:
     auto both = to.initAnswer();
     put_all(both.initAnswers(size(m.answers)), m.answers);
     put_all(both.initGrants(size(m.grants)), m.grants);
+    if (!m.message_grants.empty()) put_all(both.initMessageGrants(size(m.message_grants)), m.message_grants);
   }
   static void put(Call to, const consume& m) {
     auto consumer = to.initConsume();
@@ -140,6 +158,9 @@ private:
     consumer.setAnsweredByProxy(m.consumer.is_answered_by_proxy);
     if (m.consumer.selector) consumer.setSelector(as_data(m.consumer.selector->text()));
     consumer.setBrowseFrom(m.consumer.browse_from.value);
+    consumer.setSentCount(m.consumer.sent_count);
+    if (m.consumer.uses_message_credit())
+      put(consumer.initGrant(), message_grant{m.consumer.id, m.consumer.sent_max, m.report});
     if (m.reading) put(consumer.initReading(), *m.reading);
     if (!m.link) return;
     auto link = consumer.initLink();
@@ -172,8 +193,14 @@ private:
 
   // --- news ---
 
-  void put(News to, const deliver& m) { put_all(to.initDeliver(size(m.deliveries)), m.deliveries); }
-  void put(News to, const settled& m) { put_all(to.initSettled(size(m.settlements)), m.settlements); }
+  void put(News to, const deliver& m) {
+    put_all(to.initDeliver(size(m.deliveries)), m.deliveries);
+    if (!m.reports.empty()) put_all(to.initReports(size(m.reports)), m.reports);
+  }
+  void put(News to, const settled& m) {
+    put_all(to.initSettled(size(m.settlements)), m.settlements);
+    if (!m.rejected_by.empty()) to.setRejectedBy(as_data(m.rejected_by));
+  }
   static void put(News to, const consumer_cancelled& m) {
     auto cancelled = to.initCancelled();
     cancelled.setConsumer(m.consumer.value);
