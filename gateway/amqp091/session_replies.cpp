@@ -18,16 +18,7 @@ bool session::consume_replies(channel& c, const method::basic_consume& m, std::s
   }
   if (!m.no_ack) return refuse_it("reply consumer cannot acknowledge");
   if (c.replies) return refuse_it("reply consumer already set");
-  auto pseudo = std::make_shared<queue_definition>();
-  pseudo->name = reply_queue;
-  channel_holder holder;
-  const auto id = holder.id = node_context::next_id<consumer_id>(server_.node.context().last_consumer);
-  holder.tag = tag;
-  holder.queue = std::move(pseudo);
-  holder.no_ack = holder.consuming = true;
-  holder.window = reply_consumer::under_way_max;
-  c.consumers.emplace(tag, traffic_.add(c, std::move(holder)));
-  c.replies = server_.replies->add(self_, id);
+  c.consumers.emplace(tag, traffic_.find(core_.consume_replies(c, tag))->index);
   if (!m.no_wait) send(c.number, method::basic_consume_ok{tag});
   return true;
 }
@@ -36,9 +27,7 @@ bool session::consume_replies(channel& c, const method::basic_consume& m, std::s
 void session::stop_replies(channel& c) {
   const auto index = traffic_.find(c.replies->id)->index;
   c.consumers.erase(c.holders[index].tag);
-  traffic_.remove(c, index);
-  server_.replies->remove(*c.replies);
-  c.replies.reset();
+  core_.stop_replies(c);
 }
 
 // A client finds out whether somebody waits for its reply by declaring the address as if it were a queue. The answer is one

@@ -21,6 +21,11 @@ const char* login_remark(broker::login verdict) noexcept {
   return verdict == broker::login::overloaded ? ": too many password checks are pending" : "";
 }
 
+bool members_support(const node_context& node, spoken protocol) noexcept {
+  if (protocol == spoken::amqp10 || protocol == spoken::zmtp) return node.members_support_amqp10();
+  return protocol == spoken::amqp || node.members_support_gateways();
+}
+
 std::string without_port(const std::string& peer) { return peer.substr(0, peer.rfind(':')); }
 
 }  // namespace
@@ -89,8 +94,7 @@ std::optional<open_refusal> broker_session::open(open_request request) {
   auto& server = connection_.server();
   if (const auto& why = server.settings.closed_because; !why.empty())
     return open_refusal{kind::unavailable, why};
-  if (const auto& traits = connection_.served().traits;
-      traits.detected_as != spoken::amqp && !node_.members_support_gateways())
+  if (const auto& traits = connection_.served().traits; !members_support(node_, traits.detected_as))
     return open_refusal{kind::unavailable, node_context::needs_upgrade(traits.title).text};
   const auto& name = request.vhost;
   const auto access = server.node.access();
@@ -188,7 +192,9 @@ void broker_session::close_channel(session_channel& c, std::string_view why) {
   }
   if (a.commit && a.commit->channel == &c) a.commit.reset();
   if (c.published.last() != 0) node_.figures.publishers.fetch_sub(1, std::memory_order_relaxed);
+  if (c.replies) stop_replies(c);
   a.traffic.close(c);
+  c.rejections.clear();
   c.reported = c.confirm_base = 0;
   std::erase(a.channels, &c);
 }
@@ -203,11 +209,12 @@ bool broker_session::finish_event(bool yielded) {
   if (queueless_deliveries_ != 0) flush_queueless_deliveries();
   if (!is_open_ || !active_) return false;
   auto& a = *active_;
-  const bool reports = a.has_unreported;
+  bool reports = a.has_unreported;
   while (std::exchange(a.has_unreported, false)) {
     for (std::size_t i = 0; i < a.channels.size(); ++i) report_settled(*a.channels[i]);
   }
   a.traffic.count_in_flight();
+  if (a.awaits_grantable || !a.scheduled_grants.empty()) reports = finish_credit() || reports;
   if (!yielded || a.traffic.is_worth_sending()) send_gathered();
   return reports;
 }

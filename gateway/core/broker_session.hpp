@@ -74,6 +74,9 @@ struct consumer_request {
   std::uint16_t prefetch = 0;  // 0: no limit
   bool no_ack = false, exclusive = false;
   checked check = checked::yes;  // With `no`, the consumer also survives a change of permissions.
+  // The consumer gets only as many messages as `grant` allows, and none at first. It needs no prefetch, and may read a
+  // stream with `no_ack`. A browser always has `no_ack`, and waits for new messages instead of ending.
+  bool uses_credit = false;
 };
 
 using topology_command = decltype(topology_request::command);
@@ -145,6 +148,14 @@ public:
   // Ask this in `on_input` before each publish. False: an alarm, the memory budget, a quota or the lease has stalled the
   // input, so leave the frame unconsumed. True uses up one message of a rate quota.
   [[nodiscard]] bool admit();
+  // For a protocol that grants credit to publishers: returns how many of `wanted` messages it may grant now. That is 0
+  // under an alarm, a blocking quota or backpressure, and `protocol::on_grantable` then follows. It never stalls.
+  [[nodiscard]] std::uint32_t grantable(std::uint32_t wanted);
+  // Returns true while an alarm or a quota blocks publishers.
+  [[nodiscard]] bool is_blocked();
+  // Takes the place of `admit` for a publish within granted credit. It admits the publish while `is_blocked`, so the
+  // protocol has to limit how many bytes it accepts then.
+  [[nodiscard]] bool admit_granted();
   // Reserves memory for a large body that arrives in many chunks. Nothing: the input is stalled.
   [[nodiscard]] std::optional<publish_budget::share> admit_upload(std::size_t size);
   // For a protocol that counts its publishes in the node's budget itself, and has `in_flight` bytes there. True: the input
@@ -207,10 +218,26 @@ public:
   void cancel(consumer_id consumer, reply_handler then);
   // Answers one delivery or, with `multiple`, all of the channel up to it. Returns false if the tag is not outstanding.
   [[nodiscard]] bool answer(session_channel& c, std::uint64_t tag, bool multiple, outcome how);
+  // Answers one delivery, and modifies its message unless `change` is null. The protocol has checked the annotations.
+  [[nodiscard]] bool answer(session_channel& c, std::uint64_t tag, outcome how,
+                            const modification_ptr& change);
+  // Starts the channel's only consumer of direct replies, with `no_ack`. Its address is `c.replies->address`. It ends
+  // within `cancel` or `close_channel`.
+  consumer_id consume_replies(session_channel& c, std::string tag, bool uses_credit = false);
+  // Ends it, and drops the replies that are on their way.
+  void stop_replies(session_channel& c);
   // Counts and traces a message that the holder at `index` has fetched, and returns its tag.
   std::uint64_t enter_fetched(session_channel& c, std::uint32_t index, const delivery& what);
   // Counts and traces a delivery that came from no queue. Traces and the flow map show `source` as its queue.
   void count_delivery(const envelope_ptr& message, std::string_view source);
+
+  // --- message credit: broker_session_credit.cpp ---
+
+  // From now on, `protocol::on_delivery` is called up to `count` times for the consumer. This replaces its earlier
+  // grant, including a report that is still due. It may be called as soon as `consume` has returned.
+  void grant(consumer_id consumer, std::uint32_t count, bool drains = false, bool wants_report = false);
+  // While a channel is paused, each of its consumers gets at most one more window of bytes (queue_traffic.hpp).
+  void pause_deliveries(session_channel& c, bool is_paused);
 
   // --- transactions: broker_session_transaction.cpp ---
   // The protocol owns any number of transactions, each on one channel. It commits or rolls back one before destroying it,
@@ -222,6 +249,9 @@ public:
   // In place of `answer`. Use `multiple` only if the channel has no other transaction.
   [[nodiscard]] static bool hold_answer(transaction& tx, session_channel& c, std::uint64_t tag, bool multiple,
                                         outcome how);
+  // Refuses an unknown tag, and a modification for which transactions have no memory left.
+  [[nodiscard]] std::optional<refusal> hold_answer(transaction& tx, session_channel& c, std::uint64_t tag,
+                                                   outcome how, modification_ptr change);
   // Drops the publishes, and makes the deliveries outstanding again. It also abandons a commit, without its callback.
   void rollback(transaction& tx, session_channel& c);
   // One commit runs at a time, so the protocol stalls its input until `then`, which may destroy `tx`. The publishes take
@@ -275,6 +305,9 @@ private:
   [[nodiscard]] bool waits_for_room(publish_budget& of, std::size_t other_in_flight = 0);
   [[nodiscard]] bool waits_for_quota();
   [[nodiscard]] bool waits_for_queues() const;
+  [[nodiscard]] bool has_little_in_flight(std::size_t other_in_flight) const;
+  void retry_after(std::chrono::nanoseconds delay);
+  void note_rejections(const settled& message);
   void stall_for(std::chrono::nanoseconds delay);
   void set_blocked(std::string_view reason);
   [[nodiscard]] std::variant<const exchange_state*, refusal> exchange_for(session_channel& c,
@@ -297,6 +330,15 @@ private:
   void revoke_consumers();
   void count_answers(session_channel& c, std::size_t count, outcome how);
 
+  [[nodiscard]] bool spend_credit(session_channel& c, std::uint32_t index, const delivery& what);
+  void return_unsent(const delivery& what);
+  void on_consumer_started(consumer_id consumer);
+  void on_credit_report(const credit_report& report);
+  void schedule_grant(const channel_holder& holder);
+  void send_grant(consumer_id consumer);
+  [[nodiscard]] bool finish_credit();
+
+  [[nodiscard]] std::optional<refusal> reserve_held(std::size_t size);
   void count_held(std::int64_t change);
   void continue_commit(bool may_reply = true);
   void commit_publishes(transaction& tx, session_channel& c);

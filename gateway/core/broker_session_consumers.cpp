@@ -16,19 +16,8 @@ namespace posthorn::gateway {
 
 namespace {
 
-struct found_holder {
-  session_channel* channel = nullptr;  // null if the holder or its channel is gone
-  std::uint32_t index = 0;
-
-  explicit operator bool() const noexcept { return channel != nullptr; }
-  channel_holder& operator*() const noexcept { return channel->holders[index]; }
-  channel_holder* operator->() const noexcept { return &channel->holders[index]; }
-};
-
-found_holder find_holder(const queue_traffic& traffic, consumer_id id) {
-  const auto* at = traffic.find(id);
-  return at == nullptr ? found_holder{} : found_holder{static_cast<session_channel*>(at->channel), at->index};
-}
+// The prefetch of a consumer that uses message credit and sets none.
+constexpr std::uint32_t unsettled_max = 1U << 20U;
 
 std::shared_ptr<const stream_reading> reading_of(const field_table& arguments, const node_clock& clock) {
   auto start = stream_start_of(arguments, clock.date());
@@ -37,6 +26,16 @@ std::shared_ptr<const stream_reading> reading_of(const field_table& arguments, c
     start.value = static_cast<std::uint64_t>(std::max<std::int64_t>(0, time));
   }
   return std::make_shared<const stream_reading>(stream_reading{start, stream_filter_of(arguments)});
+}
+
+void use_message_credit(channel_holder& holder) {
+  const auto arguments = decode_table(std::as_bytes(std::span{holder.arguments})).value();
+  const auto* const value = arguments.find(browse_argument);
+  const bool browses = value != nullptr && as_bool(*value).value_or(false);
+  holder.flow = std::make_shared<credit_flow>();
+  holder.flow->is_acked_by_session = holder.no_ack && !browses;
+  holder.flow->gets_copies = browses || holder.tells_offsets;
+  holder.no_ack = holder.no_ack || browses;
 }
 
 // Asks the holder's queue for deliveries. Its arguments have passed `check_consumer`.
@@ -51,6 +50,11 @@ void post_consume(connection& client, const session_channel& c, const channel_ho
   spec.prefetch = holder.no_ack ? 0 : holder.prefetch;
   spec.acknowledges = !holder.no_ack;
   spec.credit = holder.window;
+  if (holder.flow) {
+    spec.sent_max = 0;
+    spec.acknowledges = !holder.no_ack || holder.flow->is_acked_by_session;
+    if (spec.prefetch == 0) spec.prefetch = unsettled_max;
+  }
   const auto wishes = wishes_of(arguments);
   spec.priority = wishes.priority;
   spec.weight = wishes.weight;
@@ -106,6 +110,7 @@ std::optional<refusal> broker_session::check_consumer(const queue_ptr& queue,
   if (const auto wrong = check_consumer_arguments(*arguments, port.described))
     return refusal{invalid, *wrong};
   if (!port.stream) return std::nullopt;
+  if (wanted.uses_credit) return check_stream_reader(*arguments, unsettled_max, true, port.described);
   return check_stream_reader(*arguments, wanted.prefetch, !wanted.no_ack, port.described);
 }
 
@@ -123,11 +128,13 @@ consumer_id broker_session::start_consumer(session_channel& c, const queue_ptr& 
   made.counts = port_of(*queue).is_quorum;
   made.tells_offsets = port_of(*queue).stream != nullptr;
   made.consuming = true;
+  if (wanted.uses_credit) use_message_credit(made);
   made.shares_limit = c.limit != nullptr && session_channel::may_share_limit(made);
   made.window = traffic().next_window();
   const auto index = traffic().add(c, std::move(made));
   const auto token = expect_reply([this, id, then = std::move(then)](reply& told) {
     if (std::holds_alternative<refusal>(told.what)) stop_consuming(id);
+    on_consumer_started(id);
     if (then) then(told);
   });
   post_consume(connection_, c, c.holders[index], /*is_new=*/true, token);
@@ -135,8 +142,34 @@ consumer_id broker_session::start_consumer(session_channel& c, const queue_ptr& 
   return id;
 }
 
+consumer_id broker_session::consume_replies(session_channel& c, std::string tag, bool uses_credit) {
+  expects(!c.replies, "a channel has one consumer of direct replies");
+  auto pseudo = std::make_shared<queue_definition>();
+  pseudo->name = reply_queue;
+  channel_holder made;
+  const auto id = made.id = node_context::next_id<consumer_id>(node_.last_consumer);
+  made.tag = std::move(tag);
+  made.queue = std::move(pseudo);
+  made.no_ack = made.consuming = true;
+  made.window = reply_consumer::under_way_max;
+  if (uses_credit) {
+    made.flow = std::make_shared<credit_flow>();
+    made.flow->is_started = made.flow->gets_copies = true;
+  }
+  traffic().add(c, std::move(made));
+  c.replies = connection_.server().replies->add(connection_.self(), id);
+  return id;
+}
+
+void broker_session::stop_replies(session_channel& c) {
+  traffic().remove(c, traffic().find(c.replies->id)->index);
+  connection_.server().replies->remove(*c.replies);
+  c.replies.reset();
+}
+
 void broker_session::cancel(consumer_id consumer, reply_handler then) {
   const auto holder = find_holder(traffic(), consumer);
+  if (holder && holder->takes_replies()) stop_replies(*holder.channel);
   if (!holder || !holder->consuming) return reply_later(std::move(then));
   const auto token = expect_reply([this, consumer, then = std::move(then)](reply& told) {
     stop_consuming(consumer);
@@ -153,6 +186,11 @@ void broker_session::stop_consuming(consumer_id consumer) {
   if (!holder) return;
   for (const auto& d : a.withheld.take_if([consumer](const delivery& one) { return one.to == consumer; }))
     a.traffic.return_unsent(d);
+  // The proxy of a stream remembers a reader until all its deliveries are answered.
+  if (holder->flow && holder->tells_offsets) {
+    for (auto& waiting = holder->flow->waiting; !waiting.empty(); waiting.pop_front())
+      a.traffic.return_unsent(waiting.front());
+  }
   holder->consuming = false;
   a.traffic.remove_if_idle(*holder.channel, holder.index);
 }
@@ -192,8 +230,13 @@ bool broker_session::enter_again(session_channel& c, channel_holder& holder) {
   holder.queue = *queue;
   if (!holder.consuming || holder.cancels || holder.is_revoked) return false;
   holder.credit_owed = 0;
+  if (holder.flow) {
+    holder.flow->is_started = false;
+    holder.flow->credit.on_restarted();
+  }
   const auto token = expect_reply([this, id = holder.id](const reply& told) {
     if (std::holds_alternative<refusal>(told.what)) end_consumer(id, consumer_end::queue_gone);
+    on_consumer_started(id);
   });
   post_consume(connection_, c, holder, /*is_new=*/false, token);
   return true;
@@ -226,6 +269,16 @@ bool broker_session::answer(session_channel& c, std::uint64_t tag, bool multiple
   return count.has_value();
 }
 
+bool broker_session::answer(session_channel& c, std::uint64_t tag, outcome how,
+                            const modification_ptr& change) {
+  expects(!change || change->annotations.size() <= modification::annotations_size_max,
+          "the protocol limits annotations");
+  return c.delivered.answer(tag, /*multiple=*/false, [&](const delivery_ledger::entry& e) {
+    active_->traffic.answer(c, e, how, change);
+    count_answers(c, 1, how);
+  });
+}
+
 void broker_session::count_answers(session_channel& c, std::size_t count, outcome how) {
   connection_.worker().turn.spend(count / 4);
   if (comes_back(how)) return;
@@ -242,6 +295,7 @@ void broker_session::on(deliver& message) {
                          message.permit->at(node_.now()) != delivery_lease::state::valid)) [[unlikely]]
     return withhold(message);
   send_deliveries(message.deliveries);
+  for (const auto& report : message.reports) on_credit_report(report);
 }
 
 void broker_session::withhold(deliver& message) {
@@ -250,11 +304,12 @@ void broker_session::withhold(deliver& message) {
   // A message that wants no answer has left its queue already, and the readers of a stream take nothing from each other.
   send_deliveries(a.withheld.take_if([&a](const delivery& d) {
     const auto holder = find_holder(a.traffic, d.to);
-    return !holder || holder->no_ack || holder->tells_offsets;
+    return !holder || (holder->flow ? holder->flow->gets_copies : holder->no_ack || holder->tells_offsets);
   }));
   const auto decided = a.withheld.take_decided(node_.now(), connection_.self());
-  for (const auto& d : decided.revoked) a.traffic.return_unsent(d);
+  for (const auto& d : decided.revoked) return_unsent(d);
   send_deliveries(decided.valid);
+  for (const auto& report : decided.reports) on_credit_report(report);
 }
 
 void broker_session::send_deliveries(const std::vector<delivery>& all) {
@@ -273,6 +328,7 @@ void broker_session::send_deliveries(const std::vector<delivery>& all) {
       // Its channel was closed: the queue puts the message back when it hears of that.
       if (holder == nullptr) continue;
     }
+    if (holder->flow && !spend_credit(*to.channel, to.index, d)) continue;
     // A message that needs no acknowledgement has left its queue, so it would be lost if it were not delivered.
     if (holder->is_revoked && !holder->no_ack) [[unlikely]] {
       if (!holder->tells_offsets) a.traffic.return_unsent(d);

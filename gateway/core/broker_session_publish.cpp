@@ -44,6 +44,28 @@ bool broker_session::admit_slowly() {
   return !waits_for_room(node_.publishes) && !waits_for_quota();
 }
 
+bool broker_session::is_blocked() {
+  return !active().alarm.empty() || node_.quotas->blocking_wait(*vhost_->account);
+}
+
+bool broker_session::admit_granted() { return is_blocked() ? !waits_for_lease() : admit(); }
+
+// The end of an alarm and each settlement are events, after which `finish_credit` asks again. Quotas are polled.
+std::uint32_t broker_session::grantable(std::uint32_t wanted) {
+  auto& a = active();
+  const auto quota = node_.quotas->blocking_wait(*vhost_->account);
+  if (quota) retry_after(quota->ask_again_after);
+  const bool exceeds_budget =
+      node_.publishes.is_contended() && a.traffic.in_flight() != 0 && !has_little_in_flight(0);
+  if (quota || !a.alarm.empty() || a.traffic.is_half_full() || exceeds_budget) {
+    a.awaits_grantable = true;
+    return 0;
+  }
+  // A rate quota stalls the input for each publish, so the credit is what passes in a tenth of a second.
+  const auto rate = node_.quotas->rate_of(*vhost_->account);
+  return rate < 0 ? wanted : static_cast<std::uint32_t>(std::min<std::int64_t>(wanted, rate / 10 + 1));
+}
+
 // The whole body is reserved now, so that every upload that has begun can end.
 std::optional<publish_budget::share> broker_session::admit_upload(std::size_t size) {
   if (waits_for_room(node_.uploads)) return std::nullopt;
@@ -71,20 +93,27 @@ bool broker_session::waits_for_quota() {
   return a.quota.has_value();
 }
 
-void broker_session::stall_for(std::chrono::nanoseconds delay) {
+void broker_session::retry_after(std::chrono::nanoseconds delay) {
   if (!std::exchange(is_retry_timed_, true))
     connection_.call_after(delay, [this] { is_retry_timed_ = false; });
+}
+
+void broker_session::stall_for(std::chrono::nanoseconds delay) {
+  retry_after(delay);
   connection_.stall();
+}
+
+// An eighth of the budget is kept for connections with few unsettled publishes, in equal shares, so that they need not
+// wait behind those that publish as fast as they can.
+bool broker_session::has_little_in_flight(std::size_t other_in_flight) const {
+  const auto connections = 1 + connection_.server().connections.load(std::memory_order_relaxed);
+  return active_->traffic.in_flight() + other_in_flight < node_.publishes.max() / 8 / connections;
 }
 
 bool broker_session::waits_for_room(publish_budget& of, std::size_t other_in_flight) {
   auto& a = active();
   if (!of.is_contended() || a.has_room_in == &of) return false;
-  // An eighth of the room is kept for connections that have little on their way, in equal shares, so that they need not
-  // stand behind those who publish as fast as they can.
-  const auto connections = 1 + connection_.server().connections.load(std::memory_order_relaxed);
-  if (&of == &node_.publishes && a.traffic.in_flight() + other_in_flight < of.max() / 8 / connections)
-    return false;
+  if (&of == &node_.publishes && has_little_in_flight(other_in_flight)) return false;
   a.in_line = a.in_line || of.wait([to = connection_.handle(), &a, &of] {
     if (to.target.expired()) return false;
     to.mailbox->post([weak = to.target, &a, &of] {
@@ -121,9 +150,9 @@ void broker_session::on(const alarm_changed& message) {
 
 // An empty reason means that the client is no longer blocked.
 void broker_session::set_blocked(std::string_view reason) {
-  const bool is_blocked = !reason.empty();
-  if (std::exchange(active_->is_told_blocked, is_blocked) == is_blocked) return;
-  if (is_blocked) return connection_.state_machine().on_blocked(reason);
+  const bool blocks = !reason.empty();
+  if (std::exchange(active_->is_told_blocked, blocks) == blocks) return;
+  if (blocks) return connection_.state_machine().on_blocked(reason);
   connection_.state_machine().on_unblocked();
 }
 
@@ -252,12 +281,24 @@ std::uint64_t broker_session::send_publish(session_channel& c, const envelope_pt
 
 void broker_session::on(const settled& message) {
   if (!is_open_ || !active_) return;
+  if (!message.rejected_by.empty()) [[unlikely]]
+    note_rejections(message);
   active_->traffic.settle(message, [this](channel_traffic& c, std::uint64_t count) {
     connection_.worker().turn.spend(1 + count / 4);
     report_settled(static_cast<session_channel&>(c));
   });
   if (active_->commit) [[unlikely]]
     continue_commit();
+}
+
+void broker_session::note_rejections(const settled& message) {
+  for (const auto& one : message.settlements) {
+    auto* const c = static_cast<session_channel*>(active_->traffic.channel_of(one.by));
+    if (!one.rejected || c == nullptr || !c->explains_rejections) continue;
+    const auto last = std::min(one.last, c->published.last());
+    for (auto number = std::max(one.first, c->reported + 1); number <= last; ++number)
+      c->rejections.emplace(number, publish_rejection{message.rejected_by, one.is_full});
+  }
 }
 
 void broker_session::report_settled(session_channel& c) {
@@ -278,6 +319,7 @@ void broker_session::report_settled(session_channel& c) {
     c.timed = {};
   }
   connection_.state_machine().on_settled(c, last, rejected);
+  if (!rejected.empty()) c.rejections.erase(c.rejections.begin(), c.rejections.upper_bound(last));
 }
 
 }  // namespace posthorn::gateway

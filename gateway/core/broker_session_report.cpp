@@ -145,10 +145,11 @@ void broker_session::describe(client_report& to, std::int64_t passed) {
   describe_channels(to, passed);
   if (!active_) return;
   const auto& a = *active_;
-  if (a.alarm_blocks || (a.quota && a.quota->blocks())) {
+  const auto quota = a.awaits_grantable ? node_.quotas->blocking_wait(*vhost_->account) : a.quota;
+  if (a.alarm_blocks || (a.awaits_grantable && !a.alarm.empty()) || (quota && quota->blocks())) {
     to.state = "blocked";
-    if (to.alarm.empty() && a.quota) to.alarm = a.quota->text();
-  } else if (to.alarm.empty() && (a.in_line || a.quota || a.traffic.is_full())) {
+    if (to.alarm.empty() && quota) to.alarm = quota->text();
+  } else if (to.alarm.empty() && (a.in_line || a.quota || a.awaits_grantable || a.traffic.is_full())) {
     to.state = "flow";
   }
 }

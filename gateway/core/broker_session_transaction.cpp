@@ -30,7 +30,14 @@ std::optional<refusal> broker_session::hold(transaction& tx, session_channel& c,
   node_.mark_fan_out(message, c.route.queues.size());
   transaction::publish next{std::move(message), c.route.queues, c.route.replies,
                             c.route.figures,    mandatory,      lease_ == lease_state::held};
-  const auto size = next.size(), held = active_->transactions_size;
+  if (auto no = reserve_held(next.size())) return no;
+  connection_.worker().turn.spend(next.queues.size());
+  tx.add(std::move(next));
+  return std::nullopt;
+}
+
+std::optional<refusal> broker_session::reserve_held(std::size_t size) {
+  const auto held = active_->transactions_size;
   if (held != 0 && held + size > transactions_max) {
     return refusal{refusal::kind::precondition_failed,
                    "the transactions of this connection hold " + std::to_string(held) + " of " +
@@ -45,8 +52,6 @@ std::optional<refusal> broker_session::hold(transaction& tx, session_channel& c,
                        ": commit more often, or set memory.publishes_max higher"};
   }
   count_held(static_cast<std::int64_t>(size));
-  connection_.worker().turn.spend(next.queues.size());
-  tx.add(std::move(next));
   return std::nullopt;
 }
 
@@ -61,6 +66,21 @@ bool broker_session::hold_answer(transaction& tx, session_channel& c, std::uint6
   const auto which = c.delivered.set_aside(tag, multiple);
   if (which) tx.add(transaction::answer{*which, how});
   return which.has_value();
+}
+
+std::optional<refusal> broker_session::hold_answer(transaction& tx, session_channel& c, std::uint64_t tag,
+                                                   outcome how, modification_ptr change) {
+  expects(!change || change->annotations.size() <= modification::annotations_size_max,
+          "the protocol limits annotations");
+  const auto which = c.delivered.set_aside(tag, /*multiple=*/false);
+  if (!which) return refusal{refusal::kind::not_found, "unknown delivery tag " + std::to_string(tag)};
+  transaction::answer next{*which, how, std::move(change)};
+  if (auto no = next.change ? reserve_held(next.size()) : std::nullopt) {
+    c.delivered.reopen_aside(*which);
+    return no;
+  }
+  tx.add(std::move(next));
+  return std::nullopt;
 }
 
 void broker_session::rollback(transaction& tx, session_channel& c) {
@@ -141,13 +161,14 @@ void broker_session::commit_answers(transaction& tx, session_channel& c) {
   while (tx.at() == transaction::step::answering && !slice.is_over()) {
     const auto given = tx.next_answer();
     if (!given) return tx.end_answering([&](const queue_ptr& queue) { await_erased(queue, on_erased); });
+    if (given->change) count_held(-static_cast<std::int64_t>(given->size()));
     std::size_t count = 0;
     c.delivered.answer_aside(given->which, [&](const delivery_ledger::entry& e) {
       ++count;
       const auto& holder = c.holders[e.holder];
       if (holder.is_lost) tx.refuse();
-      if (!comes_back(given->how) && holder.queue->durable) tx.wait_for(holder.queue);
-      active_->traffic.answer(c, e, given->how);
+      if ((!comes_back(given->how) || given->change) && holder.queue->durable) tx.wait_for(holder.queue);
+      active_->traffic.answer(c, e, given->how, given->change);
     });
     slice.spend(1);
     count_answers(c, count, given->how);

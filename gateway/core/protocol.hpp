@@ -84,6 +84,15 @@ public:
   // The consumer gets no more deliveries. Those that it holds can still be answered.
   virtual void on_consumer_ended(session_channel& channel, const channel_holder& consumer,
                                  consumer_end why) = 0;
+  // Responds to the consumer's latest `grant`, if that drains or wants a report. `available` messages wait in the
+  // queue. After a drain, the consumer has got all that its credit allowed, and has no credit left.
+  virtual void on_credit_report(session_channel& /*channel*/, const channel_holder& /*consumer*/,
+                                std::uint64_t /*available*/, bool /*is_drained*/) {}
+  // A consumer that uses credit has joined a queue with a single active consumer, or its role there has changed.
+  virtual void on_consumer_active(session_channel& /*channel*/, const channel_holder& /*consumer*/,
+                                  bool /*is_active*/) {}
+  // `broker_session::grantable` has returned 0, and would now return more.
+  virtual void on_grantable() {}
   // Deliveries that were not acknowledged in time were requeued. For a consumer, `on_consumer_ended` follows.
   virtual void on_ack_timeout(session_channel& /*channel*/, const channel_holder& /*holder*/) {}
   // `broker_session::permissions` has been read again, and may differ.

@@ -105,13 +105,15 @@ std::optional<std::size_t> queue_traffic::answer(channel_traffic& c, std::uint64
   return back.size();
 }
 
-void queue_traffic::answer(channel_traffic& c, const delivery_ledger::entry& e, outcome how) {
+void queue_traffic::answer(channel_traffic& c, const delivery_ledger::entry& e, outcome how,
+                           const modification_ptr& change) {
   auto& holder = c.holders[e.holder];
   --holder.held_count;
   if (holder.shares_limit && c.answered++ == 0) answering_.push_back(c.incarnation);
   auto& answers = parcel_for(holder.queue).answers.answers;
-  if (answers.empty() || answers.back().holder != holder.id || answers.back().how != how) {
-    answers.push_back({holder.id, how, {}});
+  if (answers.empty() || answers.back().holder != holder.id || answers.back().how != how ||
+      answers.back().change != change) {
+    answers.push_back({holder.id, how, {}, change});
   }
   auto& which = answers.back().which;
   if (!which.empty() && which.back().last.value + 1 == e.at.value) {
@@ -128,7 +130,14 @@ void queue_traffic::return_unsent(const delivery& d) {
   auto& holder = to->channel->holders[to->index];
   owe_credit(holder, d.message->footprint());
   ++holder.held_count;
-  answer(*to->channel, {.holder = to->index, .at = d.at}, outcome::released);
+  answer(*to->channel, {.holder = to->index, .at = d.at}, holder.flow ? outcome::unsent : outcome::released);
+}
+
+void queue_traffic::pause(channel_traffic& c, bool is_paused) {
+  if (!std::exchange(c.is_paused, is_paused) || is_paused) return;
+  for (const auto& one : c.holders) {
+    if (one.in_use && one.is_owed_credit()) owed_.push_back(one.id);
+  }
 }
 
 // --- sending ------------------------------------------------------------------------------------------------------
@@ -173,7 +182,7 @@ void queue_traffic::send() {
       p.publishes.write_delay_max = write_delay;
       post(queue, p.publishes);
     }
-    if (!p.answers.answers.empty() || !p.answers.grants.empty()) post(queue, p.answers);
+    if (!p.answers.empty()) post(queue, p.answers);
     p.queue.reset();
   }
   if (!for_others.empty()) {

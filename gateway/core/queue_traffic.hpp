@@ -17,6 +17,7 @@
 #include "broker/queues/channel_limit.hpp"
 #include "broker/queues/publish_budget.hpp"
 #include "broker/queues/queue.hpp"
+#include "gateway/core/consumer_credit.hpp"
 #include "gateway/core/ledgers.hpp"
 #include "mailbox/message/envelope.hpp"
 #include "mailbox/routing/topology.hpp"
@@ -40,6 +41,19 @@ namespace posthorn::gateway {
   return {queue.id.value | std::uint64_t{queue.group != group_id{}} << 63U};
 }
 
+// The state of a consumer that uses message credit: broker_session_credit.cpp.
+struct credit_flow {
+  consumer_credit credit;
+  bool is_started = false;    // Its queue has accepted it.
+  bool is_scheduled = false;  // Its grant is sent at the end of the event.
+  // The client does not acknowledge, so the session does. Until then, a delivery beyond the credit can be requeued.
+  bool is_acked_by_session = false;
+  // Deliveries of streams, browsers and direct replies cannot be requeued, and wait here. Byte credit limits them.
+  bool gets_copies = false, is_sending_waiting = false;
+  ring<delivery> waiting;
+  std::optional<bool> is_active;
+};
+
 // A consumer, or all that a channel fetched from one queue with basic.get.
 struct channel_holder {
   consumer_id id{};
@@ -59,8 +73,9 @@ struct channel_holder {
   std::uint16_t prefetch = 0;
   std::string arguments;  // of a consumer: a field table, encoded without its length
   std::uint32_t held_count = 0;
-  std::int64_t window = 0;       // bytes that may be on their way to the socket
-  std::int64_t credit_owed = 0;  // bytes that were handed to the socket, and not granted again yet
+  std::int64_t window = 0;            // bytes that may be on their way to the socket
+  std::int64_t credit_owed = 0;       // bytes that were handed to the socket, and not granted again yet
+  std::shared_ptr<credit_flow> flow;  // Null unless it uses message credit.
 
   // It waits for direct replies [amqp 56]: its queue is the pseudo queue, which has no port.
   [[nodiscard]] bool takes_replies() const noexcept { return queue->port == nullptr; }
@@ -77,6 +92,7 @@ struct channel_traffic {
   // All consumers of classic queues share this limit. Null: there never was one.
   std::shared_ptr<channel_limit> limit;
   std::uint64_t answered = 0;  // deliveries that count in the limit, which has not heard of the answers yet
+  bool is_paused = false;      // Its consumers get no byte credit.
 };
 
 class queue_traffic {
@@ -120,13 +136,18 @@ public:
     for (const auto& queue : queues) parcel_for(queue).publishes.messages.push_back({message, from, number});
     return number;
   }
+  // Returns null if the publisher's channel is closed.
+  [[nodiscard]] channel_traffic* channel_of(publisher_id publisher) const {
+    const auto found = channels_.find(static_cast<std::uint16_t>(publisher.value & 0xffff));
+    return found == channels_.end() ? nullptr : found->second;
+  }
   // Queues have settled publishes. Calls `on_progress(channel, count)` for each settlement.
   template <class OnProgress>
   void settle(const settled& message, OnProgress&& on_progress) {
     for (const auto& s : message.settlements) {
-      const auto found = channels_.find(static_cast<std::uint16_t>(s.by.value & 0xffff));
-      if (found == channels_.end()) continue;  // the channel is closed, and its bytes were taken off then
-      auto& c = *found->second;
+      auto* const found = channel_of(s.by);
+      if (found == nullptr) continue;  // the channel is closed, and its bytes were taken off then
+      auto& c = *found;
       in_flight_ -= std::min(in_flight_, c.published.settle(s.first, s.last, s.rejected));
       on_progress(c, s.last - s.first + 1);
     }
@@ -134,6 +155,7 @@ public:
   }
   // True from when more than `in_flight_max` is on its way until half of that is settled.
   [[nodiscard]] bool is_full() const noexcept { return is_full_; }
+  [[nodiscard]] bool is_half_full() const noexcept { return in_flight_ > in_flight_max / 2; }
   // Bytes of publishes that some queue has not settled.
   [[nodiscard]] std::size_t in_flight() const noexcept { return in_flight_; }
   // Tells the node's budget what has changed: once for a chunk of input, not for each message.
@@ -176,9 +198,14 @@ public:
   [[nodiscard]] std::optional<std::size_t> answer(channel_traffic& c, std::uint64_t tag, bool multiple,
                                                   outcome how);
   // Gathers the answer to a delivery that has left the ledger.
-  void answer(channel_traffic& c, const delivery_ledger::entry& e, outcome how);
+  void answer(channel_traffic& c, const delivery_ledger::entry& e, outcome how,
+              const modification_ptr& change = {});
   // Gathers the return of a delivery that the client has not got, and of its credit.
   void return_unsent(const delivery& d);
+  void grant(const queue_ptr& queue, const message_grant& what) {
+    parcel_for(queue).answers.message_grants.push_back(what);
+  }
+  void pause(channel_traffic& c, bool is_paused);
 
   // So many bytes for this consumer were handed to the socket.
   void owe_credit(channel_holder& holder, std::size_t bytes) {
@@ -193,7 +220,7 @@ public:
   void grant_credit(GrantReply&& grant_reply) {
     for (const auto id : owed_) {
       const auto* found = find(id);
-      if (found == nullptr) continue;
+      if (found == nullptr || found->channel->is_paused) continue;
       auto& holder = found->channel->holders[found->index];
       const auto bytes = std::exchange(holder.credit_owed, 0);
       if (holder.takes_replies()) [[unlikely]] {

@@ -15,6 +15,20 @@ namespace posthorn::gateway {
 // Tokens from here on are the session's own.
 inline constexpr request_token session_token_min = request_token{1} << 61U;
 
+struct found_holder {
+  session_channel* channel = nullptr;  // null if the holder or its channel is gone
+  std::uint32_t index = 0;
+
+  explicit operator bool() const noexcept { return channel != nullptr; }
+  channel_holder& operator*() const noexcept { return channel->holders[index]; }
+  channel_holder* operator->() const noexcept { return &channel->holders[index]; }
+};
+
+[[nodiscard]] inline found_holder find_holder(const queue_traffic& traffic, consumer_id id) {
+  const auto* at = traffic.find(id);
+  return at == nullptr ? found_holder{} : found_holder{static_cast<session_channel*>(at->channel), at->index};
+}
+
 struct broker_session::activity {
   activity(connection& of, const client_identity& client)
       : traffic{of.id(), {}, client.node.context().publishes}, path{client, publisher_kind::connection} {}
@@ -38,6 +52,9 @@ struct broker_session::activity {
   bool is_told_blocked = false;
   std::optional<quota_wait> quota;
   quota_turn quota_slot;
+  bool awaits_grantable = false;  // `grantable` has returned 0.
+
+  std::vector<consumer_id> scheduled_grants;
 
   std::size_t transactions_size = 0;  // bytes that all transactions hold
   struct commit_state {

@@ -12,6 +12,7 @@
 #include <array>
 #include <cstddef>
 #include <cstdint>
+#include <map>
 #include <optional>
 #include <string>
 
@@ -22,6 +23,11 @@ struct route_cache : publish_route {
   std::uint64_t version = 0;  // The topology's `route_version` for which it holds; 0 if it cannot be reused.
   std::string exchange, routing_key;
   reply_route replies;
+};
+
+struct publish_rejection {
+  std::string queue{};   // Empty if it is not known.
+  bool is_full = false;  // The queue is at its length limit. Otherwise it is unavailable.
 };
 
 struct session_channel : channel_traffic {
@@ -42,7 +48,15 @@ struct session_channel : channel_traffic {
   route_cache route;
   // The exchange that it published to last, with permission; forgotten when permissions change.
   std::optional<std::string> may_publish_to;
-  reply_consumer_ptr replies;  // null unless it consumes direct replies
+  reply_consumer_ptr replies;        // null unless it consumes direct replies
+  bool explains_rejections = false;  // The protocol sets this if it calls `rejection_of`.
+  std::map<std::uint64_t, publish_rejection> rejections;  // By number, until they are reported.
+
+  // Call this in `protocol::on_settled`, for a rejected publish.
+  [[nodiscard]] publish_rejection rejection_of(std::uint64_t publish) const {
+    const auto found = rejections.find(publish);
+    return found == rejections.end() ? publish_rejection{} : found->second;
+  }
 
   void count(node_total what, std::uint64_t more = 1) noexcept {
     passed[static_cast<std::size_t>(what)] += more;

@@ -18,7 +18,7 @@ void transaction::add(publish next) {
 // Answers of one kind to neighbouring deliveries become one. No delivery between them could be set aside later.
 void transaction::add(answer next) {
   if (next.which.empty()) return;
-  if (!answers_.empty() && answers_.back().how == next.how) {
+  if (!answers_.empty() && answers_.back().how == next.how && !answers_.back().change && !next.change) {
     auto& before = answers_.back().which;
     if (next.which.first <= before.last + 1 && before.first <= next.which.last + 1) {
       before.first = std::min(before.first, next.which.first);
@@ -26,7 +26,8 @@ void transaction::add(answer next) {
       return;
     }
   }
-  answers_.push_back(next);
+  size_ += next.size();
+  answers_.push_back(std::move(next));
 }
 
 void transaction::rollback() { *this = {}; }
@@ -59,7 +60,8 @@ void transaction::settle(std::uint64_t answered, std::span<const std::uint64_t> 
 
 std::optional<transaction::answer> transaction::next_answer() {
   if (next_ == answers_.size()) return std::nullopt;
-  return answers_[next_++];
+  size_ -= answers_[next_].size();
+  return std::move(answers_[next_++]);
 }
 
 std::optional<transaction::verdict> transaction::take_verdict() {

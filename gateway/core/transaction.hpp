@@ -50,6 +50,12 @@ public:
   struct answer {
     tag_range which;
     outcome how = outcome::acknowledged;
+    modification_ptr change{};
+
+    // The memory that its modification takes, in bytes.
+    [[nodiscard]] std::size_t size() const noexcept {
+      return change ? sizeof(modification) + change->annotations.size() : 0;
+    }
     friend bool operator==(const answer&, const answer&) = default;
   };
 
@@ -58,7 +64,7 @@ public:
   // --- gathering ---
   void add(publish next);
   void add(answer next);
-  // The memory of the publishes that were not handed out yet, in bytes.
+  // The memory of the publishes and modifications that were not handed out yet, in bytes.
   [[nodiscard]] std::size_t size() const noexcept { return size_; }
   // Publishes and answers that it holds.
   [[nodiscard]] std::size_t publish_count() const noexcept { return publishes_.size(); }

@@ -18,16 +18,18 @@ class withheld_deliveries {
 public:
   struct decided {
     std::vector<delivery> valid, revoked;
+    std::vector<credit_report> reports;  // They follow both.
   };
 
   [[nodiscard]] bool empty() const noexcept { return all_.empty(); }
 
   void add(deliver some) {
-    if (some.deliveries.empty()) return;
+    if (is_empty(some)) return;
     const auto same =
         std::find_if(all_.begin(), all_.end(), [&](const deliver& d) { return d.permit == some.permit; });
     if (same == all_.end()) return all_.push_back(std::move(some));
     append(same->deliveries, some.deliveries);
+    append(same->reports, some.reports);
   }
 
   // Removes and returns the deliveries whose lease is valid or revoked. `self` is woken later for the others.
@@ -37,10 +39,11 @@ public:
       switch (some.permit->at(now)) {
         case delivery_lease::state::valid: append(out.valid, some.deliveries); break;
         case delivery_lease::state::revoked: append(out.revoked, some.deliveries); break;
-        case delivery_lease::state::expired: some.permit->await(self); break;
+        case delivery_lease::state::expired: some.permit->await(self); continue;
       }
+      append(out.reports, some.reports);
     }
-    std::erase_if(all_, [](const deliver& some) { return some.deliveries.empty(); });
+    std::erase_if(all_, is_empty);
     return out;
   }
 
@@ -56,7 +59,11 @@ public:
   }
 
 private:
-  static void append(std::vector<delivery>& to, std::vector<delivery>& from) {
+  static bool is_empty(const deliver& some) noexcept {
+    return some.deliveries.empty() && some.reports.empty();
+  }
+  template <class Item>
+  static void append(std::vector<Item>& to, std::vector<Item>& from) {
     std::move(from.begin(), from.end(), std::back_inserter(to));
     from.clear();
   }
