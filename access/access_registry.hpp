@@ -110,6 +110,8 @@ struct link_author {
   std::string user{};        // Empty for the node's operator, who has no login.
   std::uint64_t random = 0;  // A new number for each command.
   std::int64_t now = 0;      // milliseconds since 1970
+  // False while the cluster has a member that cannot run a shovel with an AMQP 1.0 end.
+  bool may_use_amqp10 = true;
 };
 // A parameter that means nothing here is kept for others who know it.
 struct put_parameter {

@@ -40,6 +40,14 @@ result<access_answer> apply_without_links(access_registry& next, access_command 
   return apply_wholly(next, command, touched);
 }
 
+access_command without_amqp10_shovels(access_command command) {
+  if (auto* put = std::get_if<put_parameter>(&command); put != nullptr && put->author)
+    put->author->may_use_amqp10 = false;
+  if (auto* import = std::get_if<import_definitions>(&command); import != nullptr && import->author)
+    import->author->may_use_amqp10 = false;
+  return command;
+}
+
 }  // namespace
 
 void access_proposer::on(access_request request) {
@@ -92,8 +100,10 @@ std::vector<access_record> access_proposer::try_waiting() {
     waiting_.pop_front();
     const auto& command = one.request.command;
     if (const auto* report = report_in(command)) one.report_before = *report;
-    one.outcome = node_.members_support_links() ? apply_wholly(next, command, touched)
-                                                : apply_without_links(next, command, touched);
+    one.outcome = node_.members_support_amqp10() ? apply_wholly(next, command, touched)
+                  : node_.members_support_links()
+                      ? apply_wholly(next, without_amqp10_shovels(command), touched)
+                      : apply_without_links(next, command, touched);
     // If the next request made the same name anew, the records would not show that anything was deleted.
     if (std::holds_alternative<close_vhost>(command) || std::holds_alternative<remove_user>(command)) break;
   }

@@ -24,6 +24,7 @@ struct link_end_report {
   std::string protocol{}, vhost{};
   bool is_local = false;
   std::optional<std::string> queue{}, exchange{}, exchange_key{};
+  std::optional<std::string> address{};  // of an AMQP 1.0 end
 };
 
 struct link_report {

@@ -43,6 +43,8 @@ struct shovel_end {
   std::optional<std::string> queue{}, exchange{}, exchange_key{};
   field_table queue_arguments{};
   bool is_predeclared = false;
+  // It is set if and only if the protocol is `amqp10`. The end then has no queue or exchange.
+  std::optional<std::string> address{};
 
   friend bool operator==(const shovel_end&, const shovel_end&) = default;
 };
@@ -56,6 +58,10 @@ struct shovel_definition {
   std::optional<std::chrono::seconds> delete_after_duration{};
   basic_properties publish_properties{};  // Those that are set replace the message's.
   bool adds_forward_headers = false, adds_timestamp_header = false;
+  // For an AMQP 1.0 destination. Each entry replaces the message's entry of that name, and is a scalar.
+  field_table properties{}, application_properties{}, message_annotations{};
+
+  [[nodiscard]] bool uses_amqp10() const noexcept { return source.address || destination.address; }
 
   friend bool operator==(const shovel_definition&, const shovel_definition&) = default;
 };

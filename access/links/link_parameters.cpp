@@ -48,19 +48,37 @@ void read_link_options(parameter_reader& in, link_options& out) {
 
 // --- shovels ---
 
+void reject_keys(parameter_reader& in, const std::string& side, const shovel_end& end,
+                 std::initializer_list<const char*> keys) {
+  for (const auto* key : keys) {
+    if (!is_none(in.find(side + key)))
+      in.reject(side + key + " does not apply to the protocol " + end.protocol);
+  }
+}
+
 // `side` is "src-" or "dest-".
 shovel_end read_shovel_end(parameter_reader& in, const std::string& side) {
   shovel_end out;
-  assign_given(out.protocol, in.one_of(side + "protocol", {"amqp091", "local"}));
+  assign_given(out.protocol, in.one_of(side + "protocol", {"amqp091", "amqp10", "local"}));
   in.require(side + "uri");
-  out.uris = in.uris(side + "uri", "/");
+  out.uris = in.uris(side + "uri", "/", out.protocol == "amqp10");
+  assign_given(out.is_predeclared, in.flag(side + "predeclared"));
+  if (out.protocol == "amqp10") {
+    constexpr std::size_t address_size_max = 2048;
+    in.require(side + "address");
+    const auto address = in.name(side + "address", address_size_max);
+    if (address == "") in.reject(side + "address must not be empty");
+    out.address = address.value_or("");
+    reject_keys(in, side, out, {"queue", "queue-args", "exchange", "exchange-key"});
+    return out;
+  }
+  reject_keys(in, side, out, {"address"});
   if (out.protocol == "local") {
     for (auto& uri : out.uris) uri = link_uri{.vhost = uri.vhost, .user = uri.user, .password = uri.password};
   }
   out.queue = in.name(side + "queue");
   out.exchange = in.name(side + "exchange");
   out.exchange_key = in.name(side + "exchange-key");
-  assign_given(out.is_predeclared, in.flag(side + "predeclared"));
   assign_given(out.queue_arguments, in.table(side + "queue-args"));
   if (out.queue && out.exchange) in.reject("Cannot specify '" + side + "exchange' and '" + side + "queue'");
   if (out.queue == "") in.reject(side + "queue must not be empty");
@@ -102,20 +120,59 @@ void read_publish_properties(parameter_reader& shovel, const std::string& key, b
   if (const auto valid = in.finish(); !valid) shovel.reject(key + ": " + valid.error().text);
 }
 
+field_table read_amqp10_properties(parameter_reader& shovel) {
+  field_table out;
+  const auto* value = shovel.find("dest-properties");
+  if (value == nullptr) return out;
+  parameter_reader in{*value};
+  for (const auto* key : {"message_id", "user_id", "to", "subject", "reply_to", "correlation_id",
+                          "content_type", "content_encoding", "group_id", "reply_to_group_id"}) {
+    if (const auto text = in.name(key)) out.add(key, field_value::of_string(*text));
+  }
+  for (const auto* key : {"absolute_expiry_time", "creation_time"}) {
+    if (const auto time = in.number(key, 0)) out.add(key, field_value::of_long(*time));
+  }
+  if (const auto number = in.number("group_sequence", 0, UINT32_MAX))
+    out.add("group_sequence", field_value::of_long(*number));
+  if (const auto valid = in.finish(); !valid) shovel.reject("dest-properties: " + valid.error().text);
+  return out;
+}
+
+field_table read_scalar_entries(parameter_reader& in, const std::string& key, std::string_view prefix) {
+  auto out = in.table(key);
+  if (!out) return {};
+  for (const auto& entry : in.find(key)->get_object()) {
+    if (entry.value().is_structured()) in.reject(key + " must not contain lists or objects");
+    if (!std::string_view{entry.key()}.starts_with(prefix))
+      in.reject("the names in " + key + " must begin with " + std::string{prefix});
+  }
+  return std::move(*out);
+}
+
+void read_amqp10_keys(parameter_reader& in, shovel_definition& out) {
+  const auto& to = out.destination;
+  if (to.address) {
+    out.properties = read_amqp10_properties(in);
+    out.application_properties = read_scalar_entries(in, "dest-application-properties", "");
+    out.message_annotations = read_scalar_entries(in, "dest-message-annotations", "x-");
+    reject_keys(in, "", to, {"publish-properties", "dest-publish-properties"});
+  } else {
+    reject_keys(in, "dest-", to, {"properties", "application-properties", "message-annotations"});
+  }
+  if (!out.source.address) return;
+  reject_keys(in, "src-", out.source, {"consumer-args"});
+  if (out.deletes_after_queue_length)
+    in.reject("an amqp10 source has no queue-length: set src-delete-after to a number of messages");
+  if (!to.address && !to.queue && !to.exchange)
+    in.reject("an amqp10 source needs a dest-queue, dest-exchange or dest-address");
+}
+
 result<link_parameter> parse_shovel(const std::string& name, const json::value& value) {
   parameter_reader in{value};
-  for (const std::string key : {"src-protocol", "dest-protocol"}) {
-    if (const auto* protocol = in.find(key); protocol != nullptr && *protocol == "amqp10")
-      return refused(key + " amqp10 (AMQP 1.0) is not supported: use amqp091 or local");
-  }
-  for (const std::string key : {"src-address", "dest-address", "dest-properties",
-                                "dest-application-properties", "dest-message-annotations"}) {
-    if (!is_none(in.find(key))) in.reject(key + " needs the protocol amqp10, which is not supported");
-  }
   shovel_definition out{.options = {.name = name},
                         .source = read_shovel_end(in, "src-"),
                         .destination = read_shovel_end(in, "dest-")};
-  if (in.find("src-queue") == nullptr && in.find("src-exchange") == nullptr)
+  if (!out.source.address && in.find("src-queue") == nullptr && in.find("src-exchange") == nullptr)
     in.reject("Must specify 'src-exchange' or 'src-queue'");
   assign_given(out.options.consumer_tag, in.name("src-consumer-name"));
   assign_given(out.consumer_arguments, in.table("src-consumer-args"));
@@ -133,6 +190,7 @@ result<link_parameter> parse_shovel(const std::string& name, const json::value& 
     assign_given(out.adds_timestamp_header, in.flag(prefix + "add-timestamp-header"));
     read_publish_properties(in, prefix + "publish-properties", out.publish_properties);
   }
+  read_amqp10_keys(in, out);
   if (out.options.ack_mode == link_ack_mode::no_ack &&
       (out.delete_after_count || out.deletes_after_queue_length))
     in.reject("Cannot specify 'no-ack' and 'delete-after': messages after the last one would be lost");

@@ -28,16 +28,16 @@ bool is_link_host(std::string_view host) {
          });
 }
 
-template <class Duration>
-result<void> read_uri_time(std::string_view name, std::string_view value, std::int64_t least,
-                           std::int64_t most, Duration& out) {
+template <class Number>
+result<void> read_uri_number(std::string_view name, std::string_view value, std::int64_t least,
+                             std::int64_t most, Number& out) {
   std::int64_t number = 0;
   const auto [end, failure] = std::from_chars(value.data(), value.data() + value.size(), number);
   if (failure != std::errc{} || end != value.data() + value.size() || number < least || number > most) {
     return refused(std::string{name} + " must be an integer from " + std::to_string(least) + " to " +
                    std::to_string(most));
   }
-  out = Duration{number};
+  out = static_cast<Number>(number);
   return {};
 }
 
@@ -58,22 +58,52 @@ result<void> read_tls_option(std::string_view name, const std::string& value, li
   return {};
 }
 
+result<void> read_amqp10_option(std::string_view name, const std::string& value, link_uri& out) {
+  if (name == "max_frame_size") return read_uri_number(name, value, 512, 16 << 20, out.frame_size_max);
+  if (name == "idle_time_out") {
+    std::chrono::milliseconds time{};
+    if (auto read = read_uri_number(name, value, 0, std::int64_t{UINT16_MAX} * 1000, time); !read)
+      return read;
+    out.heartbeat = std::chrono::ceil<std::chrono::seconds>(time);
+  } else if (name == "hostname") {
+    constexpr std::string_view prefix = "vhost:";
+    const bool is_vhost = value.starts_with(prefix);
+    auto given = value.substr(is_vhost ? prefix.size() : 0);
+    if (given.empty() || given.size() > uri_name_size_max)
+      return refused("hostname must have 1 to 255 bytes");
+    if (is_vhost) out.vhost = std::move(given);
+    out.hostname = value;
+  } else if (name == "sasl") {
+    out.is_anonymous = value == "anon";
+    out.skips_sasl = value == "none";
+    out.is_external = value == "external";
+    if (value == "plain" && !out.user) return refused("sasl=plain needs a user and a password");
+    if (value != "plain" && !out.is_anonymous && !out.skips_sasl && !out.is_external)
+      return refused("sasl must be plain, external, anon or none");
+  }
+  return {};
+}
+
 // Like RabbitMQ, this ignores unknown options, and those of TLS without amqps.
-result<void> read_uri_option(std::string_view option, link_uri& out) {
+result<void> read_uri_option(std::string_view option, bool is_amqp10, link_uri& out) {
   const auto equals = option.find('=');
   if (equals == std::string_view::npos) return {};
   const auto name = option.substr(0, equals);
   const auto value = percent_decode(option.substr(equals + 1));
   if (!value || value->find('\0') != std::string::npos)
     return refused("an option is not percent-encoded correctly");
-  if (name == "heartbeat") return read_uri_time(name, *value, 0, UINT16_MAX, out.heartbeat);
-  if (name == "connection_timeout") return read_uri_time(name, *value, 1, INT32_MAX, out.connection_timeout);
+  if (name == "heartbeat") return read_uri_number(name, *value, 0, UINT16_MAX, out.heartbeat);
+  if (name == "connection_timeout")
+    return read_uri_number(name, *value, 1, INT32_MAX, out.connection_timeout);
   if (name == "auth_mechanism") {
     if (http::is_same(*value, "external")) {
       out.is_external = true;
     } else if (!http::is_same(*value, "plain") && !http::is_same(*value, "amqplain")) {
       return refused("auth_mechanism must be plain, amqplain or external");
     }
+  }
+  if (is_amqp10) {
+    if (auto read = read_amqp10_option(name, *value, out); !read) return read;
   }
   return out.is_tls ? read_tls_option(name, *value, out) : result<void>{};
 }
@@ -116,7 +146,7 @@ std::string link_uri::shown() const {
   return out;
 }
 
-result<link_uri> parse_link_uri(std::string_view text, std::string_view default_vhost) {
+result<link_uri> parse_link_uri(std::string_view text, std::string_view default_vhost, bool is_amqp10) {
   if (text.size() > uri_size_max)
     return refused("it is longer than " + std::to_string(uri_size_max) + " bytes");
   const auto scheme = url_scheme(text).value_or("");
@@ -133,8 +163,12 @@ result<link_uri> parse_link_uri(std::string_view text, std::string_view default_
   while (at != std::string_view::npos) {
     text.remove_prefix(at + 1);
     at = text.find('&');
-    if (const auto read = read_uri_option(text.substr(0, at), out); !read) return read.error();
+    if (const auto read = read_uri_option(text.substr(0, at), is_amqp10, out); !read) return read.error();
   }
+  if (!out.hostname.empty() && out.hostname != "vhost:" + out.vhost &&
+      (out.is_local() || out.vhost != default_vhost))
+    return refused("hostname needs a URI with a host and without a virtual host");
+  if (out.is_local() && (out.is_anonymous || out.skips_sasl)) return refused("sasl needs a URI with a host");
   if (out.key_file.empty()) out.key_file = out.certificate_file;
   if (out.certificate_file.empty() && !out.key_file.empty()) return refused("keyfile needs certfile");
   return out;

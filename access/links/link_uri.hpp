@@ -23,7 +23,12 @@ struct link_uri {
   std::string password{};
   std::chrono::seconds heartbeat{10};  // 0: none
   std::chrono::milliseconds connection_timeout{10'000};
-  bool is_external = false;  // auth_mechanism=external
+  bool is_external = false;  // auth_mechanism=external, or sasl=external
+
+  // These are read only for AMQP 1.0.
+  bool is_anonymous = false, skips_sasl = false;
+  std::string hostname{};  // For the open frame. "vhost:NAME" also sets `vhost`.
+  std::uint32_t frame_size_max = 128U << 10U;
 
   bool is_tls = false;
   bool verifies_peer = true;
@@ -36,6 +41,7 @@ struct link_uri {
   friend bool operator==(const link_uri&, const link_uri&) = default;
 };
 
-[[nodiscard]] result<link_uri> parse_link_uri(std::string_view text, std::string_view default_vhost = "/");
+[[nodiscard]] result<link_uri> parse_link_uri(std::string_view text, std::string_view default_vhost = "/",
+                                              bool is_amqp10 = false);
 
 }  // namespace posthorn

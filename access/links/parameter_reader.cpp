@@ -24,12 +24,12 @@ void parameter_reader::require(const std::string& key) {
   if (find(key) == nullptr) reject(key + " is missing");
 }
 
-std::optional<std::string> parameter_reader::name(const std::string& key) {
+std::optional<std::string> parameter_reader::name(const std::string& key, std::size_t size_max) {
   const auto* value = find(key);
   if (value == nullptr) return std::nullopt;
-  if (value->is_string() && value->get_string().size() <= UINT8_MAX)
+  if (value->is_string() && value->get_string().size() <= size_max)
     return std::string{std::string_view{value->get_string()}};
-  reject(key + " must be a string of at most 255 bytes");
+  reject(key + " must be a string of at most " + std::to_string(size_max) + " bytes");
   return std::nullopt;
 }
 
@@ -75,7 +75,8 @@ std::optional<field_table> parameter_reader::table(const std::string& key) {
   return std::nullopt;
 }
 
-std::vector<link_uri> parameter_reader::uris(const std::string& key, std::string_view default_vhost) {
+std::vector<link_uri> parameter_reader::uris(const std::string& key, std::string_view default_vhost,
+                                             bool is_amqp10) {
   std::vector<link_uri> out;
   const auto* value = find(key);
   if (value == nullptr) return out;
@@ -85,7 +86,7 @@ std::vector<link_uri> parameter_reader::uris(const std::string& key, std::string
   for (const auto& one : all) {
     if (!one.is_string()) {
       reject(key + " must be a string or a list of strings");
-    } else if (auto uri = parse_link_uri(one.get_string(), default_vhost)) {
+    } else if (auto uri = parse_link_uri(one.get_string(), default_vhost, is_amqp10)) {
       out.push_back(std::move(*uri));
     } else {
       reject(key + " is not a valid URI: " + uri.error().text);

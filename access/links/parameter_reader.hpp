@@ -21,15 +21,14 @@ public:
   const boost::json::value* find(const std::string& key);
   void require(const std::string& key);
 
-  // A string of up to 255 bytes.
-  std::optional<std::string> name(const std::string& key);
+  std::optional<std::string> name(const std::string& key, std::size_t size_max = UINT8_MAX);
   std::optional<std::string> one_of(const std::string& key, std::initializer_list<std::string_view> words);
   std::optional<std::int64_t> number(const std::string& key, std::int64_t least,
                                      std::int64_t most = INT64_MAX);
   std::optional<bool> flag(const std::string& key);
   std::optional<field_table> table(const std::string& key);
   // One URI or a list. The result is empty if the key is missing.
-  std::vector<link_uri> uris(const std::string& key, std::string_view default_vhost);
+  std::vector<link_uri> uris(const std::string& key, std::string_view default_vhost, bool is_amqp10 = false);
 
   void reject(std::string reason);
   // Also rejects every key that was not asked for.

@@ -11,6 +11,7 @@
 #include "broker/queues/target_capacity.hpp"
 #include "broker/schema_log.hpp"
 #include "gateway/link_actor.capnp.h"
+#include "mailbox/message/amqp10_sections.hpp"
 #include "mailbox/message/link_parcel.hpp"
 #include "mailbox/queue/balance.hpp"
 
@@ -44,14 +45,17 @@ std::vector<std::byte> state_of_position(const link_position& at) {
   return {flat.begin(), flat.end()};
 }
 
-// A STOMP consumer gets the native headers, where a user-id would bypass the check of the property.
+// A consumer gets the native metadata, where a user-id would bypass the check of the property.
 envelope_source checked_source(const parcel_message& message) {
   auto source = message.source;
   const std::string_view native{reinterpret_cast<const char*>(source.native.data()), source.native.size()};
   if (source.origin == message_origin::stomp && native.find("user-id") != std::string_view::npos)
     source.native = {};
-  source.text =
-      source.text && is_utf8({reinterpret_cast<const char*>(message.body.data()), message.body.size()});
+  const auto body = amqp10::chars_of(message.body);
+  if (source.origin == message_origin::amqp10 &&
+      !amqp10::is_valid_native(native, body, user_id_of(message.properties)))
+    source.native = {};
+  source.text = source.text && is_utf8(body);
   return source;
 }
 
@@ -121,8 +125,9 @@ private:
     queues_.clear();
     targets_.clear();
     histories_.clear();
-    where_->route(exchange, message.routing_key(), message.properties(), queues_,
-                  {.chance = node_.next_chance(), .histories = &histories_, .is_first = true});
+    where_->route(
+        exchange, message.routing_key(), message.properties(), queues_,
+        {.chance = node_.next_chance(), .histories = &histories_, .is_first = true, .message = &message});
     std::erase_if(queues_, [](const queue_ptr& queue) { return !queue->port; });
     for (const auto& queue : queues_) targets_.push_back(receiving_port(node_, *queue));
     if (queues_.empty() && message.exchange().empty() && node_.actors_vhost.lock() == vhost_)

@@ -11,13 +11,13 @@ using amqp091::any_method;
 using amqp091::encode;
 
 link_client::link_client(link_uri uri, const std::string& role, std::string connection_name)
-    : uri_{std::move(uri)},
-      title_{role + ' ' + uri_.shown()},
-      connection_name_{std::move(connection_name)},
-      out_{amqp091::protocol_header.data(), amqp091::protocol_header.size()} {}
+    : link_end{std::move(uri), role}, connection_name_{std::move(connection_name)} {
+  out_.assign(amqp091::protocol_header.data(), amqp091::protocol_header.size());
+}
 
-void link_client::fail(std::string_view reason) const {
-  throw link_failure{one_line(title_ + ": " + std::string{reason})};
+void link_client::keep_alive(std::chrono::milliseconds silence) {
+  if (uri_.heartbeat.count() != 0 && 2 * silence >= uri_.heartbeat)
+    out_.append(amqp091::heartbeat_frame.data(), amqp091::heartbeat_frame.size());
 }
 
 std::size_t link_client::on_input(std::span<const std::byte> input) {
@@ -114,9 +114,9 @@ void link_client::on_channel_method(std::uint16_t channel, const any_method& wha
     incoming_.exchange = delivered->exchange;
     incoming_.routing_key = delivered->routing_key;
   } else if (const auto* const ack = std::get_if<method::basic_ack>(&what)) {
-    if (on_confirm) on_confirm(ack->delivery_tag, ack->multiple, true);
+    if (on_confirm) on_confirm(ack->multiple ? 0 : ack->delivery_tag, ack->delivery_tag, true);
   } else if (const auto* const nack = std::get_if<method::basic_nack>(&what)) {
-    if (on_confirm) on_confirm(nack->delivery_tag, nack->multiple, false);
+    if (on_confirm) on_confirm(nack->multiple ? 0 : nack->delivery_tag, nack->delivery_tag, false);
   } else if (const auto* const returned = std::get_if<method::basic_return>(&what)) {
     fail("no queue " + in_quotes(returned->routing_key));
   } else if (std::holds_alternative<method::basic_cancel>(what)) {

@@ -51,6 +51,7 @@ field_table shovelled_header(const link_spec& spec, const link_peers& peers) {
   add("src-uri", peers.source.shown());
   add("dest-uri", peers.destination.shown());
   add("src-queue", route.source.queue);
+  add("src-address", route.source.address);
   add("src-exchange", route.source.exchange);
   add("src-exchange-key", route.source.exchange_key);
   add("dest-queue", route.destination.queue);
@@ -82,6 +83,8 @@ message_rewriter::message_rewriter(const link_spec& spec, link_peers peers)
 
 parcel_message message_rewriter::rewrite(parcel_message message, std::int64_t date) {
   const auto& route = spec_.route;
+  if (route.destination.address) return converter_.encode(message, date);
+  if (route.source.address) message = converter_.decode(message, date);
   if (changes_properties_) {
     auto properties = decode_properties(message.properties).value();
     if (replaces_properties_) {

@@ -4,6 +4,7 @@
 // Threads   plain values.
 #pragma once
 
+#include "gateway/links/amqp10_converter.hpp"
 #include "gateway/links/link_spec.hpp"
 #include "mailbox/message/link_parcel.hpp"
 
@@ -22,7 +23,8 @@ public:
   // `spec` outlives it.
   message_rewriter(const link_spec& spec, link_peers peers);
 
-  // The properties of `message` are well-formed. The result is valid until the next call. `date` is in milliseconds.
+  // `message` comes from the source's `link_end`, and the result is for the destination's. It is valid until the
+  // next call. `date` is in milliseconds.
   [[nodiscard]] parcel_message rewrite(parcel_message message, std::int64_t date);
 
 private:
@@ -35,6 +37,7 @@ private:
   bool replaces_properties_, changes_properties_;
   bool keeps_routing_ = !spec_.fixed_queue(peers_.destination).empty();
   std::string properties_;
+  amqp10_converter converter_{spec_};
 };
 
 // Returns the table without its length, as methods and definitions have it.

@@ -22,7 +22,8 @@ std::string hexadecimal_id(std::uint64_t id) {
 }
 
 link_end_report report_of_end(const shovel_end& end, const link_uri& uri) {
-  return {uri.shown(), end.protocol, uri.vhost, uri.is_local(), end.queue, end.exchange, end.exchange_key};
+  return {uri.shown(), end.protocol, uri.vhost,        uri.is_local(),
+          end.queue,   end.exchange, end.exchange_key, end.address};
 }
 
 }  // namespace
@@ -120,27 +121,35 @@ void link_runner::connect() {
   report_.destination = report_of_end(route.destination, to);
   if (!vhost_) throw link_failure{"its virtual host was deleted"};
   connected_at_ = node_.now();
-  link_session::ends clients{open_end(from, "source"), nullptr, nullptr};
+  link_session::ends clients{open_end(from, "source", route.source.address.has_value()), nullptr, nullptr};
   if (goal_ != link_goal::clean_up) {
-    clients.destination = &open_end(to, "destination");
+    clients.destination = &open_end(to, "destination", route.destination.address.has_value());
     if (route.delete_after_count || route.deletes_after_queue_length)
-      clients.counter = &open_end({.vhost = spec_.vhost}, "counter");
+      clients.counter = &dynamic_cast<link_client&>(open_end({.vhost = spec_.vhost}, "counter", false));
   }
   session_.emplace(spec_, clients, goal_, position_);
 }
 
-link_client& link_runner::open_end(const link_uri& uri, const char* role) {
+link_end& link_runner::open_end(const link_uri& uri, const char* role, bool is_amqp10) {
   auto used = uri;
   if (uri.is_local()) used.heartbeat = {};
+  std::unique_ptr<link_end> client;
+  if (is_amqp10) {
+    client = std::make_unique<amqp10_end>(std::move(used), role, spec_);
+  } else {
+    client = std::make_unique<link_client>(std::move(used), role, spec_.connection_name());
+  }
   auto& socket = *sockets_.emplace_back(
-      std::make_shared<link_socket>(shared_.io, link_client{std::move(used), role, spec_.connection_name()},
-                                    std::bind_front(&link_runner::run, this)));
+      std::make_shared<link_socket>(shared_.io, std::move(client), std::bind_front(&link_runner::run, this)));
   if (uri.is_local()) {
     const auto& owner = spec_.route.options.owner;
     std::optional<link_login> login;
     if (!uri.user)
       login = {owner.empty() ? std::string{directory_admin_name} : owner, spec_.fixed_queue(uri)};
-    socket.connect_in_process([&](int other) { shared_.server.serve_in_process(other, login); });
+    socket.connect_in_process([&](int other) {
+      if (!shared_.server.serve_in_process(other, login, is_amqp10 ? "amqp10" : ""))
+        socket.client().fail("this node does not serve its protocol");
+    });
   } else {
     socket.connect();
   }

@@ -46,7 +46,7 @@ private:
   void join_tree();
   void run(const std::function<void()>& work);
   void connect();
-  link_client& open_end(const link_uri& uri, const char* role);
+  link_end& open_end(const link_uri& uri, const char* role, bool is_amqp10);
   void step();
   [[nodiscard]] bool wants_messages(const topology& local) const;
   void disconnect();

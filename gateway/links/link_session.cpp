@@ -32,7 +32,8 @@ link_session::link_session(const link_spec& spec, ends clients, link_goal goal, 
   source_.on_delivery = [this](std::uint64_t tag, const parcel_message& message) {
     if (phase_ == phase::running) transfer_->on_delivery(tag, message, date_);
   };
-  source_.on_cancelled = [this] {
+  if (amqp091_source_ == nullptr) return;
+  amqp091_source_->on_cancelled = [this] {
     if (consumer_ != consumer::cancelling && std::exchange(consumer_, consumer::none) != consumer::ending)
       source_.fail("it cancelled the consumer of queue " + in_quotes(queue_.name) +
                    ", which may be deleted or unavailable");
@@ -47,36 +48,64 @@ void link_session::step(const moment& at) {
   if (phase_ == phase::declaring && is_declared()) start_transfer();
   if (phase_ == phase::running) run(at);
   if (phase_ == phase::releasing) release();
-  if (phase_ == phase::deleting && !source_.has_requests(link_client::control_channel)) phase_ = phase::done;
+  if (phase_ == phase::deleting && !source_.is_declaring()) phase_ = phase::done;
 }
 
 void link_session::declare(const moment& at) {
-  for (const auto* const end : {&source_, clients_.destination, clients_.counter}) {
+  for (const auto* const end : std::array<link_end*, 3>{&source_, clients_.destination, clients_.counter}) {
     if (end != nullptr && !end->is_open()) return;
   }
   phase_ = phase::declaring;
-  may_have_parcel_ = source_.supports_parcels();
+  prepare_source(at);
+  if (clients_.destination == nullptr) return;
+  peers_ = {source_.uri(), clients_.destination->uri(),
+            amqp091_source_ != nullptr ? amqp091_source_->cluster_name() : ""};
+  prepare_destination();
+  if (clients_.counter != nullptr)
+    counter_.emplace(*clients_.counter, counter_id_of(spec_.route, positions_.has_value()));
+}
+
+void link_session::prepare_source(const moment& at) {
+  if (amqp10_source_ != nullptr) {
+    amqp10_source_->attach({amqp10::link_role::receiver, consumer_tag_, spec_.route.source.address.value(),
+                            spec_.route.options.ack_mode == link_ack_mode::no_ack});
+    if (goal_ != link_goal::forward) phase_ = phase::releasing;
+    return;
+  }
+  auto& source = *amqp091_source_;
+  may_have_parcel_ = source.supports_parcels();
   if (goal_ == link_goal::forward) {
-    declare_source(source_, spec_, at.local, queue_);
-    declare_destination(*clients_.destination, spec_);
+    declare_source(source, spec_, at.local, queue_);
   } else if (queue_.name.empty()) {
     phase_ = phase::done;
   } else {
-    inspect_source(source_, queue_, [this] { phase_ = phase::done; });
+    inspect_source(source, queue_, [this] { phase_ = phase::done; });
   }
-  source_.request(link_client::data_channel, method::basic_qos{0, spec_.route.options.prefetch});
-  if (clients_.destination == nullptr) return;
-  peers_ = {source_.uri(), clients_.destination->uri(), source_.cluster_name()};
-  if (source_.supports_parcels() && clients_.destination->supports_parcels() &&
-      spec_.route.options.ack_mode == link_ack_mode::on_confirm)
-    positions_.emplace(*clients_.destination, spec_.id);
-  if (clients_.counter != nullptr)
-    counter_.emplace(*clients_.counter, counter_id_of(spec_.route, is_exactly_once()));
+  source.request(link_client::data_channel, method::basic_qos{0, spec_.route.options.prefetch});
+}
+
+// Opposite an AMQP 1.0 end, a Posthorn end always uses parcels, because they carry the original sections.
+void link_session::prepare_destination() {
+  const bool confirms = spec_.route.options.ack_mode == link_ack_mode::on_confirm;
+  if (const auto& address = spec_.route.destination.address) {
+    dynamic_cast<amqp10_end&>(*clients_.destination)
+        .attach({amqp10::link_role::sender, consumer_tag_, *address, !confirms});
+    takes_parcels_ = may_have_parcel_;
+    return;
+  }
+  auto& destination = dynamic_cast<link_client&>(*clients_.destination);
+  if (goal_ == link_goal::forward) declare_destination(destination, spec_);
+  takes_parcels_ = may_have_parcel_ && destination.supports_parcels() && confirms;
+  if (takes_parcels_ || (amqp10_source_ != nullptr && destination.supports_parcels())) {
+    positions_.emplace(destination, spec_.id);
+  } else if (confirms) {
+    destination.request(link_client::data_channel, method::confirm_select{});
+  }
 }
 
 bool link_session::is_declared() const {
   for (const auto* const end : {&source_, clients_.destination}) {
-    if (end != nullptr && end->has_requests(link_client::control_channel)) return false;
+    if (end != nullptr && end->is_declaring()) return false;
   }
   return (!positions_ || positions_->is_idle()) && (!counter_ || counter_->is_idle());
 }
@@ -95,9 +124,9 @@ void link_session::start_transfer() {
   }
   phase_ = phase::running;
   transfer_ = positions_ ? make_parcel_transfer(spec_, peers_, *positions_)
-                         : make_plain_transfer(spec_, peers_, *clients_.destination);
+                         : make_plain_transfer(spec_, peers_, *clients_.destination, takes_parcels_);
   if (counter_) transfer_->limit_to(std::max(counter_->at().parcel - 1, count_base_) - count_base_);
-  if (spec_.kind == link_kind::federated_exchange) bindings_.emplace(source_, spec_, peers_);
+  if (spec_.kind == link_kind::federated_exchange) bindings_.emplace(*amqp091_source_, spec_, peers_);
 }
 
 bool link_session::is_count_stored() {
@@ -122,25 +151,29 @@ void link_session::run(const moment& at) {
     if (consumer_ == consumer::ending) may_have_parcel_ = true;
     cancel();
   }
-  if (std::exchange(acknowledged_, counts.done_tag) != counts.done_tag &&
-      spec_.route.options.ack_mode != link_ack_mode::no_ack)
+  if (std::exchange(acknowledged_, counts.done_tag) != counts.done_tag && acknowledges())
     source_.acknowledge_up_to(acknowledged_);
 
-  if (!forwards || phase_ != phase::running || source_.has_requests(link_client::control_channel)) return;
+  if (!forwards || phase_ != phase::running || source_.is_declaring()) return;
   if (bindings_) bindings_->follow(at.local);
-  if (source_.has_requests(link_client::control_channel) || source_.has_requests(link_client::data_channel))
-    return;
+  if (source_.awaits_reply()) return;
   has_started_ = true;
-  if (at.now < inspect_at_) return;
+  if (amqp091_source_ == nullptr || at.now < inspect_at_) return;
   inspect_at_ = at.now + inspect_interval;
-  inspect_source(source_, queue_);
+  inspect_source(*amqp091_source_, queue_);
 }
 
 // A parcel must not stay reserved while the link takes none.
 void link_session::steer_consumer(bool wants_messages) {
+  if (amqp10_source_ != nullptr) {
+    const auto wanted =
+        std::min<std::uint64_t>(wants_messages ? spec_.route.options.prefetch : 0, transfer_->remaining());
+    return amqp10_source_->keep_credit(
+        static_cast<std::uint32_t>(wanted - std::min(wanted, transfer_->counts().pending)));
+  }
   if (consumer_ == consumer::taking && !wants_messages) cancel();
   if (consumer_ != consumer::none || transfer_->counts().pending != 0) return;
-  if (may_have_parcel_ && !positions_) return consume(link_request::mode::release);
+  if (may_have_parcel_ && !takes_parcels_) return consume(link_request::mode::release);
   if (wants_messages) return consume(link_request::mode::take);
   if (may_have_parcel_) consume(link_request::mode::drain);
 }
@@ -149,43 +182,47 @@ void link_session::consume(link_request::mode mode) {
   const bool takes = mode == link_request::mode::take;
   auto arguments = spec_.route.consumer_arguments;
   arguments.erase(link_argument);
-  if (positions_ || !takes)
+  if (takes_parcels_ || !takes)
     arguments.set(link_argument,
                   to_field(link_request{spec_.id, mode, position().parcel, position().position}));
   const auto encoded = encoded_arguments(arguments);
-  source_.request(
-      link_client::data_channel,
-      method::basic_consume{.queue = queue_.name,
-                            .consumer_tag = consumer_tag_,
-                            .no_ack = takes && spec_.route.options.ack_mode == link_ack_mode::no_ack,
-                            .arguments = std::as_bytes(std::span{encoded})});
+  amqp091_source_->request(link_client::data_channel,
+                           method::basic_consume{.queue = queue_.name,
+                                                 .consumer_tag = consumer_tag_,
+                                                 .no_ack = takes && !acknowledges(),
+                                                 .arguments = std::as_bytes(std::span{encoded})});
   consumer_ = takes ? consumer::taking : consumer::ending;
-  may_have_parcel_ = takes && positions_;
+  may_have_parcel_ = takes && takes_parcels_;
 }
 
 void link_session::cancel() {
   if (consumer_ == consumer::none || consumer_ == consumer::cancelling) return;
   consumer_ = consumer::cancelling;
-  source_.request(link_client::data_channel, method::basic_cancel{consumer_tag_},
-                  [this](const auto&) { consumer_ = consumer::none; });
+  amqp091_source_->request(link_client::data_channel, method::basic_cancel{consumer_tag_},
+                           [this](const auto&) { consumer_ = consumer::none; });
 }
 
 void link_session::release() {
   if (consumer_ != consumer::none) return;
   if (may_have_parcel_) return consume(link_request::mode::release);
   phase_ = phase::deleting;
+  if (amqp10_source_ != nullptr) {
+    amqp10_source_->requeue();
+    amqp10_source_->detach();
+  }
   if (spec_.deletes_upstream_queue())
-    source_.request(link_client::control_channel, method::queue_delete{0, queue_.name});  // [link 6]
+    amqp091_source_->request(link_client::control_channel, method::queue_delete{0, queue_.name});  // [link 6]
 }
 
 void link_session::close() {
-  if (!source_.is_open() || !transfer_ || positions_) return;
+  if (!source_.is_open() || !transfer_ || takes_parcels_) return;
+  if (amqp10_source_ != nullptr) return amqp10_source_->requeue();
   cancel();
   amqp091::encode(link_client::data_channel, method::basic_nack{0, true, true}, source_.out());
 }
 
 std::string link_session::obstacle() const {
-  for (const auto* const end : {clients_.destination, clients_.counter}) {
+  for (const auto* const end : std::array<link_end*, 2>{clients_.destination, clients_.counter}) {
     if (end != nullptr && !end->blocked_by().empty()) return end->blocked_by();
   }
   if (transfer_) return transfer_->obstacle();

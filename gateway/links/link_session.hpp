@@ -6,6 +6,7 @@
 // Errors    `link_failure`. Only `close` and the reports may be used afterwards.
 #pragma once
 
+#include "gateway/links/amqp10_end.hpp"
 #include "gateway/links/declarations.hpp"
 #include "gateway/links/position_client.hpp"
 #include "gateway/links/transfer.hpp"
@@ -21,9 +22,9 @@ enum class link_goal : std::uint8_t {
 class link_session {
 public:
   struct ends {
-    link_client& source;
-    link_client* destination;  // Null for the goal `clean_up`.
-    link_client* counter;      // A local connection that stores the count of `src-delete-after`; else null.
+    link_end& source;
+    link_end* destination;  // Null for the goal `clean_up`.
+    link_client* counter;   // A local connection that stores the count of `src-delete-after`; else null.
   };
   // The node's state at the time of a step.
   struct moment {
@@ -45,8 +46,9 @@ public:
 
   [[nodiscard]] bool has_started() const noexcept { return has_started_; }
   [[nodiscard]] bool is_done() const noexcept { return phase_ == phase::done; }
-  [[nodiscard]] bool is_exactly_once() const noexcept { return positions_.has_value(); }
+  [[nodiscard]] bool is_exactly_once() const noexcept { return positions_ && takes_parcels_; }
   [[nodiscard]] const link_position& position() const noexcept {
+    if (transfer_ && transfer_->counts().done_at.parcel != 0) return transfer_->counts().done_at;
     return positions_ && positions_->at().epoch != 0 ? positions_->at() : earlier_position_;
   }
   [[nodiscard]] link_transfer::counters counts() const noexcept {
@@ -66,6 +68,8 @@ private:
   enum class consumer : std::uint8_t { none, taking, cancelling, ending };
 
   void declare(const moment& at);
+  void prepare_source(const moment& at);
+  void prepare_destination();
   [[nodiscard]] bool is_declared() const;
   void start_transfer();
   void run(const moment& at);
@@ -74,9 +78,16 @@ private:
   void cancel();
   [[nodiscard]] bool is_count_stored();
   void release();
+  [[nodiscard]] bool acknowledges() const noexcept {
+    return takes_parcels_ || amqp10_source_ != nullptr ||
+           spec_.route.options.ack_mode != link_ack_mode::no_ack;
+  }
 
   const link_spec& spec_;
-  link_client& source_;
+  link_end& source_;
+  // One of these is the source, and the other is null.
+  link_client* const amqp091_source_ = dynamic_cast<link_client*>(&source_);
+  amqp10_end* const amqp10_source_ = dynamic_cast<amqp10_end*>(&source_);
   const ends clients_;
   link_goal goal_;
   const link_position earlier_position_;
@@ -92,7 +103,7 @@ private:
 
   const std::string consumer_tag_;
   consumer consumer_ = consumer::none;
-  bool may_have_parcel_ = false;
+  bool takes_parcels_ = false, may_have_parcel_ = false;
   std::uint64_t acknowledged_ = 0;  // a delivery tag
   std::uint64_t count_base_ = 0;    // what earlier sessions have counted towards `src-delete-after`
 };

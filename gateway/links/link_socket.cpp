@@ -19,13 +19,13 @@ link_socket::completion link_socket::then(const char* what, std::function<void(s
     const auto event = [&] {
       if (!failed) return work(size);
       auto reason = failed == boost::asio::error::eof ? "the peer closed it" : failed.message();
-      if (tls_ && !is_connected_ && client_.uri().verifies_peer) {
+      if (tls_ && !is_connected_ && client_->uri().verifies_peer) {
         if (const auto verdict = SSL_get_verify_result(tls_->native_handle()); verdict != X509_V_OK)
           reason = std::string{"its certificate is not accepted ("} + X509_verify_cert_error_string(verdict) +
                    "): name its CA with ?cacertfile=FILE, and use a host name that it lists";
       }
       shut();
-      client_.fail(std::string{what} + ": " + reason);
+      client_->fail(std::string{what} + ": " + reason);
     };
     if (const auto run = run_) return run(event);
     try {
@@ -38,7 +38,7 @@ link_socket::completion link_socket::then(const char* what, std::function<void(s
 }
 
 void link_socket::connect() {
-  const auto& uri = client_.uri();
+  const auto& uri = client_->uri();
   if (uri.is_tls) prepare_tls();
   const auto found = std::make_shared<tcp::resolver::results_type>();
   auto on_found = then("cannot resolve its name", [this, found](std::size_t) {
@@ -57,7 +57,7 @@ void link_socket::connect() {
 void link_socket::connect_in_process(const std::function<void(int)>& serve) {
   std::array<int, 2> pair{};
   if (::socketpair(AF_UNIX, SOCK_STREAM | SOCK_CLOEXEC, 0, pair.data()) != 0)
-    client_.fail("cannot connect: " + std::generic_category().message(errno));
+    client_->fail("cannot connect: " + std::generic_category().message(errno));
   socket_.assign(tcp::v4(), pair[0]);
   serve(pair[1]);
   is_connected_ = true;
@@ -65,7 +65,7 @@ void link_socket::connect_in_process(const std::function<void(int)>& serve) {
 
 // The files are read for each connection, so renewed certificates need no restart.
 void link_socket::prepare_tls() {
-  const auto& uri = client_.uri();
+  const auto& uri = client_->uri();
   ssl::context context{ssl::context::tls_client};
   auto* const native = context.native_handle();
   SSL_CTX_set_min_proto_version(native, TLS1_2_VERSION);
@@ -76,8 +76,8 @@ void link_socket::prepare_tls() {
     std::error_code ignored;
     if (!file.empty() &&
         (!std::filesystem::is_regular_file(file, ignored) || read(native, file.c_str()) != 1))
-      client_.fail(std::string{"cannot use "} + option + ' ' + in_quotes(file) +
-                   ": it must be a PEM file without a passphrase that every node can read");
+      client_->fail(std::string{"cannot use "} + option + ' ' + in_quotes(file) +
+                    ": it must be a PEM file without a passphrase that every node can read");
   };
   if (uri.verifies_peer && uri.ca_file.empty()) SSL_CTX_set_default_verify_paths(native);
   load("cacertfile", uri.ca_file, SSL_CTX_load_verify_file);
@@ -90,7 +90,7 @@ void link_socket::prepare_tls() {
   const auto& name = uri.server_name.empty() ? uri.host : uri.server_name;
   if (X509_VERIFY_PARAM_set1_ip_asc(SSL_get0_param(session), name.c_str()) == 1) return;
   if (SSL_set1_host(session, name.c_str()) != 1 || SSL_set_tlsext_host_name(session, name.c_str()) != 1)
-    client_.fail("TLS cannot use the host name " + in_quotes(name));
+    client_->fail("TLS cannot use the host name " + in_quotes(name));
 }
 
 void link_socket::on_connected() {
@@ -105,38 +105,35 @@ void link_socket::on_connected() {
 
 void link_socket::step(std::int64_t now, bool may_read) {
   check_timeouts(now, may_read);
-  if (!client_.out().empty() || !writing_.empty()) sent_at_ = now;
+  if (!client_->out().empty() || !writing_.empty()) sent_at_ = now;
   pump(may_read);
 }
 
 void link_socket::check_timeouts(std::int64_t now, bool may_read) {
   constexpr std::int64_t reply_timeout = 60'000;
-  const auto& uri = client_.uri();
+  const auto& uri = client_->uri();
   if (started_at_ == 0) started_at_ = received_at_ = replied_at_ = now;
   if (std::exchange(has_received_, false) || !may_read) received_at_ = now;
-  const bool awaits_reply =
-      may_read && client_.blocked_by().empty() &&
-      (client_.has_requests(link_client::data_channel) || client_.has_requests(link_client::control_channel));
-  if (std::exchange(reply_count_, client_.reply_count()) != client_.reply_count() || !awaits_reply)
+  const bool awaits_reply = may_read && client_->blocked_by().empty() && client_->awaits_reply();
+  if (std::exchange(reply_count_, client_->reply_count()) != client_->reply_count() || !awaits_reply)
     replied_at_ = now;
-  if (now - replied_at_ > reply_timeout) client_.fail("a request timed out after 60 s");
-  if (!client_.is_open()) {
+  if (now - replied_at_ > reply_timeout) client_->fail("a request timed out after 60 s");
+  if (!client_->is_open()) {
     if (now - started_at_ > uri.connection_timeout.count())
-      client_.fail("cannot connect: timed out after " + std::to_string(uri.connection_timeout.count()) +
-                   " ms");
+      client_->fail("cannot connect: timed out after " + std::to_string(uri.connection_timeout.count()) +
+                    " ms");
     return;
   }
   const auto heartbeat = std::chrono::milliseconds{uri.heartbeat}.count();
-  if (heartbeat == 0) return;
-  if (now - received_at_ > 2 * heartbeat) client_.fail("no heartbeat was received for two intervals");
-  if (now - sent_at_ >= heartbeat / 2)
-    client_.out().append(amqp091::heartbeat_frame.data(), amqp091::heartbeat_frame.size());
+  if (heartbeat != 0 && now - received_at_ > 2 * heartbeat)
+    client_->fail("no heartbeat was received for two intervals");
+  client_->keep_alive(std::chrono::milliseconds{now - sent_at_});
 }
 
 void link_socket::pump(bool may_read) {
   if (!is_connected_) return;
-  if (writing_.empty() && !client_.out().empty()) {
-    writing_.swap(client_.out());
+  if (writing_.empty() && !client_->out().empty()) {
+    writing_.swap(client_->out());
     auto done = then("the connection was lost", [this](std::size_t) { std::string{}.swap(writing_); });
     const auto buffer = boost::asio::buffer(writing_);
     // Asio would write 64 KiB at a time.
@@ -146,7 +143,7 @@ void link_socket::pump(bool may_read) {
     tls_ ? boost::asio::async_write(*tls_, buffer, all, std::move(done))
          : boost::asio::async_write(socket_, buffer, all, std::move(done));
   }
-  if (client_.is_closed()) {
+  if (client_->is_closed()) {
     if (writing_.empty()) shut();
   } else if (may_read && !std::exchange(is_reading_, true)) {
     auto done = then("the connection was lost", [this](std::size_t size) { on_read(size); });
@@ -162,7 +159,7 @@ void link_socket::on_read(std::size_t size) {
   has_received_ = true;
   input_size_ += size;
   const bool was_full = input_size_ == input_.size();
-  const auto used = client_.on_input({input_.data(), input_size_});
+  const auto used = client_->on_input({input_.data(), input_size_});
   input_size_ -= used;
   std::memmove(input_.data(), input_.data() + used, input_size_);
   if (was_full && (used == 0 || input_.size() < chunk_size)) input_.resize(2 * input_.size());
@@ -170,7 +167,7 @@ void link_socket::on_read(std::size_t size) {
 
 void link_socket::close() {
   run_ = nullptr;
-  client_.close();
+  client_->close();
   if (!is_connected_) return shut();
   close_timer_.expires_after(std::chrono::seconds{2});
   close_timer_.async_wait([alive = shared_from_this()](const error_code&) { alive->shut(); });

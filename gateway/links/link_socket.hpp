@@ -1,10 +1,10 @@
-// The socket of one end of a link: connecting, TLS, heartbeats and timeouts around a `link_client`.
+// The socket of one end of a link: connecting, TLS, heartbeats and timeouts around a `link_end`.
 //
 // Owns      itself while a handler is pending, so that it can finish the closing handshake alone.
 // Threads   the link thread. Times are in milliseconds.
 #pragma once
 
-#include "gateway/links/link_client.hpp"
+#include "gateway/links/link_end.hpp"
 
 #include <boost/asio/io_context.hpp>
 #include <boost/asio/ip/tcp.hpp>
@@ -17,10 +17,10 @@ class link_socket : public std::enable_shared_from_this<link_socket> {
 public:
   // Runs the work of an event, and catches its exceptions.
   using event_runner = std::function<void(const std::function<void()>&)>;
-  link_socket(boost::asio::io_context& io, link_client speaks, event_runner run)
+  link_socket(boost::asio::io_context& io, std::unique_ptr<link_end> speaks, event_runner run)
       : client_{std::move(speaks)}, run_{std::move(run)}, resolver_{io}, socket_{io}, close_timer_{io} {}
 
-  [[nodiscard]] link_client& client() noexcept { return client_; }
+  [[nodiscard]] link_end& client() noexcept { return *client_; }
 
   // These throw `link_failure`. `connect_in_process` passes the other end of a socket pair to `serve`.
   void connect();
@@ -44,7 +44,7 @@ private:
   void on_read(std::size_t size);
   void shut();
 
-  link_client client_;
+  const std::unique_ptr<link_end> client_;
   event_runner run_;  // Null after `close`.
   boost::asio::ip::tcp::resolver resolver_;
   boost::asio::ip::tcp::socket socket_;

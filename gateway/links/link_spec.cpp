@@ -40,6 +40,11 @@ std::string link_spec::source_queue(const link_uri& at) const {
 bool has_same_source(const link_spec& previous, const link_spec& next) {
   const auto& from = previous.route.source.uris.front();
   const auto& to = next.route.source.uris.front();
+  // The consumer's name is part of the name of an AMQP 1.0 subscription.
+  const auto& address = previous.route.source.address;
+  if (address != next.route.source.address ||
+      (address && previous.route.options.consumer_tag != next.route.options.consumer_tag))
+    return false;
   return from.vhost == to.vhost && previous.source_queue(from) == next.source_queue(to);
 }
 

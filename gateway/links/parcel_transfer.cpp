@@ -12,15 +12,12 @@ public:
       : rewriter_{spec, peers},
         destination_{destination},
         is_mandatory_{spec.route.destination.queue.has_value()},
+        gets_parcels_{!spec.route.source.address},
         total_{destination.at().total} {}
 
   void on_delivery(std::uint64_t tag, const parcel_message& message, std::int64_t date) override {
-    if (message.exchange != parcel_exchange)
-      throw link_failure{"source: a message is too large for a parcel"};
-    const auto parcel = read_parcel(message.body);
-    if (!parcel) throw link_failure{"source: " + parcel.error().text};
-    if (parcel->messages.empty()) throw link_failure{"source: it sent an empty parcel"};
-    const auto id = parcel->head.parcel;
+    const auto parcel = gets_parcels_ ? parcel_in(message) : link_parcel{.messages = {message}};
+    const auto id = parcel.head.parcel;
     if (id >= parcel_id_min && !batches_.empty() && batches_.back().parcel == id) {
       batches_.back().tag = tag;
       return;
@@ -30,7 +27,7 @@ public:
       batches_.emplace_back(batch{.parcel = id})
           .encoded.reserve(message.body.size() + message.body.size() / 8);
     batches_.back().tag = tag;
-    for (const auto& one : parcel->messages) add(one, date);
+    for (const auto& one : parcel.messages) add(one, date);
   }
 
   void step(std::int64_t now) override {
@@ -39,6 +36,7 @@ public:
     for (; !batches_.empty(); batches_.pop_front()) {
       auto& first = batches_.front();
       skip_accepted(first);
+      if (!gets_parcels_ && first.next != 0) counts_.done_tag = first.positions[first.next - 1];
       if (first.next < first.positions.size()) break;
       counts_.done_tag = first.tag;
       counts_.buffered_size -= first.encoded.size();
@@ -101,7 +99,8 @@ private:
   message_rewriter rewriter_;
   position_client& destination_;
   const bool is_mandatory_;
-  std::uint64_t total_;  // the destination's, before the request under way
+  const bool gets_parcels_;  // Otherwise, each message comes alone, and its position is its tag.
+  std::uint64_t total_;      // the destination's, before the request under way
   std::deque<batch> batches_;
   std::size_t sent_count_ = 0, window_ = parcel_count_max;
   std::int64_t retry_at_ = 0, retry_delay_ = 0;

@@ -1,6 +1,7 @@
 #include "gateway/links/transfer.hpp"
 
 #include <algorithm>
+#include <deque>
 
 namespace posthorn::gateway {
 namespace {
@@ -8,34 +9,30 @@ namespace {
 // A rejected message stays here and is published again. Requeueing it could use up its delivery limit [link 7].
 class plain_transfer final : public link_transfer {
 public:
-  plain_transfer(const link_spec& spec, const link_peers& peers, link_client& destination)
+  plain_transfer(const link_spec& spec, const link_peers& peers, link_end& destination, bool gets_parcels)
       : rewriter_{spec, peers},
         destination_{destination},
         confirms_{spec.route.options.ack_mode == link_ack_mode::on_confirm},
         is_mandatory_{spec.route.destination.queue.has_value()},
-        has_other_uris_{spec.route.destination.uris.size() > 1} {
-    if (!confirms_) return;
-    destination_.on_confirm = std::bind_front(&plain_transfer::on_confirm, this);
-    destination_.request(link_client::data_channel, method::confirm_select{});
+        has_other_uris_{spec.route.destination.uris.size() > 1},
+        gets_parcels_{gets_parcels} {
+    if (confirms_) destination_.on_confirm = std::bind_front(&plain_transfer::on_confirm, this);
   }
 
   void on_delivery(std::uint64_t tag, const parcel_message& message, std::int64_t date) override {
-    if (counts_.pending >= remaining()) return;
-    auto& one = items_.emplace_back(item{tag});
-    const auto rewritten = rewriter_.rewrite(message, date);
-    constexpr std::size_t framing_size = 64;
-    one.frames.reserve(rewritten.exchange.size() + rewritten.routing_key.size() +
-                       rewritten.properties.size() + rewritten.body.size() + framing_size);
-    destination_.encode_publish(rewritten, is_mandatory_, one.frames);
-    counts_.buffered_size += one.frames.size();
-    ++counts_.pending;
+    if (gets_parcels_ ? add_all(parcel_in(message), date) : add(message, 0, date))
+      (items_.empty() ? counts_.done_tag : items_.back().tag) = tag;
   }
 
   void step(std::int64_t now) override {
+    constexpr std::int64_t credit_wait_max = 500;
+    if (items_.empty() || destination_.can_publish()) could_publish_at_ = now;
+    lacks_credit_ = now - could_publish_at_ > credit_wait_max;
     if (has_rejected_ && in_flight_.empty()) begin_retry(now);
-    if (!has_rejected_ && now >= retry_at_ && destination_.blocked_by().empty()) send();
+    if (!has_rejected_ && now >= retry_at_) send();
     for (; !items_.empty() && items_.front().is_done; items_.pop_front()) {
-      counts_.done_tag = items_.front().tag;
+      if (items_.front().tag != 0) counts_.done_tag = items_.front().tag;
+      counts_.done_at = {.parcel = items_.front().parcel, .position = items_.front().position};
       counts_.buffered_size -= items_.front().frames.size();
       --counts_.pending;
       ++counts_.forwarded;
@@ -44,16 +41,43 @@ public:
   }
 
   [[nodiscard]] std::string obstacle() const override {
-    return retry_delay_ != 0 ? "the destination rejects messages: a queue there is full or unavailable" : "";
+    if (lacks_credit_) return "the destination grants no credit: it may have an alarm, or be full";
+    return retry_delay_ != 0 ? "the destination rejects messages: " + destination_.rejection() : "";
   }
 
 private:
   static constexpr std::size_t window_max = UINT16_MAX;
   struct item {
-    std::uint64_t tag = 0;
+    std::uint64_t parcel = 0, position = 0;
+    std::uint64_t tag = 0;  // 0 unless it is the last message of its delivery
     std::string frames{};
     bool is_done = false;
   };
+
+  // Both return false if the limit is reached first.
+  bool add_all(const link_parcel& parcel, std::int64_t date) {
+    const auto id = parcel.head.parcel;
+    // A queue sends its parcel again after a failover.
+    const auto known = id >= parcel_id_min && id == last_parcel_ ? last_position_ : 0;
+    return std::ranges::all_of(parcel.messages, [&](const parcel_message& one) {
+      return one.position <= known || add(one, id, date);
+    });
+  }
+
+  bool add(const parcel_message& message, std::uint64_t parcel, std::int64_t date) {
+    if (counts_.pending >= remaining()) return false;
+    last_parcel_ = parcel;
+    last_position_ = message.position;
+    auto& one = items_.emplace_back(item{parcel, message.position});
+    const auto rewritten = rewriter_.rewrite(message, date);
+    constexpr std::size_t framing_size = 64;
+    one.frames.reserve(rewritten.exchange.size() + rewritten.routing_key.size() +
+                       rewritten.properties.size() + rewritten.body.size() + framing_size);
+    destination_.encode_publish(rewritten, is_mandatory_, one.frames);
+    counts_.buffered_size += one.frames.size();
+    ++counts_.pending;
+    return true;
+  }
 
   void send() {
     constexpr std::size_t output_max = std::size_t{1} << 20;
@@ -61,7 +85,8 @@ private:
          ++next_) {
       auto& one = items_[next_];
       if (one.is_done) continue;
-      destination_.out() += one.frames;
+      if (!destination_.can_publish()) break;
+      destination_.publish(one.frames);
       one.is_done = !confirms_;
       if (confirms_) in_flight_.push_back(&one);
     }
@@ -81,11 +106,11 @@ private:
     window_ = 1;
   }
 
-  void on_confirm(std::uint64_t number, bool multiple, bool is_accepted) {
-    if (number < first_number_) return;
-    const auto last = number - first_number_;
+  void on_confirm(std::uint64_t from, std::uint64_t to, bool is_accepted) {
+    if (to < first_number_) return;
+    const auto last = to - first_number_;
     if (last >= in_flight_.size()) destination_.fail("it confirmed a message that was not published");
-    for (auto index = multiple ? 0 : last; index <= last; ++index) {
+    for (auto index = from - std::min(from, first_number_); index <= last; ++index) {
       auto* const one = std::exchange(in_flight_[index], nullptr);
       if (one == nullptr) continue;
       one->is_done = is_accepted;
@@ -97,22 +122,23 @@ private:
   }
 
   message_rewriter rewriter_;
-  link_client& destination_;
-  const bool confirms_, is_mandatory_, has_other_uris_;
-  std::deque<item> items_;       // in the order of their deliveries
-  std::size_t next_ = 0;         // The first of them that is still to be published.
+  link_end& destination_;
+  const bool confirms_, is_mandatory_, has_other_uris_, gets_parcels_;
+  std::uint64_t last_parcel_ = 0, last_position_ = 0;  // of the newest item
+  std::deque<item> items_;                             // in the order of their deliveries
+  std::size_t next_ = 0;                               // The first of them that is still to be published.
   std::deque<item*> in_flight_;  // By publish number, from `first_number_`. Null once it is confirmed.
   std::uint64_t first_number_ = 1;
   std::size_t window_ = window_max;
-  bool has_rejected_ = false;
-  std::int64_t rejected_since_ = 0, retry_at_ = 0, retry_delay_ = 0;
+  bool has_rejected_ = false, lacks_credit_ = false;
+  std::int64_t rejected_since_ = 0, retry_at_ = 0, retry_delay_ = 0, could_publish_at_ = 0;
 };
 
 }  // namespace
 
 std::unique_ptr<link_transfer> make_plain_transfer(const link_spec& spec, const link_peers& peers,
-                                                   link_client& destination) {
-  return std::make_unique<plain_transfer>(spec, peers, destination);
+                                                   link_end& destination, bool gets_parcels) {
+  return std::make_unique<plain_transfer>(spec, peers, destination, gets_parcels);
 }
 
 }  // namespace posthorn::gateway

@@ -9,7 +9,7 @@ namespace posthorn::gateway {
 
 position_client::position_client(link_client& client, std::uint64_t link) : client_{client}, link_{link} {
   client_.on_delivery = [this](std::uint64_t, const parcel_message& message) { on_response(message); };
-  client_.on_confirm = [this](std::uint64_t number, bool, bool is_accepted) {
+  client_.on_confirm = [this](std::uint64_t, std::uint64_t number, bool is_accepted) {
     if (number == number_) confirm_ = is_accepted;
   };
   client_.request(link_client::data_channel, method::confirm_select{});

@@ -4,7 +4,7 @@
 // Limits    the source's prefetch. The owner also stops reading the source while `buffered_size` is large.
 #pragma once
 
-#include "gateway/links/link_client.hpp"
+#include "gateway/links/link_end.hpp"
 #include "gateway/links/link_headers.hpp"
 
 namespace posthorn::gateway {
@@ -27,6 +27,7 @@ public:
     std::uint64_t forwarded = 0, pending = 0;  // messages
     std::size_t buffered_size = 0;
     std::uint64_t done_tag = 0;  // The deliveries up to this one can be acknowledged.
+    link_position done_at{};     // In the source's parcels, if the destination does not store that.
   };
   [[nodiscard]] const counters& counts() const noexcept { return counts_; }
   // It forwards no more than this many messages in all.
@@ -36,6 +37,15 @@ public:
   }
 
 protected:
+  [[nodiscard]] static link_parcel parcel_in(const parcel_message& delivered) {
+    if (delivered.exchange != parcel_exchange)
+      throw link_failure{"source: a message is too large for a parcel"};
+    auto parcel = read_parcel(delivered.body);
+    if (!parcel) throw link_failure{"source: " + parcel.error().text};
+    if (parcel->messages.empty()) throw link_failure{"source: it sent an empty parcel"};
+    return std::move(*parcel);
+  }
+
   counters counts_;
 
 private:
@@ -48,8 +58,9 @@ class position_client;
 // both functions outlive the result.
 [[nodiscard]] std::unique_ptr<link_transfer> make_plain_transfer(const link_spec& spec,
                                                                  const link_peers& peers,
-                                                                 link_client& destination);
-// Exactly once. `destination` had its first response before the source was asked for parcels.
+                                                                 link_end& destination, bool gets_parcels);
+// Exactly once, unless the source speaks AMQP 1.0. `destination` had its first response before the source was
+// asked for parcels.
 [[nodiscard]] std::unique_ptr<link_transfer> make_parcel_transfer(const link_spec& spec,
                                                                   const link_peers& peers,
                                                                   position_client& destination);

@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-"""Checks that each numbered behaviour of MQTT, STOMP, Kafka and links is on its page of the manual, and that a test cites it.
+"""Checks that each numbered behaviour of the protocols in COUNTS is on its page of the manual, and that a test cites it.
 
 A page lists them below a heading with the word "behaviours", as table rows or list items that begin with the number. An
 end-to-end test cites one as [mqtt 7] in its docstring; a unit test or a browser test does so in its name or tags.
@@ -15,8 +15,9 @@ from pathlib import Path
 from behaviours import only_skips
 
 ROOT = Path(__file__).resolve().parents[2]
-COUNTS = {"mqtt": 21, "stomp": 13, "kafka": 27, "link": 10}
-PAGES = {"mqtt": "docs/mqtt.md", "stomp": "docs/stomp.md", "kafka": "docs/kafka.md", "link": "docs/links.md"}
+COUNTS = {"mqtt": 21, "stomp": 13, "kafka": 27, "link": 11, "amqp10": 15, "zmtp": 6}
+PAGES = {"mqtt": "docs/mqtt.md", "stomp": "docs/stomp.md", "kafka": "docs/kafka.md", "link": "docs/links.md",
+         "amqp10": "docs/amqp10.md", "zmtp": "docs/zeromq.md"}
 TESTS = ("tests/e2e/**/*.py", "tests/**/*_test.cpp", "dashboard/tests/browser/*.test.ts")
 
 

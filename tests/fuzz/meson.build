@@ -41,7 +41,9 @@ fuzz_libraries = {
   'shovel': {
     'sources': ['access/links/link_uri.cpp', 'gateway/links/declarations.cpp', 'gateway/links/link_client.cpp',
       'gateway/links/link_headers.cpp', 'gateway/links/link_session.cpp', 'gateway/links/link_spec.cpp',
-      'gateway/links/parcel_transfer.cpp', 'gateway/links/plain_transfer.cpp', 'gateway/links/position_client.cpp'],
+      'gateway/links/parcel_transfer.cpp', 'gateway/links/plain_transfer.cpp', 'gateway/links/position_client.cpp',
+      'gateway/links/amqp10_converter.cpp', 'gateway/links/amqp10_end.cpp'],
+    'codecs': [amqp10_codec_dep],
   },
   'form': {'sources': ['net/http/form.cpp']},
   'page': {'sources': ['persist/lmdb/page_layout.cpp']},
@@ -52,10 +54,12 @@ fuzz_libraries = {
 fuzz_library_of = {'archive_fuzz': 'persist', 'cluster_frame_fuzz': 'consensus', 'definitions_fuzz': 'access',
   'form_fuzz': 'form', 'http_fuzz': 'http', 'link_fuzz': 'links', 'page_fuzz': 'page', 'proxy_fuzz': 'proxy',
   'mqtt_fuzz': 'mqtt', 'mqtt_session_fuzz': 'mqtt', 'shovel_fuzz': 'shovel', 'sasl_fuzz': 'kafka_codec',
-  'kafka_request_fuzz': 'kafka_codec',
+  'kafka_request_fuzz': 'kafka_codec', 'zmtp_fuzz': 'zmtp',
+  'amqp10_address_fuzz': 'amqp10', 'amqp10_flow_fuzz': 'amqp10',
+  'amqp10_frame_fuzz': 'amqp10', 'amqp10_message_fuzz': 'amqp10',
   'stomp_fuzz': 'stomp', 'store_record_fuzz': 'persist', 'websocket_fuzz': 'websocket'}
 
-fuzz_deps = {'mqtt': mqtt_codec_dep, 'stomp': stomp_codec_dep, 'kafka_codec': kafka_codec_dep}
+fuzz_deps = {'amqp10': amqp10_codec_dep, 'mqtt': mqtt_codec_dep, 'stomp': stomp_codec_dep, 'zmtp': zmtp_codec_dep, 'kafka_codec': kafka_codec_dep}
 foreach name, parts : fuzz_libraries
   sources = []
   foreach path : parts['sources']
@@ -64,7 +68,7 @@ foreach name, parts : fuzz_libraries
   foreach path : parts.get('schemas', [])
     sources += fuzz_capnp.process(fuzz_root / path, preserve_path_from: fuzz_root)
   endforeach
-  deps = [mailbox_dep, xxhash_dep, threads_dep]
+  deps = [mailbox_dep, xxhash_dep, threads_dep] + parts.get('codecs', [])
   foreach package : parts.get('packages', [])
     deps += dependency(package, include_type: 'system')
   endforeach

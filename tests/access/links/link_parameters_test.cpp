@@ -99,7 +99,7 @@ TEST_CASE("an error names the key of a link's parameter but not its value [link 
     check_rejected(shovel_component, "dest-publish-properties", value);
   check_rejected(shovel_component, "src-queue", "null");
   check_rejected(shovel_component, "dest-queue", '"' + std::string(256, 'q') + '"');
-  check_rejected(shovel_component, "dest-protocol", R"("amqp10")");
+  check_rejected(shovel_component, "dest-protocol", R"("mqtt")");
   check_rejected(shovel_component, "delete-after", R"(1,"ack-mode":"no-ack")");
   check_rejected(shovel_component, "src-queue-args",
                  R"({"a":)" + std::string(70, '[') + std::string(70, ']') + '}');

@@ -53,9 +53,9 @@ def test_a_link_needs_the_rights_of_its_author(t):
 
 def test_an_imported_link_that_cannot_run_is_kept_and_named(t):
     node = t.node()
-    kept = [{**FILE["parameters"][0], "value": {**SHOVEL, "dest-protocol": "amqp10"}}]
+    kept = [{**FILE["parameters"][0], "value": {**SHOVEL, "dest-protocol": "mqtt"}}]
     said, = ask(node, "POST", "definitions?report=true", {**FILE, "parameters": kept})["warnings"]
-    require("shovel 's' in virtual host '/' will not run: dest-protocol amqp10" in said, said)
+    require("shovel 's' in virtual host '/' will not run: dest-protocol must be" in said, said)
     node.kill()
     node.start()
     equal(activity(node), (False, True))
