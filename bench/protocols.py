@@ -1,7 +1,7 @@
 #!/usr/bin/env python3
-"""Measures MQTT and STOMP against Mosquitto and RabbitMQ.
+"""Measures MQTT, STOMP and AMQP 1.0 against Mosquitto and RabbitMQ, and ZeroMQ alone.
 
-    bench/run.py protocols --posthornd PATH --bench PATH [--mosquitto COMMAND] [--rabbitmq-mqtt PORT --rabbitmq-stomp PORT]
+    bench/run.py protocols --posthornd PATH --bench PATH [--mosquitto COMMAND] [--rabbitmq-{mqtt,stomp,amqp10} PORT]
 
 Posthorn and Mosquitto are started for each run. RabbitMQ must be running on 127.0.0.1, with the user guest.
 The two sides alternate, and each figure is the median of the rounds.
@@ -25,8 +25,8 @@ Sample = dict[str, float]  # The first entry is the one that is compared.
 @dataclasses.dataclass(frozen=True)
 class Case:
     scheme: str
-    peer: str
-    target: float  # how many times better than the peer
+    peer: str  # empty if there is none
+    target: float  # how many times better than the peer; 0 if there is none
     options: str
     is_idle: bool = False
 
@@ -36,6 +36,9 @@ CASES = {
     "mqtt-qos0-fan-out": Case("mqtt", MOSQUITTO, 1, f"{QOS_0} --consumers 50 --size 100"),
     "mqtt-qos1-persistent": Case("mqtt", RABBITMQ, 5, "--producers 10 --consumers 10 --queues 10 --confirm 100 --prefetch 100 --size 100"),
     "stomp-receipts": Case("stomp", RABBITMQ, 5, "--size 1024"),
+    "amqp10-settled": Case("amqp10", RABBITMQ, 10, "--size 1024"),
+    "amqp10-no-consumer": Case("amqp10", RABBITMQ, 0, "--size 1024 --consumers 0"),
+    "zmtp-confirms": Case("zmtp", "", 0, "--size 1024"),
     "mqtt-idle": Case("mqtt", MOSQUITTO, 1, f"{QOS_0} --producers 0 --consumers 0", is_idle=True),
 }
 
@@ -50,6 +53,9 @@ def running(chosen: argparse.Namespace, case: Case, side: str) -> Iterator[tuple
         # Without a configuration file, Mosquitto 2 listens on loopback only. It logs each connection to standard error.
         quietly = ["sh", "-c", 'exec "$@" 2>/dev/null', "sh", *shlex.split(chosen.mosquitto)]
         with launcher.other_program(lambda free, _: [*quietly, "-p", free]) as broker:
+            yield broker.node.port, broker
+    elif case.scheme == "amqp10":
+        with launcher.standalone(chosen.posthornd, chosen.bench) as broker:
             yield broker.node.port, broker
     else:
         port = launcher.free_port()
@@ -70,10 +76,13 @@ def measure(chosen: argparse.Namespace, case: Case, side: str) -> Sample:
         before = broker.cpu()
         report = json.loads(run("--seconds", chosen.seconds))
         consumed = report["total"]["consumed"]
-        sample = {"deliveries/s": report["per_second"]["consumed"], "confirms/s": report["per_second"]["confirmed"],
-                  "% dropped": 100 * report["missing"] / (consumed + report["missing"])}
+        sample = {"confirms/s": report["per_second"]["confirmed"]}
+        if consumed:
+            sample = {"deliveries/s": report["per_second"]["consumed"], **sample,
+                      "% dropped": 100 * report["missing"] / (consumed + report["missing"])}
         if broker.pids:
-            sample["ns of CPU per delivery"] = 1000 * (broker.cpu_at_rest() - before) / consumed
+            unit = "ns of CPU per delivery" if consumed else "ns of CPU per publish"
+            sample[unit] = 1000 * (broker.cpu_at_rest() - before) / (consumed or report["total"]["published"])
         return sample
 
 
@@ -82,7 +91,7 @@ def described(sample: Sample) -> str:
 
 
 def compare(chosen: argparse.Namespace, name: str, case: Case) -> str:
-    has_peer = chosen.mosquitto if case.peer == MOSQUITTO else getattr(chosen, f"rabbitmq_{case.scheme}")
+    has_peer = chosen.mosquitto if case.peer == MOSQUITTO else getattr(chosen, f"rabbitmq_{case.scheme}", None)
     samples: dict[str, list[Sample]] = {OWN: [], case.peer: []} if has_peer else {OWN: []}
     for number in range(chosen.rounds):
         for side in reversed(samples) if number % 2 else samples:
@@ -93,7 +102,8 @@ def compare(chosen: argparse.Namespace, name: str, case: Case) -> str:
     if has_peer:
         own, other = (max(1.0, next(iter(sample.values()))) for sample in medians.values())
         ratio = other / own if case.is_idle else own / other
-        lines.append(f"  {ratio:.2f} times as good; the target of {case.target:g} is {'met' if ratio >= case.target else 'MISSED'}")
+        verdict = f"; the target of {case.target:g} is {'met' if ratio >= case.target else 'MISSED'}" if case.target else ""
+        lines.append(f"  {ratio:.2f} times as good{verdict}")
     return "\n".join(lines)
 
 
@@ -105,17 +115,18 @@ def main() -> None:
     add("--mosquitto", metavar="COMMAND", help="starts Mosquitto 2 in the foreground; `-p PORT` is appended")
     add("--rabbitmq-mqtt", type=int, metavar="PORT")
     add("--rabbitmq-stomp", type=int, metavar="PORT")
+    add("--rabbitmq-amqp10", type=int, metavar="PORT")
     add("--rabbitmq-pid", type=int, metavar="PID", help="to measure its CPU time")
     add("--rounds", type=int, default=3, help="runs of each case and side (default: 3)")
     add("--seconds", type=float, default=3, help="length of a timed run (default: 3)")
     add("--connections", type=int, default=15_000, help="idle connections (default: 15000)")
-    add("--only", default="", metavar="TEXT", help=f"cases with this in their names: {', '.join(CASES)}")
+    add("--only", default="", metavar="TEXT,...", help=f"cases with one of these in their names: {', '.join(CASES)}")
     chosen = parser.parse_args()
     launcher.raise_file_limit()
     has_failed = False
     for name, case in CASES.items():
         try:
-            if chosen.only in name:
+            if any(part in name for part in chosen.only.split(",")):
                 print(compare(chosen, name, case), flush=True)
         except subprocess.SubprocessError as error:
             print(f"{name} FAILED: {error}", flush=True)

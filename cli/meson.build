@@ -23,8 +23,9 @@ cli = static_library('cli',
   'migrate/backlog.cpp', 'migrate/link_setup.cpp', 'migrate/migrate.cpp', 'migrate/plan.cpp', 'migrate/plan_checks.cpp',
   'migrate/record.cpp', 'migrate/report.cpp', 'migrate/snapshot.cpp', 'migrate/source_address.cpp', 'migrate/source_broker.cpp',
   'migrate/steps.cpp', 'migrate/target_broker.cpp',
-  'commands/consumer_groups.cpp', 'commands/stats_table.cpp', 'commands/topics.cpp',
-  include_directories: root_inc, dependencies: [node_base_dep, amqp_client_dep, mqtt_codec_dep, stomp_codec_dep, cli11_dep, toml_dep, spdlog_dep],
+  'commands/consumer_groups.cpp', 'commands/stats_table.cpp', 'commands/topics.cpp', 'bench/amqp10_client.cpp', 'bench/zmtp_client.cpp',
+  include_directories: root_inc, dependencies: [node_base_dep, amqp_client_dep, mqtt_codec_dep, stomp_codec_dep, amqp10_codec_dep, zmtp_codec_dep,
+    cli11_dep, toml_dep, spdlog_dep],
   override_options: cold_code, cpp_pch: command_pch)
 cli_dep = declare_dependency(link_with: cli, include_directories: root_inc, dependencies: [node_base_dep, amqp_client_dep])
 

@@ -1,4 +1,4 @@
-// posthorn bench: loads a broker, any that speaks AMQP 0-9-1, MQTT or STOMP, and tells how fast it was. Ends with 1 when a
+// posthorn bench: loads a broker, any that speaks AMQP, MQTT, STOMP or ZMTP, and tells how fast it was. Ends with 1 when a
 // message was refused, never confirmed, or lost.
 #include "base/url.hpp"
 #include "cli/bench/bench_report.hpp"
@@ -54,7 +54,8 @@ private:
 };
 
 // CLI11 gives each option a line of its own; these would not fit a screen.
-constexpr const char* bench_help = R"(Benchmark any broker at an amqp://, mqtt:// or stomp:// URI
+constexpr const char* bench_help =
+    R"(Benchmark a broker at an amqp://, amqp10://, mqtt://, stomp:// or zmtp:// URI
 Usage: posthorn bench [OPTIONS]           see docs/cli.md for examples
        posthorn bench declare [OPTIONS]   times queue declares; see its --help
   --uri URI --ca FILE           amqp[s]://USER:PASSWORD@HOST:PORT/VHOST; its CA
@@ -94,6 +95,8 @@ struct bench_options {
 
 load_protocol protocol_of(std::string_view uri) {
   const auto scheme = url_scheme(uri);
+  if (scheme == "amqp10" || scheme == "amqp10s") return load_protocol::amqp10;
+  if (scheme == "zmtp") return load_protocol::zmtp;
   if (scheme == "mqtt" || scheme == "mqtts") return load_protocol::mqtt;
   return scheme == "stomp" || scheme == "stomps" ? load_protocol::stomp : load_protocol::amqp;
 }
@@ -106,8 +109,14 @@ const char* unsupported_option(const load_options& load) {
   if (load.priorities != 0) return "--priorities";
   if (load.reject_every != 0) return "--reject-every";
   if (load.is_mandatory) return "--mandatory";
+  if (load.protocol == load_protocol::amqp10) return nullptr;
   if (load.idle.queues != 0) return "--idle-queues";
   if (load.protocol == load_protocol::stomp) return nullptr;
+  if (load.protocol == load_protocol::zmtp) {
+    if (load.is_transient) return "--transient";
+    if (load.is_auto_ack) return "--auto-ack";
+    if (load.prefetch != load_options{}.prefetch) return "--prefetch";
+  }
   if (!load.queue_type.empty()) return "--queue-type";
   return load.queue_arguments.empty() ? nullptr : "--queue-argument";
 }
@@ -120,6 +129,10 @@ std::string contradiction_in(const load_options& load) {
       load.consumers % load.queues != 0)
     return "with MQTT, every topic needs the same number of subscribers: make --consumers a multiple of "
            "--queues";
+  for (const auto count : {load.producers, load.consumers}) {
+    if (load.protocol == load_protocol::zmtp && count != 0 && count < load.queues)
+      return "a ZeroMQ connection has one queue: --queues cannot be more than --producers or --consumers";
+  }
   const auto workers = load.producers + load.consumers;
   if (workers == 0 && load.idle.connections + load.idle.queues == 0) {
     return "there is nothing to do without producers, consumers, idle connections or idle queues";
@@ -174,6 +187,8 @@ result<amqp_address> broker_address(const command_context& context, const std::s
   };
   if (protocol == load_protocol::mqtt) return parse_broker_uri(uri, {"mqtt", "1883", "8883"}, load_tls);
   if (protocol == load_protocol::stomp) return parse_broker_uri(uri, {"stomp", "61613", "61614"}, load_tls);
+  if (protocol == load_protocol::amqp10) return parse_broker_uri(uri, {"amqp10", "5672", "5671"}, load_tls);
+  if (protocol == load_protocol::zmtp) return parse_broker_uri(uri, {"zmtp", "5555", ""}, {});
   return parse_amqp_uri(uri, load_tls);
 }
 

@@ -53,6 +53,8 @@ private:
   [[nodiscard]] load_report report() const;
 
   [[nodiscard]] bool is_amqp() const { return options_.protocol == load_protocol::amqp; }
+  // The queues of an AMQP 1.0 load are declared and deleted by AMQP 0-9-1, on the same port.
+  [[nodiscard]] bool has_topology() const { return is_amqp() || options_.protocol == load_protocol::amqp10; }
   // How long to wait for messages that do not arrive.
   [[nodiscard]] std::chrono::milliseconds silence_max() const {
     const bool is_all_published = options_.producers != 0 && stage_.producers_left == 0;
@@ -244,12 +246,12 @@ load_report director::report() const {
 }
 
 result<load_report> director::run() {
-  auto made = is_amqp() ? make_topology(options_) : result<void>{};
+  auto made = has_topology() ? make_topology(options_) : result<void>{};
   if (!made && !interrupted_.is_wished()) return made.error();
   auto out = made ? load() : result<load_report>{report()};
   // What was seen until the interruption is worth more than what it led to.
   if (!out && interrupted_.is_wished()) out = report();
-  if (options_.keep || !is_amqp()) return out;
+  if (options_.keep || !has_topology()) return out;
   // After a failure, too, as far as the broker still lets us.
   if (!out && out.error().code == errc::unreachable) return out;
   auto lingering_close = options_;
@@ -285,8 +287,8 @@ result<load_report> director::load() {
 result<load_report> run_load(load_options options, const load_observer& observe,
                              const interruption& interrupted) {
   options.broker.ended_by = &interrupted;
-  // STOMP cannot delete the queues of an earlier run, whose messages would be counted.
-  if (options.protocol == load_protocol::stomp && !options.keep)
+  // STOMP and ZMTP cannot delete the queues of an earlier run, whose messages would be counted.
+  if ((options.protocol == load_protocol::stomp || options.protocol == load_protocol::zmtp) && !options.keep)
     options.name += '-' + std::to_string(now_ns());
   const bool has_load = options.producers + options.consumers != 0;
   const std::uint64_t connections =

@@ -2,7 +2,7 @@
 //
 // Each producer and each consumer is a connection with one or more channels; a few threads drive them all. Frames are
 // put together from prepared pieces, so that the broker, and not the client, is what is measured. Works against any
-// AMQP 0-9-1, MQTT 5 or STOMP 1.2 broker.
+// AMQP 0-9-1, MQTT 5 or STOMP 1.2 broker. AMQP 1.0 needs RabbitMQ's addresses, and ZMTP needs Posthorn.
 #pragma once
 
 #include "base/result.hpp"
@@ -22,7 +22,7 @@
 
 namespace posthorn {
 
-enum class load_protocol : std::uint8_t { amqp, mqtt, stomp };
+enum class load_protocol : std::uint8_t { amqp, mqtt, stomp, amqp10, zmtp };
 
 struct load_options {
   amqp_address broker;

@@ -2,8 +2,7 @@
 
 namespace posthorn {
 
-result<void> message_client::subscribe(const std::string& destination) {
-  const auto request = subscribe_frame(destination);
+result<void> message_client::send_subscription(std::string_view request) {
   // The messages of an earlier run may arrive before the response, and must not be skipped.
   if (options_.keep) return send(request);
   return call(request, event::kind::subscribed, "a confirmation of the subscription");

@@ -1,4 +1,4 @@
-// The load generator's client for a protocol without channels, in which one frame is one message: MQTT or STOMP.
+// The load generator's client for every protocol except AMQP 0-9-1.
 //
 // Threads   belongs to one thread.
 #pragma once
@@ -25,11 +25,16 @@ public:
     kind what = kind::none;   // `none` if no complete frame is left
     std::uint64_t tag = 0;    // of the confirmed or rejected publish; the first publish has 1
     std::string_view body{};  // of the message; valid until the next `send` or `receive`
+    std::uint64_t count = 1;  // of the publishes up to `tag` that are confirmed or rejected
   };
 
   // Connects and logs in. `name` is unique among the connections of the load.
   [[nodiscard]] virtual result<void> open(const std::string& name, bool subscribes) = 0;
-  [[nodiscard]] result<void> subscribe(const std::string& destination);
+  [[nodiscard]] virtual result<void> subscribe(const std::string& destination) = 0;
+  // A producer calls this after `open`, for each of its destinations.
+  [[nodiscard]] virtual result<void> add_destination(const std::string&) { return {}; }
+  // Returns false if a publish to this destination has to wait for more input.
+  [[nodiscard]] virtual bool has_credit(const std::string&) { return true; }
   // The broker's limit for unconfirmed publishes.
   [[nodiscard]] virtual std::size_t window_max() const noexcept = 0;
 
@@ -44,7 +49,7 @@ public:
 protected:
   explicit message_client(const load_options& options) : options_{options} {}
 
-  [[nodiscard]] virtual std::string subscribe_frame(const std::string& destination) = 0;
+  [[nodiscard]] result<void> send_subscription(std::string_view request);
   // Sends the request, and skips frames until the response arrives.
   [[nodiscard]] result<void> call(std::string_view request, event::kind response,
                                   std::string_view response_name);
@@ -55,5 +60,7 @@ protected:
 // The options must outlive the client.
 [[nodiscard]] std::unique_ptr<message_client> make_mqtt_client(const load_options& options);
 [[nodiscard]] std::unique_ptr<message_client> make_stomp_client(const load_options& options);
+[[nodiscard]] std::unique_ptr<message_client> make_amqp10_client(const load_options& options);
+[[nodiscard]] std::unique_ptr<message_client> make_zmtp_client(const load_options& options);
 
 }  // namespace posthorn

@@ -14,6 +14,8 @@ namespace {
 using client_event = message_client::event::kind;
 
 std::unique_ptr<message_client> make_message_client(const load_options& options) {
+  if (options.protocol == load_protocol::amqp10) return make_amqp10_client(options);
+  if (options.protocol == load_protocol::zmtp) return make_zmtp_client(options);
   return options.protocol == load_protocol::mqtt ? make_mqtt_client(options) : make_stomp_client(options);
 }
 
@@ -24,6 +26,9 @@ public:
   result<void> connect() override {
     auto client = make_message_client(stage_.options);
     if (auto ok = client->open(stage_.options.name + "-p" + std::to_string(index_), false); !ok) return ok;
+    for (const auto queue : share_of(index_, stage_.options.producers, stage_.options.queues)) {
+      if (auto ok = client->add_destination(destination_of(queue)); !ok) return ok;
+    }
     limit_window(client->window_max());
     messages_ = client.get();
     adopt(std::move(client));
@@ -31,11 +36,17 @@ public:
   }
 
 private:
-  void append(unsigned queue, unsigned, std::uint16_t, std::size_t size, std::uint64_t now) override {
+  const std::string& destination_of(unsigned queue) {
     if (std::exchange(last_queue_, queue) != queue) destination_ = queue_name_of(stage_.options, queue);
+    return destination_;
+  }
+
+  bool has_credit(unsigned queue) override { return messages_->has_credit(destination_of(queue)); }
+
+  void append(unsigned queue, unsigned, std::uint16_t, std::size_t size, std::uint64_t now) override {
     body_.resize(size, 'x');
     if (size >= sizeof now) std::memcpy(body_.data(), &now, sizeof now);
-    messages_->append_publish(destination_, body_, unsent_);
+    messages_->append_publish(destination_of(queue), body_, unsent_);
   }
 
   result<void> listen() override {
@@ -45,7 +56,7 @@ private:
       if (!read) return read.error();
       if (read->what == client_event::none) return {};
       const bool is_ack = read->what == client_event::confirmed;
-      if (is_ack || read->what == client_event::rejected) settle(1, read->tag, false, is_ack);
+      if (is_ack || read->what == client_event::rejected) settle(1, read->tag, false, is_ack, read->count);
     }
   }
 
@@ -119,6 +130,8 @@ result<std::unique_ptr<broker_connection>> open_idle_connection(const load_optio
   if (auto ok = client->open(name, true); !ok) return ok.error();
   if (options.protocol == load_protocol::mqtt) {
     if (auto ok = client->subscribe("devices/" + name + "/in"); !ok) return ok.error();
+  } else if (options.protocol == load_protocol::zmtp) {
+    if (auto ok = client->subscribe(""); !ok) return ok.error();
   }
   return std::unique_ptr<broker_connection>{std::move(client)};
 }

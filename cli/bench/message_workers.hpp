@@ -1,4 +1,4 @@
-// The producers, consumers and idle connections of a load over MQTT or STOMP.
+// The producers, consumers and idle connections of a load over a `message_client`.
 #pragma once
 
 #include "cli/bench/load_connection.hpp"

@@ -79,12 +79,12 @@ private:
 
   std::uint16_t next_id() noexcept { return static_cast<std::uint16_t>(1 + last_tag_++ % id_count); }
 
-  std::string subscribe_frame(const std::string& destination) override {
+  result<void> subscribe(const std::string& destination) override {
     mqtt::subscription_request request{destination};
     request.options.qos = options_.is_auto_ack ? 0 : 1;
     std::string out;
     mqtt::append_subscribe(out, spoken, next_id(), request);
-    return out;
+    return send_subscription(out);
   }
 
   result<event> on_traffic(const mqtt::frame& packet, std::string& out) const {

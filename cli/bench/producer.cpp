@@ -158,7 +158,7 @@ result<load_connection::pause> producer::step(bool is_readable) {
   out.wants_write = !*flushed;
   if (out.wants_write || was_blocked_) return out;
   auto count = std::min(limit_ - sent_, room());
-  if (count == 0) return out;
+  if (count == 0 || !has_credit(queues_[queue_at_])) return out;
   if (stage_.options.rate.is_limited()) {
     count = std::min(count, due());
     if (count == 0) {
@@ -170,7 +170,8 @@ result<load_connection::pause> producer::step(bool is_readable) {
   std::uint64_t done = 0;
   // To look at the clock costs more than to put a small message together: one time serves what takes about a microsecond.
   std::uint64_t now = 0;
-  for (std::size_t timed_until = 0; done < count && unsent_.size() < enough; ++done) {
+  for (std::size_t timed_until = 0; done < count && unsent_.size() < enough && has_credit(queues_[queue_at_]);
+       ++done) {
     if (done % messages_per_time == 0 || unsent_.size() >= timed_until) {
       now = now_ns();
       timed_until = unsent_.size() + bytes_per_time;
@@ -250,16 +251,19 @@ result<void> amqp_producer::listen() {
   }
 }
 
-void producer::settle(std::uint16_t channel, std::uint64_t tag, bool is_multiple, bool is_ack) {
+void producer::settle(std::uint16_t channel, std::uint64_t tag, bool is_multiple, bool is_ack,
+                      std::uint64_t range_size) {
   if (channel == 0 || channel > windows_.size()) {
     tally_.unexpected.add(1);
     return;
   }
   const auto now = now_ns();
   const bool measures = is_ack && stage_.measure.load(std::memory_order_relaxed);
-  const auto count = windows_[channel - 1U].settle(tag, is_multiple, [&](std::uint64_t sent_at) {
+  const auto record = [&](std::uint64_t sent_at) {
     if (measures) tally_.confirm.record(now - sent_at);
-  });
+  };
+  std::uint64_t count = 0;
+  while (range_size-- != 0) count += windows_[channel - 1U].settle(tag - range_size, is_multiple, record);
   (is_ack ? tally_.confirmed : tally_.nacked).add(count);
 }
 

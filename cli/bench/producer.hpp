@@ -47,9 +47,12 @@ protected:
   // Appends one message to `unsent_`.
   virtual void append(unsigned queue, unsigned key, std::uint16_t channel, std::size_t size,
                       std::uint64_t now) = 0;
+  [[nodiscard]] virtual bool has_credit(unsigned /*queue*/) { return true; }
   // Reads from the socket, and calls `settle` for each confirm.
   [[nodiscard]] virtual result<void> listen() = 0;
-  void settle(std::uint16_t channel, std::uint64_t tag, bool is_multiple, bool is_ack);
+  // Without `is_multiple`, this settles the `range_size` messages up to `tag`.
+  void settle(std::uint16_t channel, std::uint64_t tag, bool is_multiple, bool is_ack,
+              std::uint64_t range_size = 1);
   // Lowers the number of unconfirmed messages per channel. Call it before the first step.
   void limit_window(std::size_t size_max);
 

@@ -26,7 +26,7 @@ public:
 
   void append_publish(const std::string& destination, std::string_view body, std::string& out) override {
     stomp::frame_writer writer{out, "SEND", spoken};
-    add_destination(writer, destination);
+    add_destination_header(writer, destination);
     // A producer cycles through its queues, and only the first SEND to a queue declares it.
     if (++last_tag_ <= options_.queues) add_queue_arguments(writer);
     if (!options_.is_transient) writer.add("persistent", "true");
@@ -73,7 +73,7 @@ private:
     return frame_.headers.find(name).value_or("");
   }
 
-  void add_destination(stomp::frame_writer& writer, const std::string& queue) {
+  void add_destination_header(stomp::frame_writer& writer, const std::string& queue) {
     writer.add("destination", destination_.assign("/queue/").append(queue));
   }
 
@@ -88,17 +88,17 @@ private:
     writer.add("x-expires", std::to_string((options_.duration + std::chrono::minutes{10}).count()));
   }
 
-  std::string subscribe_frame(const std::string& destination) override {
+  result<void> subscribe(const std::string& destination) override {
     std::string out;
     stomp::frame_writer writer{out, "SUBSCRIBE", spoken};
-    add_destination(writer, destination);
+    add_destination_header(writer, destination);
     add_queue_arguments(writer);
     if (!options_.is_auto_ack) writer.add("ack", "client");
     if (!options_.is_auto_ack && options_.prefetch != 0)
       writer.add("prefetch-count", options_.prefetch).add("activemq.prefetchSize", options_.prefetch);
     writer.add("id", ack_ids_.size()).add("receipt", "subscribed").finish();
     ack_ids_.emplace_back();
-    return out;
+    return send_subscription(out);
   }
 
   result<event> on_message() {

@@ -1,7 +1,7 @@
-"""`posthorn bench` with mqtt:// and stomp:// URIs."""
+"""`posthorn bench` with other protocols than AMQP 0-9-1."""
 import json
 
-from harness import equal, require
+from harness import equal, free_port, peer, require
 from transport import authority, tls_options
 
 
@@ -35,3 +35,22 @@ def test_mqtt_counts_acks_and_the_copies_of_each_subscriber(t):
     idle = bench(t, node, "mqtt://", "--producers 0 --consumers 0 --idle-connections 20 --transient")["idle"]
     equal((idle["connections"], idle["connections_closed"]), (20, 0))
     require("rejected the connection" in bench(t, node, "mqtt://guest:wrong@", "--count 1", 1), "a wrong password fails the run")
+
+
+def test_amqp10_counts_outcomes_and_messages(t):
+    root = authority(t.directory)
+    node = t.node(options=tls_options(root.issue("node")))
+    equal(totals(bench(t, node, "amqp10://", "--count 3000 --queues 3 --producers 2 --prefetch 50")), (3000, 3000, 3000))
+    equal(totals(bench(t, node, "amqp10s://", f"--count 10 --size 1,300000 --confirm 0 --auto-ack --ca {root.certificate}")), (10, 0, 10))
+    equal(totals(bench(t, node, "amqp10://", "--count 100 --consumers 0 --keep --idle-connections 2")), (100, 100, 0))
+    equal(totals(bench(t, node, "amqp10://", "--count 100 --producers 0 --keep")), (0, 0, 100))
+    full = "--count 10 --consumers 0 --queue-argument x-max-length=1 --queue-argument x-overflow=reject-publish"
+    equal(totals(json.loads(bench(t, node, "amqp10://", full, 1))), (10, 1, 0))
+
+
+def test_zmtp_counts_confirms_and_messages(t):
+    endpoint = peer(free_port())
+    t.node(options=["--zmtp", f"127.0.0.1:{endpoint.port}"])
+    equal(totals(bench(t, endpoint, "zmtp://", "--count 3000 --queues 2 --producers 2 --consumers 2")), (3000, 3000, 3000))
+    equal(totals(bench(t, endpoint, "zmtp://", "--count 100 --confirm 0 --idle-connections 2")), (100, 0, 100))
+    require("one queue" in bench(t, endpoint, "zmtp://", "--queues 2", 2), "the error gives the reason")
