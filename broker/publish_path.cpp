@@ -61,7 +61,7 @@ std::optional<refusal> publish_path::route(const topology& where, const exchange
     return route_scheduled(node_, client_.vhost, out.queues);
   std::vector<std::string_view> histories;
   where.route(exchange, key, message.properties(), out.queues,
-              {.chance = chance, .histories = &histories, .is_first = is_program});
+              {.chance = chance, .histories = &histories, .is_first = is_program, .message = &message});
   for (const auto name : histories) passed_.push_back({std::string{name}, envelope_ptr{&message}});
   std::erase_if(out.queues, [](const queue_ptr& queue) { return queue->port == nullptr; });
   if (is_default && out.queues.empty()) route_to_actors(message, key, out.queues);

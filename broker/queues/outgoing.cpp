@@ -148,6 +148,7 @@ std::vector<queue_ptr> route_of(const topology& where, const envelope& message, 
     auto through = with;
     through.by_key_alone = message.by_key_alone();
     through.is_first = true;
+    through.message = &message;
     where.route(*exchange, message.routing_key(), message.properties(), out, through);
     std::erase_if(out, [](const queue_ptr& queue) { return queue->port == nullptr; });
   }

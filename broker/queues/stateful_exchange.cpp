@@ -283,7 +283,8 @@ private:
                  {.chance = node_.next_chance(),
                   .histories = &out.histories,
                   .by_key_alone = message->by_key_alone(),
-                  .is_first = true});
+                  .is_first = true,
+                  .message = message.get()});
     for (const auto& queue : queues) {
       if (queue->port == nullptr) continue;
       if (auto port = node_.actors->port_for(*queue)) {

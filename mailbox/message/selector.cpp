@@ -1,8 +1,9 @@
 #include "mailbox/message/selector.hpp"
 
-#include "mailbox/message/properties.hpp"
-#include "mailbox/message/selector_syntax.hpp"
+#include "mailbox/message/selector_subject.hpp"
 
+#include <algorithm>
+#include <chrono>
 #include <cmath>
 #include <compare>
 #include <optional>
@@ -18,8 +19,9 @@ class selector_evaluation {
   using value = selector_value;
 
 public:
-  selector_evaluation(std::span<const std::byte> properties, const field_table& headers)
-      : properties_{properties}, headers_{headers} {}
+  selector_evaluation(std::span<const std::byte> properties, const field_table* headers,
+                      const envelope* message)
+      : subject_{properties, headers, message} {}
 
   bool holds(const selector_node& root) { return to_boolean(of(root)) == value{true}; }
 
@@ -27,15 +29,16 @@ private:
   static bool is_null(const value& given) noexcept { return std::holds_alternative<std::monostate>(given); }
 
   // STOMP and MQTT have only text headers, so a string converts to the type that its context needs.
-  static value to_boolean(const value& given) noexcept {
-    if (const auto* text = std::get_if<std::string_view>(&given)) {
+  [[nodiscard]] value to_boolean(const value& given) const noexcept {
+    if (const auto* text = std::get_if<std::string_view>(&given); text != nullptr && !is_strict_) {
       if (is_selector_keyword(*text, "TRUE")) return true;
       if (is_selector_keyword(*text, "FALSE")) return false;
     }
     return std::holds_alternative<bool>(given) ? given : value{};
   }
-  static value to_number(const value& given) noexcept {
-    if (const auto* text = std::get_if<std::string_view>(&given)) return selector_number(*text);
+  [[nodiscard]] value to_number(const value& given) const noexcept {
+    if (const auto* text = std::get_if<std::string_view>(&given))
+      return is_strict_ ? value{} : selector_number(*text);
     return std::holds_alternative<bool>(given) ? value{} : given;
   }
   static double to_real(const value& number) {
@@ -47,7 +50,7 @@ private:
     return std::holds_alternative<Type>(a) && std::holds_alternative<Type>(b);
   }
 
-  static std::partial_ordering order_of(const value& a, const value& b) {
+  [[nodiscard]] std::partial_ordering order_of(const value& a, const value& b) const {
     if (both_are<std::string_view>(a, b))
       return std::get<std::string_view>(a) <=> std::get<std::string_view>(b);
     if (const auto p = to_boolean(a), q = to_boolean(b); both_are<bool>(p, q))
@@ -59,10 +62,10 @@ private:
   }
 
   // Each character of the operator names an order that satisfies it. Values of unlike types satisfy none.
-  static value compare(const value& a, std::string_view symbol, const value& b) {
+  [[nodiscard]] value compare(const value& a, std::string_view symbol, const value& b) const {
     if (is_null(a) || is_null(b)) return {};
     const auto order = order_of(a, b);
-    if (order == std::partial_ordering::unordered) return false;
+    if (order == std::partial_ordering::unordered) return is_strict_ ? value{} : value{false};
     return symbol.find(std::is_lt(order) ? '<' : std::is_gt(order) ? '>' : '=') != std::string_view::npos;
   }
 
@@ -121,39 +124,12 @@ private:
     return pattern.find_first_not_of('%', in_pattern) == std::string_view::npos;
   }
 
-  [[nodiscard]] value header(std::string_view name) const {
-    const auto* found = headers_.find(name);
-    if (found == nullptr) return {};
-    if (const auto text = as_string(*found)) return *text;
-    if (const auto truth = as_bool(*found)) return *truth;
-    if (const auto* whole = std::get_if<std::int64_t>(&found->value)) return *whole;
-    if (const auto* real = std::get_if<double>(&found->value)) return *real;
-    if (const auto* real = std::get_if<float>(&found->value)) return double{*real};
-    if (const auto* fixed = std::get_if<decimal>(&found->value))
-      return fixed->mantissa / std::pow(10.0, fixed->scale);
-    return {};
-  }
-
-  [[nodiscard]] value identifier(std::string_view name) const {
-    if (!name.starts_with("JMS")) return header(name);
-    const auto text = [&](property which) {
-      const auto found = text_property(properties_, which);
-      return found ? value{*found} : header(name);
-    };
-    if (name == "JMSMessageID") return text(property::message_id);
-    if (name == "JMSCorrelationID") return text(property::correlation_id);
-    if (name == "JMSType") return text(property::type);
-    if (name == "JMSXUserID") return text(property::user_id);
-    if (name == "JMSXAppID") return text(property::app_id);
-    constexpr std::uint8_t jms_default_priority = 4;
-    if (name == "JMSPriority") return std::int64_t{priority_of(properties_).value_or(jms_default_priority)};
-    if (name == "JMSDeliveryMode")
-      return std::string_view{delivery_mode_of(properties_) == 2 ? "PERSISTENT" : "NON_PERSISTENT"};
-    const auto offsets = name == "JMSTimestamp" ? property_offsets::scan(properties_) : std::nullopt;
-    if (!offsets || !offsets->has(property::timestamp)) return header(name);
-    const auto seconds =
-        big_endian::load<std::uint64_t>(offsets->value(properties_, property::timestamp).data());
-    return calculate_whole(static_cast<std::int64_t>(seconds), '*', 1000);
+  // AMQP 1.0 has typed values, so its filters convert no strings in its own messages.
+  value amqp_sql(const selector_node& inner) {
+    is_strict_ = subject_.has_sections();
+    const auto out = to_boolean(of(inner));
+    is_strict_ = false;
+    return out;
   }
 
   // Combines `test(index)` for the indices from `first` to `end`: with OR if `decisive` is true, else with AND.
@@ -175,7 +151,15 @@ private:
     switch (node.what) {
       case node_kind::constant: return node.value;
       case node_kind::string: return std::string_view{node.text};
-      case node_kind::identifier: return identifier(node.text);
+      case node_kind::identifier: return subject_.identifier(node.text);
+      case node_kind::amqp_sql: return amqp_sql(node.operands[0]);
+      case node_kind::header_field: return subject_.header_field(node.position);
+      case node_kind::property_field: return subject_.property_field(node.position);
+      case node_kind::annotation: return subject_.annotation(node.text);
+      case node_kind::application_property: return subject_.application_property(node.text);
+      case node_kind::current_time:
+        return std::int64_t{std::chrono::system_clock::now().time_since_epoch() /
+                            std::chrono::milliseconds{1}};
       case node_kind::any_of: return combine(true, 0, count, truth);
       case node_kind::all_of: return combine(false, 0, count, truth);
       case node_kind::negation: return compare(truth(0), "=", false);
@@ -201,10 +185,15 @@ private:
   // A pattern can take time proportional to the product of both lengths. Beyond this limit, LIKE is unknown.
   static constexpr std::size_t like_steps_max = 250'000;
 
-  std::span<const std::byte> properties_;
-  const field_table& headers_;
+  selector_subject subject_;
+  bool is_strict_ = false;
   std::size_t like_steps_ = 0;
 };
+
+bool contains_amqp_sql(const selector_node& node) noexcept {
+  return node.what == selector_node::kind::amqp_sql ||
+         std::any_of(node.operands.begin(), node.operands.end(), contains_amqp_sql);
+}
 
 }  // namespace
 
@@ -213,9 +202,8 @@ result<selector_ptr> message_selector::parse(std::string_view text) {
     return refused("invalid selector: it has " + std::to_string(text.size()) + " bytes, and the limit is " +
                    std::to_string(size_max));
   }
-  // ActiveMQ's clients ask for the conversion of strings, which is always on here.
-  constexpr std::string_view conversion_prefix = "convert_string_expressions:";
-  const auto expression = text.substr(text.starts_with(conversion_prefix) ? conversion_prefix.size() : 0);
+  const auto expression =
+      text.substr(text.starts_with(selector_conversion_prefix) ? selector_conversion_prefix.size() : 0);
   if (expression.find_first_not_of(" \t\r\n\f") == std::string_view::npos) return selector_ptr{};
   auto root = parse_selector_tree(expression);
   if (!root) return root.error();
@@ -225,14 +213,20 @@ result<selector_ptr> message_selector::parse(std::string_view text) {
   return std::make_shared<const message_selector>(std::move(made));
 }
 
-bool message_selector::matches(std::span<const std::byte> properties) const {
-  const auto headers = decode_table(headers_of(properties));
-  return headers ? matches(properties, *headers) : matches(properties, {});
+bool message_selector::matches(const envelope& message) const {
+  return selector_evaluation{message.properties(), nullptr, &message}.holds(*root_);
 }
 
-bool message_selector::matches(std::span<const std::byte> properties, const field_table& headers) const {
-  return selector_evaluation{properties, headers}.holds(*root_);
+bool message_selector::matches(std::span<const std::byte> properties) const {
+  return selector_evaluation{properties, nullptr, nullptr}.holds(*root_);
 }
+
+bool message_selector::matches(std::span<const std::byte> properties, const field_table& headers,
+                               const envelope* message) const {
+  return selector_evaluation{properties, &headers, message}.holds(*root_);
+}
+
+bool message_selector::has_amqp_sql() const noexcept { return contains_amqp_sql(*root_); }
 
 result<selector_ptr> selector_in(const field_table& arguments) {
   const auto* value = arguments.find(selector_argument);

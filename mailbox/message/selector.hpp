@@ -1,5 +1,6 @@
 // A message selector: a condition on a message's properties and headers, in JMS syntax (docs/selectors.md).
 //
+// Time      only the function UTC() reads a clock.
 // Threads   immutable; any number of threads may share one.
 #pragma once
 
@@ -13,6 +14,7 @@
 
 namespace posthorn {
 
+class envelope;
 class field_table;
 class message_selector;
 struct selector_node;
@@ -28,10 +30,16 @@ public:
   // Returns null for a blank text, which selects every message. An error says what is wrong, and where.
   static result<selector_ptr> parse(std::string_view text);
 
+  // Reads the original sections of a message that was published with AMQP 1.0.
+  [[nodiscard]] bool matches(const envelope& message) const;
+  // Reads only the AMQP 0-9-1 properties.
   [[nodiscard]] bool matches(std::span<const std::byte> properties) const;
-  // The same, for a caller that has decoded the headers already.
-  [[nodiscard]] bool matches(std::span<const std::byte> properties, const field_table& headers) const;
+  // For a caller that has decoded the headers already. `message` adds its original sections.
+  [[nodiscard]] bool matches(std::span<const std::byte> properties, const field_table& headers,
+                             const envelope* message = nullptr) const;
   [[nodiscard]] const std::string& text() const noexcept { return text_; }
+  // Whether the text contains `AMQP(...)`, which a node without AMQP 1.0 cannot parse.
+  [[nodiscard]] bool has_amqp_sql() const noexcept;
 
 private:
   message_selector() = default;

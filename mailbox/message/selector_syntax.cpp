@@ -1,6 +1,9 @@
 #include "mailbox/message/selector_syntax.hpp"
 
+#include "mailbox/message/amqp10_sections.hpp"
 #include "mailbox/message/selector.hpp"
+
+#include <boost/algorithm/hex.hpp>
 
 #include <algorithm>
 #include <charconv>
@@ -18,7 +21,9 @@ class selector_parser {
   using node_kind = selector_node::kind;
 
 public:
-  explicit selector_parser(std::string_view text) : size_{text.size()}, rest_{text} { skip(0); }
+  selector_parser(std::string_view text, bool is_amqp) : size_{text.size()}, rest_{text}, is_amqp_{is_amqp} {
+    skip(0);
+  }
 
   result<node> parse() {
     auto root = condition(disjunction());
@@ -61,9 +66,23 @@ private:
     if (!accept(token)) fail("expected " + std::string{token});
   }
 
-  // Two quotes in a row stand for one.
+  // Accepts a name and the opening parenthesis. Without that, the name is an identifier.
+  bool accept_call(std::string_view name) {
+    const auto before = rest_;
+    if (accept(name) && accept("(")) return true;
+    rest_ = before;
+    return false;
+  }
+
+  [[nodiscard]] bool is_string_next() const { return is_next("'") || (is_amqp_ && is_next("\"")); }
+  std::string string_literal() {
+    if (is_string_next()) return quoted(rest_[0]);
+    fail("expected a string");
+    return {};
+  }
+
+  // Skips the opening character and reads up to `quote`. Two of those in a row stand for one.
   std::string quoted(char quote) {
-    if (!rest_.starts_with(quote)) fail("expected a string");
     std::string out;
     for (std::size_t at = 1; at < rest_.size(); ++at) {
       if (rest_[at] == quote && (++at == rest_.size() || rest_[at] != quote)) {
@@ -71,6 +90,7 @@ private:
         return out;
       }
       out += rest_[at];
+      if (quote == ']' && rest_.substr(at).starts_with("[[")) ++at;
     }
     fail("unclosed quote");
     return out;
@@ -99,17 +119,17 @@ private:
     auto size = word_end();
     const bool ends_in_exponent = rest_.find_first_of("eExX") == size - 1;
     if (ends_in_exponent && rest_.find_first_of("+-") == size) size = word_end(size + 1);
-    node out{.value = java_number(rest_.substr(0, size))};
+    node out{.value = is_amqp_ ? selector_number(rest_.substr(0, size)) : java_number(rest_.substr(0, size))};
     if (std::holds_alternative<std::monostate>(out.value)) fail("malformed number");
     skip(size);
     return out;
   }
 
   std::string like_pattern() {
-    const auto written = quoted('\'');
+    const auto written = string_literal();
     std::optional<char> escape;
     if (accept("ESCAPE")) {
-      const auto given = quoted('\'');
+      const auto given = string_literal();
       if (given.size() != 1) fail("ESCAPE takes one ASCII character");
       escape = given[0];
     }
@@ -167,8 +187,8 @@ private:
 
   node predicate() {
     auto out = parent_of(sum(), node_kind::comparison);
-    for (const auto* symbol : {"<>", "<=", ">=", "=", "<", ">"}) {
-      if (!accept(symbol)) continue;
+    for (const std::string_view symbol : {"<>", "<=", ">=", "=", "<", ">"}) {
+      if (!accept(symbol) && !(is_amqp_ && symbol == "<>" && accept("!="))) continue;
       out.text = symbol;
       out.operands.push_back(sum());
       return out;
@@ -226,7 +246,8 @@ private:
       require(")");
       return inner;
     }
-    if (is_next("'")) return {node_kind::string, quoted('\'')};
+    if (!is_amqp_ && accept_call("AMQP")) return amqp_sql();
+    if (is_string_next()) return {node_kind::string, string_literal()};
     if (is_next("\"")) return {node_kind::identifier, quoted('"')};
     if (accept("TRUE")) return {.value = true};
     if (accept("FALSE")) return {.value = false};
@@ -234,21 +255,78 @@ private:
     for (const auto* reserved : {"NOT", "AND", "OR", "BETWEEN", "LIKE", "IN", "IS", "ESCAPE"}) {
       if (is_next(reserved)) fail("expected a value");
     }
+    if (is_amqp_ && rest_.starts_with("0x")) return binary_literal();
     if (!rest_.empty() && (is_decimal(rest_[0]) || rest_[0] == '.')) return number();
-    node out{node_kind::identifier, std::string{rest_.substr(0, word_end())}};
-    if (out.text.empty()) fail("expected a value");
-    skip(out.text.size());
+    if (!is_amqp_) return {node_kind::identifier, word()};
+    if (!accept_call("UTC")) return amqp_field();
+    require(")");
+    return {node_kind::current_time};
+  }
+
+  std::string word() {
+    std::string out{rest_.substr(0, word_end())};
+    if (out.empty()) fail("expected a value");
+    skip(out.size());
     return out;
+  }
+
+  // --- the SQL of AMQP's filter expressions ---
+
+  node amqp_sql() {
+    is_amqp_ = true;
+    auto inner = condition(disjunction());
+    is_amqp_ = false;
+    require(")");
+    return parent_of(std::move(inner), node_kind::amqp_sql);
+  }
+
+  node binary_literal() {
+    const auto digits = word().substr(2);
+    if (digits.size() % 2 == 0 && digits.find_first_not_of("0123456789abcdefABCDEF") == std::string::npos)
+      return {node_kind::string, boost::algorithm::unhex(digits)};
+    fail("malformed binary constant");
+    return {};
+  }
+
+  node amqp_field() {
+    std::string_view section = "a";
+    if (const auto dot = rest_.substr(0, word_end()).find('.'); dot != std::string_view::npos) {
+      section = rest_.substr(0, dot);
+      skip(dot + 1);
+    }
+    auto name = is_next("[") ? quoted(']') : word();
+    const auto is_in = [&](std::string_view full) { return section == full || section == full.substr(0, 1); };
+    if (is_in("application_properties")) return {node_kind::application_property, std::move(name)};
+    if (is_in("message_annotations")) return {node_kind::annotation, std::move(name)};
+    const auto written = std::string{section} + '.' + name;
+    std::replace(name.begin(), name.end(), '_', '-');
+    const auto field_of = [&](node_kind what, std::span<const std::string_view> names) {
+      const auto found = std::find(names.begin(), names.end(), name);
+      if (found == names.end()) fail("unknown field '" + written + "'");
+      return node{.what = what, .position = static_cast<std::size_t>(found - names.begin())};
+    };
+    constexpr std::array<std::string_view, 2> header_names{"durable", "priority"};
+    if (is_in("header")) return field_of(node_kind::header_field, header_names);
+    if (is_in("properties")) return field_of(node_kind::property_field, amqp10::property_names);
+    fail("unknown section in '" + written + "'");
+    return {};
   }
 
   std::size_t size_, depth_ = 0;
   std::string_view rest_;  // never begins with white space
+  bool is_amqp_;
   std::optional<std::string> failure_;
 };
 
 }  // namespace
 
-result<selector_node> parse_selector_tree(std::string_view text) { return selector_parser{text}.parse(); }
+result<selector_node> parse_selector_tree(std::string_view text) {
+  return selector_parser{text, false}.parse();
+}
+
+result<selector_node> parse_amqp_sql_tree(std::string_view text) {
+  return selector_parser{text, true}.parse();
+}
 
 selector_value selector_number(std::string_view text) noexcept {
   constexpr std::size_t digits_max = 64;
