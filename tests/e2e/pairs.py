@@ -18,6 +18,7 @@ LEFT_OUT = {
     "cluster_protocols.py repeats them on several nodes": ["protocol_management."],
     "they are about the listeners of one process": ["protocol_listeners."],
     "they are about the listeners, limits and metrics of one process": ["stomp_node.", "bench_protocols."],
+    "the cluster_amqp10 and cluster_zmtp modules run these protocols in clusters": ["amqp10_", "zmtp_"],
     "cluster_mqtt.py runs MQTT's scenarios on three nodes": ["mqtt_"],
     "Kafka's clients connect to each partition's leader, which the cluster_kafka modules test": ["kafka_"],
     "cluster_shovels.py runs links in clusters": ["link_"],

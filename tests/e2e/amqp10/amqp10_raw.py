@@ -247,7 +247,7 @@ class link:
         if got.kind == "transfer" and not got.more:
             self.count_delivery()
         elif got.kind == "flow" and self.role:
-            self.delivery_count, self.credit = got.delivery_count, got.link_credit
+            self.delivery_count, self.credit = got.delivery_count, self.credit - (got.delivery_count - self.delivery_count) % SERIALS
         elif got.kind == "flow":
             self.credit = got.link_credit - (0 if got.delivery_count is None else (self.delivery_count - got.delivery_count) % SERIALS)
 
