@@ -88,7 +88,8 @@ def test_the_javascript_sample(t):
     needed("node")
     if not t.suite.options.node_modules:
         raise skip("no --node-modules given")
-    follow(t, "docs/clients.md", "JavaScript", with_node=True, NODE_PATH=os.path.abspath(t.suite.options.node_modules))
+    for heading in ("JavaScript", "AMQP 1.0"):
+        follow(t, "docs/clients.md", heading, with_node=True, NODE_PATH=os.path.abspath(t.suite.options.node_modules))
 
 
 def test_the_go_sample(t):
