@@ -3,8 +3,10 @@
 //
 // usage: embedded [clash]    (clash: another part of it has taken a type id of the node's, and the node says so)
 #include <posthorn/amqp.hpp>
+#include <posthorn/amqp10.hpp>
 #include <posthorn/light_client.hpp>
 #include <posthorn/node.hpp>
+#include <posthorn/zmtp.hpp>
 
 #include "mailbox/envelope.capnp.h"
 
@@ -72,8 +74,14 @@ bool founds_a_cluster(const std::filesystem::path& directory) {
 }
 
 bool answers_a_light_client(posthorn::node& node) {
-  const auto door = posthorn::listen_for_amqp(node, {.host = "127.0.0.1", .port = 0});
+  const auto door = posthorn::listen_for_amqp(
+      node, {.host = "127.0.0.1",
+             .port = 0,
+             .protocols = {posthorn::amqp10_protocol({.web_port = 0}),
+                           posthorn::zmtp_protocol({{.serves = {.queue = "jobs"}}})}});
   if (!door) return false;
+  if (posthorn::listener_port(**door, "http/web-amqp") == 0 || posthorn::listener_port(**door, "zmtp") == 0)
+    return false;
   const auto client =
       posthorn::light_client::connect({.addresses = {"127.0.0.1:" + std::to_string((*door)->port())}});
   if (!client) std::fprintf(stderr, "%s\n", client.error().text.c_str());
