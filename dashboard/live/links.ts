@@ -6,6 +6,8 @@ export interface LinkEnd {
   local: boolean;
   queue?: string;
   exchange?: string;
+  /** An AMQP 1.0 end has this instead of a queue or exchange. */
+  address?: string;
 }
 
 export interface Link {
@@ -36,8 +38,9 @@ export const hasProblem = ({ state }: Link): boolean => state === 'down' || stat
 export const briefError = (link: Link): string => (link.last_error ?? '').replace(/^\w+ amqps?:\S+: /, '');
 
 /** "queue orders at paris:5672/shop". A local end names its virtual host only if that is not the link's. */
-export function endText(link: Link, { queue, exchange, local, vhost, uri }: LinkEnd): string {
-  const object = exchange !== undefined ? `exchange ${exchange}` : queue ? `queue ${queue}` : 'same exchange';
+export function endText(link: Link, { queue, exchange, address, local, vhost, uri }: LinkEnd): string {
+  const named = exchange !== undefined ? `exchange ${exchange}` : queue ? `queue ${queue}` : 'same exchange';
+  const object = address ? `address ${address}` : named;
   if (!local) return `${object} at ${uri.replace(/^amqps?:\/\/|\/%2f$/gi, '')}`;
   return vhost === link.vhost ? object : `${object} in ${vhost}`;
 }

@@ -216,7 +216,7 @@ function UserPanel({ user, vhosts }: { user: UserRow; vhosts: Vhost[] }) {
         <p>
           {own.length > 0
             ? own.join(', ')
-            : 'None: this user can use AMQP, Kafka, MQTT and STOMP, but cannot sign in here.'}
+            : 'None: this user can use every messaging protocol, but cannot sign in here.'}
         </p>
       </section>
       <section>

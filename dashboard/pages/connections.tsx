@@ -1,5 +1,6 @@
 // Who is connected, and who is slow?
 
+import type { ComponentChildren } from 'preact';
 import { useState } from 'preact/hooks';
 import { apiPath, ask } from '../app/api';
 import { useOrder } from '../app/orders';
@@ -27,8 +28,12 @@ interface Connection {
   user: string;
   vhost: string;
   protocol: string;
-  /** Only Kafka clients, MQTT clients and some STOMP clients have one. */
+  /** AMQP 0-9-1 clients have none. */
   client_id?: string;
+  /** Only ZeroMQ peers have these three. */
+  socket_type?: string;
+  exchange?: string | null;
+  queue?: string | null;
   /** Empty: nothing keeps it from going faster. */
   waits_for: string;
   publish_rate: number;
@@ -62,12 +67,13 @@ const nameOf = (one: ConnectionRow) => one.client_name || one.client;
 /** A client calls itself so. */
 function clientName(one: Connection): string {
   return String(
-    one.client_id || one.client_properties?.connection_name || one.client_properties?.product || addressOf(one),
+    one.client_properties?.connection_name || one.client_id || one.client_properties?.product || addressOf(one),
   );
 }
 const addressOf = (one: Connection) => `${one.peer_host}:${one.peer_port}`;
 
-const isAmqp = (one: Connection) => one.protocol.startsWith('AMQP');
+const isAmqp = (one: Connection) => one.protocol === 'AMQP 0-9-1';
+const hasSessions = (one: Connection) => one.protocol.endsWith('AMQP 1-0');
 
 const hindrances: Record<string, string> = {
   memory: 'The node is low on memory, and has blocked publishers.',
@@ -172,7 +178,7 @@ export function Connections() {
         })}
         empty={
           <Empty title={`No connections${onChosenNode()}`}>
-            <p>Clients connect with AMQP 0-9-1, Kafka, MQTT or STOMP. To generate some traffic:</p>
+            <p>Clients connect with AMQP, Kafka, MQTT, STOMP or ZeroMQ. To generate some traffic:</p>
             <Command text="posthorn bench" />
           </Empty>
         }
@@ -200,6 +206,28 @@ interface Consumer {
   queue: { name: string; vhost: string };
   prefetch_count: number;
   channel_details: { connection_name: string; number: number };
+}
+
+interface SessionLink {
+  link_name: string;
+  credit: number;
+  /** The client's senders have these two. */
+  target_address?: string | null;
+  unconfirmed_messages?: number;
+  /** Its receivers have these four. */
+  source_address?: string | null;
+  queue_name?: string;
+  messages_unacknowledged?: number;
+  filter?: { name: string; value: string }[];
+}
+
+interface Session {
+  channel_number: number;
+  incoming_window: number;
+  remote_incoming_window: number;
+  outgoing_unsettled_deliveries: number;
+  incoming_links: SessionLink[];
+  outgoing_links: SessionLink[];
 }
 
 export function ConnectionPage() {
@@ -234,6 +262,17 @@ function Shown({ connection, isGone }: { connection: Connection; isGone: boolean
             {`, ${connection.protocol}`}
             {connection.ssl ? `, ${connection.ssl_protocol || 'TLS'}` : ''}
           </p>
+          {connection.socket_type && (
+            <p class="muted">
+              {connection.socket_type} socket
+              {connection.exchange && `, exchange ${shortened(connection.exchange, 40)}`}
+              {connection.queue && (
+                <>
+                  , queue <QueueLink vhost={connection.vhost} name={connection.queue} />
+                </>
+              )}
+            </p>
+          )}
         </div>
         {!isGone && (isAdministrator.value || me.value?.name === connection.user) && (
           <div class="acts">
@@ -264,9 +303,10 @@ function Shown({ connection, isGone }: { connection: Connection; isGone: boolean
           <Channels connection={connection} />
         </>
       )}
-      {connection.protocol !== 'Kafka' && (
+      {hasSessions(connection) && <Sessions connection={connection} />}
+      {connection.protocol !== 'Kafka' && !hasSessions(connection) && (
         <>
-          <h2 class="above">{isAmqp(connection) ? 'Consumers' : 'Subscriptions'}</h2>
+          <h2 class="above">{isAmqp(connection) || connection.socket_type ? 'Consumers' : 'Subscriptions'}</h2>
           <Consumers connection={connection} />
         </>
       )}
@@ -285,52 +325,74 @@ function Shown({ connection, isGone }: { connection: Connection; isGone: boolean
 
 const prefetchOf = (limit: number) => (limit > 0 ? count(limit) : <span class="muted">no limit</span>);
 
+type Cells<Row> = Record<string, (row: Row) => ComponentChildren>;
+
+/** A short table, with the columns of `texts` and then those of `numbers`. */
+function Rows<Row>(given: { label: string; rows: Row[]; texts: Cells<Row>; numbers: Cells<Row> }) {
+  const { label, rows, texts, numbers } = given;
+  if (rows.length === 0) return <p class="muted">No {label.toLowerCase()}.</p>;
+  const cells = Object.entries({ ...texts, ...numbers });
+  const classOf = (title: string) => (title in numbers ? 'number' : undefined);
+  return (
+    <div class="wide-table">
+      <table class="plain" aria-label={label}>
+        <thead>
+          <tr>
+            {cells.map(([title]) => (
+              <th key={title} class={classOf(title)}>
+                {title}
+              </th>
+            ))}
+          </tr>
+        </thead>
+        <tbody>
+          {rows.map((row, index) => (
+            <tr key={index}>
+              {cells.map(([title, cell]) => (
+                <td key={title} class={classOf(title)}>
+                  {cell(row)}
+                </td>
+              ))}
+            </tr>
+          ))}
+        </tbody>
+      </table>
+    </div>
+  );
+}
+
 function Channels({ connection }: { connection: Connection }) {
   const { answer } = usePath<Channel[]>(apiPath('connections', connection.name, 'channels'));
   return (
     <Answer of={answer.value}>
-      {all =>
-        all.length === 0 ? (
-          <p class="muted">No open channels.</p>
-        ) : (
-          <div class="wide-table">
-            <table class="plain">
-              <thead>
-                <tr>
-                  <th>Number</th>
-                  <th>Mode</th>
-                  <th class="number">Consumers</th>
-                  <th class="number">Prefetch</th>
-                  <th class="number">Unacknowledged</th>
-                  <th class="number">Unconfirmed</th>
-                  <th class="number">Published</th>
-                  <th class="number">Delivered</th>
-                </tr>
-              </thead>
-              <tbody>
-                {all.map(one => (
-                  <tr key={one.number}>
-                    <td>{one.number}</td>
-                    <td class="muted">{one.confirm ? 'confirms' : one.transactional ? 'transactions' : ''}</td>
-                    <td class="number">{figure(one.consumer_count)}</td>
-                    <td class="number">{prefetchOf(one.global_prefetch_count || one.prefetch_count)}</td>
-                    <td class="number">
-                      {figure(one.messages_unacknowledged)}
-                      {one.prefetch_count > 0 &&
-                        one.messages_unacknowledged >= one.prefetch_count * Math.max(1, one.consumer_count) && (
-                          <span class="tag">at prefetch limit</span>
-                        )}
-                    </td>
-                    <td class="number">{figure(one.messages_unconfirmed)}</td>
-                    <td class="number">{figure(one.message_stats.publish)}</td>
-                    <td class="number">{figure(one.message_stats.deliver_get)}</td>
-                  </tr>
-                ))}
-              </tbody>
-            </table>
-          </div>
-        )
-      }
+      {all => (
+        <Rows
+          label="Open channels"
+          rows={all}
+          texts={{
+            Number: one => one.number,
+            Mode: one => (
+              <span class="muted">{one.confirm ? 'confirms' : one.transactional ? 'transactions' : ''}</span>
+            ),
+          }}
+          numbers={{
+            Consumers: one => figure(one.consumer_count),
+            Prefetch: one => prefetchOf(one.global_prefetch_count || one.prefetch_count),
+            Unacknowledged: one => (
+              <>
+                {figure(one.messages_unacknowledged)}
+                {one.prefetch_count > 0 &&
+                  one.messages_unacknowledged >= one.prefetch_count * Math.max(1, one.consumer_count) && (
+                    <span class="tag">at prefetch limit</span>
+                  )}
+              </>
+            ),
+            Unconfirmed: one => figure(one.messages_unconfirmed),
+            Published: one => figure(one.message_stats.publish),
+            Delivered: one => figure(one.message_stats.deliver_get),
+          }}
+        />
+      )}
     </Answer>
   );
 }
@@ -339,38 +401,63 @@ function Consumers({ connection }: { connection: Connection }) {
   const { answer } = usePath<Consumer[]>(apiPath('consumers', connection.vhost), 3000);
   return (
     <Answer of={answer.value}>
-      {all => {
-        const own = all.filter(one => one.channel_details.connection_name === connection.name);
-        if (own.length === 0) return <p class="muted">No consumers.</p>;
-        return (
-          <div class="wide-table">
-            <table class="plain" aria-label="Consumers">
-              <thead>
-                <tr>
-                  <th>Queue</th>
-                  <th>Tag</th>
-                  <th class="number">Channel</th>
-                  <th class="number">Prefetch</th>
-                  <th class="number">Unacknowledged</th>
-                </tr>
-              </thead>
-              <tbody>
-                {own.map(one => (
-                  <tr key={`${one.channel_details.number} ${one.consumer_tag}`}>
-                    <td>
-                      <QueueLink vhost={one.queue.vhost} name={one.queue.name} />
-                    </td>
-                    <td class="muted">{shortened(one.consumer_tag, 40)}</td>
-                    <td class="number">{one.channel_details.number}</td>
-                    <td class="number">{prefetchOf(one.prefetch_count)}</td>
-                    <td class="number">{figure(one.messages_unacknowledged)}</td>
-                  </tr>
-                ))}
-              </tbody>
-            </table>
-          </div>
-        );
-      }}
+      {all => (
+        <Rows
+          label="Consumers"
+          rows={all.filter(one => one.channel_details.connection_name === connection.name)}
+          texts={{
+            Queue: one => <QueueLink vhost={one.queue.vhost} name={one.queue.name} />,
+            Tag: one => <span class="muted">{shortened(one.consumer_tag, 40)}</span>,
+          }}
+          numbers={{
+            Channel: one => one.channel_details.number,
+            Prefetch: one => prefetchOf(one.prefetch_count),
+            Unacknowledged: one => figure(one.messages_unacknowledged),
+          }}
+        />
+      )}
+    </Answer>
+  );
+}
+
+function Sessions({ connection }: { connection: Connection }) {
+  const { answer } = usePath<Session[]>(apiPath('connections', connection.name, 'sessions'));
+  return (
+    <Answer of={answer.value}>
+      {all => (
+        <>
+          <h2 class="above">Sessions</h2>
+          <Rows
+            label="Sessions"
+            rows={all}
+            texts={{ Number: one => one.channel_number }}
+            numbers={{
+              'Node’s window': one => figure(one.incoming_window),
+              'Client’s window': one => figure(one.remote_incoming_window),
+              Unacknowledged: one => figure(one.outgoing_unsettled_deliveries),
+            }}
+          />
+          <h2 class="above">Senders and receivers</h2>
+          <Rows
+            label="Links"
+            rows={all.flatMap(session =>
+              [...session.incoming_links, ...session.outgoing_links].map(one => ({ ...one, session })),
+            )}
+            texts={{
+              Link: one => shortened(one.link_name, 30),
+              Role: one => (one.filter ? 'receiver' : 'sender'),
+              Address: one => shortened(one.target_address ?? one.source_address ?? '–', 40),
+              Queue: one => one.queue_name && <QueueLink vhost={connection.vhost} name={one.queue_name} />,
+              Filter: one => one.filter?.map(each => shortened(each.value || each.name, 40)).join(', '),
+            }}
+            numbers={{
+              Session: one => one.session.channel_number,
+              Credit: one => figure(one.credit),
+              Unsettled: one => figure(one.unconfirmed_messages ?? one.messages_unacknowledged ?? 0),
+            }}
+          />
+        </>
+      )}
     </Answer>
   );
 }

@@ -83,6 +83,8 @@ async function requireUnused(path: string, name: string, what: string): Promise<
   if (all.some(one => one.name === name)) throw new Error(`The ${what} ${shortened(name)} already exists`);
 }
 
+const endTypes: Record<string, string> = { queue: 'Queue', exchange: 'Exchange', 'AMQP 1.0': 'Address' };
+
 export function NewShovel() {
   const { get, input, choice, head, broker, uri } = useForm({ 'src-type': 'queue', 'dest-type': 'queue' });
   const fields = (prefix: string, legend: string, key: string, keyDefault: string) => (
@@ -90,15 +92,16 @@ export function NewShovel() {
       <legend>{legend}</legend>
       {broker(prefix, 'empty for this virtual host')}
       <div class="pair">
-        {choice(`${prefix}type`, 'Type', ['queue', 'exchange'])}
-        {input(`${prefix}name`, get(`${prefix}type`) === 'queue' ? 'Queue' : 'Exchange')}
+        {choice(`${prefix}type`, 'Type', Object.keys(endTypes))}
+        {input(`${prefix}name`, endTypes[get(`${prefix}type`)]!)}
         {get(`${prefix}type`) === 'exchange' && input(`${prefix}key`, key, keyDefault)}
       </div>
     </fieldset>
   );
   const keysOf = (prefix: string, key: string): Record<string, string> => ({
     [`${prefix}uri`]: uri(prefix),
-    [prefix + get(`${prefix}type`)]: get(`${prefix}name`),
+    [prefix + endTypes[get(`${prefix}type`)]!.toLowerCase()]: get(`${prefix}name`),
+    ...(get(`${prefix}type`) === 'AMQP 1.0' && { [`${prefix}protocol`]: 'amqp10' }),
     ...(get(`${prefix}type`) === 'exchange' && key && { [`${prefix}exchange-key`]: key }),
   });
   return (

@@ -16,10 +16,12 @@ interface Listener {
 }
 
 const titles: Record<string, string> = {
+  'http/web-amqp': 'AMQP 1.0 over WebSocket',
   'http/web-mqtt': 'MQTT over WebSocket',
   'http/web-stomp': 'STOMP over WebSocket',
   'http/prometheus': 'Metrics',
   kafka: 'Kafka',
+  zmtp: 'ZeroMQ',
   clustering: 'Other nodes',
 };
 
