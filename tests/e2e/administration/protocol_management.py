@@ -54,6 +54,28 @@ def message_for(key, body=""):
     return {"routing_key": key, "payload": body, "payload_encoding": "string", "properties": {}}
 
 
+def has_fields(found, **wanted):
+    equal({key: found[key] for key in wanted}, wanted)
+
+
+def listed_by(t, node, command):
+    done = t.posthorn("--url", f"http://127.0.0.1:{node.http_port}", command, "--silent")
+    equal(done.returncode, 0, done.stderr)
+    return done.stdout
+
+
+def await_metrics(node, protocol, **values):
+    names = {"connections": "posthorn_protocol_connections", "failed_logins": "rabbitmq_auth_attempts_failed_total"}
+    for name, value in values.items():
+        line = names.get(name, f"posthorn_protocol_{name}_total") + f'{{protocol="{protocol}"}} {value}'
+        poll(line, lambda line=line: line in node.http_get("/metrics", WAIT)[1].splitlines())
+
+
+def await_stages(node, *stages):
+    poll(f"a traced message has passed {stages}",
+         lambda: any(set(stages) <= {one["station"] for one in each["stations"]} for each in door(node).ask("GET", "trace")["messages"]))
+
+
 def lists_and_closes_clients(t, serving, asked):
     api = door(asked)
     sensor, page, chat = device(t, serving, "sensor-7"), device(t, serving, "page-1", "websockets"), stomp_subscriber(t, serving)
@@ -88,12 +110,9 @@ def test_metrics_count_each_protocol(t):
         sensor.publish("21", qos=qos)
     chat.client.send("/topic/room.1", "22")
     equal([accepts(node.port, each, ("guest", "wrong")) for each in ("mqtt", "stomp")], [False, False])
-    counts = {"posthorn_protocol_connections": (1, 1), "posthorn_protocol_publishes_total": (2, 1),
-              "posthorn_protocol_deliveries_total": (3, 3), "rabbitmq_auth_attempts_failed_total": (1, 1)}
-    for name, values in counts.items():
-        for protocol, value in zip(("amqp091", "mqtt", "stomp"), (0, *values)):
-            line = f'{name}{{protocol="{protocol}"}} {value}'
-            poll(line, lambda line=line: line in node.http_get("/metrics", WAIT)[1].splitlines())
+    await_metrics(node, "amqp091", connections=0, publishes=0, deliveries=0, failed_logins=0)
+    await_metrics(node, "mqtt", connections=1, publishes=2, deliveries=3, failed_logins=1)
+    await_metrics(node, "stomp", connections=1, publishes=1, deliveries=3, failed_logins=1)
     poll("the total includes deliveries that pass no queue", lambda: door(node).ask("GET", "overview")["message_stats"]["deliver_get"] == 6)
     attempts = "auth/attempts/" + door(node).ask("GET", "overview")["node"]
     equal([each["protocol"] for each in door(node).ask("GET", attempts) if each["auth_attempts_failed"]], ["mqtt", "stomp"])

@@ -30,7 +30,8 @@ def handshake(flag, login):
 def upgrades(stream, flag, path, origin):
     lines = [f"GET {path} HTTP/1.1", "Host: localhost", "Connection: Upgrade", "Upgrade: websocket", "Sec-WebSocket-Version: 13",
              "Sec-WebSocket-Key: " + base64.b64encode(bytes(16)).decode(),
-             "Sec-WebSocket-Protocol: " + ("mqtt" if "mqtt" in flag else "v12.stomp"), *([f"Origin: {origin}"] if origin else [])]
+             "Sec-WebSocket-Protocol: " + {"web-mqtt": "mqtt", "web-amqp": "amqp"}.get(flag.rstrip("s"), "v12.stomp"),
+             *([f"Origin: {origin}"] if origin else [])]
     stream.write("\r\n".join([*lines, "", ""]).encode())
     stream.flush()
     status = stream.readline()

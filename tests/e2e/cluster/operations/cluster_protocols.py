@@ -1,8 +1,11 @@
-"""An operator manages the MQTT and STOMP clients of one node through another."""
+"""An operator manages the AMQP 1.0, MQTT, STOMP and ZeroMQ clients of one node through another."""
+from amqp10_operator import lists_sessions_and_closes
+from amqp10_raw import ready
 from cluster_harness import cluster
 from harness import equal, poll
 from protocol_listeners import accepts
 from protocol_management import guards_internal_actors, lists_and_closes_clients, moves_messages_to_subscribers
+from zmtp_operator import JOBS, lists_sockets_and_closes
 
 
 def test_listeners_clients_and_actors_of_other_nodes(t):
@@ -14,3 +17,9 @@ def test_listeners_clients_and_actors_of_other_nodes(t):
     lists_and_closes_clients(t, serving, asked)
     moves_messages_to_subscribers(t, serving, asked)
     guards_internal_actors(t, serving, asked)
+
+
+def test_sessions_and_sockets_of_other_nodes(t):
+    serving, asked = cluster(t, 2, options=["--zmtp", JOBS])
+    lists_sessions_and_closes(t, ready(serving), asked)
+    lists_sockets_and_closes(t, serving, asked)
