@@ -2,7 +2,7 @@
 Name: posthorn
 Version: %{posthorn_version}
 Release: 1
-Summary: Durable message broker for AMQP 0-9-1, Kafka, MQTT and STOMP
+Summary: Durable message broker for AMQP, Kafka, MQTT, STOMP and ZeroMQ
 License: BSD-3-Clause AND LGPL-3.0-only WITH LGPL-3.0-linking-exception
 %global debug_package %{nil}
 %global __os_install_post %{nil}
