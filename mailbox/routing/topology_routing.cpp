@@ -6,6 +6,7 @@
 #include "mailbox/queue/balance.hpp"
 #include "mailbox/routing/delayed.hpp"
 #include "mailbox/routing/federation.hpp"
+#include "mailbox/routing/key_prefix.hpp"
 #include "mailbox/routing/topics.hpp"
 
 #include <algorithm>
@@ -110,7 +111,11 @@ bool topology::is_kept(const exchange_state& exchange, std::string_view routing_
   if (!exchange.remembers || with.is_first) return false;
   std::vector<queue_ptr> behind;
   route(exchange, routing_key, properties, behind,
-        {.chance = with.chance, .by_key_alone = with.by_key_alone, .is_first = true, .is_trial = true});
+        {.chance = with.chance,
+         .by_key_alone = with.by_key_alone,
+         .is_first = true,
+         .is_trial = true,
+         .message = with.message});
   return !behind.empty();
 }
 
@@ -164,7 +169,8 @@ void topology::route(const exchange_state& start, std::string_view routing_key,
     }
     bool routed = false;
     const auto follow = [&](const binding_ptr& b) {
-      if (b->selector && !b->selector->matches(properties, decoded_headers())) return;
+      if (b->selector && !b->selector->matches(properties, decoded_headers(), with.message)) return;
+      if (!b->arguments.empty() && !matches_key_prefix(b->arguments, routing_key)) return;
       routed = true;
       if (b->kind == destination_kind::queue) {
         if (const auto* queue = queues_.find(b->destination)) out.push_back(*queue);
