@@ -1,0 +1,50 @@
+"""ZeroMQ on three nodes."""
+import replicas
+from cluster_harness import cluster
+from harness import equal, poll, skip
+from zmtp_peers import WITHIN, pyzmq, wait_prefixes, wait_queue
+
+
+def test_peers_of_other_nodes_see_a_failover_as_a_pause(t):
+    """[zmtp 3] [zmtp 4] [zmtp 5]"""
+    peers, group = pyzmq(t), cluster(t, 3, listeners=["zmtp"])
+    one, two, three = (each.ports["zmtp"] for each in group)
+    for queue in ("jobs", "calls", "news"):
+        replicas.declare(group, queue, group[0])
+    peers.open("SUB", one, queue="news").do("subscribe", b"news")
+    wait_prefixes(group[1], "news")
+    caller = peers.open("DEALER", two, queue="calls").send(b"orphan").send(b"held")
+    equal(peers.open("REP", one, queue="calls").receive(), [b"orphan"])
+    worker = peers.open("REP", three, queue="calls")
+    equal(worker.receive(), [b"held"])
+    sender, pull = peers.open("DEALER", two, queue="jobs", confirm="true"), peers.open("PULL", three, queue="jobs")
+    numbers = [b"%d" % number for number in range(100)]
+    for number in numbers:
+        sender.send(number)
+        if number == b"50":
+            received = [pull.receive()]
+            group[0].kill()
+    equal([sender.receive() for _ in numbers], [[b"OK"]] * 100)
+    equal(received + [pull.receive() for _ in numbers[1:]], [[number] for number in numbers])
+    worker.send(b"held").send(*worker.receive())
+    equal([caller.receive(), caller.receive()], [[b"held"], [b"orphan"]])
+    pub = peers.open("XPUB", two)
+    pub.receive()
+    pub.send(b"sport").send(b"news")
+    equal(peers.open("XSUB", three, queue="news").send(b"\1news").receive(), [b"news"])
+    for queue in ("jobs", "calls", "news"):
+        wait_queue(group[1], queue, messages=0)
+
+
+def test_peers_wait_until_all_members_are_upgraded(t):
+    if not t.suite.options.older_node:
+        raise skip("needs --older-node")
+    one, _, three = group = cluster(t, start=False, listeners=["zmtp"])
+    three.binary, three.ports = t.suite.options.older_node, {}
+    group.start()
+    sender = pyzmq(t).open("REQ", one.ports["zmtp"], queue="q", confirm="true").send(b"patient")
+    poll("the log says why", lambda: any("ZeroMQ" in line and "upgraded" in line for line in one.log().splitlines()), WITHIN)
+    three.terminate(60)
+    three.binary = t.suite.posthornd
+    group.start()
+    equal(sender.receive(), [b"OK"])
