@@ -13,7 +13,7 @@ QUIET = (
     "powercut.power_cuts_under_load", "powercut.the_checker_", "transactions.the_checker_",
     "fire.random_actors", "fire.kill_9_in", "fire.sigterm_in",
     "bank.kill_9_under", "bank.the_checker_sees", "examples.prices_", "examples.orders_a_commit",
-    "pressure.others_are_answered", "cluster_cuts.a_link_is_cut", "cluster_rounds.")
+    "pressure.others_are_answered", "cluster_cuts.a_link_is_cut", "cluster_rounds.", "link_management.every_member_lists")
 # They write hundreds of megabytes, which delays the syncs of others. They run one at a time, and not beside a cluster.
 WRITERS = (
     "memory.", "pressure.others_are_answered", "pressure.transient_", "streams.memory_of", "disk.filled_and_emptied",
