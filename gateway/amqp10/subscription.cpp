@@ -88,7 +88,7 @@ void plan_subscription(const attach_frame& attach, const terminus_context& conte
     if (!end.filter.empty()) arguments.set(stored_filter, field_value::of_string(base64_of(end.filter)));
     if (end.is_shared) arguments.set(stored_sharing, field_value::of_string("true"));
   } else if (end.is_shared) {
-    queue.name = subscription_queue("amqp10-shared-", end.is_global, context.container_id, name);
+    queue.name = subscription_queue(shared_subscription_prefix, end.is_global, context.container_id, name);
     queue.arguments = argument_bytes({{"x-expires", field_value::of_long(unused_subscription_milliseconds)}});
   } else {
     queue.name = "amqp10-temporary-" + std::string{context.unique};

@@ -120,6 +120,9 @@ void terminus_resolver::bind_node(const attempt_ptr& one) {
   if (!binding || is_subscribed(broker_.snapshot(), *binding)) return finish(one);
   request(*binding, [this, one](const std::optional<terminus_error>& failed) {
     if (!failed) return finish(one);
+    // Another member has joined and left meanwhile, which deleted the queue.
+    if (one->plan.end.is_shared && failed->condition == condition::not_found && one->retries_left-- > 0)
+      return declare_node(one);
     detach(one->plan.end, /*is_closed=*/false,
            [this, one, failed](const std::optional<terminus_error>&) { finish(one, failed); });
   });
@@ -155,9 +158,11 @@ void terminus_resolver::delete_subscription(const std::string& queue, const done
     return call_later(then, terminus_error_of(*why));
   const auto found = broker_.find_queue(queue);
   if (std::holds_alternative<refusal>(found)) return call_later(then);
-  const auto token = broker_.expect_reply([this, then, queue](reply& response) {
+  const auto id = std::get<queue_ptr>(found)->id;
+  const auto token = broker_.expect_reply([this, then, queue, id](reply& response) {
     const auto* why = std::get_if<refusal>(&response.what);
-    if (why == nullptr || !has_queue(queue)) return then(std::nullopt);
+    const auto* present = broker_.snapshot().find_queue(queue);
+    if (why == nullptr || present == nullptr || (*present)->id != id) return then(std::nullopt);
     auto failed = terminus_error_of(*why);
     if (why->why == refusal::kind::precondition_failed) failed.condition = condition::resource_locked;
     then(std::move(failed));

@@ -36,6 +36,7 @@ private:
   struct attempt {
     terminus_plan plan;
     attach_handler then;
+    int retries_left = 5;
   };
   using attempt_ptr = std::shared_ptr<attempt>;
 
