@@ -56,6 +56,13 @@ traffic one_of_each_item() {
   out.items.emplace_back(queue_call{to, await_erased{{}, 1, true}});
   out.items.emplace_back(client_news{{}, reply{1, done{}, 2}, 3});
   out.items.emplace_back(client_news{{}, consumer_cancelled{{1}, false, true, true}});
+  const auto change = std::make_shared<const modification>(modification{"annotations", 5});
+  out.items.emplace_back(
+      queue_call{to, answer_held{{{{1}, outcome::unsent, {{{2}, {3}}}, change}}, {}, {{{1}, 2, {3, true}}}}});
+  out.items.emplace_back(
+      queue_call{to, consume{.consumer = {.sent_count = 1, .sent_max = 2}, .report = {3, true}}});
+  out.items.emplace_back(client_news{{}, deliver{{}, nullptr, {{{1}, 2, 3, true}}}});
+  out.items.emplace_back(client_news{{}, settled{{{{1}, 2, 3, true, true}}, "q"}});
   return out;
 }
 

@@ -7,7 +7,7 @@ PREFIX/bin has posthornd and posthorn; ACTORS is actors.cpp of this directory, b
 Each format has one FILE, format-N.tar.gz, made once; `stored` in ../e2e opens all of them. Beside it stands killed-N.tar.gz,
 whose node was killed, so that the log has what the tables do not have yet. turns-N.tar.gz is the same for the turns of actors.
 protocols-N.tar.gz has what protocols_content.py describes, and links-N.tar.gz what links_content.py does.
-topics_content.py describes topics-N.tar.gz.
+topics_content.py describes topics-N.tar.gz, and amqp10_content.py amqp10-N.tar.gz.
 """
 import json
 import os
@@ -17,6 +17,7 @@ import sys
 import tarfile
 import tempfile
 
+import amqp10_content
 import content
 import links_content
 import protocols_content
@@ -79,7 +80,7 @@ def main():
             make_killed(prefix, os.path.join(directory, kind), target.replace("format-", f"{kind}-"), fill)
         subprocess.run([actors, "die", os.path.join(directory, "turns")], check=True)
         pack_with_log(prefix, os.path.join(directory, "turns"), target.replace("format-", "turns-"))
-        for kind, fill in (("protocols", protocols_content.fill), ("links", links_content.fill)):
+        for kind, fill in (("protocols", protocols_content.fill), ("links", links_content.fill), ("amqp10", amqp10_content.fill)):
             make_filled(prefix, os.path.join(directory, kind), target.replace("format-", f"{kind}-"), fill)
     finally:
         shutil.rmtree(directory)

@@ -31,6 +31,9 @@ def stomp(node, frame, until):
 def fill(node):
     client = device(node)
     client.subscribe("stored/#")
+    # Live messages follow the lookup of retained ones, so that lookup cannot find the next publish.
+    client.publish("stored/first", "live")
+    client.expect("live")
     client.publish(TOPIC, "reading", retain=True, user_properties=PAIRS)
     client.wait("publish")
     client.disconnect()

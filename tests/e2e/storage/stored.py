@@ -11,6 +11,7 @@ from subjects import ROOT
 
 STORES = os.path.join(ROOT, "tests", "stores")
 sys.path.append(STORES)
+import amqp10_content  # noqa: E402
 import content  # noqa: E402
 import links_content  # noqa: E402
 import protocols_content  # noqa: E402
@@ -61,6 +62,13 @@ def test_stored_links_go_on(t):
         verified = t.posthorn("verify", directory)
         equal(verified.returncode, 0, verified.stdout + verified.stderr)
         links_content.check(t.node(name))
+
+
+def test_stored_amqp10_messages_keep_their_bytes_and_modifications(t):
+    for name, directory in each_store(t, "amqp10"):
+        verified = t.posthorn("verify", directory)
+        equal(verified.returncode, 0, verified.stdout + verified.stderr)
+        amqp10_content.check(t.node(name))
 
 
 def test_stored_topics_go_on(t):

@@ -21,7 +21,8 @@ constexpr mailbox_id one{5}, gone{6};
 
 TEST_CASE("what a mailbox knew of deliveries is told to the next start, and to no other", "[persist]") {
   const scratch_directory directory;
-  const past_deliveries known{{3}, {{{4}, 2, 7}, {{5}, 0, 1}}};
+  const past_deliveries::returned_message modified{{4}, 2, 7, false, {"annotations", 99}};
+  const past_deliveries known{{3}, {modified, {{5}, 0, 1}}};
   {
     auto s = open_store(directory);
     recover(*s);
@@ -38,14 +39,14 @@ TEST_CASE("what a mailbox knew of deliveries is told to the next start, and to n
     const auto& deliveries = found.mailboxes.at(one).deliveries;
     REQUIRE(deliveries);
     // The other one did not survive.
-    CHECK(*deliveries == past_deliveries{{3}, {{{4}, 2, 7}}});
+    CHECK(*deliveries == past_deliveries{{3}, {modified}});
   }
   // After a crash, only what came back is known.
   const auto found = recover(*open_store(directory)).mailboxes.at(one).deliveries;
   REQUIRE(found);
   CHECK(found->interrupted);
   CHECK(found->doubtful_up_to == sequence{UINT64_MAX});
-  CHECK(found->returned == std::vector<past_deliveries::returned_message>{{{4}, 2, 7}});
+  CHECK(found->returned == std::vector<past_deliveries::returned_message>{modified});
 }
 
 TEST_CASE("what came back is known after a crash, for each message as it was last", "[persist]") {
