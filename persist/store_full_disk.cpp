@@ -1,6 +1,8 @@
 // Commits of a store without room for new messages: first whatever frees room, then what fits.
 #include "persist/store.hpp"
 
+#include "mailbox/queue/batch_annotations.hpp"
+
 #include <set>
 
 namespace posthorn {
@@ -13,6 +15,10 @@ constexpr unsigned failures_max = 8;
 bool is_removal(const topology_change& change) noexcept {
   return std::holds_alternative<exchange_removed>(change) || std::holds_alternative<queue_removed>(change) ||
          std::holds_alternative<binding_removed>(change);
+}
+
+bool only_frees_room(const mailbox_write& one) noexcept {
+  return one.with == nullptr && (one.batch == nullptr || annotations_size_of(*one.batch) == 0);
 }
 
 // Whether a write goes into one of these mailboxes.
@@ -45,7 +51,7 @@ result<std::vector<bool>> store::relieve(std::span<const mailbox_write> mailboxe
   for (const bool with_others : {false, true}) {
     std::vector<std::size_t> which;
     for (std::size_t i = 0; i < mailboxes.size(); ++i) {
-      if ((mailboxes[i].with != nullptr) == with_others) which.push_back(i);
+      if (only_frees_room(mailboxes[i]) != with_others) which.push_back(i);
     }
     std::vector<std::span<const std::size_t>> left;
     if (!which.empty()) left.emplace_back(which);

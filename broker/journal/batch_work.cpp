@@ -1,5 +1,6 @@
 #include "broker/journal/batch_work.hpp"
 
+#include "mailbox/queue/batch_annotations.hpp"
 #include "persist/segments/segment_record.hpp"
 
 namespace posthorn {
@@ -11,7 +12,7 @@ std::size_t work_of(const write_batch& b) noexcept {
     const auto width = range.last.value - range.first.value;
     work += commit_share::erasure_work * (width < wide_erasure_min ? width + 1 : 1);
   }
-  work += commit_share::erasure_work * b.batch.counts.size();
+  work += commit_share::erasure_work * b.batch.counts.size() + annotations_size_of(b.batch);
   if (!b.with) return work;
   const auto& with = b.with->writes;
   for (const auto& t : with.transfers) work += commit_share::batch_work + t.message->bytes().size();

@@ -13,6 +13,7 @@
 #include "broker/queues/outgoing.hpp"
 #include "broker/queues/queue_port.hpp"
 #include "broker/queues/vhost.hpp"
+#include "mailbox/queue/batch_annotations.hpp"
 #include "persist/replicas/replica_writer.hpp"
 #include "persist/segments/topic_mailboxes.hpp"
 
@@ -457,6 +458,7 @@ private:
     const auto add = [&](mailbox_id, sequence, const envelope& message) { growth += growth_of(message); };
     for (const auto& w : writing_) {
       if (w.parts_done == 0) each_message(w.batch, add);
+      growth += 2 * annotations_size_of(w.batch.batch);
       if (w.batch.with) {
         const auto& with = w.batch.with->writes;
         for (const auto& s : with.states) growth += growth_of_record + s.now.state.size();

@@ -4,6 +4,7 @@
 #include "broker/queues/channel_limit.hpp"
 #include "broker/queues/link_parcels.hpp"
 #include "broker/queues/removed_queue.hpp"
+#include "mailbox/queue/batch_annotations.hpp"
 #include "mailbox/queue/reserved_parcels.hpp"
 
 #include <algorithm>
@@ -326,7 +327,7 @@ void mailbox_actor::handle(journal_written&) {
 void mailbox_actor::handle(journal_unwritten& message) {
   if (!writer_.on_unwritten(message, next_)) return;
   if (records_) records_->on_unwritten(next_);
-  const bool erased = message.batch.erasures.empty();
+  const bool erased = message.batch.erasures.empty() && annotations_size_of(message.batch) == 0;
   if (message.with_written) {
     letters_.on_written();
     message.batch.moves = letters_.publishers_wait();

@@ -5,8 +5,9 @@ import os
 import disk
 from amqp10_flow_control import echo
 from amqp10_raw import bodies, connect, ended, ends
-from amqp10_wire import message
-from harness import equal, require
+from amqp10_transactions import transaction
+from amqp10_wire import make, message
+from harness import equal, poll, require
 from management import door
 
 DURABLE = {"durable": True}
@@ -66,6 +67,37 @@ def test_a_full_disk_stops_publishers_and_loses_nothing(t):
     node.kill()
     node.start()
     equal(bodies(connect(node.port).session().receiver("q").drain()), ["during", "after"])
+
+
+def test_a_commit_on_a_full_disk_waits_for_its_annotations(t):
+    """[amqp10 4] [amqp10 15] They exceed the store's reserve, which must remain for acknowledgements."""
+    node = t.node(options=["--store-disk-free-min", "0"], start=False)
+    disk.mount(t, node, "tmpfs", 96)
+    node.start()
+    one, other, count = connect(node.port).session(), connect(node.port).session(), 6000
+    sender = one.sender("q")
+    for number in range(count - 1):
+        sender.await_credit().transfer(message(number, header=DURABLE))
+    sender.send("last", header=DURABLE)
+    other.sender("other").send("consumed", header=DURABLE)
+    held, step, commits = one.receiver("q").drain(count), 100, []
+    disk.take_all_space(ballast := os.path.join(node.data_dir, "ballast"))
+    for at, work in [(at, transaction(one)) for at in range(0, count, step)]:
+        state = make("transactional_state", txn_id=work.id, outcome=make("modified", message_annotations={"x-opt-why": "?" * 4000}))
+        one.post("disposition", role=True, first=held[at].id, last=held[at + step - 1].id, settled=True, state=state)
+        commits.append(work.controller.transfer(message(make("discharge", txn_id=work.id))))
+    poll("the store keeps retrying", lambda: disk.metric(node, "posthorn_store_commit_failures_total") >= 20, 60, 0.2)
+    equal(transaction(other).accept(other.receiver("other", 1).one()).discharge(), "accepted")
+    node.kill()
+    with contextlib.suppress(ended):
+        one.expect("end")
+    confirmed = step * sum(each in one.outcomes for each in commits)
+    os.unlink(ballast)
+    node.start()
+    one = connect(node.port).session()
+    stored = sum("x-opt-why" in each.annotations for each in one.receiver("q").drain(count))
+    require(0 < confirmed <= stored < count, f"{confirmed} annotations were confirmed, and {stored} are stored")
+    equal(one.receiver("other").drain(), [])
 
 
 def test_a_kill_amid_transfers_loses_no_accepted_message(t):
