@@ -103,13 +103,14 @@ void subscriptions::on_subscribe(const subscribe_packet& packet) {
   }
   c_.hold_input();
   out_.hold();
-  const auto answer = [this, codes, lookups, denied, id = packet.packet_id] {
+  const auto acknowledge = [this, codes, denied, id = packet.packet_id] {
     append_suback(c_.connection.out(), c_.version, id, codes);
     if (c_.fail_if(denied)) return;
-    add_lookups(lookups);
     out_.release();
     c_.release_input();
   };
+  if (denied) lookups.clear();
+  const auto answer = [this, lookups, acknowledge] { add_lookups(lookups, acknowledge); };
   const auto done = c_.after_all([this, operations, added, answer] { commit(operations, added, answer); });
   for (const auto& one : unbound) remove_binding(one, done);
 }
@@ -208,14 +209,24 @@ void subscriptions::retry_or_fail(const subscription& one, const refusal& why, c
   }
 }
 
-void subscriptions::add_lookups(const list& more) {
-  if (more.empty() || !c_.shared.kind.exists()) return;
+// The SUBACK waits for the first page. Otherwise a message that is published after it could arrive twice: live, and as retained.
+void subscriptions::add_lookups(const list& more, const std::function<void()>& acknowledge) {
+  if (more.empty() || !c_.shared.kind.exists()) return acknowledge();
   if (!std::exchange(is_holding_, true)) out_.hold();
   lookups_.insert(lookups_.end(), more.begin(), more.end());
-  if (lookups_.size() == more.size()) find_retained("");
+  // Earlier lookups may need the client's acks, which are not read until the SUBACK is sent.
+  if (lookups_.size() != more.size()) return acknowledge();
+  c_.hold_input();  // The deadline starts again.
+  acknowledge_ = acknowledge;
+  find_retained("");
+}
+
+void subscriptions::send_waiting_suback() {
+  if (acknowledge_) std::exchange(acknowledge_, nullptr)();
 }
 
 void subscriptions::stop_holding() {
+  send_waiting_suback();
   if (std::exchange(is_holding_, false)) out_.release();
 }
 
@@ -232,6 +243,7 @@ void subscriptions::find_retained(std::string cursor) {
 
 void subscriptions::on_retained(state_response& page) {
   ++page_count_;
+  send_waiting_suback();
   const auto& wanted = lookups_.front();
   if (find(wanted.filter) == all_.end()) page = {};
   std::vector<outbound_message> chosen;

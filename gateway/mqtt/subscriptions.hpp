@@ -50,7 +50,8 @@ private:
   void add_binding(const subscription& one, const completion& done);
   void start_consumer(const subscription& one, const completion& done);
   void retry_or_fail(const subscription& one, const refusal& why, const completion& done);
-  void add_lookups(const list& more);
+  void add_lookups(const list& more, const std::function<void()>& acknowledge);
+  void send_waiting_suback();
   void find_retained(std::string cursor);
   void on_retained(state_response& page);
   void stop_holding();
@@ -64,6 +65,7 @@ private:
   std::map<std::string, consumer_id>
       consumers_;  // by tag: a shared filter, or "mqtt" for the session's queue
   list lookups_;   // These wait for their retained messages.
+  std::function<void()> acknowledge_;
   std::uint32_t page_count_ = 0;
   bool is_holding_ = false;  // Live messages wait for the lookups.
 };

@@ -3,7 +3,7 @@ import concurrent.futures
 import time
 
 from harness import equal, require
-from mqtt_raw import NO_RETAINED, RETAIN_AS_PUBLISHED, RETAINED_IF_NEW
+from mqtt_raw import NO_RETAINED, RETAIN_AS_PUBLISHED, RETAINED_IF_NEW, frame, subscribe_frame
 from mqtt_stage import scenario, scenario_for_both_sessions
 
 
@@ -20,6 +20,15 @@ def test_a_retained_message_is_replaced_and_deleted(s):
     publisher.publish(s.root, "", retain=True)
     s.client().subscribe(s.root).silent()
     equal([each.retain for each in live.expect("old", "new", "not retained", "")], [False] * 4)
+
+
+@scenario
+def test_the_suback_waits_for_the_retained_message(s):
+    """[mqtt 12] The PINGREQ is read as soon as the SUBACK is sent."""
+    s.connect().publish(s.root, "x", retain=True)
+    subscriber, order = s.connect(), ["suback", "publish", "pingresp"]
+    subscriber.send(subscribe_frame(5, {s.root: 0}) + frame("pingreq"))
+    equal([subscriber.wait(*order).kind for _ in order], order)
 
 
 @scenario_for_both_sessions
