@@ -1,5 +1,6 @@
 // The store's part in partitions: implements persist/segments/segment_reader.hpp, and writes batches to their files
 // ahead of their commit.
+#include "mailbox/kafka/topic_encryption.hpp"
 #include "persist/replicas/partition_view.hpp"
 #include "persist/replicas/replica_writer.hpp"
 #include "persist/segments/segment_reader.hpp"
@@ -62,19 +63,31 @@ result<segment_read_plan> plan_segment_read(const store& from, mailbox_id partit
 // Collects the answer to a request from the records of its segment, in order.
 struct batch_collector {
   const kafka::segment_read& request;
+  const key_ring& keys;
   std::vector<kafka::log_batch> batches{};
   std::uint64_t size = 0;
 
   [[nodiscard]] bool has_room_for(std::uint64_t body_size) const noexcept {
     return batches.empty() || size + body_size <= request.size_max;
   }
-  void offer(const segment_record& one) {
+  // Only the batch itself shows whether it is encrypted.
+  [[nodiscard]] bool may_fit(std::uint64_t record_size) const noexcept {
+    constexpr std::uint64_t overhead = kafka::log_batch_overhead + kafka::encrypted_batch_overhead;
+    return has_room_for(std::max(record_size, overhead) - overhead);
+  }
+  result<void> offer(const segment_record& one) {
     if (batches.empty() &&
         (one.batch.next_offset <= request.offset || one.batch.timestamp_max < request.timestamp ||
          one.batch.arrived_at < request.arrived_at))
-      return;
-    size += one.body.size();
-    batches.push_back(one.to_append().batch);
+      return {};
+    auto bytes = kafka::decrypt_record_batch(one.body, keys);
+    if (!bytes) {
+      return error{bytes.error().code, "cannot decrypt the batch at offset " +
+                                           std::to_string(one.batch.offset) + ": " + bytes.error().text};
+    }
+    size += (*bytes)->body().size();
+    batches.emplace_back(one.batch).bytes = std::move(*bytes);
+    return {};
   }
 };
 
@@ -83,15 +96,17 @@ result<void> collect_batches(mailbox_id partition, const segment_read_plan& plan
   for (auto position = plan.position; !scan.is_done() && position < into.request.end;) {
     const auto size = scan.next_size();
     if (!size) return size.error();
-    if (!into.has_room_for(*size - kafka::log_batch_overhead)) return {};
+    if (!into.may_fit(*size)) return {};
     const auto one = scan.next();
     if (!one) return one.error();
-    into.offer(*one);
+    if (!into.has_room_for(kafka::decrypted_batch_size(one->body))) return {};
+    if (auto r = into.offer(*one); !r) return r;
     position = one->end();
   }
   for (const auto* one : plan.in_memory) {
-    if (one->position >= into.request.end || !into.has_room_for(one->body.size())) break;
-    into.offer(*one);
+    if (one->position >= into.request.end || !into.has_room_for(kafka::decrypted_batch_size(one->body)))
+      break;
+    if (auto r = into.offer(*one); !r) return r;
   }
   return {};
 }
@@ -100,10 +115,23 @@ result<std::vector<kafka::log_batch>> read_batches(const store& from, mailbox_id
                                                    const kafka::segment_read& request) {
   const auto plan = plan_segment_read(from, partition, request);
   if (!plan) return plan.error();
-  batch_collector found{request};
+  batch_collector found{request, from.keys()};
   // A reader gets the intact batches before a damaged one.
   if (auto r = collect_batches(partition, *plan, found); !r && found.batches.empty()) return r.error();
   return std::move(found.batches);
+}
+
+result<std::map<std::string, std::string>> decrypted_mailbox_records(const partition_view& view,
+                                                                     const key_ring& keys) {
+  auto records = replica_view{view.stored, view.unwritten}.records();
+  if (!records) return records;
+  for (auto& [key, value] : *records) {
+    auto decrypted = kafka::decrypt_group_record(key, std::move(value), keys);
+    if (!decrypted)
+      return error{decrypted.error().code, "cannot decrypt a consumer group: " + decrypted.error().text};
+    value = std::move(*decrypted);
+  }
+  return records;
 }
 
 }  // namespace
@@ -111,7 +139,7 @@ result<std::vector<kafka::log_batch>> read_batches(const store& from, mailbox_id
 result<std::map<std::string, std::string>> read_mailbox_records(const store& from, mailbox_id mailbox) {
   const auto view = from.view_partition(mailbox, true);
   if (!view) return view.error();
-  return marking_damage(from, mailbox, replica_view{view->stored, view->unwritten}.records());
+  return marking_damage(from, mailbox, decrypted_mailbox_records(*view, from.keys()));
 }
 
 result<std::vector<kafka::segment_summary>> list_segments(const store& from, mailbox_id partition) {

@@ -1,6 +1,7 @@
 #include "broker/kafka/coordinator.hpp"
 
 #include "base/fault_injection.hpp"
+#include "base/key_ring.hpp"
 #include "broker/kafka/coordinator_call.hpp"
 #include "broker/queues/batch_writer.hpp"
 #include "broker/queues/removed_queue.hpp"
@@ -9,6 +10,7 @@
 #include "broker/queues/vhost.hpp"
 #include "broker/schema_log.hpp"
 #include "mailbox/kafka/group_table.hpp"
+#include "mailbox/kafka/topic_encryption.hpp"
 #include "mailbox/routing/topics.hpp"
 #include "persist/segments/segment_reader.hpp"
 
@@ -115,6 +117,9 @@ private:
   // The groups wait for current metadata: a topic that this node does not know yet would count as deleted.
   void load() {
     if (groups_ || lease_of(node_.schema) != lease_state::held) return;
+    const auto vhost = port_.origin->vhost.lock();
+    if (!vhost) return;
+    vhost_name_ = vhost->name();
     const auto records = read_mailbox_records(node_.store, port_.id);
     if (port_.origin->journal.is_over()) throw lead_is_over{};
     if (!records) throw std::runtime_error{records.error().text};
@@ -200,8 +205,12 @@ private:
     if (!writer_.is_free()) return;
     if (!has_unsent()) return release(after_next_write_);
     auto with = std::exchange(unwritten_, {});
-    for (auto& [key, value] : groups_->take_changes())
+    std::optional<encryptor> cipher;
+    if (auto current = node_.store.keys().current(vhost_name_)) cipher.emplace(std::move(current));
+    for (auto& [key, value] : groups_->take_changes()) {
+      if (cipher) value = encrypt_group_record(value, *cipher);
       with.writes.records.push_back({port_.id, key, std::move(value)});
+    }
     after_this_write_ = std::exchange(after_next_write_, nullptr);
     writer_.write({}, std::move(with));
   }
@@ -285,6 +294,7 @@ private:
   caf::telemetry::int_counter* const rebalances_;
 
   std::optional<group_table> groups_;  // nullopt until they are loaded.
+  std::string vhost_name_;             // Set when the groups are loaded.
   batch_writer writer_;
   outgoing unwritten_;  // The journal has returned these records.
   bool has_failed_write_ = false, has_ended_ = false;

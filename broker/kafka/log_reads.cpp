@@ -1,5 +1,7 @@
 #include "broker/kafka/log_reads.hpp"
 
+#include "base/key_ring.hpp"
+#include "broker/schema_log.hpp"
 #include "persist/segments/segment_reader.hpp"
 
 #include <algorithm>
@@ -12,6 +14,11 @@ constexpr std::int64_t recent_batches_age_max = 2000;  // In milliseconds.
 
 bool seeks_time(const segment_read& wanted) noexcept {
   return wanted.timestamp != INT64_MIN || wanted.arrived_at != INT64_MIN;
+}
+
+// An unknown key may still arrive while the node's metadata is outdated.
+bool is_lasting_read_failure(const error& why, const node_context& node) noexcept {
+  return why.code == errc::corrupted || (is_unknown_key(why) && lease_of(node.schema) == lease_state::held);
 }
 
 // Only the first segment can fail the read. The next read meets the failure of a later one.
@@ -67,7 +74,8 @@ std::vector<log_batch> log_reads::read_recent(const segment_read& wanted) const 
 }
 
 void log_reads::on_read(segment_read wanted, outcome found, handler then) {
-  if (found ? !found->empty() : found.error().code != errc::corrupted) return then(std::move(found));
+  if (found ? !found->empty() : !is_lasting_read_failure(found.error(), of_.node))
+    return then(std::move(found));
   if (!of_.log.has(wanted.segment)) return read(wanted, std::move(then));
   if (is_dropping_) return postponed_.push_back({wanted, std::move(then)});
   if (found && seeks_time(wanted)) {
@@ -85,13 +93,10 @@ void log_reads::on_read(segment_read wanted, outcome found, handler then) {
   then(why);
 }
 
-void log_reads::on_answered(const log_write* written) {
+void log_reads::on_answered(const std::vector<log_batch>* appended) {
   is_dropping_ = false;
-  if (written != nullptr) {
-    for (const auto& append : written->appends) {
-      if (append.segment.generation == 0)
-        recent_size_ += recent_.emplace_back(append.batch).bytes->footprint();
-    }
+  if (appended != nullptr) {
+    for (const auto& batch : *appended) recent_size_ += recent_.emplace_back(batch).bytes->footprint();
     trim();
   }
   if (damaged_ && !of_.log.has(*damaged_)) {

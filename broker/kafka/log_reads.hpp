@@ -27,8 +27,8 @@ public:
 
   // The journal has this write, and may unlink files before it answers.
   void on_submitted(const log_write& write) noexcept { is_dropping_ = !write.dropped.empty(); }
-  // The log has applied the write. Null if it was not written.
-  void on_answered(const log_write* written);
+  // The log has applied the write, which appended these batches. Null if it was not written.
+  void on_answered(const std::vector<log_batch>* appended);
   // Frees batches that are too old or take too much memory.
   void trim();
   [[nodiscard]] std::size_t resident_size() const noexcept { return recent_size_; }

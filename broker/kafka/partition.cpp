@@ -262,7 +262,7 @@ private:
     auto& parts = *parts_;
     const auto count = parts.change->end() - parts.context.log.end();
     parts.context.log.apply(*parts.change);
-    parts.reads.on_answered(&parts.change->write());
+    parts.reads.on_answered(&parts.change->appended());
     parts.change.reset();
     if (count != 0) {
       node_.counters.published->inc(count);
@@ -289,7 +289,7 @@ private:
     const auto needed_from = is_current ? parts.feeds.needed_from() : 0;
     parts.cleaner.start_compaction(needed_from);
     auto& change = parts.change.emplace(parts.context.log, parts.context.settings, parts.context.time(),
-                                        parts.cleaner.closed_below());
+                                        parts.cleaner.closed_below(), parts.context.current_key());
     change.follow_gap(used_, node_.clock.date());
     parts.cleaner.add_removals(change, needed_from);
     journal_batch batch;
@@ -326,6 +326,7 @@ private:
     if (own == nullptr || (*own)->id != port_.id || exchange == nullptr || !exchange->topic) return nullptr;
     followed_version_ = where->version();
     parts_->context.settings = exchange->topic->settings;
+    parts_->context.vhost_name = where->vhost();
     parts_->feeds.follow(*exchange);
     parts_->cleaner.check_soon();
     return where;

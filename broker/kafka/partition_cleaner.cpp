@@ -62,9 +62,9 @@ void partition_cleaner::start_compaction(std::int64_t needed_from) {
 
 void partition_cleaner::run_step() {
   of_.in_background(
-      [running = running_, &from = of_.node.store, id = of_.port.id] {
+      [running = running_, &from = of_.node.store, id = of_.port.id, key = of_.current_key()] {
         return running->work.step(
-            [&](const segment_read& request) { return read_segment(from, id, request); });
+            [&](const segment_read& request) { return read_segment(from, id, request); }, key);
       },
       [this](result<compaction_output> made) {
         if (made) {

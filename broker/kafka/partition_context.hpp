@@ -3,6 +3,7 @@
 // Threads   the actor's.
 #pragma once
 
+#include "base/cipher.hpp"
 #include "broker/kafka/mailbox_call.hpp"
 #include "mailbox/kafka/partition_log.hpp"
 
@@ -27,6 +28,9 @@ public:
     return node.clock.is_cluster_time_detached() ? node.clock.cluster_ahead() : 0;
   }
 
+  // Returns the key for the next write, or null if the virtual host is not encrypted.
+  [[nodiscard]] data_key_ptr current_key() const;
+
   // Runs `job` on a reader thread, where it must not touch the actor. `then` gets its result in a later step of the
   // actor, unless this object is gone by then. If the job throws, that step throws.
   template <class Job, class Then>
@@ -45,7 +49,9 @@ public:
   node_context& node;
   const std::string topic;
   partition_log log;
+  // These two follow the topology.
   topic_settings settings;
+  std::string vhost_name;
 
 private:
   void post_job(std::function<std::function<void()>()> job);

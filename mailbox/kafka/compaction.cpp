@@ -1,5 +1,7 @@
 #include "mailbox/kafka/compaction.hpp"
 
+#include "mailbox/kafka/topic_encryption.hpp"
+
 #define XXH_INLINE_ALL
 #include <xxhash.h>
 
@@ -54,13 +56,15 @@ std::optional<compaction> compaction::plan(const partition_log& log, const topic
   return out;
 }
 
-result<compaction_output> compaction::step(const reader& read) {
+result<compaction_output> compaction::step(const reader& read, data_key_ptr key) {
   if (slots_.empty()) slots_.resize(free_keys_ * 4 / 3 + 1);
   if (is_mapping_ && (input_ == inputs_.size() || free_keys_ == 0)) end_mapping();
   const auto input = inputs_.at(input_);
   auto batches = read({.segment = input.name, .offset = next_, .end = input.size, .size_max = step_read_max});
   if (!batches) return batches.error();
   if (batches->empty()) return corrupted("no batch was found at offset " + std::to_string(next_));
+  std::optional<encryptor> cipher;
+  if (key) cipher.emplace(std::move(key));
   compaction_output out;
   std::size_t work = 0;
   for (auto& batch : *batches) {
@@ -71,7 +75,7 @@ result<compaction_output> compaction::step(const reader& read) {
       map_keys(batch, *records);
       if (free_keys_ == 0) break;
     } else {
-      rewrite(std::move(batch), *records, out);
+      rewrite(std::move(batch), *records, cipher, out);
     }
     if (records->remaining_size() != 0)
       return corrupted("a record before offset " + std::to_string(next_) + " is malformed");
@@ -117,7 +121,8 @@ bool compaction::keeps(std::int64_t offset, const record_view& record) {
          (record.value || offset >= summary_.tombstones_expired_below);
 }
 
-void compaction::rewrite(log_batch batch, record_reader& records, compaction_output& out) {
+void compaction::rewrite(log_batch batch, record_reader& records, std::optional<encryptor>& cipher,
+                         compaction_output& out) {
   auto header = records.header();
   header.count = 0;
   header.timestamp_max = -1;
@@ -138,6 +143,7 @@ void compaction::rewrite(log_batch batch, record_reader& records, compaction_out
     batch.bytes = make_batch(header, kept);
     batch.timestamp_max = header.timestamp_max;
   }
+  if (cipher) batch.bytes = encrypt_record_batch(*batch.bytes, *cipher);
   out.appends.push_back({output_.name, output_.size, std::move(batch)});
   output_.add(out.appends.back().batch);
 }

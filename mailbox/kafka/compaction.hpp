@@ -6,6 +6,7 @@
 // Threads   a plain value that does not refer to its log, so its steps may run on another thread.
 #pragma once
 
+#include "base/cipher.hpp"
 #include "mailbox/kafka/partition_log.hpp"
 
 #include <functional>
@@ -45,7 +46,8 @@ public:
   // The end of the segments that it may read.
   [[nodiscard]] std::int64_t closed_below() const noexcept { return closed_below_; }
   // Reads about a megabyte. After an error, the compaction is over.
-  [[nodiscard]] result<compaction_output> step(const reader& read);
+  // `read` returns decrypted batches. Unless `key` is null, all output is encrypted with it, with new nonces.
+  [[nodiscard]] result<compaction_output> step(const reader& read, data_key_ptr key = {});
 
 private:
   struct key_slot {
@@ -55,7 +57,8 @@ private:
 
   [[nodiscard]] key_slot& slot_of(std::string_view key);
   void map_keys(const log_batch& batch, record_reader& records);
-  void rewrite(log_batch batch, record_reader& records, compaction_output& out);
+  void rewrite(log_batch batch, record_reader& records, std::optional<encryptor>& cipher,
+               compaction_output& out);
   [[nodiscard]] bool keeps(std::int64_t offset, const record_view& record);
   void end_mapping();
   void end_input(compaction_output& out);

@@ -1,5 +1,6 @@
 #include "mailbox/kafka/log_change.hpp"
 
+#include "mailbox/kafka/topic_encryption.hpp"
 #include "mailbox/queue/stream_gap.hpp"
 
 #include <algorithm>
@@ -15,8 +16,9 @@ constexpr std::size_t tombstone_marks_max = 64;
 }  // namespace
 
 log_change::log_change(const partition_log& log, const topic_settings& settings, std::int64_t now,
-                       std::int64_t closed_below)
+                       std::int64_t closed_below, data_key_ptr key)
     : log_{log}, settings_{settings}, now_{now}, arrival_{now}, end_{log.end()}, state_{log.state()} {
+  if (key) cipher_.emplace(std::move(key));
   if (log.segments().empty()) return;
   const auto& last = log.segments().rbegin()->second;
   arrival_ = std::max(now, last.last_arrival);
@@ -54,6 +56,8 @@ append_outcome log_change::append(envelope_ptr batch, bool is_from_node) {
   }
   log_batch entry{end_,           end_ + header.count, arrival_,        header.timestamp_max,
                   state_.epoch(), is_from_node,        std::move(batch)};
+  appended_.push_back(entry);
+  if (cipher_) entry.bytes = encrypt_record_batch(*entry.bytes, *cipher_);
   const auto size = stored_size(entry);
   if (!open_segment_ || std::cmp_greater(open_segment_->size + size, settings_.segment_bytes))
     open_segment_ = segment_summary{.name = {end_}};

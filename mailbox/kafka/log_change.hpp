@@ -15,8 +15,9 @@ public:
   static constexpr std::int64_t producer_lifetime = topic_settings::day;
 
   // A running compaction reads the segments up to `closed_below`, so they take no more batches.
+  // Appended batches are encrypted with `key`, unless it is null.
   log_change(const partition_log& log, const topic_settings& settings, std::int64_t now,
-             std::int64_t closed_below = 0);
+             std::int64_t closed_below = 0, data_key_ptr key = {});
 
   // Begins a leader epoch if a restore, recovery or promotion has left a stream gap in the mailbox's sequences.
   void follow_gap(sequence used, std::int64_t date);
@@ -40,6 +41,8 @@ public:
   [[nodiscard]] std::uint64_t appended_size() const noexcept { return appended_size_; }
   // Its `partition` is not set.
   [[nodiscard]] const log_write& write() const noexcept { return write_; }
+  // The appended batches, before any encryption.
+  [[nodiscard]] const std::vector<log_batch>& appended() const noexcept { return appended_; }
   [[nodiscard]] partition_records records() const;
 
 private:
@@ -53,7 +56,9 @@ private:
   log_state state_;
   std::optional<segment_summary> open_segment_;
   std::map<std::int64_t, std::optional<producer_state>> producers_;  // Changed or forgotten.
+  std::optional<encryptor> cipher_;
   log_write write_;
+  std::vector<log_batch> appended_;
   std::uint64_t appended_size_ = 0;
 };
 

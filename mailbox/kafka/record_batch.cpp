@@ -1,6 +1,7 @@
 #include "mailbox/kafka/record_batch.hpp"
 
 #include "mailbox/kafka/crc32c.hpp"
+#include "mailbox/kafka/topic_encryption.hpp"
 #include "mailbox/message/field_table.hpp"
 
 #include <algorithm>
@@ -12,6 +13,7 @@ namespace {
 // Positions in a batch. The length counts from the leader epoch on, and the CRC covers everything behind itself.
 constexpr std::size_t length_at = 8, epoch_at = 12, magic_at = 16, crc_at = 17, attributes_at = 21;
 constexpr std::byte batch_magic{2};
+static_assert(encrypted_batch_mark.size() == magic_at + 1);
 
 // Visits the fields from `attributes_at` on, in order.
 template <class Header, class Visit>
@@ -91,6 +93,8 @@ std::optional<failure> check_framing(std::span<const std::byte> batch, const top
                                                       " bytes, and max.message.bytes is " +
                                                       std::to_string(topic.max_message_bytes)};
   }
+  if (batch.size() > envelope::body_size_max - encrypted_batch_overhead)
+    return failure{error_code::message_too_large, "a stored batch must be smaller than 512 MiB"};
   if (batch.size() <= magic_at || batch[magic_at] != batch_magic)
     return invalid_batch("expected a record batch of magic 2");
   if (epoch_at + big_endian::load<std::uint32_t>(&batch[length_at]) < batch.size())

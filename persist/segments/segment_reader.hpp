@@ -1,4 +1,5 @@
 // Reads the partitions of a store, replicated or not. Every read includes all batches that a journal has answered.
+// Results are decrypted, and sizes of batches count without their encryption.
 //
 // Threads   any.
 #pragma once
@@ -24,6 +25,7 @@ class store;
 
 // Blocks on the disk. The result is empty if no batch meets the conditions, or if the segment was dropped.
 // `corrupted`: the file is damaged or missing, and a replica is marked for repair. `overloaded`: try again.
+// An altered ciphertext is damage, but an error that `is_unknown_key` is not.
 [[nodiscard]] result<std::vector<kafka::log_batch>> read_segment(const store& from, mailbox_id partition,
                                                                  const kafka::segment_read& request);
 

@@ -102,7 +102,7 @@ result<segment_state> stored_segments::state_at(mailbox_id partition, const segm
 
 result<void> stored_segments::check(mailbox_id partition, const segment_state& segment,
                                     segment_state& progress, std::uint64_t size_max,
-                                    bool (*is_intact)(std::span<const std::byte>)) const {
+                                    const body_check& check_body) const {
   const auto entries = index_of(partition, segment.name);
   if (!entries) return entries.error();
   const auto begin = progress.size;
@@ -115,8 +115,8 @@ result<void> stored_segments::check(mailbox_id partition, const segment_state& s
     if (one->batch.offset < std::max(segment.name.base, progress.next_offset) ||
         one->batch.next_offset <= one->batch.offset)
       return scan.damage("the offsets of the previous batch are out of order");
-    if (is_intact != nullptr && !is_intact(one->body))
-      return scan.damage("the previous batch has a wrong CRC");
+    if (const auto r = check_body ? check_body(one->body) : result<void>{}; !r)
+      return scan.damage("the previous batch is invalid: " + r.error().text);
     if (progress.advance(*one, scan.last_checksum()) && (entry == entries->end() || *entry++ != progress))
       return scan.damage("the index does not match the file");
   }

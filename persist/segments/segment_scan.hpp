@@ -9,6 +9,7 @@
 #include "persist/segments/segment_table.hpp"
 
 #include <filesystem>
+#include <functional>
 #include <memory>
 
 namespace posthorn {
@@ -42,6 +43,8 @@ private:
 // The segments of a data directory, as one transaction sees them.
 class stored_segments : public segment_table {
 public:
+  using body_check = std::function<result<void>(std::span<const std::byte>)>;
+
   stored_segments(MDB_txn* txn, table_id table, const std::filesystem::path& directory) noexcept
       : segment_table{txn, table}, directory_{directory} {}
 
@@ -54,10 +57,10 @@ public:
   [[nodiscard]] result<segment_state> state_at(mailbox_id partition, const segment_state& segment,
                                                std::uint64_t size) const;
   // Checks about `size_max` more bytes, with their offsets and index entries, and advances `progress`. That begins
-  // empty, and has the size of `segment` at the end. `is_intact` checks each body, and may be null.
+  // empty, and has the size of `segment` at the end. `check_body` may be empty.
   [[nodiscard]] result<void> check(mailbox_id partition, const segment_state& segment,
                                    segment_state& progress, std::uint64_t size_max,
-                                   bool (*is_intact)(std::span<const std::byte>) = nullptr) const;
+                                   const body_check& check_body = {}) const;
 
 private:
   const std::filesystem::path& directory_;
