@@ -147,7 +147,7 @@ private:
     const auto [known, is_new] = actors_.try_emplace(name);
     if (!is_new) return known->second;
     const auto path = actor_registry::path_of(name);
-    auto state = store_.read_state(path);
+    auto state = store_.read_stored_state(path);
     if (!state) return state.error();
     if (!*state) {
       auto& first = state->emplace();

@@ -13,6 +13,7 @@ gateway_core = static_library('gateway_core',
   'core/client_permissions.cpp', 'core/client_socket.cpp', 'core/connection.cpp', 'core/lingering_close.cpp',
   'core/protocol_detector.cpp', 'core/queue_traffic.cpp', 'core/reply_to.cpp', 'core/requester.cpp', 'core/server.cpp',
   'core/server_context.cpp', 'core/transaction.cpp', 'core/builtin_kind.cpp', 'core/broker_session_links.cpp',
+  'core/vhost_content.cpp',
   'core/link_actor.cpp', 'core/broker_session_credit.cpp', link_actor_capnp[1], link_with: link_actor_schema,
   include_directories: root_inc, dependencies: [broker_dep, amqp091_codec_dep, net_dep], cpp_pch: broker_pch)
 gateway_core_dep = declare_dependency(link_with: gateway_core, include_directories: root_inc, compile_args: version_args,

@@ -7,6 +7,7 @@
 #include "persist/store/commit_writer.hpp"
 #include "persist/store/store_file.hpp"
 #include "persist/store/store_rebuild.hpp"
+#include "persist/tables/actor_encryption.hpp"
 #include "persist/tables/message_record.hpp"
 
 #include <sys/statvfs.h>
@@ -116,6 +117,9 @@ result<void> store::commit_within(const commit_limits& limits, const commit_requ
     if (m.with == nullptr) continue;
     if (auto r = check(*m.with); !r) return r;
   }
+  const auto events = with_encrypted_reasons(keys(), request.events);
+  auto stored = request;
+  stored.events = events;
   // The request is newer than the log, whose entries are therefore written first.
   const bool takes_log = !log_.empty();
   auto written = write([&](write_transaction& txn) -> result<void> {
@@ -124,7 +128,7 @@ result<void> store::commit_within(const commit_limits& limits, const commit_requ
     if (takes_log) {
       if (auto r = write_recent(writer, txn); !r) return r;
     }
-    if (auto r = writer.write(request); !r) return r;
+    if (auto r = writer.write(stored); !r) return r;
     if (limits.growth_max && size_of_tables(txn.handle()) > size_before + *limits.growth_max) {
       return overloaded("the disk is nearly full, and this change would use more space than it frees");
     }

@@ -8,7 +8,7 @@
 //              `refused` (from open): not ours to open; the text says why.
 //
 // The code stands in parts: store.cpp opens it and writes; store_log.cpp has the log; store_full_disk.cpp writes what a full
-// disk still takes; store_reading.cpp reads while the node runs, recovery.cpp when it starts, and unread_mailbox.cpp
+// disk still takes; store_reading.cpp and store_actors.cpp read while the node runs, recovery.cpp when it starts, and unread_mailbox.cpp
 // what a start has left out; store_partitions.cpp has the segments of partitions.
 #pragma once
 
@@ -170,6 +170,8 @@ public:
 
   // Nothing if the actor was never committed, or was forgotten. `refused`: this cannot be a path.
   [[nodiscard]] result<std::optional<actor_state>> read_state(std::string_view path) const;
+  // Needs no key, because it does not decrypt `state` and `questions`.
+  [[nodiscard]] result<std::optional<actor_state>> read_stored_state(std::string_view path) const;
   // The paths of actors that have a state and begin with `prefix`, in order and behind `after`; up to `count_max`.
   [[nodiscard]] result<std::vector<std::string>> actor_paths(std::string_view prefix, std::string_view after,
                                                              std::size_t count_max) const;
@@ -181,7 +183,7 @@ public:
   // The highest id below this one that the mailbox of an actor has; 0: there is none.
   [[nodiscard]] result<mailbox_id> last_actor_mailbox(mailbox_id below) const;
   // Up to `count_max` timers that are due at `until` or before, the earliest first, and not before `from`. See
-  // `timer_record::due`.
+  // `timer_record::due`. Their messages are not decrypted, since most may belong to other leaders.
   [[nodiscard]] result<std::vector<timer_record>> timers_due(std::int64_t until, std::size_t count_max,
                                                              std::int64_t from = 0) const;
   // Up to `count_max` timers of one actor, in the order of their names.

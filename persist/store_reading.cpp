@@ -123,7 +123,7 @@ result<recovered_mailbox> store::survey(mailbox_id mailbox, recovered_mailbox em
   if (!erasures) return erasures.error();
   for (const auto& range : *erasures) out.used = std::max(out.used, range.last);
   auto actor = tables_.actors.actor_of(txn->handle(), mailbox);
-  if (actor && *actor) actor = read_state((*actor)->path);  // The log may have a later state.
+  if (actor && *actor) actor = read_stored_state((*actor)->path);  // The log may have a later state.
   if (!actor) return actor.error();
   if (*actor) out.used = std::max(out.used, (*actor)->used);
   const auto gap = read_stream_gap(txn->handle(), tables_, mailbox);
@@ -151,81 +151,6 @@ result<recovered_mailbox> store::survey(mailbox_id mailbox, recovered_mailbox em
   recent.visit_rest(count_recent);
   out.used = std::max(out.used, out.last);
   return out;
-}
-
-result<std::optional<actor_state>> store::read_state(std::string_view path) const {
-  // Memory is read first, because a state leaves it only when the tables have it.
-  {
-    const std::lock_guard guard{recent_mutex_};
-    if (const auto* const logged = recent_.find_state(path)) return std::optional{*logged};
-  }
-  if (auto unwritten = replicas_->writer().unwritten_state(path)) return unwritten;
-  const auto txn = read_transaction::begin(environment_.get());
-  if (!txn) return txn.error();
-  return tables_.actors.state_of(txn->handle(), path);
-}
-
-result<std::vector<std::string>> store::actor_paths(std::string_view prefix, std::string_view after,
-                                                    std::size_t count_max) const {
-  const auto txn = read_transaction::begin(environment_.get());
-  if (!txn) return txn.error();
-  return tables_.actors.paths(txn->handle(), prefix, after, count_max);
-}
-
-result<std::vector<std::string>> store::select_actors(const actor_selection& which) const {
-  const auto txn = read_transaction::begin(environment_.get());
-  if (!txn) return txn.error();
-  return tables_.actors.select(txn->handle(), which);
-}
-
-result<std::vector<actor_entry>> store::read_entries(const entry_range& which) const {
-  const auto txn = read_transaction::begin(environment_.get());
-  if (!txn) return txn.error();
-  return tables_.actors.entries().read(txn->handle(), which);
-}
-
-result<bool> store::has_timer(std::string_view path, std::string_view name) const {
-  const auto txn = read_transaction::begin(environment_.get());
-  if (!txn) return txn.error();
-  return tables_.actors.has_timer(txn->handle(), path, name);
-}
-
-result<mailbox_id> store::last_actor_mailbox(mailbox_id below) const {
-  const auto txn = read_transaction::begin(environment_.get());
-  if (!txn) return txn.error();
-  return tables_.actors.last_mailbox(txn->handle(), below);
-}
-
-result<std::vector<timer_record>> store::timers_due(std::int64_t until, std::size_t count_max,
-                                                    std::int64_t from) const {
-  const auto txn = read_transaction::begin(environment_.get());
-  if (!txn) return txn.error();
-  return tables_.actors.timers_due(txn->handle(), until, count_max, from);
-}
-
-result<std::vector<timer_record>> store::timers_of(std::string_view path, std::size_t count_max) const {
-  const auto txn = read_transaction::begin(environment_.get());
-  if (!txn) return txn.error();
-  return tables_.actors.timers_of(txn->handle(), path, count_max);
-}
-
-result<std::optional<std::int64_t>> store::next_timer_due(std::int64_t after) const {
-  const auto txn = read_transaction::begin(environment_.get());
-  if (!txn) return txn.error();
-  return tables_.actors.next_timer_due(txn->handle(), after);
-}
-
-result<std::vector<actor_event>> store::read_history(std::string_view path, std::uint64_t from,
-                                                     std::size_t count_max) const {
-  const auto txn = read_transaction::begin(environment_.get());
-  if (!txn) return txn.error();
-  return tables_.actors.history(txn->handle(), path, from, count_max);
-}
-
-result<std::vector<tree_event>> store::read_events(std::uint64_t from, std::size_t count_max) const {
-  const auto txn = read_transaction::begin(environment_.get());
-  if (!txn) return txn.error();
-  return tables_.events.read(txn->handle(), from, count_max);
 }
 
 }  // namespace posthorn

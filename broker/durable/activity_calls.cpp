@@ -86,8 +86,8 @@ void activity_threads::run(const std::shared_ptr<running_call>& call) {
   std::exception_ptr failure;
   try {
     const auto& message = *call->request.message;
-    const message_in_progress in_case_of_crash{
-        {crashes_->file_for_signals(), queue->described, call->type, message, call->request.at}};
+    const message_in_progress in_case_of_crash{{crashes_->file_for_signals(), queue->described, call->type,
+                                                message, call->request.at, crashes_->key()}};
     reply = work_.run(call->idempotency_key, call->request.attempts, call->stop.get_token(), message.body(),
                       call->format);
   } catch (...) {

@@ -1,6 +1,7 @@
 #include "broker/durable/actor_entries.hpp"
 
 #include "broker/node_context.hpp"
+#include "persist/tables/actor_encryption.hpp"
 
 #include <algorithm>
 #include <utility>
@@ -68,6 +69,17 @@ std::vector<actor_entry> actor_entries::page(const std::string& prefix, const st
 
 void actor_entries::set(std::string key, std::optional<value> to) {
   turn_.values.insert_or_assign(std::move(key), std::move(to));
+}
+
+actor_entries::value actor_entries::index_value(std::string_view index, std::string_view text) const {
+  const auto hash = hashed_index_value(node_.store.keys(), path_, index, text);
+  if (hash) text = *hash;
+  const auto bytes = std::as_bytes(std::span{text});
+  return {bytes.begin(), bytes.end()};
+}
+
+std::optional<std::string> actor_entries::hashed_key(std::string_view idempotency_key) const {
+  return hashed_request_key(node_.store.keys(), path_, idempotency_key);
 }
 
 void actor_entries::commit_turn(atomic_writes& writes) {

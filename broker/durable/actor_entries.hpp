@@ -32,6 +32,11 @@ public:
   void set(std::string key, std::optional<value> to);
   void erase_prefix(const std::string& prefix) { turn_.erase_prefix(prefix); }
 
+  // Returns what an index stores for a value.
+  [[nodiscard]] value index_value(std::string_view index, std::string_view text) const;
+  // Returns nullopt if the store is not encrypted.
+  [[nodiscard]] std::optional<std::string> hashed_key(std::string_view idempotency_key) const;
+
   void discard_turn() { turn_ = {}; }
   // Appends the changes of the current turn to `writes`.
   void commit_turn(atomic_writes& writes);

@@ -179,7 +179,7 @@ result<void> claim_stored_kinds(const node_context& node, access_registry& acces
     if (next->empty()) return {};
     const std::string kind{kind_in_name(actor_registry::name_of(next->front()))};
     after = actor_registry::path_of(kind) + '0';  // the character behind '/'
-    const auto state = node.store.read_state(next->front());
+    const auto state = node.store.read_stored_state(next->front());
     if (!state) return state.error();
     const auto group = node.store.replicas().group_of(state->value_or(actor_state{}).mailbox);
     if (!group) return group.error();

@@ -1,5 +1,6 @@
 #include "broker/durable/crash_log.hpp"
 
+#include "base/key_ring.hpp"
 #include "base/readable_text.hpp"
 
 #include <algorithm>
@@ -40,8 +41,15 @@ crash_log::crash_log(const std::filesystem::path& data_directory, std::int64_t d
   std::filesystem::remove(last_crash_, ignored);
 }
 
+const data_key* crash_log::find_key(const key_ring& keys) {
+  if (key_ != nullptr || !keys.has_keys()) return key_;
+  const std::lock_guard guard{mutex_};
+  if (!owned_key_) owned_key_ = keys.current(default_key_vhost);
+  return key_ = owned_key_.get();
+}
+
 std::optional<std::string> crash_log::judge(const handling& what, std::uint32_t attempts) const {
-  const auto fingerprint = fingerprint_of(what.receiver, what.message);
+  const auto fingerprint = fingerprint_of(what.receiver, what.message, what.key);
   const std::lock_guard guard{mutex_};
   const crash_record* last = nullptr;
   std::uint32_t open_count = 0;
@@ -63,7 +71,7 @@ void crash_log::note_dead_lettered(const handling& what, std::string_view path, 
 
 void crash_log::close(const handling& what, crash_record::outcome how, std::string_view path,
                       std::string_view queue) {
-  const auto fingerprint = fingerprint_of(what.receiver, what.message);
+  const auto fingerprint = fingerprint_of(what.receiver, what.message, what.key);
   std::optional<crash_record> closed;
   std::function<void()> listener;
   {

@@ -18,6 +18,7 @@
 #include <cstdint>
 #include <filesystem>
 #include <functional>
+#include <memory>
 #include <mutex>
 #include <optional>
 #include <span>
@@ -26,6 +27,8 @@
 #include <vector>
 
 namespace posthorn {
+
+class key_ring;
 
 class crash_log {
 public:
@@ -40,6 +43,10 @@ public:
 
   // The file for a `message_in_progress`.
   [[nodiscard]] const char* file_for_signals() const noexcept { return last_crash_.c_str(); }
+  // The key for a `message_in_progress`; null if the store is not encrypted. It lives as long as this log.
+  [[nodiscard]] const data_key* find_key(const key_ring& keys);
+  // Returns what `find_key` has found, for threads that may outlive the store.
+  [[nodiscard]] const data_key* key() const noexcept { return key_; }
 
   // Returns the reason if the message is poison. `attempts` is its count of failed deliveries.
   [[nodiscard]] std::optional<std::string> find_poison(const handling& what, std::uint32_t attempts) const {
@@ -72,9 +79,11 @@ private:
   const std::filesystem::path last_crash_, crashes_;
   const error_log log_;
   std::atomic<bool> has_open_{false};
+  std::atomic<const data_key*> key_{nullptr};
   mutable std::mutex save_mutex_;  // orders writes of the file; it is taken before `mutex_`
   mutable std::mutex mutex_;       // guards what follows
   std::vector<crash_record> records_;
+  std::shared_ptr<const data_key> owned_key_;
   std::function<void()> listener_;
 };
 

@@ -10,7 +10,8 @@ namespace posthorn {
 namespace {
 
 std::optional<actor_entries::value> index_value(const actor_kind& kind, const std::string& name,
-                                                std::span<const std::byte> state) {
+                                                std::span<const std::byte> state,
+                                                const actor_entries& entries) {
   const auto failure = [&](const std::string& what) {
     return turn_error{"the index '" + name + "' of the kind '" + kind.name + "' " + what +
                       "; nothing was changed: fix its function, which must accept every state"};
@@ -26,15 +27,14 @@ std::optional<actor_entries::value> index_value(const actor_kind& kind, const st
     throw failure("returned " + std::to_string(text->size()) + " bytes, and the limit is " +
                   std::to_string(actor_entry::key_size_max));
   }
-  const auto bytes = std::as_bytes(std::span{*text});
-  return actor_entries::value{bytes.begin(), bytes.end()};
+  return entries.index_value(name, *text);
 }
 
 }  // namespace
 
 void update_indexes(const actor_kind& kind, std::span<const std::byte> state, actor_entries& entries) {
   for (const auto& [name, indexer] : kind.indexes) {
-    auto value = index_value(kind, name, state);
+    auto value = index_value(kind, name, state, entries);
     auto key = actor_entry::index_tag + name;
     if (entries.get(key) != value) entries.set(std::move(key), std::move(value));
   }

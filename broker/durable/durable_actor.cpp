@@ -96,7 +96,9 @@ bool actor_handler::prepare(const delivery& message) {
   // The turn rejects, drops or keeps such a message, and needs no call for that.
   if (kind_->find_handler(type) == nullptr || calls_->is_cancelled(envelope) ||
       (!options.key.empty() && options.key.size() <= requests::key_size_max && replies_.find(options.key)) ||
-      crashes_->find_poison({nullptr, port_.described, name, envelope, message.at}, message.attempts))
+      crashes_->find_poison(
+          {nullptr, port_.described, name, envelope, message.at, crashes_->find_key(node_.store.keys())},
+          message.attempts))
     return true;
   auto call = std::make_shared<running_call>();
   call->queue = port_.weak_from_this();
@@ -134,9 +136,12 @@ message_handler::answer actor_handler::run_turn(request& asked, const actor_kind
   const auto* type_name = named != kind_->type_names.end() ? &named->second : nullptr;
   const auto span_name = trace ? name_of_type(asked.type) : std::string{};
   turn_span span{node_, trace, *message.message, name_, kind_->name, span_name};
-  const crash_log::handling handling{crashes_->file_for_signals(), port_.described,
+  const crash_log::handling handling{crashes_->file_for_signals(),
+                                     port_.described,
                                      type_name != nullptr ? std::string_view{*type_name} : asked.type,
-                                     *message.message, message.at};
+                                     *message.message,
+                                     message.at,
+                                     crashes_->find_key(node_.store.keys())};
   const auto ended = [&span, &turn](answer out) {
     if (!out.why.empty()) span.failed(out.why);
     if ((out.what == verdict::failed || out.what == verdict::rejected) && turn.reply_to())
@@ -290,7 +295,9 @@ void actor_handler::answer_query(const envelope_ptr& query, outgoing& sent, std:
   const auto type = text_property(query->properties(), property::type).value_or("");
   const auto type_name = name_of_type(type);
   turn_span span{node_, trace, *query, name_, kind_->name, type_name};
-  const crash_log::handling handling{crashes_->file_for_signals(), port_.described, type_name, *query, {}};
+  const crash_log::handling handling{
+      crashes_->file_for_signals(),          port_.described, type_name, *query, {},
+      crashes_->find_key(node_.store.keys())};
   auto failure = crashes_->find_poison(handling, 0);
   if (!failure) {
     try {

@@ -114,9 +114,12 @@ private:
       count_delivery();
     // The callback may move the held message elsewhere, so this reference keeps it for the signal handler.
     const auto message = d.message;
-    const crash_log::handling handling{crashes_->file_for_signals(), described_,
+    const crash_log::handling handling{crashes_->file_for_signals(),
+                                       described_,
                                        text_property(message->properties(), property::type).value_or(""),
-                                       *message, d.at};
+                                       *message,
+                                       d.at,
+                                       crashes_->find_key(parts_.node->store.keys())};
     held_message held{parts_.queue, parts_.request.consumer.id, std::move(d)};
     // A queue without a dead-letter exchange would drop the message, which is worse than another crash.
     if (crashes_->find_poison(handling, held.attempts()) && parts_.queue->rules()->dead_letter_exchange)

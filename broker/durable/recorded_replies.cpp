@@ -35,6 +35,12 @@ std::string_view chars_of(std::span<const std::byte> bytes) {
   return {reinterpret_cast<const char*>(bytes.data()), bytes.size()};
 }
 
+// A record from before encryption was enabled stays under its clear key.
+std::string stored_reply_key(const actor_entries& entries, std::string_view key) {
+  auto hash = entries.hashed_key(key);
+  return hash && !entries.get(record_tag + std::string{key}) ? std::move(*hash) : std::string{key};
+}
+
 }  // namespace
 
 std::uint64_t recorded_reply::hash_of(const envelope& request) {
@@ -56,7 +62,7 @@ void recorded_reply::add_waiting(reply_address caller) {
 }
 
 std::optional<recorded_reply> recorded_replies::find(std::string_view key) const {
-  const auto stored = entries_.get(record_tag + std::string{key});
+  const auto stored = entries_.get(record_tag + stored_reply_key(entries_, key));
   if (!stored) return std::nullopt;
   const auto fields = decode_table(*stored);
   expects(fields.has_value(), "a recorded reply is a field table");
@@ -80,7 +86,8 @@ std::optional<recorded_reply> recorded_replies::find(std::string_view key) const
 
 void recorded_replies::put(std::string_view key, recorded_reply record, atomic_writes& to, std::int64_t now) {
   const auto first = first_expiry();
-  if (record.expires_at != 0) entries_.set(expiry_key(record.expires_at, key), std::nullopt);
+  const auto stored_key = stored_reply_key(entries_, key);
+  if (record.expires_at != 0) entries_.set(expiry_key(record.expires_at, stored_key), std::nullopt);
   record.expires_at = now + (record.type.empty() ? pending_retention : requests::key_retention).count();
   field_array waiting;
   for (const auto& one : record.waiting) waiting.push_back(field_value::of_string(one.text()));
@@ -93,8 +100,8 @@ void recorded_replies::put(std::string_view key, recorded_reply record, atomic_w
                 {"waiting", field_value::of_array(std::move(waiting))}},
                encoded);
   const auto table = std::as_bytes(std::span{encoded}).subspan(4);  // without its length
-  entries_.set(record_tag + std::string{key}, actor_entries::value{table.begin(), table.end()});
-  entries_.set(expiry_key(record.expires_at, key), actor_entries::value{});
+  entries_.set(record_tag + stored_key, actor_entries::value{table.begin(), table.end()});
+  entries_.set(expiry_key(record.expires_at, stored_key), actor_entries::value{});
   entries_.commit_turn(to);
   if (!first || record.expires_at < *first) set_timer(to, now);
 }

@@ -8,6 +8,7 @@
 #include "broker/queues/outgoing.hpp"
 #include "mailbox/message/field_table.hpp"
 #include "mailbox/message/properties.hpp"
+#include "persist/tables/actor_encryption.hpp"
 
 #include <algorithm>
 #include <array>
@@ -182,9 +183,9 @@ private:
   // Looks at the oldest `count_max` reminders that are due, and sends those that have a receiver, but not more than go into
   // one batch. Returns how many it has looked at.
   std::size_t move_due(part& p, std::size_t count_max, round& into) {
-    const auto due = node_.store.timers_due(p.now, count_max, p.from);
+    auto due = node_.store.timers_due(p.now, count_max, p.from);
     if (!due) node_.on_fatal("cannot read the reminders from the store: " + due.error().text);
-    for (const auto& timer : *due) {
+    for (auto& timer : *due) {
       if (into.count >= moved_at_once_max) break;
       if (move(timer, p.now, into)) continue;
       p.some_wait = true;
@@ -194,13 +195,15 @@ private:
     return due->size();
   }
 
-  bool move(const timer_record& timer, std::int64_t now, round& into) {
+  bool move(timer_record& timer, std::int64_t now, round& into) {
     const auto name = actor_registry::name_of(timer.path);
     const auto to = node_.actors->find(name);
     if (!to || !timer.message) return false;
     auto& moves = into.moves[to->group];
     const auto& lead = into.leads[to->group];
     if (node_.others != nullptr && (!lead || !node_.actors->find_led(name))) return false;
+    if (const auto clear = decrypt_record(node_.store.keys(), timer); !clear)
+      node_.on_fatal("cannot read a reminder of " + timer.path + " from the store: " + clear.error().text);
     // An announced timer without a name cancels all timers of its actor.
     if (into.announced.contains({timer.path, timer.name}) || into.announced.contains({timer.path, ""}) ||
         !moves.add(lead ? *lead : *node_.journal, *to, timer.message, node_.now())) {

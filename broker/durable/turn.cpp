@@ -80,7 +80,7 @@ bool is_full_for(const journal& from, const queue_port& to) {
 // An actor that cannot be read counts as one that is there.
 bool is_stored_actor(const node_context& node, std::string_view name) {
   if (name.find('/') == std::string_view::npos || is_internal_actor(name)) return false;
-  const auto stored = node.store.read_state(actor_registry::path_of(name));
+  const auto stored = node.store.read_stored_state(actor_registry::path_of(name));
   return stored ? stored->has_value() : stored.error().code != errc::refused;
 }
 

@@ -116,7 +116,7 @@ result<void> adoptions::list_actors(group_id group, adoption& one) const {
   const auto access = broker_->access();
   for (const auto& path : *paths) {
     if (access->group_of_actor(actor_registry::name_of(path)) != group) continue;
-    const auto state = store.read_state(path);
+    const auto state = store.read_stored_state(path);
     if (!state) return state.error();
     if (*state) one.mailboxes.push_back((*state)->mailbox);
   }

@@ -48,8 +48,9 @@ std::optional<refusal> broker_session::forward_parcel(session_channel& c, const 
   kind.add_soon();
   std::vector<queue_ptr> to;
   if (kind.is_added()) to.push_back(actor_definition(node_, actor));
-  if (traffic().publish(c, link_actor_request(actor, identity(), c.replies->address, link_queue(), message),
-                        to) == 1)
+  if (traffic().publish(
+          c, link_actor_request(node_, actor, identity(), c.replies->address, link_queue(), message), to) ==
+      1)
     node_.figures.publishers.fetch_add(1, std::memory_order_relaxed);
   if (to.empty()) {
     c.published.reject_last();

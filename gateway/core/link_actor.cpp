@@ -10,6 +10,7 @@
 #include "broker/queues/outgoing.hpp"
 #include "broker/queues/target_capacity.hpp"
 #include "broker/schema_log.hpp"
+#include "gateway/core/vhost_content.hpp"
 #include "gateway/link_actor.capnp.h"
 #include "mailbox/message/amqp10_sections.hpp"
 #include "mailbox/message/link_parcel.hpp"
@@ -182,7 +183,10 @@ void respond_to_link(raw_turn& turn, const parcel_response& response) {
 void run_link_turn(raw_turn& turn, broker& owner) {
   // A client cannot give an envelope this field and send it to an internal actor.
   const auto client = decode_table(turn.message().native());
-  const auto parcel = read_parcel(turn.message().body());
+  const bool is_encrypted = client && client->find("encrypted") != nullptr;
+  const auto decrypted = is_encrypted ? decrypt_vhost_content(owner, turn.message().body()) : std::nullopt;
+  if (is_encrypted && !decrypted) return;
+  const auto parcel = read_parcel(decrypted ? std::span<const std::byte>{*decrypted} : turn.message().body());
   const auto text = [&](std::string_view name) {
     const auto* const value = client && parcel ? client->find(name) : nullptr;
     if (value == nullptr) throw permanent_failure{"only the AMQP gateway may send to this actor"};
@@ -215,21 +219,25 @@ std::string link_actor_name(std::string_view vhost, std::string_view user, std::
   return std::string{link_kind_name} + '/' + std::to_string(scope) + '-' + std::to_string(link);
 }
 
-envelope_ptr link_actor_request(std::string_view actor, const client_identity& client,
-                                std::string_view reply_to, std::string_view queue, const envelope& parcel) {
+envelope_ptr link_actor_request(const node_context& node, std::string_view actor,
+                                const client_identity& client, std::string_view reply_to,
+                                std::string_view queue, const envelope& parcel) {
   basic_properties properties;
   properties.type = link_request_type;
   properties.reply_to = reply_to;
   properties.correlation_id = correlation_id_of(parcel.properties());
   std::string encoded, native;
   encode_properties(properties, encoded);
-  encode_table({{"vhost", field_value::of_string(client.vhost.name())},
-                {"connection", field_value::of_string(client.connection)},
-                {"queue", field_value::of_string(queue)},
-                {"user", field_value::of_string(client.user)},
-                {"name", field_value::of_string(client.flow_name)}},
-               native);
-  return make_envelope("", actor, std::as_bytes(std::span{encoded}), false, parcel.body(), {},
+  field_table fields{{"vhost", field_value::of_string(client.vhost.name())},
+                     {"connection", field_value::of_string(client.connection)},
+                     {"queue", field_value::of_string(queue)},
+                     {"user", field_value::of_string(client.user)},
+                     {"name", field_value::of_string(client.flow_name)}};
+  const auto encrypted = encrypt_vhost_content(node, client.vhost.name(), parcel.body());
+  if (encrypted) fields.add("encrypted", field_value::of_bool(true));
+  encode_table(fields, native);
+  return make_envelope("", actor, std::as_bytes(std::span{encoded}), false,
+                       encrypted ? std::span<const std::byte>{*encrypted} : parcel.body(), {},
                        {.native = std::as_bytes(std::span{native}).subspan(sizeof(std::uint32_t))});
 }
 

@@ -16,8 +16,8 @@ namespace posthorn::gateway {
 
 // Returns the request to that actor. The caller has checked that the client may publish all messages of the parcel.
 // For `queue`, see `link_login`.
-[[nodiscard]] envelope_ptr link_actor_request(std::string_view actor, const client_identity& client,
-                                              std::string_view reply_to, std::string_view queue,
-                                              const envelope& parcel);
+[[nodiscard]] envelope_ptr link_actor_request(const node_context& node, std::string_view actor,
+                                              const client_identity& client, std::string_view reply_to,
+                                              std::string_view queue, const envelope& parcel);
 
 }  // namespace posthorn::gateway

@@ -43,8 +43,8 @@ void actor_calls::call(std::string_view actor, const state_request& request, std
                        handler then) {
   if (!address_) open_address();
   auto& one = calls_[++last_call_];
-  one = {request_envelope(actor, request, {address_->address, std::to_string(last_call_)}), std::move(owner),
-         std::move(then)};
+  one = {request_envelope(hub_.node, actor, request, {address_->address, std::to_string(last_call_)}),
+         std::move(owner), std::move(then)};
   send(last_call_, one);
   arm_timer();
 }

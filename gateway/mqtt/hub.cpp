@@ -83,9 +83,9 @@ void hub::clear_deleted_vhosts() {
     if (const auto same = now.find(name); same != now.end() && same->second.lock() == port.lock()) continue;
     const auto actor = actor_name(actor_role::retained, name);
     if (node.actors->home_of_actor(actor).value_or(node.number) != node.number) continue;
-    threads.front().calls.call(
-        actor, {.vhost = name, .number = next_stamp(), .operations = {{operation::verb::clear}}},
-        weak_from_this(), [](state_response&) {});
+    // The request names no virtual host, so that it does not depend on the deleted key.
+    threads.front().calls.call(actor, {.number = next_stamp(), .operations = {{operation::verb::clear}}},
+                               weak_from_this(), [](state_response&) {});
   }
 }
 

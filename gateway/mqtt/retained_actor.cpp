@@ -30,9 +30,11 @@ state_response find_retained(const state_turn& turn, std::string_view filter, st
   std::size_t read_size = 0;
   const auto add = [&](std::span<const std::byte> value) {
     read_size += value.size();
-    auto stored = decode_record<operation>(value).message;
-    const auto view = view_of(*stored.envelope).value();
-    if (matches(filter, view.topic()) && !has_expired(turn, view)) out.messages.push_back(std::move(stored));
+    auto stored = turn.read<operation>(value);
+    if (!stored) return;
+    const auto view = view_of(*stored->message.envelope).value();
+    if (matches(filter, view.topic()) && !has_expired(turn, view))
+      out.messages.push_back(std::move(stored->message));
   };
   const auto wildcard = filter.find_first_of("+#");
   // `a/#` also matches `a`.
@@ -69,27 +71,30 @@ void erase_some_expired(const state_turn& turn, table_state& state) {
   const auto page = turn.raw.map_page(topics_map, state.cursor, retained_read_count);
   state.cursor = page.size() < retained_read_count ? "" : page.back().key;
   for (const auto& [key, value] : page) {
-    const auto stored = decode_record<operation>(value).message;
-    if (!has_expired(turn, view_of(*stored.envelope).value())) continue;
+    const auto stored = turn.read<operation>(value);
+    if (stored && !has_expired(turn, view_of(*stored->message.envelope).value())) continue;
     turn.raw.map_erase(topics_map, key);
     --state.count;
   }
 }
 
 // A late will must not replace what a later connection of its client has published.
-bool is_superseded(const operation& will, std::string_view publisher, std::span<const std::byte> value) {
-  const auto stored = decode_record<operation>(value);
-  return stored.number > will.number && view_of(*stored.message.envelope).value().publisher == publisher;
+bool is_superseded(const operation& will, std::string_view publisher,
+                   const std::optional<operation>& stored) {
+  return stored && stored->number > will.number &&
+         view_of(*stored->message.envelope).value().publisher == publisher;
 }
 
 // Returns false if the limit is reached. A repeated request only gets its result again.
-bool store_retained(const state_turn& turn, table_state& state, const operation& step, bool is_repeated) {
+bool store_retained(const state_turn& turn, std::string_view vhost, table_state& state, const operation& step,
+                    bool is_repeated) {
   const auto view = view_of(*step.message.envelope).value();
   const auto key = retained_key_of(view.topic());
   const auto before = turn.raw.map_get(topics_map, key);
   const bool erases = view.message->body().empty();
   if (is_repeated) return before || erases || state.count < turn.config.max_retained;
-  if (before && step.what == operation::verb::retain_will && is_superseded(step, view.publisher, *before))
+  if (before && step.what == operation::verb::retain_will &&
+      is_superseded(step, view.publisher, turn.read<operation>(*before)))
     return true;
   if (erases) {
     if (before) turn.raw.map_erase(topics_map, key);
@@ -102,7 +107,7 @@ bool store_retained(const state_turn& turn, table_state& state, const operation&
     ++state.count;
   }
   state.has_expiring = state.has_expiring || view.expires_at != 0;
-  turn.put(topics_map, key, step);
+  turn.put(topics_map, key, step, vhost);
   return true;
 }
 
@@ -122,7 +127,7 @@ void run_retained_turn(const state_turn& turn, const state_request& request) {
   if (first.what == verb::retain_will) {
     if (!turn.may_route()) throw turn_error{"a will waits until this node has the cluster's metadata"};
     const auto vhost = turn.owner.access()->find_vhost(request.vhost);
-    if (vhost && !vhost->closing) store_retained(turn, state, first, /*is_repeated=*/false);
+    if (vhost && !vhost->closing) store_retained(turn, request.vhost, state, first, /*is_repeated=*/false);
     turn.publish(request.vhost, first.message.envelope);
     turn.respond(turn.raw.caller(), std::as_bytes(std::span{request.operations.at(1).text}));
   } else {
@@ -131,7 +136,7 @@ void run_retained_turn(const state_turn& turn, const state_request& request) {
     state.recent.push_back(request.number);
     state_response response;
     for (std::uint32_t index = 0; index < request.operations.size(); ++index) {
-      if (!store_retained(turn, state, request.operations[index], is_repeated))
+      if (!store_retained(turn, request.vhost, state, request.operations[index], is_repeated))
         response.rejected.push_back(index);
     }
     turn.respond(response);

@@ -110,7 +110,7 @@ void run_session_turn(const state_turn& turn, const state_request* request) {
   // The connection repeats its request.
   if ((is_tick || is_from_connection) && !turn.may_route()) return turn.tick_after(follow_up_interval);
 
-  auto state = decode_record<session_state>(turn.raw.state_bytes());
+  auto state = turn.read<session_state>(turn.raw.state_bytes()).value_or(session_state{});
   const auto run_before = state.run;
   const auto due_before = state.next_due();
   session_effects effects;
@@ -142,7 +142,7 @@ void run_session_turn(const state_turn& turn, const state_request* request) {
   } else if (is_tick || due != due_before) {
     due == 0 ? turn.cancel_tick() : turn.tick_after(due - turn.now());
   }
-  turn.raw.set_state_bytes(encode_record(state));
+  turn.save(state);
 }
 
 }  // namespace posthorn::mqtt

@@ -17,6 +17,11 @@ namespace {
 // A request has this as its `native` field, which no client can produce.
 constexpr std::array request_mark{std::byte{0xFF}};
 
+std::vector<std::byte> stored_record(const node_context& node, std::string_view vhost,
+                                     std::vector<std::byte> clear) {
+  return gateway::encrypt_vhost_content(node, vhost, clear).value_or(std::move(clear));
+}
+
 void run_node_turn(const state_turn& turn, const state_request* request) {
   constexpr std::string_view sessions = "sessions";
   constexpr std::int64_t check_interval = 1000;
@@ -57,13 +62,14 @@ void run_share_turn(const state_turn& turn, const state_request& request) {
   turn.put(current, key, {.number = request.number});
   turn.raw.set_state_bytes(encode_record(state));
   if (step.message.envelope)
-    turn.send(actor_name(actor_role::session, request.vhost, request.client), {.operations = {step}});
+    turn.send(actor_name(actor_role::session, request.vhost, request.client),
+              {.vhost = request.vhost, .operations = {step}});
   turn.respond({});
 }
 
 }  // namespace
 
-envelope_ptr request_envelope(std::string_view actor, const state_request& request,
+envelope_ptr request_envelope(const node_context& node, std::string_view actor, const state_request& request,
                               const reply_address& caller) {
   const bool only_reads =
       !request.operations.empty() && request.operations.front().what == operation::verb::find;
@@ -76,7 +82,8 @@ envelope_ptr request_envelope(std::string_view actor, const state_request& reque
   }
   std::string encoded;
   encode_properties(properties, encoded);
-  return make_envelope("", actor, std::as_bytes(std::span{encoded}), true, encode_record(request), {},
+  return make_envelope("", actor, std::as_bytes(std::span{encoded}), true,
+                       stored_record(node, request.vhost, encode_record(request)), {},
                        {message_origin::mqtt, request_mark});
 }
 
@@ -108,15 +115,25 @@ void state_turn::send(std::string_view actor, const state_request& request,
                       const reply_address& caller) const {
   const std::array targets{owner.context().actors->find(actor)};
   expects(targets[0] != nullptr, "a kind can reach its own actors");
-  raw.send_to(targets, request_envelope(actor, request, caller));
+  raw.send_to(targets, request_envelope(owner.context(), actor, request, caller));
 }
 
 void state_turn::respond(const reply_address& caller, std::span<const std::byte> response) const {
   raw.reply_raw(caller, {std::string{response_type}, response}, raw_turn::reply_way::now);
 }
 
-void state_turn::put(std::string_view map, std::string_view key, const operation& value) const {
-  raw.map_put(map, key, {{}, encode_record(value)});
+void state_turn::put(std::string_view map, std::string_view key, const operation& value,
+                     std::string_view vhost) const {
+  raw.map_put(map, key, {{}, stored_record(owner.context(), vhost, encode_record(value))});
+}
+
+void state_turn::save(const session_state& state) const {
+  auto clear = encode_record(state);
+  // A new nonce would make an unchanged state look changed.
+  const auto before = raw.state_bytes();
+  if (gateway::is_encrypted_vhost_content(before) && gateway::decrypt_vhost_content(owner, before) == clear)
+    return;
+  raw.set_state_bytes(stored_record(owner.context(), state.vhost, std::move(clear)));
 }
 
 void state_turn::tick_after(std::int64_t milliseconds) const {
@@ -133,7 +150,8 @@ void run_state_turn(const state_turn& turn) {
   if (text_property(message.properties(), property::type) != tick_type) {
     if (message.origin() != message_origin::mqtt || !std::ranges::equal(message.native(), request_mark))
       throw permanent_failure{"only the MQTT gateway may send to this actor"};
-    request = decode_record<state_request>(message.body());
+    request = turn.read<state_request>(message.body());
+    if (!request) return;
   }
   const auto role = static_cast<actor_role>(turn.raw.id().front());
   if (role == actor_role::session) return run_session_turn(turn, request ? &*request : nullptr);

@@ -9,6 +9,7 @@
 #pragma once
 
 #include "broker/durable/turn.hpp"
+#include "gateway/core/vhost_content.hpp"
 #include "gateway/mqtt/records.hpp"
 #include "gateway/mqtt/settings.hpp"
 
@@ -23,8 +24,8 @@ class peer_gateways;
 inline constexpr std::string_view request_type = "mqtt.request", query_type = "mqtt.query",
                                   tick_type = "mqtt.tick", response_type = "mqtt.response";
 
-[[nodiscard]] envelope_ptr request_envelope(std::string_view actor, const state_request& request,
-                                            const reply_address& caller);
+[[nodiscard]] envelope_ptr request_envelope(const node_context& node, std::string_view actor,
+                                            const state_request& request, const reply_address& caller);
 
 struct state_turn {
   raw_turn& raw;
@@ -39,7 +40,18 @@ struct state_turn {
   void send(std::string_view actor, const state_request& request, const reply_address& caller = {}) const;
   void respond(const reply_address& caller, std::span<const std::byte> response) const;
   void respond(const state_response& response) const { respond(raw.caller(), encode_record(response)); }
-  void put(std::string_view map, std::string_view key, const operation& value) const;
+  // A value with content of a virtual host names it, and is encrypted with its key.
+  void put(std::string_view map, std::string_view key, const operation& value,
+           std::string_view vhost = {}) const;
+  void save(const session_state& state) const;
+  // Returns nullopt if the record's key was deleted with its virtual host.
+  template <class Record>
+  [[nodiscard]] std::optional<Record> read(std::span<const std::byte> stored) const {
+    if (!gateway::is_encrypted_vhost_content(stored)) return decode_record<Record>(stored);
+    const auto clear = gateway::decrypt_vhost_content(owner, stored);
+    if (!clear) return std::nullopt;
+    return decode_record<Record>(*clear);
+  }
   // The tick repeats each minute, in case its turn fails.
   void tick_after(std::int64_t milliseconds) const;
   void cancel_tick() const;

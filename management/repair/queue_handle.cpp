@@ -51,7 +51,7 @@ result<queue_handle> queue_handle::open(const vhost_handle& vhost, const std::st
   if (node.actors_vhost.lock() == vhost.port && name.find('/') != std::string::npos) {
     if (const auto awake = node.actors->find_awake(name))
       return queue_handle{vhost, name, awake->id, nullptr, awake};
-    const auto state = node.store.read_state(actor_registry::path_of(name));
+    const auto state = node.store.read_stored_state(actor_registry::path_of(name));
     if (state && *state) return queue_handle{vhost, name, (*state)->mailbox};
   }
   return error{errc::unreachable,

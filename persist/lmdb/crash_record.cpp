@@ -1,5 +1,7 @@
 #include "persist/lmdb/crash_record.hpp"
 
+#include "base/cipher.hpp"
+
 #define XXH_INLINE_ALL
 #include <xxhash.h>
 
@@ -27,10 +29,15 @@ std::span<const std::byte> crash_record::seal() noexcept {
   return std::as_bytes(std::span{this, 1});
 }
 
-std::uint64_t fingerprint_of(std::string_view receiver, const envelope& message) noexcept {
+std::uint64_t fingerprint_of(std::string_view receiver, const envelope& message,
+                             const data_key* key) noexcept {
   std::uint64_t hash = XXH3_64bits(receiver.data(), receiver.size());
   for (const auto part : {message.properties(), message.body()})
     hash = XXH3_64bits_withSeed(part.data(), part.size(), hash);
+  if (key == nullptr) return hash;
+  const auto keyed =
+      key->hash(content_kind::failure_reason, {reinterpret_cast<const char*>(&hash), sizeof hash});
+  std::memcpy(&hash, keyed.data(), sizeof hash);
   return hash;
 }
 

@@ -22,6 +22,8 @@
 
 namespace posthorn {
 
+struct data_key;
+
 // The signal handler appends to the first file. The next start moves its records to the second.
 inline constexpr std::string_view last_crash_file = "last_crash", crashes_file = "crashes";
 
@@ -61,8 +63,9 @@ struct crash_record {
 };
 
 // A hash of the receiver, the properties and the body. A sequence does not identify a message, because one that was not
-// stored gets another when its sender repeats it. Async-signal-safe.
-[[nodiscard]] std::uint64_t fingerprint_of(std::string_view receiver, const envelope& message) noexcept;
+// stored gets another when its sender repeats it. With a key, it cannot be used to guess the body. Async-signal-safe.
+[[nodiscard]] std::uint64_t fingerprint_of(std::string_view receiver, const envelope& message,
+                                           const data_key* key = nullptr) noexcept;
 
 // Skips records that are truncated or have a wrong checksum.
 [[nodiscard]] std::vector<crash_record> decode_crash_records(std::span<const std::byte> bytes);

@@ -79,7 +79,7 @@ void record_crash(int signal, const message_in_progress::description& what) noex
   ::clock_gettime(CLOCK_REALTIME, &now);
   crash_record record;
   record.crashed_at = std::int64_t{now.tv_sec} * 1'000'000'000 + now.tv_nsec;
-  record.fingerprint = fingerprint_of(what.receiver, what.message);
+  record.fingerprint = fingerprint_of(what.receiver, what.message, what.key);
   record.at = what.at.value;
   record.signal = static_cast<std::uint8_t>(signal);
   record.receiver.assign(what.receiver);

@@ -14,6 +14,8 @@
 
 namespace posthorn {
 
+struct data_key;
+
 // Installs the signal handlers. Only the first call in a process has an effect.
 void watch_fatal_signals();
 
@@ -27,6 +29,7 @@ public:
     std::string_view type;
     const envelope& message;
     sequence at;
+    const data_key* key = nullptr;  // for the fingerprint
   };
 
   explicit message_in_progress(const description& what);

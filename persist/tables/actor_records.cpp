@@ -1,11 +1,16 @@
 #include "persist/tables/actor_records.hpp"
 
+#include "persist/tables/actor_encryption.hpp"
+
 namespace posthorn {
 
 namespace {
 
-result<void> check_size(std::size_t size, std::string_view what, std::string_view path) {
-  if (size <= actor_value_size_max) return {};
+result<void> check_size(std::span<const std::byte> value, std::string_view what, std::string_view path) {
+  // Encryption adds a few bytes to a value, and to a state also its questions.
+  constexpr std::size_t encryption_growth_max = std::size_t{16} << 20U;
+  const auto size = value.size();
+  if (size <= actor_value_size_max + (is_encrypted_value(value) ? encryption_growth_max : 0)) return {};
   return refused(std::string{what} + " of actor " + std::string{path} + " has " + std::to_string(size) +
                  " bytes; the limit is " + std::to_string(actor_value_size_max));
 }
@@ -13,7 +18,7 @@ result<void> check_size(std::size_t size, std::string_view what, std::string_vie
 result<void> check_state(const state_write& write) {
   if (auto r = check_actor_path(write.now.path); !r) return r;
   if (write.now.mailbox == mailbox_id{}) return refused("actor " + write.now.path + " has no mailbox");
-  return check_size(write.now.state.size(), "the state", write.now.path);
+  return check_size(write.now.state, "the state", write.now.path);
 }
 
 result<void> check_timer(const timer_write& write) {
@@ -28,7 +33,9 @@ result<void> check_timer(const timer_write& write) {
     return refused("timer " + t.name + " of actor " + t.path +
                    " is due before 1970, or has a negative period");
   }
-  return check_size(t.message ? t.message->bytes().size() : 0, "the message of a timer", t.path);
+  if (!t.message) return {};
+  const auto body = t.message->body();
+  return check_size(is_encrypted_value(body) ? body : t.message->bytes(), "the message of a timer", t.path);
 }
 
 result<void> check_entry(const entry_write& write) {
@@ -42,7 +49,7 @@ result<void> check_entry(const entry_write& write) {
       (is_index && value.size() > actor_entry::key_size_max) ||
       write.path.size() + key.size() + (is_index ? value.size() : 0) > stored_key_size_max)
     return refused("an entry of actor " + write.path + " has an invalid key");
-  return check_size(value.size(), "an entry", write.path);
+  return check_size(value, "an entry", write.path);
 }
 
 }  // namespace
@@ -83,7 +90,7 @@ result<void> check(const atomic_writes& writes) {
   }
   for (const auto& e : writes.events) {
     if (auto r = check_actor_path(e.path); !r) return r;
-    if (auto r = check_size(e.bytes.size(), "an event", e.path); !r) return r;
+    if (auto r = check_size(e.bytes, "an event", e.path); !r) return r;
   }
   for (const auto& [path, number] : writes.prune_events) {
     if (auto r = check_actor_path(path); !r) return r;

@@ -3,6 +3,7 @@
 #include "persist/lmdb/flat_message.hpp"
 #include "persist/lmdb/keys.hpp"
 #include "persist/schema.capnp.h"
+#include "persist/tables/actor_encryption.hpp"
 
 #include <string_view>
 
@@ -10,7 +11,7 @@ namespace posthorn {
 
 namespace {
 
-constexpr std::size_t path_size_max = 400, kind_size_max = 100, reason_size_max = 2'000;
+constexpr std::size_t path_size_max = 400, kind_size_max = 100;
 
 capnp::Data::Reader cut(std::string_view text, std::size_t size_max) noexcept {
   const auto kept = text.substr(0, size_max);
@@ -46,6 +47,9 @@ result<void> tree_event_table::open(const write_transaction& txn) {
 result<void> tree_event_table::write(write_transaction& txn, std::span<const tree_event> events) const {
   if (events.empty()) return {};
   for (const auto& e : events) {
+    // An encrypted reason was cut before.
+    const auto reason_size_max =
+        is_encrypted_value(as_key(e.reason)) ? e.reason.size() : event_reason_size_max;
     const auto size = e.path.size() + e.kind.size() + std::min(e.reason.size(), reason_size_max);
     const auto put = put_flat<wire::TreeEventRecord>(txn, events_, id_key{e.number}, size,
                                                      [&](wire::TreeEventRecord::Builder fields) {

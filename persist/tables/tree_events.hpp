@@ -29,6 +29,7 @@ struct tree_event {
 
 // The store keeps so many.
 inline constexpr std::uint64_t events_max = 10'000;
+inline constexpr std::size_t event_reason_size_max = 2'000;
 
 [[nodiscard]] result<tree_event> read_tree_event(std::span<const std::byte> key,
                                                  std::span<const std::byte> value);
