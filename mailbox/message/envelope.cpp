@@ -68,6 +68,10 @@ bool has_own_layout(std::span<const std::byte> bytes) noexcept {
           std::memcmp(bytes.data() + word_size, &native_root, word_size) == 0);
 }
 
+error impossible_envelope_size(std::size_t size) {
+  return corrupted("an envelope cannot have " + std::to_string(size) + " bytes");
+}
+
 }  // namespace
 
 envelope* envelope::allocate(std::size_t size) {
@@ -90,12 +94,17 @@ envelope::part envelope::native_part() const noexcept {
 }
 
 result<envelope_ptr> envelope::read(std::span<const std::byte> stored) {
-  if (stored.size() < fixed_size || stored.size() % word_size != 0 ||
-      stored.size() > body_size_max + metadata_size_max) {
-    return corrupted("an envelope cannot have " + std::to_string(stored.size()) + " bytes");
-  }
+  if (stored.empty() || stored.size() > body_size_max + metadata_size_max)
+    return impossible_envelope_size(stored.size());
   boost::intrusive_ptr<envelope> made{allocate(stored.size())};
   std::memcpy(made->words(), stored.data(), stored.size());
+  return parse(std::move(made));
+}
+
+result<envelope_ptr> envelope::parse(boost::intrusive_ptr<envelope> made) {
+  const auto stored = made->bytes();
+  if (stored.size() < fixed_size || stored.size() % word_size != 0)
+    return impossible_envelope_size(stored.size());
   try {
     const auto words =
         kj::arrayPtr(reinterpret_cast<const capnp::word*>(made->words()), stored.size() / word_size);
@@ -140,6 +149,7 @@ result<envelope_ptr> envelope::read(std::span<const std::byte> stored) {
 
 std::uint32_t envelope::fan_out_number() const {
   if (!is_fanned_out_) return 0;
+  if (is_encrypted()) return encrypted_fan_out_number();
   capnp::FlatArrayMessageReader reader{
       kj::arrayPtr(reinterpret_cast<const capnp::word*>(words()), size_ / word_size)};
   return reader.getRoot<wire::Envelope>().getFanOut();
@@ -225,7 +235,9 @@ envelope_builder::envelope_builder(const envelope& model, std::size_t body_size,
                        changes.persistent.value_or(model.persistent()),
                        body_size,
                        changes.marks.value_or(model.marks()),
-                       changes.source.value_or(model.source())} {}
+                       changes.source.value_or(model.source())} {
+  expects(!model.is_encrypted(), "a message is decrypted before it is copied");
+}
 
 void envelope_builder::append_body(std::span<const std::byte> piece) {
   expects(piece.size() <= missing_, "no more of a body comes than was announced");
@@ -258,7 +270,7 @@ envelope_ptr copy_envelope(const envelope& model, const envelope_changes& change
 
 envelope_ptr fanned_out(envelope_ptr message, std::uint32_t number) {
   if (message->is_fanned_out_) return message;
-  if (message->references_.load(std::memory_order_acquire) != 1 || !has_own_layout(message->bytes())) {
+  if (message->is_shared() || !has_own_layout(message->bytes())) {
     const auto copy = copy_envelope(*message);
     copy->set_trace_mark(message->trace_mark());
     message = copy;

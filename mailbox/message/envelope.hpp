@@ -58,6 +58,8 @@ public:
   // Reads what `bytes()` gave once, from wherever it was kept. Copies, so `stored` needs no alignment and may vanish
   // afterwards. Anything that is not an envelope is an error (`corrupted`), never a crash.
   static result<envelope_ptr> read(std::span<const std::byte> stored);
+  // Unlike `read`, this also accepts an encrypted envelope. Never use it for a message that a client publishes.
+  static result<envelope_ptr> read_stored(std::span<const std::byte> stored);
 
   envelope(const envelope&) = delete;
   envelope& operator=(const envelope&) = delete;
@@ -84,6 +86,11 @@ public:
   [[nodiscard]] bool is_fanned_out() const noexcept { return is_fanned_out_; }
   [[nodiscard]] std::uint32_t fan_out_number() const;
 
+  // See mailbox/message/encrypted_envelope.hpp.
+  [[nodiscard]] bool is_encrypted() const noexcept { return origin_ == encrypted_origin; }
+  // Returns true if more than one pointer refers to it.
+  [[nodiscard]] bool is_shared() const noexcept { return references_.load(std::memory_order_acquire) > 1; }
+
   // A trace follows the message if this is not 0 (broker/message_tracer.hpp). The mark is in memory only.
   [[nodiscard]] std::uint16_t trace_mark() const noexcept {
     return trace_mark_.load(std::memory_order_relaxed);
@@ -98,6 +105,7 @@ public:
   [[nodiscard]] std::size_t footprint() const noexcept { return sizeof(envelope) + size_; }
 
 private:
+  friend class envelope_buffer;
   friend class envelope_builder;
   friend envelope_ptr fanned_out(envelope_ptr message, std::uint32_t number);
   friend void intrusive_ptr_add_ref(const envelope* e) noexcept {
@@ -111,9 +119,14 @@ private:
     std::uint32_t offset = 0, size = 0;  // in bytes, from the first word
   };
 
+  static constexpr std::uint8_t encrypted_origin = 31;
+
   explicit envelope(std::size_t size) noexcept : size_{static_cast<std::uint32_t>(size)} {}
   static envelope* allocate(std::size_t size);
   static void destroy(const envelope* e) noexcept;
+  // Finds the fields in the bytes of a new envelope.
+  static result<envelope_ptr> parse(boost::intrusive_ptr<envelope> made);
+  [[nodiscard]] std::uint32_t encrypted_fan_out_number() const noexcept;
   // Decodes the pointer each time, so that envelopes without one take no more memory.
   [[nodiscard]] part native_part() const noexcept;
 

@@ -137,6 +137,11 @@ seen_messages::verdict seen_messages::see(const deduplication_key& key, std::int
   return verdict::fresh;
 }
 
+bool seen_messages::remembers(const deduplication_key& key, std::int64_t now) const {
+  const auto found = indices_.find(key);
+  return found != indices_.end() && !expired(entries_[found->second], now);
+}
+
 void seen_messages::on_stored(const deduplication_key& key) {
   if (const auto found = indices_.find(key); found != indices_.end()) entries_[found->second].stored = true;
 }

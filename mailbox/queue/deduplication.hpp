@@ -107,6 +107,7 @@ public:
   // `ttl`: what the message says itself. A duplicate is used, and not forgotten before others; how long it is remembered
   // does not change.
   verdict see(const deduplication_key& key, std::int64_t now, std::optional<std::int64_t> ttl = {});
+  [[nodiscard]] bool remembers(const deduplication_key& key, std::int64_t now) const;
   void on_stored(const deduplication_key& key);
   // The next one like it passes.
   void on_refused(const deduplication_key& key);

@@ -48,6 +48,7 @@ struct load_request {
   sequence_range where{};
   std::size_t count_max = 0, size_max = 0;
   bool may_find_none = false;  // else that is damage
+  bool as_stored = false;      // Encrypted messages are not decrypted.
 };
 
 // Effects are collected over several commands, run by the actor, then cleared. The object keeps its memory, so that a busy
