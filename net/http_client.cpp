@@ -195,4 +195,19 @@ http_result<http_response> http_client::send(const http_request& request) {
   return response_from(parser.get());
 }
 
+std::shared_ptr<boost::asio::ssl::context> https_context(const std::string& ca_file) {
+  auto made = std::make_shared<boost::asio::ssl::context>(boost::asio::ssl::context::tls_client);
+  auto* const raw = made->native_handle();
+  SSL_CTX_set_min_proto_version(raw, TLS1_2_VERSION);
+  SSL_CTX_set_options(raw, SSL_OP_NO_RENEGOTIATION);
+  X509_VERIFY_PARAM_set_flags(SSL_CTX_get0_param(raw), X509_V_FLAG_PARTIAL_CHAIN);
+  if (ca_file.empty()) {
+    SSL_CTX_set_default_verify_paths(raw);
+  } else if (SSL_CTX_load_verify_locations(raw, ca_file.c_str(), nullptr) != 1) {
+    ERR_clear_error();
+    return nullptr;
+  }
+  return made;
+}
+
 }  // namespace posthorn::net

@@ -63,6 +63,10 @@ struct http_failure {
 template <class T>
 using http_result = boost::system::result<T, http_failure>;
 
+// A context for `start_tls` that trusts the CAs in the file, or the system's if its name is empty. Returns null if the file
+// contains no certificate in PEM.
+[[nodiscard]] std::shared_ptr<boost::asio::ssl::context> https_context(const std::string& ca_file);
+
 class http_client {
 public:
   // `is_cancelled` is polled while the client waits.

@@ -32,21 +32,6 @@ result<void> check_otlp_header(std::string_view name, std::string_view value, st
   return {};
 }
 
-result<std::shared_ptr<boost::asio::ssl::context>> otlp_tls_context(const std::string& ca_file) {
-  auto made = std::make_shared<boost::asio::ssl::context>(boost::asio::ssl::context::tls_client);
-  auto* const raw = made->native_handle();
-  SSL_CTX_set_min_proto_version(raw, TLS1_2_VERSION);
-  SSL_CTX_set_options(raw, SSL_OP_NO_RENEGOTIATION);
-  X509_VERIFY_PARAM_set_flags(SSL_CTX_get0_param(raw), X509_V_FLAG_PARTIAL_CHAIN);
-  if (ca_file.empty()) {
-    SSL_CTX_set_default_verify_paths(raw);
-  } else if (SSL_CTX_load_verify_locations(raw, ca_file.c_str(), nullptr) != 1) {
-    ERR_clear_error();
-    return refused("otlp.ca_file: cannot read a CA certificate in PEM from " + ca_file);
-  }
-  return made;
-}
-
 export_outcome otlp_failure(const net::http_failure& failure) {
   using cause = net::http_failure::cause;
   using verdict = export_outcome::verdict;
@@ -95,9 +80,9 @@ result<otlp_collector> otlp_collector::of(const otlp_settings& settings) {
   out.headers_.emplace(out.headers_.begin(), "Host", url->port ? out.address_ : host);
   out.headers_.emplace_back("Content-Type", "application/json");
   if (is_tls) {
-    auto context = otlp_tls_context(settings.ca_file);
-    if (!context) return context.error();
-    out.tls_ = std::move(*context);
+    out.tls_ = net::https_context(settings.ca_file);
+    if (!out.tls_)
+      return refused("otlp.ca_file: cannot read a CA certificate in PEM from " + settings.ca_file);
   }
   return out;
 }
