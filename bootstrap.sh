@@ -41,7 +41,7 @@ list_packages() {
   local purpose=$1
   packages=(g++ clang lld meson ninja-build pkg-config cmake ca-certificates libcapnp-dev capnproto liblmdb-dev libxxhash-dev
     libssl-dev libsodium-dev libre2-dev libcli11-dev libtomlplusplus-dev libspdlog-dev esbuild
-    zlib1g-dev libsnappy-dev liblz4-dev libzstd-dev)
+    zlib1g-dev libsnappy-dev liblz4-dev libzstd-dev libcjose-dev libjansson-dev)
   backports=()
   case $codename in
     bookworm) packages+=(libboost1.81-dev libboost-url1.81-dev) ;;
@@ -119,7 +119,7 @@ check_foreign_system() {
     command -v "$tool" >/dev/null || missing+=("$tool")
   done
   if command -v pkg-config >/dev/null; then
-    for library in capnp capnp-json lmdb libxxhash openssl libsodium re2 CLI11 tomlplusplus spdlog zlib snappy liblz4 libzstd; do
+    for library in capnp capnp-json lmdb libxxhash openssl libsodium re2 CLI11 tomlplusplus spdlog zlib snappy liblz4 libzstd cjose; do
       pkg-config --exists "$library" || missing+=("$library (library)")
     done
   fi
