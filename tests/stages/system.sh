@@ -46,7 +46,7 @@ stage_system() {
   for kind in e2e cluster suites; do
     if wants "$kind"; then kinds+=("$kind"); fi
   done
-  if ((${#kinds[@]} > 0)); then
+  if wants e2e cluster suites dashboard; then
     node_modules
     options+=(--node-modules "$build_dir/suites/node_modules")
   fi
