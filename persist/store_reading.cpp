@@ -1,6 +1,7 @@
 // The reads of a store while the node runs, on any thread.
 #include "persist/store.hpp"
 
+#include "mailbox/message/encrypted_envelope.hpp"
 #include "persist/lmdb/keys.hpp"
 #include "persist/lmdb/pages_ahead.hpp"
 #include "persist/replicas/replica_writer.hpp"
@@ -57,12 +58,29 @@ result<std::vector<loaded_message>> unless_lost(result<std::vector<loaded_messag
                    std::to_string(mailbox.value) + " is no longer in the store");
 }
 
+result<std::vector<loaded_message>> decrypt_loaded(result<std::vector<loaded_message>> found,
+                                                   mailbox_id mailbox, const load_request& request,
+                                                   const key_ring& keys) {
+  if (!found || request.as_stored) return found;
+  for (auto& one : *found) {
+    if (!one.message->is_encrypted()) continue;
+    auto clear = decrypt_envelope(std::move(one.message), keys);
+    if (!clear) return error_of_message(clear.error(), mailbox, one.at);
+    one.message = std::move(*clear);
+  }
+  return found;
+}
+
 }  // namespace
 
 result<std::vector<loaded_message>> store::load(mailbox_id mailbox, const load_request& request) const {
   const auto group = replicas_->group_of(mailbox);
   if (!group) return group.error();
-  if (*group != group_id{}) return unless_lost(replicas_->load(mailbox, request), mailbox, request);
+  if (*group != group_id{}) {
+    auto found = decrypt_loaded(replicas_->load(mailbox, request), mailbox, request, keys());
+    if (!found) replicas_->writer().scrub().note(*group, found.error());
+    return unless_lost(std::move(found), mailbox, request);
+  }
   std::vector<loaded_message> out;
   // First, so that what comes into the tables meanwhile is seen twice, and not never.
   recent_part recent{recent_mutex_, recent_, mailbox, request.where,
@@ -102,7 +120,7 @@ result<std::vector<loaded_message>> store::load(mailbox_id mailbox, const load_r
   }
   if (!item) return item.error();
   recent.visit_rest(add_recent);
-  return unless_lost(std::move(out), mailbox, request);
+  return unless_lost(decrypt_loaded(std::move(out), mailbox, request, keys()), mailbox, request);
 }
 
 result<receipt> store::read_receipt(mailbox_id outbox, node_number from) const {
@@ -133,8 +151,10 @@ result<recovered_mailbox> store::survey(mailbox_id mailbox, recovered_mailbox em
   if (!bin) return bin.error();
   for (const auto& entry : *bin) out.binned.add(entry.sequences);
   out.used = std::max(out.used, out.binned.last());
+  result<envelope_ptr> decrypted{envelope_ptr{}};
   const auto count_recent = [&](const journal_append& a) {
-    if (!out.binned.contains(a.at)) out.count_message(a.at, *a.message, a.expires_at);
+    if (decrypted) decrypted = decrypt_if_possible(a.message, keys());
+    if (decrypted && !out.binned.contains(a.at)) out.count_message(a.at, **decrypted, a.expires_at);
   };
   auto c = cursor::open(txn->handle(), tables_.messages);
   if (!c) return c.error();
@@ -143,12 +163,13 @@ result<recovered_mailbox> store::survey(mailbox_id mailbox, recovered_mailbox em
     const auto at = message_key::sequence_of((*item)->key);
     if ((*item)->key.size() != message_key::size || lies_in(*erasures, at) || recent.has_erased(at)) continue;
     if (recent.visit_before(at, count_recent) || out.binned.contains(at)) continue;
-    const auto r = read_message(*c, **item);
+    const auto r = read_decrypted_message(*c, **item, keys());
     if (!r) return r.error();
     out.count_message(at, *r->message, r->expires_at);
   }
   if (!item) return item.error();
   recent.visit_rest(count_recent);
+  if (!decrypted) return decrypted.error();
   out.used = std::max(out.used, out.last);
   return out;
 }

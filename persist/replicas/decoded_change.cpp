@@ -1,5 +1,6 @@
 #include "persist/replicas/decoded_change.hpp"
 
+#include "mailbox/queue/encrypted_annotations.hpp"
 #include "persist/group_change.capnp.h"
 #include "persist/lmdb/keys.hpp"
 #include "persist/tables/trash_table.hpp"
@@ -64,7 +65,7 @@ private:
     for (const auto one : from.getErasures())
       out.erasures.push_back({{one.getFirst()}, std::min(sequence{one.getLast()}, sequence_end)});
     for (const auto one : from.getCounts()) {
-      if (one.getAnnotations().size() > modification::annotations_size_max)
+      if (one.getAnnotations().size() > stored_annotations_size_max)
         return corrupted("the annotations of a message are too large");
       modification change{text(one.getAnnotations()), shifted(one.getDue())};
       out.counts.push_back(
@@ -105,8 +106,8 @@ private:
       out.states.push_back({std::move(now), one.getForget()});
     }
     for (const auto one : from.getTimers()) {
-      auto message =
-          one.hasMessage() ? envelope::read(view(one.getMessage())) : result<envelope_ptr>{envelope_ptr{}};
+      auto message = one.hasMessage() ? envelope::read_stored(view(one.getMessage()))
+                                      : result<envelope_ptr>{envelope_ptr{}};
       if (!message) return message.error();
       const auto due = one.getDue() >= by_date ? one.getDue() : shifted(one.getDue(), by_date - 1);
       out.timers.push_back(

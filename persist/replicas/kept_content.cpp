@@ -74,7 +74,7 @@ result<std::optional<std::uint64_t>> checksum_of_message(const store_snapshot& f
   std::optional<std::uint64_t> out;
   const auto read =
       replica_view{from, none}.each_message({at, at}, [&out](sequence, const message_record& one) {
-        out = seed_of_key(one.message->body());
+        out = seed_of_key(one.message->is_encrypted() ? one.message->bytes() : one.message->body());
         return false;
       });
   if (!read) return read.error();

@@ -22,7 +22,7 @@ result<void> add_remains(const carried_batch& batch, std::map<mailbox_id, log_re
     moves = moves || one.mailbox != batch.mailbox;
     const auto its = to.find(one.mailbox);
     if (its == to.end()) continue;
-    auto message = envelope::read(one.bytes);
+    auto message = envelope::read_stored(one.bytes);
     if (!message) return message.error();
     its->second.messages[one.at] = {one.at, std::move(*message), one.expires_at};
     its->second.used = std::max(its->second.used, one.at);

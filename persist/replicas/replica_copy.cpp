@@ -1,7 +1,10 @@
 #include "persist/replicas/replica_copy.hpp"
 
+#include "mailbox/message/encrypted_envelope.hpp"
+#include "mailbox/queue/encrypted_annotations.hpp"
 #include "persist/lmdb/record.hpp"
 #include "persist/replicas/kept_content.hpp"
+#include "persist/tables/actor_encryption.hpp"
 #include "persist/tables/shared_bodies.hpp"
 
 #include <deque>
@@ -195,6 +198,27 @@ public:
       if (auto r = tables.each_outline_block(id, is_inside, batch.appends.front().at); !r) return r;
     }
     return {};
+  }
+
+  // Finds ciphertext that was altered together with its checksum.
+  [[nodiscard]] result<void> check_tags() const {
+    if (!from_.keys.has_keys()) return {};
+    for (const auto& [id, batch] : batches_) {
+      for (const auto& one : batch.appends) {
+        if (auto r = decrypt_if_possible(one.message, from_.keys); !r)
+          return error_of_message(r.error(), id, one.at);
+      }
+      if (auto r = check_annotations(batch.counts, from_.keys); !r) return r;
+    }
+    result<void> out;
+    const auto check_copy = [&](auto copy) {
+      if (auto r = decrypt_record(from_.keys, copy); !r && !is_unknown_key(r.error())) out = std::move(r);
+    };
+    for (const auto& one : with_.states) check_copy(one.now);
+    for (const auto& one : with_.events) check_copy(one);
+    for (const auto& one : with_.entries) check_copy(one.entry);
+    for (const auto& one : with_.timers) check_copy(one.timer);
+    return out;
   }
 
   void add_to(group_digest& digest) {
@@ -477,6 +501,7 @@ result<std::string> check_group_slice(const store_snapshot& from, group_id group
   auto next = reader.read(group, name);
   if (!next) return next;
   if (auto r = reader.check_indices(group); !r) return r.error();
+  if (auto r = reader.check_tags(); !r) return r.error();
   reader.add_to(digest);
   return next;
 }

@@ -1,5 +1,6 @@
 #include "persist/replicas/replica_transaction.hpp"
 
+#include "mailbox/message/encrypted_envelope.hpp"
 #include "persist/segments/topic_mailboxes.hpp"
 #include "persist/tables/message_record.hpp"
 #include "persist/tables/stream_spans.hpp"
@@ -95,7 +96,7 @@ result<void> replica_transaction::write_messages(const mailbox_extract& one) {
   }
   span_writer spans{txn_, tables_, erasures_};
   for (const auto& each : one.messages) {
-    if (auto r = spans.add(one.id, each.at, each.bytes.size(), each.expires_at); !r) return r;
+    if (auto r = spans.add(one.id, each.at, clear_size_of(each.bytes), each.expires_at); !r) return r;
   }
   return spans.flush();
 }
@@ -111,7 +112,7 @@ result<void> replica_transaction::write_block(cursor& messages, mailbox_id mailb
                               : result<bool>{is_damaged};
   if (!lacks_some) return lacks_some.error();
   for (const auto& each : block) {
-    auto message = envelope::read(each.bytes);
+    auto message = envelope::read_stored(each.bytes);
     if (!message) return message.error();
     auto place = std::partition_point(outlines->begin(), outlines->end(),
                                       [&](const auto& one) { return one.at < each.at; });

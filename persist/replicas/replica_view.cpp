@@ -138,7 +138,7 @@ result<void> replica_view::walk(sequence_range where, const sequence_set& erased
     if (is_its && (*item)->key.size() == message_key::size) gaps.pass(at);
     bool is_replaced = false;
     for (; next != young.end() && next->at <= std::min(at, where.last); ++next) {
-      auto message = envelope::read(next->bytes);
+      auto message = envelope::read_stored(next->bytes);
       if (!message) return message.error();
       message_record made{false, next->expires_at, std::move(*message)};
       if (!visit(next->at, made)) return {};

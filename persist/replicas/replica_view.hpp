@@ -4,6 +4,7 @@
 // Threads   an object belongs to the thread of its transaction.
 #pragma once
 
+#include "base/key_ring.hpp"
 #include "persist/replicas/unwritten_group.hpp"
 #include "persist/segments/segment_scan.hpp"
 #include "persist/tables/message_record.hpp"
@@ -18,6 +19,7 @@ struct store_snapshot {
   const store_tables& tables;
   const pending_erasures& erasures;
   const std::filesystem::path& directory;
+  const key_ring& keys;
 
   [[nodiscard]] replica_tables read() const noexcept { return {txn.handle(), tables}; }
   [[nodiscard]] stored_segments segments() const noexcept {

@@ -83,7 +83,8 @@ result<store_snapshot> replica_writer::snapshot(const std::function<void(const g
   if (look) look(groups_);
   auto txn = read_transaction::begin(store_.environment_.get());
   if (!txn) return txn.error();
-  return store_snapshot{std::move(*txn), store_.tables_, store_.erasures_, store_.settings_.directory};
+  return store_snapshot{std::move(*txn), store_.tables_, store_.erasures_, store_.settings_.directory,
+                        store_.keys()};
 }
 
 // A stream works without spans, so a full disk or damage is left to later writes and reads to report.
@@ -259,7 +260,7 @@ result<void> replica_writer::write_slice(group_id group, std::shared_ptr<const s
   if (!slice) return refused(slice.error().text);
   for (const auto& batch : slice->batches) {
     for (const auto& one : batch.messages) {
-      if (const auto read = envelope::read(one.bytes); !read) return refused(read.error().text);
+      if (const auto read = envelope::read_stored(one.bytes); !read) return refused(read.error().text);
     }
   }
   const auto from = std::move(slice->slice_from), to = std::move(slice->slice_to);

@@ -1,5 +1,7 @@
 #include "persist/replicas/replicas.hpp"
 
+#include "mailbox/message/encrypted_envelope.hpp"
+#include "mailbox/queue/encrypted_annotations.hpp"
 #include "persist/replicas/replica_writer.hpp"
 #include "persist/tables/stream_spans.hpp"
 
@@ -140,9 +142,11 @@ result<recovered_mailbox> replicas::count_messages(mailbox_id mailbox, sequence 
     if (const auto found = counts->find(at); found != counts->end()) known.returned.push_back(found->second);
     return !out.binned.contains(at);
   };
+  result<envelope_ptr> decrypted{envelope_ptr{}};
   const auto by_message = [&](sequence at, const message_record& one) {
-    if (takes(at)) out.count_message(at, *one.message, one.expires_at);
-    return true;
+    decrypted = decrypt_if_possible(one.message, stored->keys);
+    if (decrypted && takes(at)) out.count_message(at, **decrypted, one.expires_at);
+    return decrypted.has_value();
   };
   const auto by_outline = [&](const message_outline& one) {
     if (takes(one.at)) count_outline(one, out);
@@ -161,6 +165,8 @@ result<recovered_mailbox> replicas::count_messages(mailbox_id mailbox, sequence 
   const auto read =
       out.keys ? view.each_message(where, by_message) : view.each_outline({next, up_to}, by_outline);
   if (!read) return read.error();
+  if (!decrypted) return decrypted.error();
+  if (auto r = decrypt_annotations(known.returned, stored->keys); !r) return r.error();
   if (!known.returned.empty()) out.deliveries = std::make_shared<const past_deliveries>(std::move(known));
   return out;
 }
@@ -213,7 +219,7 @@ result<std::vector<trash_entry>> replicas::bin_of(mailbox_id mailbox) const {
     auto& entry = out.emplace_back(std::move(each.second));
     const auto count = [&](sequence, const message_record& one) {
       ++entry.count;
-      entry.size += one.message->body().size();
+      entry.size += sizes_of(*one.message).body;
       return true;
     };
     for (const auto& range : entry.sequences.ranges()) {

@@ -57,7 +57,7 @@ public:
   // `binned` and `records`.
   [[nodiscard]] result<recovered_mailbox> survey(mailbox_id mailbox, sequence up_to,
                                                  recovered_mailbox empty) const;
-  // Unlike `store::load`, this may always return an empty list.
+  // Unlike `store::load`, this may always return an empty list, and does not decrypt.
   [[nodiscard]] result<std::vector<loaded_message>> load(mailbox_id mailbox,
                                                          const load_request& request) const;
   // Returns an empty string if there is no such record.

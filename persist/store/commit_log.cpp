@@ -204,7 +204,7 @@ result<logged_batches> decode_entry(std::span<const std::byte> entry) {
       const auto flags = in.number<std::uint32_t>(), size = in.number<std::uint32_t>();
       a.transient = (flags & transient_flag) != 0;
       if ((flags & repeated_flag) == 0) {
-        auto message = envelope::read(in.take(size));
+        auto message = envelope::read_stored(in.take(size));
         if (!message) return message.error();
         a.message = envelopes.emplace_back(std::move(*message));
       } else if (size < envelopes.size()) {

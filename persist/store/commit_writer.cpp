@@ -1,5 +1,6 @@
 #include "persist/store/commit_writer.hpp"
 
+#include "mailbox/message/encrypted_envelope.hpp"
 #include "persist/lmdb/keys.hpp"
 #include "persist/lmdb/record.hpp"
 #include "persist/segments/topic_mailboxes.hpp"
@@ -52,12 +53,13 @@ result<void> put_spans_of(span_writer spans, const mailbox_write& write) {
   if (write.batch != nullptr && !write.without_appends) {
     for (const auto& a : write.batch->appends) {
       if (a.transient) continue;
-      if (auto r = spans.add(write.mailbox, a.at, a.message->bytes().size(), a.expires_at); !r) return r;
+      if (auto r = spans.add(write.mailbox, a.at, clear_size_of(a.message->bytes()), a.expires_at); !r)
+        return r;
     }
   }
   if (write.with != nullptr) {
     for (const auto& t : write.with->transfers) {
-      if (auto r = spans.add(t.to, t.at, t.message->bytes().size(), t.expires_at); !r) return r;
+      if (auto r = spans.add(t.to, t.at, clear_size_of(t.message->bytes()), t.expires_at); !r) return r;
     }
   }
   return spans.flush();

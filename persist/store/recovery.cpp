@@ -1,5 +1,6 @@
 #include "persist/store/recovery.hpp"
 
+#include "mailbox/queue/encrypted_annotations.hpp"
 #include "mailbox/queue/past_deliveries.hpp"
 #include "persist/lmdb/damage_remedy.hpp"
 #include "persist/lmdb/keys.hpp"
@@ -57,8 +58,11 @@ result<void> store::read_all(const read_transaction& txn, recovered_store& out, 
   if (auto r = recover_bin(txn, tables_, out); !r) return r;
   auto deliveries = tables_.deliveries.read(txn.handle());
   if (!deliveries) return deliveries.error();
+  for (const auto& [mailbox, its] : *deliveries) {
+    if (auto r = check_annotations(its.returned, keys()); !r) return r;
+  }
   remains.deliveries = std::move(*deliveries);
-  return recover_messages(txn, tables_, erasures, settings_.on_progress, out, remains);
+  return recover_messages(txn, tables_, erasures, keys(), settings_.on_progress, out, remains);
 }
 
 // --- clean-up ---------------------------------------------------------------------------------------------------
@@ -105,8 +109,11 @@ result<void> store::restore_deliveries(past_deliveries_table::content known, rec
   if (!written) return written;
   for (auto& [mailbox, its] : known) {
     const auto found = out.mailboxes.find(mailbox);
-    if (found != out.mailboxes.end())
-      found->second.deliveries = std::make_shared<past_deliveries>(std::move(its));
+    if (found == out.mailboxes.end()) continue;
+    // `read_on` writes those of an unread mailbox back before it decrypts them.
+    if (auto r = found->second.is_unread ? result<void>{} : decrypt_annotations(its.returned, keys()); !r)
+      return r;
+    found->second.deliveries = std::make_shared<past_deliveries>(std::move(its));
   }
   return {};
 }

@@ -3,6 +3,7 @@
 // Errors   `corrupted`: a record is damaged. The text says which.
 #pragma once
 
+#include "base/key_ring.hpp"
 #include "base/result.hpp"
 #include "mailbox/message/ids.hpp"
 #include "persist/lmdb/transaction.hpp"
@@ -46,7 +47,7 @@ result<void> recover_bin(const read_transaction& txn, const store_tables& tables
 
 // Messages, mailbox by mailbox, after all of the above. `on_progress` may be empty.
 result<void> recover_messages(const read_transaction& txn, const store_tables& tables,
-                              const erasure_map& erasures,
+                              const erasure_map& erasures, const key_ring& keys,
                               const std::function<void(const recovery_progress&)>& on_progress,
                               recovered_store& out, recovery_remains& remains);
 

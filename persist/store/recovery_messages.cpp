@@ -1,6 +1,7 @@
 // How a start reads the messages of all mailboxes.
 #include "persist/store/recovery.hpp"
 
+#include "mailbox/message/encrypted_envelope.hpp"
 #include "persist/lmdb/keys.hpp"
 #include "persist/tables/message_record.hpp"
 #include "persist/tables/replica_tables.hpp"
@@ -20,11 +21,12 @@ namespace {
 class message_reader {
 public:
   message_reader(const read_transaction& txn, const store_tables& tables, const erasure_map& erasures,
-                 const std::function<void(const recovery_progress&)>& on_progress, recovered_store& out,
-                 recovery_remains& remains)
+                 const key_ring& keys, const std::function<void(const recovery_progress&)>& on_progress,
+                 recovered_store& out, recovery_remains& remains)
       : txn_{txn},
         tables_{tables},
         erasures_{erasures},
+        keys_{keys},
         on_progress_{on_progress},
         out_{out},
         remains_{remains},
@@ -140,7 +142,7 @@ private:
         std::find_if(bin.begin(), bin.end(), [at](const auto& e) { return e.sequences.contains(at); });
     if (found == bin.end()) return;
     ++found->count;
-    found->size += message.body().size();
+    found->size += sizes_of(message).body;
   }
 
   // Begins with the mailbox's first record, at which the cursor stands, and gives the first one of the next mailbox.
@@ -163,7 +165,7 @@ private:
           unfinished.push_back(message);
         continue;
       }
-      const auto r = read_message(c, **item);
+      const auto r = read_decrypted_message(c, **item, keys_);
       if (!r) {
         return corrupted("message " + std::to_string(at.value) + " of mailbox " +
                          std::to_string(mailbox.value) + ": " + r.error().text);
@@ -204,6 +206,7 @@ private:
   const read_transaction& txn_;
   const store_tables& tables_;
   const erasure_map& erasures_;
+  const key_ring& keys_;
   const std::function<void(const recovery_progress&)>& on_progress_;
   recovered_store& out_;
   recovery_remains& remains_;
@@ -214,10 +217,10 @@ private:
 }  // namespace
 
 result<void> recover_messages(const read_transaction& txn, const store_tables& tables,
-                              const erasure_map& erasures,
+                              const erasure_map& erasures, const key_ring& keys,
                               const std::function<void(const recovery_progress&)>& on_progress,
                               recovered_store& out, recovery_remains& remains) {
-  return message_reader{txn, tables, erasures, on_progress, out, remains}.run();
+  return message_reader{txn, tables, erasures, keys, on_progress, out, remains}.run();
 }
 
 }  // namespace posthorn

@@ -1,5 +1,7 @@
 #include "persist/store/unread_mailbox.hpp"
 
+#include "mailbox/message/encrypted_envelope.hpp"
+#include "mailbox/queue/encrypted_annotations.hpp"
 #include "persist/lmdb/keys.hpp"
 #include "persist/store.hpp"
 #include "persist/tables/message_record.hpp"
@@ -20,7 +22,8 @@ constexpr std::size_t slice_records_max = 4096;
 
 void count_unread(unread_mailbox& into, sequence at, const message_record& m) {
   into.found.count_message(at, *m.message, m.expires_at);
-  if (into.found.segments) add_to_spans(into.missing_spans, at, m.message->bytes().size(), m.expires_at);
+  if (into.found.segments)
+    add_to_spans(into.missing_spans, at, clear_size_of(m.message->bytes()), m.expires_at);
   if (!into.found.deliveries) return;
   const auto& all = into.found.deliveries->returned;
   const auto its =
@@ -38,13 +41,13 @@ sequence count_spans_from(unread_mailbox& what, sequence at) {
 }
 
 // The record of the last stop is true until the first delivery, so it gives way to the notes that a crash would leave.
-void end_reading(unread_mailbox& what, journal_batch& clearing) {
+result<void> end_reading(unread_mailbox& what, journal_batch& clearing, const key_ring& keys) {
   what.is_read = true;
   if (what.found.segments && what.found.segments->size() < spanned_stream_size_min)
     what.missing_spans.clear();
   what.found.is_unread = false;
   what.found.used = std::max(what.found.used, what.last);
-  if (!what.found.deliveries) return;
+  if (!what.found.deliveries) return {};
   auto known = std::make_shared<past_deliveries>(*what.found.deliveries);
   auto there = what.returned.begin();
   for (const auto& one : known->returned) {
@@ -53,7 +56,8 @@ void end_reading(unread_mailbox& what, journal_batch& clearing) {
   }
   clearing.deliveries = std::make_shared<past_deliveries>(past_deliveries{{}, {}, true});
   known->returned = std::exchange(what.returned, {});
-  what.found.deliveries = std::move(known);
+  what.found.deliveries = known;
+  return decrypt_annotations(known->returned, keys);
 }
 
 }  // namespace
@@ -110,7 +114,7 @@ result<journal_batch> store::read_on(unread_mailbox& what) const {
     }
     // Parts without a record in front of them belong to a message that was never finished.
     const bool is_finished = key.size() == message_key::size;
-    const auto message = is_finished ? read_message(*c, **item) : message_record{};
+    const auto message = is_finished ? read_decrypted_message(*c, **item, keys()) : message_record{};
     if (!message) return corrupted("message " + std::to_string(at.value) + ": " + message.error().text);
     const bool clears = !is_finished || message->transient;
     if (!clears) {
@@ -125,7 +129,7 @@ result<journal_batch> store::read_on(unread_mailbox& what) const {
     item = is_finished ? c->next() : c->seek(part_key{what.id, at, UINT32_MAX});
   }
   if (!item) return item.error();
-  end_reading(what, clearing);
+  if (auto r = end_reading(what, clearing, keys()); !r) return r.error();
   return clearing;
 }
 

@@ -1,7 +1,7 @@
 #include "persist/tables/message_outlines.hpp"
 
+#include "mailbox/message/encrypted_envelope.hpp"
 #include "mailbox/message/field_table.hpp"
-#include "mailbox/message/properties.hpp"
 
 #include <algorithm>
 
@@ -13,12 +13,8 @@ sequence_range outline_block_of(sequence at) noexcept {
 }
 
 message_outline outline_of(sequence at, const envelope& message, std::int64_t expires_at) {
-  return {at,
-          expires_at,
-          static_cast<std::uint32_t>(message.bytes().size()),
-          static_cast<std::uint32_t>(message.body().size()),
-          static_cast<std::uint32_t>(size_of_properties(message)),
-          priority_of(message.properties())};
+  const auto sizes = sizes_of(message);
+  return {at, expires_at, sizes.whole, sizes.body, sizes.properties, sizes.priority};
 }
 
 void count_outline(const message_outline& one, recovered_mailbox& into) {

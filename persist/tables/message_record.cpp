@@ -1,5 +1,6 @@
 #include "persist/tables/message_record.hpp"
 
+#include "mailbox/message/encrypted_envelope.hpp"
 #include "persist/lmdb/pages_ahead.hpp"
 #include "persist/lmdb/record.hpp"
 #include "persist/tables/shared_bodies.hpp"
@@ -64,7 +65,7 @@ result<own_record> read_own(std::span<const std::byte> value, mailbox_id mailbox
 }
 
 result<message_record> made_of(own_record own, std::span<const std::byte> bytes) {
-  auto message = envelope::read(bytes);
+  auto message = envelope::read_stored(bytes);
   if (!message) return message.error();
   own.m.message = std::move(*message);
   return std::move(own.m);
@@ -236,6 +237,21 @@ result<message_record> read_message(std::span<const std::byte> value, mailbox_id
   if (own->total || own->place) return corrupted("a message continues in records that are missing");
   const auto bytes = own->bytes;
   return made_of(std::move(*own), bytes);
+}
+
+result<message_record> read_decrypted_message(cursor& messages, const cursor::item& own,
+                                              const key_ring& keys) {
+  auto out = read_message(messages, own);
+  if (!out || !out->message->is_encrypted()) return out;
+  auto clear = decrypt_if_possible(out->message, keys);
+  if (!clear) return clear.error();
+  out->message = std::move(*clear);
+  return out;
+}
+
+error error_of_message(const error& failure, mailbox_id mailbox, sequence at) {
+  return {failure.code, "message " + std::to_string(at.value) + " of mailbox " +
+                            std::to_string(mailbox.value) + ": " + failure.text};
 }
 
 result<erased_records> erase_messages(cursor& messages, mailbox_id mailbox, sequence_range which,

@@ -23,6 +23,8 @@
 
 namespace posthorn {
 
+class key_ring;
+
 struct message_record {
   bool transient = false;       // does not survive a restart
   std::int64_t expires_at = 0;  // milliseconds since 1970; 0: never
@@ -51,6 +53,12 @@ struct message_record {
 // The same for one that has no parts.
 [[nodiscard]] result<message_record> read_message(std::span<const std::byte> value, mailbox_id mailbox,
                                                   sequence at);
+
+// Like `read_message`, but also decrypts the message, unless its key is unknown.
+[[nodiscard]] result<message_record> read_decrypted_message(cursor& messages, const cursor::item& own,
+                                                            const key_ring& keys);
+// Adds the message's position to the text of an error.
+[[nodiscard]] error error_of_message(const error& failure, mailbox_id mailbox, sequence at);
 
 // The place among the shared messages to which this record refers. Nothing: it is another kind of record, or damaged.
 [[nodiscard]] std::optional<sequence> place_referred_to(const cursor::item& item);

@@ -1,6 +1,7 @@
 #include "persist/tools/merged_store.hpp"
 
 #include "mailbox/message/addressed_message.hpp"
+#include "mailbox/message/encrypted_envelope.hpp"
 #include "mailbox/message/outbox_ids.hpp"
 #include "persist/lmdb/file_system.hpp"
 #include "persist/lmdb/record.hpp"
@@ -35,7 +36,8 @@ bool is_outbox_of_node(node_number node, mailbox_id id) noexcept {
 
 // The address has the id, and no names.
 envelope_ptr addressed_to(mailbox_id queue, const envelope& message) {
-  return with_address(std::string{as_text(id_key{queue.value})} + std::string(2, '\0'), message);
+  const auto to = std::string{as_text(id_key{queue.value})} + std::string(2, '\0');
+  return message.is_encrypted() ? with_clear_address(to, message) : with_address(to, message);
 }
 
 template <class Definition>
@@ -163,7 +165,7 @@ result<void> merged_store::add_slice(std::optional<node_number> owner, std::stri
     const bool is_renamed = owner && is_outbox_of_node(*owner, one.mailbox);
     auto& batch = batches.emplace_back();
     for (const auto& each : one.messages) {
-      auto message = envelope::read(each.bytes);
+      auto message = envelope::read_stored(each.bytes);
       if (!message) return message.error();
       if (is_renamed && !is_outbox_for_actors(one.mailbox)) *message = addressed_to(one.mailbox, **message);
       batch.appends.push_back({each.at, std::move(*message), false, each.expires_at});
