@@ -20,6 +20,7 @@
 #include "broker/queues/deferred_writes.hpp"
 #include "broker/queues/publish_budget.hpp"
 #include "broker/queues/trash.hpp"
+#include "mailbox/message/shared_ciphertexts.hpp"
 #include "mailbox/queue/mailbox.hpp"
 #include "persist/store.hpp"
 
@@ -210,6 +211,7 @@ struct node_context {
       message = fanned_out(std::move(message), last_fan_out.fetch_add(1, std::memory_order_relaxed) + 1);
   }
   std::atomic<std::uint32_t> last_fan_out{0};
+  shared_ciphertexts ciphertexts;
 
   // Set by the AMQP door while it is open.
   std::atomic<std::shared_ptr<const direct_answers>> answers;

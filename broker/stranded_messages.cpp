@@ -7,6 +7,7 @@
 #include "broker/durable/actor_owners.hpp"
 #include "broker/outbox_order.hpp"
 #include "mailbox/message/addressed_message.hpp"
+#include "mailbox/message/encrypted_envelope.hpp"
 #include "mailbox/message/outbox_ids.hpp"
 #include "mailbox/routing/delayed.hpp"
 #include "mailbox/routing/queue_arguments.hpp"
@@ -52,7 +53,9 @@ public:
       : store_{in}, recovered_{recovered}, access_{access}, now_{now} {
     for (const auto& [name, vhost] : recovered.vhosts) {
       const auto rules = access.find_vhost(name);
+      for (const auto& exchange : vhost.exchanges) vhosts_[exchange.id] = name;
       for (const auto& queue : vhost.queues) {
+        vhosts_[queue.id] = name;
         const auto arguments = decode_table(as_key(queue.arguments));
         const auto given = arguments ? *arguments : field_table{};
         rules_[queue.id] =
@@ -66,8 +69,11 @@ public:
   result<void> empty(mailbox_id outbox) {
     last_receipt_.reset();
     for (sequence next{1};;) {
-      const auto letters = store_.load(
-          outbox, {{next, sequence_end}, load_request::count_most, load_request::size_most, true});
+      const auto letters = store_.load(outbox, {{next, sequence_end},
+                                                load_request::count_most,
+                                                load_request::size_most,
+                                                true,
+                                                /*as_stored=*/true});
       if (!letters) return letters.error();
       if (letters->empty()) return {};
       writes_ = {};
@@ -87,7 +93,7 @@ public:
 
 private:
   result<void> hand_over(mailbox_id outbox, const loaded_message& one) {
-    const auto letter = take_address(*one.message);
+    const auto letter = decrypt_addressed(one.message, store_.keys());
     if (!letter) return letter.error();
     const bool is_for_actor = is_outbox_for_actors(outbox);
     if (!is_for_actor && letter->to.size() < sizeof(mailbox_id))
@@ -105,13 +111,17 @@ private:
     }
     const auto to = is_for_actor ? mailbox_of_actor(letter->to) : result<mailbox_id>{if_there(receiver_)};
     if (!to) return to.error();
-    if (*to == mailbox_id{}) {
+    // A message without a key was for a deleted virtual host, even if a new one has a queue of that name.
+    const bool is_orphan = !letter->message && !is_for_actor && to->value != id_key::read(as_key(letter->to));
+    if (*to == mailbox_id{} || is_orphan) {
       ++counts.for_nobody;
       return {};
     }
+    if (!letter->message) return corrupted("a message in an outbox has an unknown key");
     const auto at = next_sequence(*to);
     if (!at) return at.error();
-    writes_.transfers.push_back({*to, *at, letter->message, time_for(*to, *letter->message)});
+    writes_.transfers.push_back(
+        {*to, *at, stored_form(*to, letter->message), time_for(*to, *letter->message)});
     ++counts.delivered;
     return {};
   }
@@ -135,6 +145,14 @@ private:
       return queue->id;
     const auto exchange = std::find_if(exchanges.begin(), exchanges.end(), is_successor);
     return exchange != exchanges.end() ? exchange->id : id;
+  }
+
+  [[nodiscard]] envelope_ptr stored_form(mailbox_id to, const envelope_ptr& message) const {
+    const auto vhost = vhosts_.find(to);
+    auto key = store_.keys().current(vhost != vhosts_.end() ? vhost->second : default_key_vhost);
+    if (!key) return message;
+    encryptor cipher{std::move(key)};
+    return encrypt_envelope(*message, cipher);
   }
 
   [[nodiscard]] mailbox_id if_there(mailbox_id id) const {
@@ -182,7 +200,8 @@ private:
   recovered_store& recovered_;
   const access_registry& access_;
   const std::int64_t now_;
-  std::map<mailbox_id, mailbox_rules> rules_;  // of the queues
+  std::map<mailbox_id, mailbox_rules> rules_;      // of the queues
+  std::map<mailbox_id, std::string_view> vhosts_;  // of the queues and exchanges
   std::map<mailbox_id, sequence> last_sequences_;
 
   // These belong to the outbox that is being emptied. One for actors stands for its receivers itself.

@@ -581,6 +581,7 @@ private:
     ++disk_check_count_;
     std::erase_if(removed_partitions_,
                   [this](const auto& one) { return disk_check_count_ - one.second > removed_checks_max; });
+    node_.ciphertexts.sweep();
     node_.publishes.look_around();
     node_.uploads.look_around(upload_looks_max);
     commit();  // what found no room before

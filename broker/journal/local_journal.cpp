@@ -1,9 +1,14 @@
 // The journal of this node: batches go to the committer, and messages are read from the store.
 #include "broker/journal/committer.hpp"
 
+#include "broker/queues/batch_encryption.hpp"
+
 namespace posthorn {
 
-void local_journal::write(write_batch batch) { node_.to_committer(std::move(batch)); }
+void local_journal::write(write_batch batch) {
+  encrypt_batch(node_, batch);
+  node_.to_committer(std::move(batch));
+}
 
 batch_limits local_journal::batch_max() const noexcept {
   constexpr batch_limits beside_others{1024, std::size_t{256} << 10};

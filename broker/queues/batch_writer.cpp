@@ -1,6 +1,7 @@
 #include "broker/queues/batch_writer.hpp"
 
 #include "base/fault_injection.hpp"
+#include "base/key_ring.hpp"
 #include "base/result.hpp"
 
 #include <chrono>
@@ -89,6 +90,7 @@ bool batch_writer::finish(const finish_queue& request) noexcept {
 
 std::vector<loaded_message> batch_writer::load(const load_request& request) const {
   auto messages = journal().load(port_.id, request);
+  if (!messages && is_unknown_key(messages.error())) throw data_key_missing{messages.error().text};
   // No other replica can lead, or the journal would have ended. The rebuild of the mailbox then stops it alone.
   if (!messages && messages.error().code == errc::corrupted && journal().group() != group_id{})
     throw std::runtime_error{"its replica is damaged: " + messages.error().text};

@@ -19,10 +19,16 @@
 
 #include <cstdint>
 #include <memory>
+#include <stdexcept>
 #include <utility>
 #include <vector>
 
 namespace posthorn {
+
+// `batch_writer::load` throws this if a message's key is unknown. Unless the mailbox catches it, it stops alone.
+struct data_key_missing : std::runtime_error {
+  using std::runtime_error::runtime_error;
+};
 
 class batch_writer {
 public:

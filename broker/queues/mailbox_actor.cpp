@@ -1,6 +1,7 @@
 #include "broker/queues/mailbox_actor.hpp"
 
 #include "base/fault_injection.hpp"
+#include "broker/queues/batch_encryption.hpp"
 #include "broker/queues/channel_limit.hpp"
 #include "broker/queues/link_parcels.hpp"
 #include "broker/queues/removed_queue.hpp"
@@ -334,6 +335,7 @@ void mailbox_actor::handle(journal_unwritten& message) {
   } else {
     letters_.on_unwritten();
   }
+  decrypt_unwritten(node_, message.batch);
   box_.on_not_committed(std::move(message.batch), fx());
   release_noted(UINT64_MAX);
   if (repairs_) repairs_->on_batch_answered(message.with_written);

@@ -1,5 +1,6 @@
 #include "broker/queues/outgoing.hpp"
 
+#include "broker/queues/batch_encryption.hpp"
 #include "broker/queues/vhost.hpp"
 #include "broker/replication.hpp"
 #include "mailbox/message/addressed_message.hpp"
@@ -27,13 +28,19 @@ struct outgoing::capacity_claim {
 };
 
 bool outgoing::add(const journal& from, queue_port& to, const envelope_ptr& message, std::int64_t now) {
+  return add(from, to, message, now, nullptr);
+}
+
+bool outgoing::add(const journal& from, queue_port& to, const envelope_ptr& message, std::int64_t now,
+                   const envelope_ptr& encrypted) {
   if (!to.is_forwarding_port() && (from.group() != group_id{} || to.is_replicated())) [[unlikely]] {
     const auto way = to.origin->node.groups->way_to(from, to, message);
-    return way.port && add_here(*way.port, way.message, now);
+    return way.port &&
+           add_here(*way.port, to, way.message, now, way.message == message ? encrypted : nullptr);
   }
   if (to.shared_outbox) [[unlikely]]
-    return add_here(*to.shared_outbox, with_address(to.origin->name, *message), now);
-  if (add_here(to, message, now)) [[likely]]
+    return add_here(*to.shared_outbox, to, with_address(to.origin->name, *message), now);
+  if (add_here(to, to, message, now, encrypted)) [[likely]]
     return true;
   if (to.is_replaced) return add_through_outbox(from, to, message, now);
   const auto successor = to.successor.load().lock();  // it has none in its turn
@@ -43,7 +50,7 @@ bool outgoing::add(const journal& from, queue_port& to, const envelope_ptr& mess
 bool outgoing::add_through_outbox(const journal& from, const queue_port& to, const envelope_ptr& message,
                                   std::int64_t now) {
   const auto way = to.origin->node.groups->way_through_outbox(from, to, message);
-  return way.port && add_here(*way.port, way.message, now);
+  return way.port && add_here(*way.port, to, way.message, now);
 }
 
 void outgoing::claim_capacity(const envelope& message) {
@@ -75,7 +82,8 @@ outgoing::parcel& outgoing::parcel_for(queue_port& to) {
   return parcels.emplace_back(parcel{to.shared_from_this(), {}});
 }
 
-bool outgoing::add_here(queue_port& to, const envelope_ptr& message, std::int64_t now) {
+bool outgoing::add_here(queue_port& to, const queue_port& receiver, const envelope_ptr& message,
+                        std::int64_t now, envelope_ptr encrypted) {
   // A stream stores every message, with the time at which it came; an exchange stores each that waits in it, with the time at
   // which it is due. An outbox stores all, so that they have one order and take no memory while they wait.
   const bool to_be_stored = to.is_proxy() || to.is_replicated() ||
@@ -93,7 +101,9 @@ bool outgoing::add_here(queue_port& to, const envelope_ptr& message, std::int64_
   const auto expires_at = to.stream   ? now
                           : to.delays ? due_time_of(*message, now)
                                       : expiry_of(to.rules().get(), *message, now);
-  writes.transfers.push_back({to.id, *at, message, expires_at});
+  if (auto key = encrypted ? nullptr : data_key_of(receiver))
+    encrypted = encrypt_transfer(receiver.origin->node, std::move(key), to.id, message);
+  writes.transfers.push_back({to.id, *at, encrypted ? encrypted : message, expires_at});
   last.messages.stored.push_back({*at, message, expires_at});
   return true;
 }

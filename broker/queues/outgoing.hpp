@@ -59,6 +59,9 @@ struct outgoing {
   // False: the mailbox is closed. `now` in milliseconds since 1970. `from` is the journal that will write this; a message
   // for a mailbox of another journal goes into an outbox.
   [[nodiscard]] bool add(const journal& from, queue_port& to, const envelope_ptr& message, std::int64_t now);
+  // The same for a caller that has encrypted the message on another thread. `encrypted` may be null.
+  [[nodiscard]] bool add(const journal& from, queue_port& to, const envelope_ptr& message, std::int64_t now,
+                         const envelope_ptr& encrypted);
   // Like `add`, but the message goes through an outbox even within one journal. Only for a node of a cluster.
   [[nodiscard]] bool add_through_outbox(const journal& from, const queue_port& to,
                                         const envelope_ptr& message, std::int64_t now);
@@ -79,7 +82,9 @@ struct outgoing {
 
 private:
   parcel& parcel_for(queue_port& to);
-  [[nodiscard]] bool add_here(queue_port& to, const envelope_ptr& message, std::int64_t now);
+  // `to` is either the `receiver` or an outbox for it.
+  [[nodiscard]] bool add_here(queue_port& to, const queue_port& receiver, const envelope_ptr& message,
+                              std::int64_t now, envelope_ptr encrypted = nullptr);
 };
 
 // The queues to which a message goes from the exchange that it names, with its own routing key. None if there is no such

@@ -7,6 +7,7 @@
 #include "broker/port_factory.hpp"
 #include "cluster/queues/traffic_transport.hpp"
 #include "mailbox/message/addressed_message.hpp"
+#include "mailbox/message/encrypted_envelope.hpp"
 #include "mailbox/message/outbox_ids.hpp"
 
 #include <algorithm>
@@ -95,9 +96,10 @@ std::vector<mailbox_id> journal_outboxes::missing_queues(const address_registry&
     if (is_outbox_for_actors(id)) continue;
     if (!one.queue) {
       // The outbox itself reports a message that cannot be read.
-      const auto first = node_.store.load(id, {{{1}, {UINT64_MAX}}, 1, 0, true});
+      const auto first = node_.store.load(id, {{{1}, {UINT64_MAX}}, 1, 0, true, /*as_stored=*/true});
       if (!first || first->empty()) continue;
-      if (const auto letter = take_address(*first->front().message)) one.queue = address_on(letter->to);
+      if (const auto letter = decrypt_addressed(first->front().message, node_.store.keys()))
+        one.queue = address_on(letter->to);
     }
     if (one.queue) one.queue = addresses.latest(std::move(*one.queue));
     if (one.queue && !addresses.port_at(*one.queue)) out.push_back(one.queue->id);

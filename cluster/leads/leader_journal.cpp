@@ -3,6 +3,7 @@
 #include "actors/run_here.hpp"
 #include "actors/woken_together.hpp"
 #include "broker/journal/batch_work.hpp"
+#include "broker/queues/batch_encryption.hpp"
 #include "broker/queues/outgoing.hpp"
 #include "mailbox/queue/parcel_record.hpp"
 #include "persist/replicas/group_change.hpp"
@@ -67,6 +68,7 @@ std::string leader_journal::change_of(std::span<const mailbox_write> writes,
 }
 
 void leader_journal::write(write_batch batch) {
+  encrypt_batch(with_.node, batch);
   const auto size = work_of(batch);
   const bool has_bodies = !batch.batch.appends.empty() || segment_growth_of(batch) != 0;
   const auto is_alone = [this] {

@@ -218,7 +218,13 @@ private:
   }
 
   void send_next() {
-    auto next = next_parcel();
+    parcel next;
+    try {
+      next = next_parcel();
+    } catch (const data_key_missing&) {
+      // Either the node has yet to learn of the virtual host, or that was deleted and this outbox will follow.
+      return rest();
+    }
     if (next.letters.empty()) return;
     const auto to = courier_.destination_of(next);
     addressee_ = next.to;

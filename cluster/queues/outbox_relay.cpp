@@ -3,8 +3,10 @@
 #include "broker/access_registry.hpp"
 #include "broker/actor_registry.hpp"
 #include "broker/durable/actor_owners.hpp"
+#include "broker/kafka/reader_threads.hpp"
 #include "broker/queues/outgoing.hpp"
 #include "broker/replication.hpp"
+#include "mailbox/message/encrypted_envelope.hpp"
 #include "mailbox/message/outbox_ids.hpp"
 #include "mailbox/queue/sequence_set.hpp"
 #include "persist/replicas/replicas.hpp"
@@ -134,6 +136,7 @@ void outbox_relay::on(node_number from, const parcel& come) {
   const auto last = last_receipt(key, in);
   auto taken = std::make_shared<outgoing>();
   if (last.number != come.after) return answer(last);
+  if (encrypt_elsewhere(from, key, come)) return;
   std::optional<std::size_t> accepted;
   if (!node.disk_low && !is_held) {
     accepted = is_outbox_for_actors(come.to.id) ? std::optional{take_for_actors(come, in, *taken)}
@@ -170,6 +173,28 @@ void outbox_relay::on(node_number from, const parcel& come) {
   in.write({nullptr, mailbox, {}, std::move(taken), [this, on_written] { way_.network.post(on_written); }});
 }
 
+bool outbox_relay::encrypt_elsewhere(node_number from, const route& key, const parcel& come) {
+  // Encrypting less takes no longer than the two thread switches.
+  constexpr std::size_t size_min = std::size_t{32} << 10U;
+  const auto& keys = way_.node.store.keys();
+  if (!keys.has_keys()) return false;
+  std::size_t size = 0;
+  for (const auto& one : come.letters) size += one.encrypted ? 0 : one.message->bytes().size();
+  const auto current =
+      keys.current(is_outbox_for_actors(come.to.id) ? default_key_vhost : std::string_view{come.to.vhost});
+  if (size < size_min || !current) return false;
+  writing_.emplace(key, nullptr);
+  way_.node.readers->post([this, from, key, current, copy = std::make_shared<parcel>(come)] {
+    encryptor cipher{current};
+    for (auto& one : copy->letters) one.encrypted = encrypt_envelope(*one.message, cipher);
+    way_.network.post([this, from, key, copy] {
+      writing_.erase(key);
+      on(from, *copy);
+    });
+  });
+  return true;
+}
+
 // A mailbox that was not always replicated may have its last receipt in the table of its first leader.
 receipt outbox_relay::last_receipt(const route& key, const journal& in) const {
   if (const auto found = client_receipts_.find(key); found != client_receipts_.end()) return found->second;
@@ -194,7 +219,9 @@ std::optional<std::size_t> outbox_relay::take_for_queue(const parcel& come, cons
   if (!room) return std::nullopt;
   const auto now = way_.node.now();
   std::size_t count = 0, size = 0;
-  for (; count < *room && into.add(in, *queue, come.letters[count].message, now); ++count)
+  for (;
+       count < *room && into.add(in, *queue, come.letters[count].message, now, come.letters[count].encrypted);
+       ++count)
     size += come.letters[count].message->body().size();
   if (count != 0) into.parcels.back().messages.claim = queue->claim_room(count, size);
   return count;
@@ -210,7 +237,9 @@ std::size_t outbox_relay::take_for_actors(const parcel& come, const journal& in,
                                                 : way_.find({id_of_actor(letter.actor), {}, letter.actor});
     // The sender may not know yet that the group was split.
     if (actor && actor->group != in.group()) break;
-    if (actor ? !into.add(in, *actor, letter.message, now) : !is_name_of_client(letter.actor)) break;
+    if (actor ? !into.add(in, *actor, letter.message, now, letter.encrypted)
+              : !is_name_of_client(letter.actor))
+      break;
     ++count;
   }
   return count;

@@ -61,6 +61,8 @@ private:
   using route = std::pair<node_number, mailbox_id>;
 
   void watch(const route& way, group_id group, const std::weak_ptr<errand>& sent, unsigned looks);
+  // Returns true if another thread encrypts the parcel's messages. The parcel then arrives again.
+  [[nodiscard]] bool encrypt_elsewhere(node_number from, const route& key, const parcel& come);
   [[nodiscard]] receipt last_receipt(const route& key, const journal& in) const;
   // Returns nullopt if the queue is not ready, and 0 if it is full.
   [[nodiscard]] std::optional<std::size_t> take_for_queue(const parcel& come, const journal& in,

@@ -67,6 +67,7 @@ struct parcel {
     sequence at{};
     std::string actor;  // empty: it is for the parcel's address
     envelope_ptr message;
+    envelope_ptr encrypted{};  // Only the receiver sets this; it is never sent.
   };
   mailbox_address to;
   std::uint64_t after = 0;  // the outbox has erased the messages of the receipt with this number

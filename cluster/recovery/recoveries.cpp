@@ -7,7 +7,7 @@
 #include "broker/queues/outgoing.hpp"
 #include "broker/queues/vhost.hpp"
 #include "cluster/links/periodic_work.hpp"
-#include "mailbox/message/addressed_message.hpp"
+#include "mailbox/message/encrypted_envelope.hpp"
 #include "mailbox/message/outbox_ids.hpp"
 #include "mailbox/routing/queue_arguments.hpp"
 
@@ -410,12 +410,13 @@ void recoveries::pass_on(const std::vector<loaded_message>& letters,
   auto& node = with_.node;
   auto sent = std::make_shared<outgoing>();
   for (const auto& one : letters) {
-    const auto letter = take_address(*one.message);
+    const auto letter = decrypt_addressed(one.message, node.store.keys());
     if (!letter) return node.on_fatal("cannot read from the store: an outbox: " + letter.error().text);
     const auto queue = address_on(letter->to);
     auto to = queue ? with_.addresses.port_at(with_.addresses.latest(*queue)) : nullptr;
     if (!to) to = node.actors->find(letter->to);
-    if (!to || !sent->add(*node.journal, *to, letter->message, node.now())) node.counters.unroutable->inc();
+    if (!to || !letter->message || !sent->add(*node.journal, *to, letter->message, node.now()))
+      node.counters.unroutable->inc();
   }
   send(std::move(sent), done);
 }
