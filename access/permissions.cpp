@@ -2,6 +2,7 @@
 
 #include "base/readable_text.hpp"
 
+#include <algorithm>
 #include <array>
 #include <utility>
 
@@ -53,7 +54,7 @@ result<pattern> compiled_topic(const std::string& given, permission which, std::
                                std::string_view vhost) {
   // As it was given it has to be short enough and a pattern; what it becomes may be longer.
   if (auto checked = compiled(given, which); !checked) return checked;
-  return pattern::compile_of_any_length(expanded(effective(given), user, vhost));
+  return expanded_pattern(given, user, vhost);
 }
 
 constexpr std::string_view name_of_default = "amq.default";
@@ -67,6 +68,16 @@ std::string_view to_string(permission which) noexcept {
     case permission::read: return "read";
   }
   return "";
+}
+
+result<pattern> expanded_pattern(const std::string& given, std::string_view user, std::string_view vhost) {
+  return pattern::compile_of_any_length(expanded(effective(given), user, vhost));
+}
+
+void vhost_permissions::add(vhost_grant granted) {
+  expects(!resources_, "a user has either grants or stored permissions");
+  grants_limit_keys_ = grants_limit_keys_ || granted.given_routing_key != ".*";
+  grants_.push_back(std::move(granted));
 }
 
 result<void> vhost_permissions::set(resource_permissions permissions) {
@@ -93,18 +104,20 @@ result<void> vhost_permissions::set(std::string_view exchange, topic_permissions
 
 std::shared_ptr<const vhost_permissions> vhost_permissions::for_client(std::string_view client_id) const {
   std::shared_ptr<vhost_permissions> out;
-  const auto expand = [&](const std::string& exchange, const std::string& given,
-                          pattern matched_topics::*which) {
-    if (given.find(client_id_place) == std::string::npos) return;
+  const auto expand = [&](const std::string& given) -> std::optional<pattern> {
+    if (given.find(client_id_place) == std::string::npos) return std::nullopt;
     if (!out) out = std::make_shared<vhost_permissions>(*this);
     auto made = pattern::compile_of_any_length(expanded(given, user_, vhost_, client_id));
     // A client id that makes the pattern invalid is allowed nothing.
     if (!made) made = pattern::compile(R"([^\s\S])");
-    out->topics_.at(exchange).*which = std::move(made.value());
+    return std::move(made.value());
   };
   for (const auto& [exchange, rules] : topics_) {
-    expand(exchange, rules.given.write, &matched_topics::write);
-    expand(exchange, rules.given.read, &matched_topics::read);
+    if (auto own = expand(rules.given.write)) out->topics_.at(exchange).write = std::move(*own);
+    if (auto own = expand(rules.given.read)) out->topics_.at(exchange).read = std::move(*own);
+  }
+  for (std::size_t i = 0; i < grants_.size(); ++i) {
+    if (auto own = expand(grants_[i].given_routing_key)) out->grants_[i].routing_key = std::move(*own);
   }
   return out;
 }
@@ -117,7 +130,10 @@ bool vhost_permissions::clear_topic(std::string_view exchange) {
 }
 
 bool vhost_permissions::allows(permission which, std::string_view name) const {
-  if (!resources_) return false;
+  if (!resources_) {
+    return std::any_of(grants_.begin(), grants_.end(),
+                       [&](const vhost_grant& one) { return one.which == which && one.name.matches(name); });
+  }
   switch (which) {
     case permission::configure: return resources_->configure.matches(name);
     case permission::write: return resources_->write.matches(name);
@@ -128,6 +144,11 @@ bool vhost_permissions::allows(permission which, std::string_view name) const {
 
 bool vhost_permissions::allows_topic(permission which, std::string_view exchange,
                                      std::string_view routing_key) const {
+  if (grants_limit_keys_) {
+    return std::any_of(grants_.begin(), grants_.end(), [&](const vhost_grant& one) {
+      return one.which == which && one.name.matches(exchange) && one.routing_key.matches(routing_key);
+    });
+  }
   const auto found = topics_.find(exchange);
   if (found == topics_.end()) return true;
   switch (which) {

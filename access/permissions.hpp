@@ -48,6 +48,7 @@
 #include <optional>
 #include <string>
 #include <string_view>
+#include <vector>
 
 namespace posthorn {
 
@@ -69,6 +70,17 @@ struct topic_permissions {
   friend bool operator==(const topic_permissions&, const topic_permissions&) = default;
 };
 
+// Compiles a permission's pattern in which {username} and {vhost} stand for exactly these names.
+[[nodiscard]] result<pattern> expanded_pattern(const std::string& given, std::string_view user,
+                                               std::string_view vhost);
+
+// A grant of an external user (access/identity.hpp), within one virtual host.
+struct vhost_grant {
+  permission which = permission::read;
+  pattern name, routing_key;
+  std::string given_routing_key;  // before its variables were replaced
+};
+
 // One user's permissions in one virtual host, ready to be asked.
 class vhost_permissions {
 public:
@@ -80,14 +92,16 @@ public:
   result<void> set(std::string_view exchange, topic_permissions permissions);
   bool clear_topic(std::string_view exchange);
   void clear_topics() noexcept { topics_.clear(); }
+  // An external user has grants in place of all of the above.
+  void add(vhost_grant granted);
 
   [[nodiscard]] const std::string& user() const noexcept { return user_; }
   [[nodiscard]] const std::string& vhost() const noexcept { return vhost_; }
   // Neither permissions nor topic permissions.
-  [[nodiscard]] bool empty() const noexcept { return !resources_ && topics_.empty(); }
+  [[nodiscard]] bool empty() const noexcept { return !may_open() && topics_.empty(); }
 
   // Without them, nobody opens the virtual host [amqp 70].
-  [[nodiscard]] bool may_open() const noexcept { return resources_.has_value(); }
+  [[nodiscard]] bool may_open() const noexcept { return resources_.has_value() || !grants_.empty(); }
   [[nodiscard]] const resource_permissions* resources() const noexcept {
     return resources_ ? &resources_->given : nullptr;
   }
@@ -98,7 +112,7 @@ public:
   // Whether there is something to ask for the routing keys of that exchange: else nobody has to decode CC and
   // BCC for it.
   [[nodiscard]] bool has_topics(std::string_view exchange) const noexcept {
-    return !topics_.empty() && topics_.find(exchange) != topics_.end();
+    return grants_limit_keys_ || (!topics_.empty() && topics_.find(exchange) != topics_.end());
   }
 
   // Returns a copy in whose topic patterns {client_id} stands for exactly this text, or null if no pattern has it.
@@ -123,6 +137,8 @@ private:
   std::string user_, vhost_;
   std::optional<matched_resources> resources_;
   std::map<std::string, matched_topics, std::less<>> topics_;  // by exchange
+  std::vector<vhost_grant> grants_;
+  bool grants_limit_keys_ = false;
 };
 
 // A connection's access to its virtual host: a method for each operation, which says why it is refused.
