@@ -10,6 +10,7 @@
 #include "base/processors.hpp"
 #include "base/readable_text.hpp"
 #include "broker/actor_registry.hpp"
+#include "broker/auth/auth_chain.hpp"
 #include "broker/broker_events.hpp"
 #include "broker/durable/activity_calls.hpp"
 #include "broker/event_exchange.hpp"
@@ -272,18 +273,19 @@ result<void> broker::prepare(const recovered_store& recovered) {
   if (!access) return access.error();
   node.quotas->follow(*access);
   node.access = std::make_shared<access_port>(node, std::move(*access));
-  node.access->follow = {[this](const std::string& vhost) { start_vhost(vhost); },
-                         [this](const std::string& vhost) {
-                           evict({vhost, std::nullopt, "vhost '" + vhost + "' is deleted"});
-                         },
-                         [this](const std::string& vhost) { stop_vhost(vhost); },
-                         [this](const std::string& user) {
-                           evict({std::nullopt, user, "user '" + user + "' is deleted"});
-                         },
-                         [this](std::string_view name) { return find_vhost(name); }};
+  node.access->follow = {
+      [this](const std::string& vhost) { start_vhost(vhost); },
+      [this](const std::string& vhost) {
+        evict({vhost, std::nullopt, "vhost '" + vhost + "' is deleted"});
+      },
+      [this](const std::string& vhost) { stop_vhost(vhost); },
+      [this](const std::string& user) {
+        evict({std::nullopt, user, "user '" + user + "' is deleted", /*spares_external=*/true});
+      },
+      [this](std::string_view name) { return find_vhost(name); }};
   logins_ = std::make_unique<password_checker>([users = node.access] { return users->snapshot(); },
                                                s.passwords, s.password_scheme, s.simulated == nullptr);
-  return {};
+  return start_auth_chain();
 }
 
 result<void> broker::join_cluster(const recovered_store& recovered) {
@@ -372,6 +374,7 @@ void broker::stop(std::string_view how) {
   if (runtime_->load) runtime_->load->stop();
   if (settings_.others) settings_.others->stop();
   if (!runtime_->root) return runtime_.reset();  // the start has failed before anything ran
+  auth_chain_->stop();
   logins_->stop();
   runtime_->unread.stop();
   runtime_->readers.stop();
@@ -419,6 +422,7 @@ void broker::abandon() {
       if (exchange.own_mailbox) ports.push_back(port_of(*exchange.own_mailbox).shared_from_this());
     });
   }
+  if (auth_chain_) auth_chain_->stop();
   for (const auto& port : ports) port->abandon();
   ports.clear();
   if (settings_.others) settings_.others->let_go();

@@ -27,8 +27,10 @@
 
 namespace posthorn {
 
+class auth_chain;
 class event_bus;
 class health_history;
+class identity;
 class load_history;
 class node_totals;
 class password_checker;
@@ -86,6 +88,7 @@ public:
   // The outcome of a login. `loopback_only`: this user may not log in from another machine. `overloaded`: too many passwords
   // wait to be checked.
   enum class login : std::uint8_t { accepted, refused, loopback_only, overloaded };
+  // Checks a local user, whatever the back ends are; listeners use `log_in`.
   // The user guest may log in from this machine only [amqp 69]. Checking a password takes tens of milliseconds on a thread
   // of its own: the answer comes there, or at once on this thread, if the user has shown the password lately. Nobody is
   // answered after `stop`.
@@ -93,6 +96,25 @@ public:
                     login_origin from = {}) const;
   // The same for a user whom the client's certificate names, so that no password is needed.
   [[nodiscard]] login authenticate_certified(std::string_view user, bool from_loopback) const;
+
+  // The outcome of `log_in`.
+  struct login_result {
+    login verdict = login::refused;              // also `overloaded` if a provider is down
+    std::shared_ptr<const identity> external{};  // null for a local user; otherwise it has the user's name
+    std::string reason{};                        // why the login failed; for the log, not for the client
+    bool is_provider_down = false;               // an external back end could not be asked
+  };
+  // Logs a user in through the chain of back ends (docs/logins.md). Without a password, a client certificate names the user.
+  // The answer comes at once or on a back end's thread, and never after `stop`.
+  void log_in(std::string user, std::optional<secret> password, bool from_loopback,
+              std::function<void(login_result)> answer, login_origin from = {}) const;
+  // The same for a local user whom the protocol has authenticated itself.
+  void log_in_verified(std::string user, bool from_loopback, std::function<void(login_result)> answer,
+                       login_origin from = {}) const;
+  // The settings of the back ends; null if the node was started without any.
+  [[nodiscard]] const auth_settings* auth() const noexcept { return settings_.auth.get(); }
+  // Returns true if one of the back ends is oauth2.
+  [[nodiscard]] bool accepts_tokens() const noexcept;
 
   // Users, virtual hosts and policies as they are now: the snapshot has every change that was answered.
   [[nodiscard]] access_registry_ptr access() const noexcept;
@@ -110,6 +132,7 @@ public:
     std::optional<std::string> vhost{};  // of this one; of any, if there is none
     std::optional<std::string> user{};   // the same
     std::string reason;                  // as they are told
+    bool spares_external = false;        // `user` means only the local user of that name
   };
   // Tells them, soon.
   void evict(const eviction& who) const;
@@ -157,6 +180,7 @@ private:
 
   void listen_to_actors();
   result<access_registry> first_access(const recovered_store& recovered);
+  result<void> start_auth_chain();
   void start_vhost(const std::string& name);
   void stop_vhost(const std::string& name);
   void on_supervision_event(const supervision_event& event);
@@ -173,6 +197,7 @@ private:
   // Changed by the access registry's actor, and before it.
   std::atomic<std::shared_ptr<const vhost_map>> vhosts_ = std::make_shared<const vhost_map>();
   std::unique_ptr<password_checker> logins_;
+  std::unique_ptr<auth_chain> auth_chain_;
   mutable std::mutex eviction_mutex_;
   std::function<void(const eviction&)> eviction_listener_;
   resource_alarms alarms_;

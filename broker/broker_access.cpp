@@ -2,6 +2,7 @@
 #include "broker/broker.hpp"
 
 #include "broker/access_registry.hpp"
+#include "broker/auth/auth_chain.hpp"
 #include "broker/durable/actor_owners.hpp"
 #include "broker/password_checker.hpp"
 #include "broker/quota_registry.hpp"
@@ -13,6 +14,51 @@ namespace {
 
 // The first user has a password that everybody knows, and may log in from this machine only [amqp 69].
 constexpr std::string_view guest = "guest";
+
+// The users of the access registry, as a back end of the chain.
+class internal_backend final : public auth_backend {
+public:
+  internal_backend(const broker& node, password_checker& passwords) : node_{node}, passwords_{passwords} {}
+
+  void authenticate(std::string user, secret password, login_origin from, auth_reply reply) override {
+    auto on_checked = [then = std::move(reply)](password_checker::verdict checked) {
+      if (checked == password_checker::verdict::overloaded)
+        return then({auth_verdict::unavailable, nullptr, "too many password checks are pending"});
+      return then(
+          {checked == password_checker::verdict::accepted ? auth_verdict::accepted : auth_verdict::refused});
+    };
+    passwords_.check(std::move(user), std::move(password), std::move(on_checked), std::move(from));
+  }
+  void authorize(std::string user, login_origin, auth_reply reply) override {
+    if (node_.access()->users().find(user)) return reply({auth_verdict::accepted});
+    reply({.reason = "there is no local user of that name"});
+  }
+  [[nodiscard]] std::optional<std::string> outage() const override { return std::nullopt; }
+  void stop() override {}  // The broker stops the password checker.
+
+private:
+  const broker& node_;
+  password_checker& passwords_;
+};
+
+broker::login_result login_result_of(const auth_outcome& outcome, const std::string& user,
+                                     bool from_loopback) {
+  using login = broker::login;
+  if (outcome.verdict != auth_verdict::accepted)
+    return {outcome.verdict == auth_verdict::refused ? login::refused : login::overloaded, nullptr,
+            outcome.reason, outcome.is_provider_down};
+  const auto& who = outcome.external;
+  if (!from_loopback && involves_local_user(who.get()) && (who ? who->name() : user) == guest)
+    return {login::loopback_only};
+  return {login::accepted, who};
+}
+
+void log_in_through(auth_chain& chain, auth_request request, bool from_loopback,
+                    std::function<void(broker::login_result)> answer) {
+  auto on_outcome = [name = request.user, from_loopback, then = std::move(answer)](
+                        const auth_outcome& outcome) { then(login_result_of(outcome, name, from_loopback)); };
+  chain.log_in(std::move(request), std::move(on_outcome));
+}
 
 }  // namespace
 
@@ -82,6 +128,30 @@ broker::login broker::authenticate_certified(std::string_view user, bool from_lo
   if (!access()->users().find(user)) return login::refused;
   return from_loopback || user != guest ? login::accepted : login::loopback_only;
 }
+
+result<void> broker::start_auth_chain() {
+  auto started = auth_chain::start(settings_.auth ? *settings_.auth : auth_settings{},
+                                   std::make_unique<internal_backend>(*this, *logins_), settings_.log);
+  if (!started) return started.error();
+  auth_chain_ = std::move(*started);
+  return {};
+}
+
+void broker::log_in(std::string user, std::optional<secret> password, bool from_loopback,
+                    std::function<void(login_result)> answer, login_origin from) const {
+  const auto proof = password ? auth_proof::password : auth_proof::certificate;
+  log_in_through(*auth_chain_,
+                 {proof, std::move(user), std::move(password).value_or(secret{}), std::move(from)},
+                 from_loopback, std::move(answer));
+}
+
+void broker::log_in_verified(std::string user, bool from_loopback, std::function<void(login_result)> answer,
+                             login_origin from) const {
+  log_in_through(*auth_chain_, {auth_proof::local, std::move(user), {}, std::move(from)}, from_loopback,
+                 std::move(answer));
+}
+
+bool broker::accepts_tokens() const noexcept { return auth_chain_->accepts_tokens(); }
 
 access_registry_ptr broker::access() const noexcept { return context().access->snapshot(); }
 

@@ -1,5 +1,6 @@
 // All that a node counts and measures.
 #include "broker/actor_registry.hpp"
+#include "broker/auth/auth_chain.hpp"
 #include "broker/broker.hpp"
 #include "broker/connection_failures.hpp"
 #include "broker/load_history.hpp"
@@ -249,6 +250,7 @@ std::string broker::metrics() const {
   add_led_shards(*shared().actors, out);
   shared().quotas->add_metrics(out);
   load().add_metrics(out);
+  auth_chain_->add_metrics(out);
   if (const auto* exporter = shared().exporter) exporter->add_metrics(out);
   const auto s = store_->space(false);
   lines.gauge("posthorn_store_file_bytes", "Size of the store's file.", s.file_size);

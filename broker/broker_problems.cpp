@@ -2,6 +2,7 @@
 #include "actors/supervisor.hpp"
 #include "base/readable_text.hpp"
 #include "broker/actor_registry.hpp"
+#include "broker/auth/auth_chain.hpp"
 #include "broker/broker.hpp"
 #include "broker/durable/activity_calls.hpp"
 #include "broker/durable/poison_problems.hpp"
@@ -124,6 +125,7 @@ std::vector<problem> broker::problems() const {
     out.push_back({problem_kind::restarts_low, std::move(one.path), std::move(one.reason)});
   for (auto& one : piles().find(node, vhosts())) out.push_back(std::move(one));
   node.quotas->find_problems(out);
+  auth_chain_->find_problems(out);
   if (node.others != nullptr) node.others->find_stalled_outboxes(node, out);
   find_ending_certificate(node, out);
   std::stable_sort(out.begin(), out.end(),

@@ -20,6 +20,7 @@ namespace posthorn {
 
 class other_nodes;
 class simulation;
+struct auth_settings;
 struct recovery_progress;
 
 // The administrator of a new node, and the virtual host of that user. Without a name, a new node has no user.
@@ -74,6 +75,8 @@ struct broker_settings {
   // those that clients wait for.
   std::uint64_t read_at_start_max = std::uint64_t{64} << 20;
   otlp_settings otlp{};  // the export of spans; off by default
+  // Logins by OAuth 2 and LDAP (broker/auth/auth_settings.hpp). If null, the node has only its own users.
+  std::shared_ptr<const auth_settings> auth{};
 };
 
 }  // namespace posthorn

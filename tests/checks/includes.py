@@ -19,7 +19,7 @@ LAYERS = {
     "persist": ["lmdb", "tables", "segments", "store", "replicas", "tools"],
     "actors": [],
     "net": ["http"],
-    "broker": ["otlp", "queues", "journal", "durable", "workflows", "kafka"],
+    "broker": ["auth", "otlp", "queues", "journal", "durable", "workflows", "kafka"],
     "cluster": ["links", "consensus", "groups", "store", "schema", "actors", "queues", "leads", "failover", "adoption",
                 "recovery", "succession", "standby", "discovery", "clock", "simulator"],
     "dashboard": [],
