@@ -10,6 +10,7 @@ link_actor_schema = static_library('link_actor_schema', link_actor_capnp, includ
 gateway_core = static_library('gateway_core',
   'core/awaited_replies.cpp', 'core/broker_session.cpp', 'core/broker_session_consumers.cpp', 'core/broker_session_publish.cpp',
   'core/broker_session_report.cpp', 'core/broker_session_requests.cpp', 'core/broker_session_transaction.cpp',
+  'core/broker_session_token.cpp',
   'core/client_permissions.cpp', 'core/client_socket.cpp', 'core/connection.cpp', 'core/lingering_close.cpp',
   'core/protocol_detector.cpp', 'core/queue_traffic.cpp', 'core/reply_to.cpp', 'core/requester.cpp', 'core/server.cpp',
   'core/server_context.cpp', 'core/transaction.cpp', 'core/builtin_kind.cpp', 'core/broker_session_links.cpp',

@@ -1,5 +1,7 @@
 #include "gateway/amqp091/connection.hpp"
 
+#include "access/token_shape.hpp"
+
 #include <algorithm>
 #include <limits>
 
@@ -22,6 +24,7 @@ connection::connection(gateway::connection& client, const server_settings& setti
       phase_{std::in_place_type<handshake>, *this} {
   // An AMQP connection is in the tree of actors from the start, so a shutdown waits for its close-ok.
   (void)client_.self();
+  if (client_.server().node.accepts_tokens()) frame_max_ += std::uint32_t{token_size_max};
 }
 
 void connection::log_in(gateway::login_request request) {
@@ -86,7 +89,8 @@ void connection::on_close_request(gateway::end_cause cause, const std::string& r
   if (cause == gateway::end_cause::failure) return on_failure(reason);
   const auto* last = in<closing>();
   if (last != nullptr && last->by_client) return end("the node is stopping");
-  close(reply_code::connection_forced, reason, {});
+  close(cause == gateway::end_cause::expired ? reply_code::access_refused : reply_code::connection_forced,
+        reason, {});
 }
 
 void connection::close(reply_code code, std::string_view text, method_id about) {

@@ -169,7 +169,7 @@ bool session::on_connection_method(const any_method& m) {
                               method_id_of(m));
   }
   if (!requests_.empty()) return stall();
-  if (!closes) return on_new_secret(method_id_of(m));
+  if (!closes) return on_new_secret(std::get<method::connection_update_secret>(m).new_secret);
   on_close();
   return false;
 }
@@ -249,7 +249,7 @@ bool session::on_channel_method(std::uint16_t number, const any_method& m) {
                                                              std::to_string(terms_.channel_max) + ")");
     }
     if (const auto* who = permissions_.who()) {
-      if (const auto full = server_.counts.open_channel(*who)) {  // [amqp 70]
+      if (const auto full = server_.counts.open_channel(*who, core_.account())) {  // [amqp 70]
         return connection_.refuse(reply_code::not_allowed, full->text);
       }
     }
@@ -312,7 +312,7 @@ void session::on_channel_close(channel& c) {
 void session::count_closed_channels(std::size_t count) {
   found_last_ = nullptr;
   server_.channels.fetch_sub(count, std::memory_order_relaxed);
-  server_.counts.close_channels(core_.user(), count);
+  server_.counts.close_channels(core_.account(), count);
   server_.node.context().figures.add(node_event::channel_closed, count);
 }
 
@@ -436,8 +436,27 @@ bool session::refuse_access(channel& c, method_id about, const refusal& why) {
   return refuse(c, about, why);
 }
 
-// The secret itself is not checked, because the node has its own list of users [amqp 77].
-bool session::on_new_secret(method_id about) {
+// Returns true once the token is accepted. Until then, its frame stays in the input.
+bool session::renew_token(std::string_view token) {
+  if (renewal_ == renewal::accepted) {
+    renewal_ = renewal::none;
+    return true;
+  }
+  if (std::exchange(renewal_, renewal::checking) == renewal::checking) return false;
+  core_.renew_token(std::string{token}, [this](const std::optional<gateway::open_refusal>& no) {
+    if (no) {
+      connection_.refuse(reply_code::not_allowed, no->text, id_of<method::connection_update_secret>);
+    } else {
+      renewal_ = renewal::accepted;
+    }
+  });
+  return false;
+}
+
+// The secret is checked only if the client has logged in with a token [amqp 77].
+bool session::on_new_secret(std::string_view given) {
+  if (core_.has_token() && !renew_token(given)) return stall();
+  const auto about = id_of<method::connection_update_secret>;
   core_.follow_permissions();
   if (!permissions_.may_open()) {
     // RabbitMQ gives the same text as when a vhost is opened.

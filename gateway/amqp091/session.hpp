@@ -89,7 +89,8 @@ private:
   bool on_method(std::uint16_t number, bytes payload);
   bool on_connection_method(const any_method& m);
   void on_close();
-  bool on_new_secret(method_id about);
+  bool on_new_secret(std::string_view given);
+  bool renew_token(std::string_view token);
   bool on_channel_method(std::uint16_t number, const any_method& m);
   void on_channel_open(std::uint16_t number);
   void on_channel_close(channel& c);
@@ -206,6 +207,8 @@ private:
   buffer refusals_;                // frames that `refuse_later` holds back
   request_queue requests_;
   channel* committing_ = nullptr;  // the last request is its tx.commit, and is not answered yet
+  enum class renewal : std::uint8_t { none, checking, accepted };
+  renewal renewal_ = renewal::none;  // of the connection.update-secret at which the input is stalled
 };
 
 }  // namespace posthorn::amqp091

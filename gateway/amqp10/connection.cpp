@@ -116,7 +116,7 @@ void connection::on_begin(std::uint16_t channel, const begin_frame& begin) {
   auto& server = transport_.server();
   const auto* who = broker_.permissions().who();
   if (who == nullptr) return fail({condition::unauthorized_access, "the user was deleted"});
-  if (const auto full = server.counts.open_channel(*who))
+  if (const auto full = server.counts.open_channel(*who, broker_.account()))
     return fail({condition::resource_limit_exceeded, full->text});
   server.channels.fetch_add(1, std::memory_order_relaxed);
   server.node.context().figures.add(node_event::channel_opened);
@@ -127,7 +127,7 @@ void connection::on_begin(std::uint16_t channel, const begin_frame& begin) {
 void connection::count_ended(std::uint16_t channel) {
   auto& server = transport_.server();
   server.channels.fetch_sub(1, std::memory_order_relaxed);
-  server.counts.close_channels(broker_.user(), 1);
+  server.counts.close_channels(broker_.account(), 1);
   server.node.context().figures.add(node_event::channel_closed);
   announce_session("channel.closed", channel);
 }
@@ -283,8 +283,10 @@ void connection::fail(terminus_error why) {
 }
 
 void connection::on_close_request(gateway::end_cause cause, const std::string& reason) {
-  send_close({cause == gateway::end_cause::failure ? condition::internal_error : condition::connection_forced,
-              reason});
+  std::string_view why = condition::connection_forced;
+  if (cause == gateway::end_cause::failure) why = condition::internal_error;
+  if (cause == gateway::end_cause::expired) why = condition::unauthorized_access;
+  send_close({why, reason});
   transport_.close(reason);
 }
 

@@ -74,8 +74,15 @@ public:
     change(std::move(ends));
   }
 
-  // The token itself is not checked, because the node has its own list of users [amqp 77].
-  void serve(const token_request&) const {
+  // The token is checked only if the client has logged in with one [amqp 77].
+  void serve(const token_request& request) const {
+    if (broker_.has_token()) {
+      return broker_.renew_token(
+          request.token, [call = *this](const std::optional<gateway::open_refusal>& no) {
+            if (!no) return call.respond(204);
+            call.finish({{}, terminus_error{condition::unauthorized_access, no->text}});
+          });
+    }
     broker_.follow_permissions();
     if (broker_.permissions().may_open()) return respond(204);
     auto why = terminus_error_of(vhost_refused(broker_.vhost()->name(), broker_.user()));

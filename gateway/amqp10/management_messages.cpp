@@ -161,7 +161,9 @@ result<management_request> parse_management_request(const message_sections& mess
   const auto body = message.body_value();
   auto query = target;
   auto path = take_path_part(query, '?');
-  if (method == "PUT" && path == "/auth/tokens") return management_request{token_request{}};
+  if (method == "PUT" && path == "/auth/tokens")
+    return management_request{
+        token_request{std::string{body.as_binary().value_or(body.as_text().value_or(""))}}};
   if (method == "POST" && path == "/bindings") return parse_new_binding(body);
   if (method == "GET" && path == "/bindings") return parse_binding_parameters(std::string{query}, true);
 

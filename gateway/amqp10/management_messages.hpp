@@ -19,7 +19,9 @@ struct bindings_request {
   std::optional<std::string> removed_hash{};  // nullopt lists the bindings
 };
 
-struct token_request {};
+struct token_request {
+  std::string token{};
+};
 
 using management_request = std::variant<declare_queue, queue_request, declare_exchange, delete_exchange, bind,
                                         bindings_request, token_request>;

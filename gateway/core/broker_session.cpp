@@ -16,9 +16,9 @@ const char* default_mechanism(login_by by) noexcept {
   return by == login_by::anonymous ? "ANONYMOUS" : "PLAIN";
 }
 
-const char* login_remark(broker::login verdict) noexcept {
-  if (verdict == broker::login::loopback_only) return ", who may log in only from localhost";
-  return verdict == broker::login::overloaded ? ": too many password checks are pending" : "";
+std::string login_remark(const broker::login_result& login) {
+  if (login.verdict == broker::login::loopback_only) return ", who may log in only from localhost";
+  return login.reason.empty() ? "" : ": " + login.reason;
 }
 
 bool members_support(const node_context& node, spoken protocol) noexcept {
@@ -40,38 +40,43 @@ void broker_session::log_in(login_request request, std::function<void(broker::lo
   const bool is_local = connection_.is_from_loopback();
   user_ = std::move(request.user);
   mechanism_ = request.mechanism.empty() ? default_mechanism(request.by) : request.mechanism;
-  const auto decide = [this, to = connection_.handle(), then = std::move(then)](broker::login verdict) {
-    to.post([this, then, verdict] {
-      on_verdict(verdict);
-      then(verdict);
+  const auto decide = [this, to = connection_.handle(),
+                       then = std::move(then)](const broker::login_result& login) {
+    to.post([this, then, login] {
+      on_verdict(login);
+      then(login.verdict);
     });
   };
   if (const auto* const link = connection_.link()) {
     user_ = link->owner;
-    return decide(broker::login::accepted);
+    return decide({broker::login::accepted});
   }
   switch (request.by) {
-    case login_by::malformed: return decide(broker::login::refused);
+    case login_by::malformed: return decide({broker::login::refused});
     case login_by::certificate:
       user_ = connection_.certificate_user();
-      return decide(user_.empty() ? broker::login::refused
-                                  : server.node.authenticate_certified(user_, is_local));
-    case login_by::verified: return decide(server.node.authenticate_certified(user_, is_local));
+      if (user_.empty()) return decide({broker::login::refused});
+      return server.node.log_in(user_, std::nullopt, is_local, decide, origin());
+    case login_by::verified: return server.node.log_in_verified(user_, is_local, decide, origin());
     case login_by::anonymous:
       user_ = server.settings.anonymous_login_user;
-      if (user_.empty()) return decide(broker::login::refused);
-      if (!is_local) return decide(broker::login::loopback_only);
+      if (user_.empty()) return decide({broker::login::refused});
+      if (!is_local) return decide({broker::login::loopback_only});
       request.password = server.settings.anonymous_login_pass;
       break;
     case login_by::password: break;
   }
-  login_origin from{without_port(connection_.peer()),
-                    [weak = connection_.weak_from_this()] { return weak.expired(); }};
-  server.node.authenticate(user_, secret{std::move(request.password)}, is_local, decide, std::move(from));
+  server.node.log_in(user_, secret{std::move(request.password)}, is_local, decide, origin());
 }
 
-void broker_session::on_verdict(broker::login verdict) {
-  is_logged_in_ = verdict == broker::login::accepted;
+login_origin broker_session::origin() const {
+  return {without_port(connection_.peer()), [weak = connection_.weak_from_this()] { return weak.expired(); }};
+}
+
+void broker_session::on_verdict(const broker::login_result& login) {
+  is_logged_in_ = login.verdict == broker::login::accepted;
+  external_ = login.external;
+  if (external_) user_ = external_->name();
   const auto& peer = connection_.peer();
   connection_.served().logins->add(is_logged_in_);
   announce(node_, is_logged_in_ ? "user.authentication.success" : "user.authentication.failure", [&] {
@@ -79,12 +84,13 @@ void broker_session::on_verdict(broker::login verdict) {
     about.add("name", field_value::of_string(user_));
     about.add("connection_name", field_value::of_string(peer));
     about.add("auth_mechanism", field_value::of_string(mechanism_));
+    if (external_) about.add("auth_backend", field_value::of_string(external_->spec().backend));
     return about;
   });
   if (is_logged_in_) return;
   keep_refused_login(node_, connection_.served().traits.title, user_, without_port(peer));
   connection_.log(node_context::severity::warning, "connection " + peer + ": login refused for user '" +
-                                                       user_.substr(0, 64) + "'" + login_remark(verdict));
+                                                       user_.substr(0, 64) + "'" + login_remark(login));
 }
 
 std::optional<open_refusal> broker_session::open(open_request request) {
@@ -101,7 +107,9 @@ std::optional<open_refusal> broker_session::open(open_request request) {
   const auto entry = access->find_vhost(name);
   auto found = server.node.find_vhost(name);
   if (!found || !entry || entry->closing) return open_refusal{kind::no_vhost, no_vhost(name).text};
-  permissions_.emplace(*access, user_, name, request.client_id);
+  if (time_left() == std::chrono::milliseconds{0})
+    return open_refusal{kind::access_refused, "the token has expired"};
+  permissions_.emplace(*access, user_, external_.get(), name, request.client_id);
   if (!permissions_->may_open()) return open_refusal{kind::access_refused, vhost_refused(name, user_).text};
   if (auto no = enter_limits(request, entry->what.limits)) return no;
   is_open_ = true;
@@ -112,6 +120,7 @@ std::optional<open_refusal> broker_session::open(open_request request) {
   flow_name_ = flow_name_of(properties_, user_);
   announce_connection("connection.created");
   connection_.on_session_opened();
+  watch_expiry();
   return std::nullopt;
 }
 
@@ -121,13 +130,13 @@ std::optional<open_refusal> broker_session::enter_limits(const open_request& req
   auto& counts = connection_.server().counts;
   if (auto why = counts.reason_to_turn_away(request.needs_this_node); !why.empty())
     return open_refusal{kind::use_another_node, std::move(why)};
-  if (auto full = counts.enter(request.vhost, limits, *permissions_->who()))
+  if (auto full = counts.enter(request.vhost, limits, *permissions_->who(), account()))
     return open_refusal{kind::limit_reached, std::move(full->text)};
   auto& served = connection_.served();
   const auto limit = served.entry.connection_max;
   if (++served.session_count <= limit || limit == 0) return std::nullopt;
   --served.session_count;
-  counts.leave(request.vhost, user_);
+  counts.leave(request.vhost, account());
   return open_refusal{kind::limit_reached,
                       served.traits.name + ".max_connections (" + std::to_string(limit) + ") is reached"};
 }
@@ -148,8 +157,12 @@ void broker_session::take_snapshot() {
 void broker_session::follow_permissions() {
   if (!is_open_ || node_.access->version() == permissions_->version()) [[likely]]
     return;
+  reload_permissions();
+}
+
+void broker_session::reload_permissions() {
   const auto access = node_.access->snapshot();
-  permissions_ = client_permissions{*access, user_, vhost_->name(), client_id_};
+  permissions_ = client_permissions{*access, user_, external_.get(), vhost_->name(), client_id_};
   if (active_) {
     for (auto* c : active_->channels) {
       c->may_publish_to.reset();
@@ -164,6 +177,7 @@ void broker_session::follow_permissions() {
 }
 
 bool broker_session::is_evicted_by(const broker::eviction& who) const {
+  if (who.spares_external && !involves_local_user(external_.get())) return false;
   return is_open_ && (!who.vhost || *who.vhost == vhost_->name()) && (!who.user || *who.user == user_);
 }
 
@@ -241,7 +255,7 @@ void broker_session::end(std::string_view why) {
     active_->withheld = {};
   }
   is_open_ = false;
-  connection_.server().counts.leave(vhost_->name(), user_);
+  connection_.server().counts.leave(vhost_->name(), account());
   --connection_.served().session_count;
   delete_exclusive_queues(0);
   announce_connection("connection.closed");

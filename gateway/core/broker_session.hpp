@@ -20,6 +20,7 @@
 #include "gateway/core/transaction.hpp"
 #include "mailbox/message/properties.hpp"
 
+#include <chrono>
 #include <cstdint>
 #include <functional>
 #include <memory>
@@ -36,7 +37,7 @@ enum class login_by : std::uint8_t {
   certificate,  // As `connection::certificate_user`.
   anonymous,    // As the server's `anonymous_login_user`, from loopback only.
   malformed,    // Always refused, and logged like a wrong password.
-  verified,     // The protocol vouches for the user. The user guest is still limited to loopback.
+  verified,     // The protocol vouches for a local user. The user guest is still limited to loopback.
 };
 
 struct login_request {
@@ -114,6 +115,19 @@ public:
   [[nodiscard]] bool is_logged_in() const noexcept { return is_logged_in_; }
   [[nodiscard]] bool is_open() const noexcept { return is_open_; }
   [[nodiscard]] const std::string& user() const noexcept { return user_; }
+  // Null for a local user.
+  [[nodiscard]] const identity_ptr& external() const noexcept { return external_; }
+  // The key of what is counted or stored for each user.
+  [[nodiscard]] std::string account() const { return account_name(user_, external_.get()); }
+
+  // --- tokens: broker_session_token.cpp ---
+
+  [[nodiscard]] bool has_token() const noexcept;
+  // The time until the token expires, at least 0; nullopt if the login does not expire.
+  [[nodiscard]] std::optional<std::chrono::milliseconds> time_left() const;
+  // Replaces the token of an open session by another of the same user, and applies its permissions. The protocol stalls
+  // its input until `then`, and closes the connection after a refusal. `then` does not run if the session has ended.
+  void renew_token(std::string token, std::function<void(const std::optional<open_refusal>&)> then);
 
   // Everything below needs an open session.
 
@@ -296,7 +310,11 @@ private:
     return *active_;
   }
   void start_activity();
-  void on_verdict(broker::login verdict);
+  [[nodiscard]] login_origin origin() const;
+  void on_verdict(const broker::login_result& login);
+  void reload_permissions();
+  [[nodiscard]] std::optional<open_refusal> on_renewal(const broker::login_result& login);
+  void watch_expiry();
   [[nodiscard]] std::optional<open_refusal> enter_limits(const open_request& request,
                                                          const vhost_limits& limits);
   void reply_later(reply_handler then, reply message = {});
@@ -361,6 +379,9 @@ private:
   std::string flow_name_;
   std::shared_ptr<vhost_port> vhost_;
 
+  identity_ptr external_;
+  // When the next check for the token's expiry is due.
+  std::chrono::steady_clock::time_point expiry_check_ = std::chrono::steady_clock::time_point::max();
   std::optional<client_permissions> permissions_;
   topology_ptr snapshot_;  // null between events
   lease_state lease_ = lease_state::held;

@@ -43,7 +43,7 @@ std::optional<refusal> broker_session::forward_parcel(session_channel& c, const 
 
   // This node's own links keep their position when another user sets their parameter.
   const auto actor =
-      link_actor_name(vhost_->name(), connection_.link() != nullptr ? "" : user_, parcel->head.link);
+      link_actor_name(vhost_->name(), connection_.link() != nullptr ? "" : account(), parcel->head.link);
   auto& kind = connection_.server().link_kind;
   kind.add_soon();
   std::vector<queue_ptr> to;

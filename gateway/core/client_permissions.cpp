@@ -1,6 +1,5 @@
 #include "gateway/core/client_permissions.hpp"
 
-#include "access/directory_admin.hpp"
 #include "mailbox/message/carbon_copies.hpp"
 #include "mailbox/message/expiration.hpp"
 #include "mailbox/message/field_table.hpp"
@@ -24,9 +23,14 @@ std::optional<std::string> exchange_in(const std::string& arguments, std::string
 
 client_permissions::client_permissions(const access_registry& now, std::string_view user,
                                        std::string_view vhost, std::string_view client_id)
+    : client_permissions{now, user, nullptr, vhost, client_id} {}
+
+client_permissions::client_permissions(const access_registry& now, std::string_view user,
+                                       const identity* external, std::string_view vhost,
+                                       std::string_view client_id)
     : version_{now.version()},
-      who_{find_caller(now.users(), user)},
-      in_vhost_{now.users().permissions(user, vhost)} {
+      who_{user_of(now.users(), user, external)},
+      in_vhost_{permissions_of(now.users(), user, external, vhost)} {
   if (client_id.empty()) return;
   if (auto own = in_vhost_.permissions().for_client(client_id)) in_vhost_ = vhost_access{std::move(own)};
 }

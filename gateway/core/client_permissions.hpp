@@ -5,6 +5,7 @@
 #pragma once
 
 #include "access/access_registry.hpp"
+#include "access/identity.hpp"
 #include "access/permissions.hpp"
 #include "access/user.hpp"
 #include "mailbox/message/envelope.hpp"
@@ -24,6 +25,9 @@ public:
   // Unless `client_id` is empty, it replaces {client_id} in topic permissions.
   client_permissions(const access_registry& now, std::string_view user, std::string_view vhost,
                      std::string_view client_id = {});
+  // The same for any user. `external` is null for a local one.
+  client_permissions(const access_registry& now, std::string_view user, const identity* external,
+                     std::string_view vhost, std::string_view client_id = {});
 
   // The version of the registry that this was taken from. A newer one may say something else.
   [[nodiscard]] std::uint64_t version() const noexcept { return version_; }

@@ -94,6 +94,7 @@ struct client_report {
   std::string client_id{};              // empty if the protocol has none
   std::vector<session_report> sessions{};
   socket_report socket{};
+  std::string auth_backend{};  // such as "ldap"; empty if the user has the rights of a local user
 };
 
 }  // namespace posthorn

@@ -59,13 +59,18 @@ public:
 
   // Counts a connection that opens a virtual host, or says why it may not [amqp 70].
   std::optional<refusal> enter(std::string_view vhost, const vhost_limits& of_vhost, const user& who) {
+    return enter(vhost, of_vhost, who, who.name);
+  }
+  // The same under the user's `account_name` (access/identity.hpp), which `leave` then takes.
+  std::optional<refusal> enter(std::string_view vhost, const vhost_limits& of_vhost, const user& who,
+                               std::string_view account) {
     const std::lock_guard guard{mutex_};
     const auto in_vhost = number(vhosts_, vhost) + number(elsewhere_.vhosts, vhost);
-    const auto of_user = number(connections_, who.name) + number(elsewhere_.connections, who.name);
+    const auto of_user = number(connections_, account) + number(elsewhere_.connections, account);
     if (auto full = check_connection(of_vhost, in_vhost, vhost, who.name)) return full;
     if (auto full = check_connection(who.limits, of_user, who.name)) return full;
     ++entry_of(vhosts_, vhost);
-    ++entry_of(connections_, who.name);
+    ++entry_of(connections_, account);
     return std::nullopt;
   }
   void leave(std::string_view vhost, std::string_view user) {
@@ -75,11 +80,12 @@ public:
   }
 
   // Counts a channel that is opened, or says why it may not be [amqp 70].
-  std::optional<refusal> open_channel(const user& who) {
+  std::optional<refusal> open_channel(const user& who) { return open_channel(who, who.name); }
+  std::optional<refusal> open_channel(const user& who, std::string_view account) {
     const std::lock_guard guard{mutex_};
-    const auto of_user = number(channels_, who.name) + number(elsewhere_.channels, who.name);
+    const auto of_user = number(channels_, account) + number(elsewhere_.channels, account);
     if (auto full = check_channel(who.limits, of_user, who.name)) return full;
-    ++entry_of(channels_, who.name);
+    ++entry_of(channels_, account);
     return std::nullopt;
   }
   void close_channels(std::string_view user, std::uint64_t count) {

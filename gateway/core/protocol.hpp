@@ -32,6 +32,7 @@ enum class end_cause : std::uint8_t {
   forced,    // An operator closed it, its user or virtual host was deleted, or the node is drained.
   shutdown,  // The node is stopping.
   failure,   // An exception was thrown, so the protocol's state may be inconsistent.
+  expired,   // The client's token has expired.
 };
 
 // Why a consumer ended without `broker_session::cancel`.
@@ -56,7 +57,7 @@ public:
   virtual void on_timer() {}
   // Output that was congested or had to wait for the socket is now written.
   virtual void on_drained() {}
-  // The node ends the connection (`forced`, `shutdown` or `failure`). The protocol writes its last words and calls
+  // The node ends the connection (`forced`, `shutdown`, `failure` or `expired`). The protocol writes its last words and calls
   // `connection::close`.
   virtual void on_close_request(end_cause cause, const std::string& reason) = 0;
   // Returns how much of the output of an event that threw consists of complete frames. The rest is dropped.

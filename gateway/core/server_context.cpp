@@ -25,7 +25,11 @@ served_protocol::served_protocol(node_context& node, protocol_entry given)
       publishes{protocol_counter(node, traits.name, "protocol-publishes", "Messages received from clients.")},
       deliveries{protocol_counter(node, traits.name, "protocol-deliveries", "Messages sent to clients.")},
       errors{protocol_counter(node, traits.name, "protocol-errors",
-                              "Connections closed with a protocol error.")} {
+                              "Connections closed with a protocol error.")},
+      tokens_renewed{protocol_counter(node, traits.name, "protocol-tokens-renewed",
+                                      "Tokens that clients replaced on an open connection.")},
+      tokens_expired{protocol_counter(node, traits.name, "protocol-tokens-expired",
+                                      "Connections closed because their token expired.")} {
   if (traits.detected_as == spoken::amqp) logins = &node.figures.amqp_logins;
 }
 

@@ -56,6 +56,8 @@ struct served_protocol {
   caf::telemetry::int_counter* const publishes;
   caf::telemetry::int_counter* const deliveries;
   caf::telemetry::int_counter* const errors;
+  caf::telemetry::int_counter* const tokens_renewed;
+  caf::telemetry::int_counter* const tokens_expired;
   std::atomic<std::uint64_t> session_count{0};  // Counts against `entry.connection_max`.
   login_figures own_logins;
   login_figures* logins = &own_logins;

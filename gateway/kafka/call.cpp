@@ -40,6 +40,7 @@ bool call::is_current() {
 }
 
 bool call::may(permission which, std::string_view topic) {
+  if (origin_.granted) return origin_.granted->allows(which, topic);
   if (!permissions_) permissions_ = node().access()->users().permissions(user(), vhost().name());
   return permissions_->allows(which, topic);
 }

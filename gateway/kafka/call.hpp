@@ -26,6 +26,9 @@ struct settings;
 struct call_origin {
   std::string user{}, host{};
   std::shared_ptr<vhost_port> vhost{};  // null before the login
+  // Both are null if the access registry has the user's permissions.
+  identity_ptr external{};
+  vhost_permissions_ptr granted{};
 };
 
 // Reaches a call from any thread, also after it has ended.
@@ -64,6 +67,7 @@ public:
   // The client's IP address.
   [[nodiscard]] const std::string& client_host() const noexcept { return origin_.host; }
   [[nodiscard]] const std::string& user() const noexcept { return origin_.user; }
+  [[nodiscard]] const identity_ptr& external() const noexcept { return origin_.external; }
   // Null for a group request that another node has forwarded.
   [[nodiscard]] gateway::connection* connection() const noexcept { return client_; }
   [[nodiscard]] hub& shared() const noexcept { return hub_; }

@@ -40,6 +40,10 @@ node_number node_for_group(call& c, const offset_fetch_request_group& group) {
 void forward_request(call& c, node_number node, const body_coder& write_request,
                      const body_coder& on_response) {
   peer_request request{c.vhost().name(), c.user(), c.client_host()};
+  if (const auto& who = c.external()) {
+    request.user.clear();
+    request.external = encode_identity(*who);
+  }
   auto out = wire::writer(request.bytes);
   auto header = c.header();
   transfer(out, header);

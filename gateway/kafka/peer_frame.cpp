@@ -14,7 +14,12 @@ public:
     w.set_version(0, /*is_flexible=*/true);
   }
 
-  void part(peer_frame& m) { parts(m.number, m.body); }
+  void part(peer_frame& m) {
+    parts(m.number, m.body);
+    // Older nodes take this for padding.
+    if (auto* const request = std::get_if<peer_request>(&m.body); request != nullptr && request->user.empty())
+      part(request->external);
+  }
 
 private:
   template <class... Parts>

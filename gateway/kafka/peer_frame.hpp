@@ -38,6 +38,8 @@ struct peer_unwatch {
 // A client's request to a consumer group, with its header.
 struct peer_request {
   std::string vhost{}, user{}, host{}, bytes{};
+  // The encoded identity of an external user. `user` is then empty, so a node that ignores this field allows nothing.
+  std::string external{};
 };
 
 struct peer_response {

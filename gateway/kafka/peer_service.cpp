@@ -54,14 +54,26 @@ void peer_service::serve(request_id id, peer_request& wanted) {
   transfer(in, header);
   auto vhost = hub_.server.node.find_vhost(wanted.vhost);
   if (in.error() != nullptr || !vhost) return hub_.peers.send(id.first, {id.second, peer_response{}});
+  call_origin origin{wanted.user, wanted.host, std::move(vhost)};
+  if (!wanted.external.empty()) origin.external = identity_of(wanted.external);
+  if (origin.external) origin.granted = origin.external->permissions_in(wanted.vhost);
   call_owner& owner = *this;
-  const auto made = std::make_shared<call>(hub_, worker_, owner, nullptr, std::move(header),
-                                           call_origin{wanted.user, wanted.host, std::move(vhost)});
+  const auto made =
+      std::make_shared<call>(hub_, worker_, owner, nullptr, std::move(header), std::move(origin));
   calls_.emplace(made.get(), open_call{id, made});
   made->run([&] {
     dispatch(*made, in);
     if (in.error() != nullptr) made->finish();
   });
+}
+
+identity_ptr peer_service::identity_of(const std::string& encoded) {
+  constexpr std::size_t cached_max = 256;
+  if (const auto found = identities_.find(encoded); found != identities_.end()) return found->second;
+  const auto decoded = decode_identity(encoded);
+  if (!decoded) return nullptr;
+  if (identities_.size() == cached_max) identities_.clear();
+  return identities_[encoded] = *decoded;
 }
 
 std::string& peer_service::buffer_for(call& done) { return calls_.at(&done).response; }

@@ -29,6 +29,8 @@ private:
   void on_frame(node_number from, peer_frame& frame);
   void serve(request_id id, peer_partition_call& wanted);
   void serve(request_id id, peer_request& wanted);
+  // Returns null if the text is invalid.
+  [[nodiscard]] identity_ptr identity_of(const std::string& encoded);
   std::string& buffer_for(call& done) override;
   void on_response(call& done) override;
 
@@ -36,6 +38,7 @@ private:
   gateway::io_worker& worker_;
   std::map<request_id, std::shared_ptr<const std::function<void()>>> watchers_;
   std::map<const call*, open_call> calls_;
+  std::map<std::string, identity_ptr> identities_;  // A cache, because decoding compiles patterns.
 };
 
 }  // namespace posthorn::kafka

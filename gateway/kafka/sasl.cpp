@@ -12,6 +12,7 @@ namespace posthorn::kafka {
 namespace {
 
 constexpr const char* plain_mechanism = "PLAIN";
+constexpr const char* bearer_mechanism = "OAUTHBEARER";
 
 const char* scram_mechanism(scram_hash hash) {
   return hash == scram_hash::sha256 ? "SCRAM-SHA-256" : "SCRAM-SHA-512";
@@ -38,6 +39,17 @@ public:
     out.login->by = gateway::login_by::password;
     out.login->password = message->password;
     return out;
+  }
+};
+
+class bearer_exchange final : public sasl_exchange {
+public:
+  sasl_step next(std::string_view token) override {
+    const auto message = parse_bearer(token);
+    if (!message) return refusing_step({}, bearer_mechanism);
+    return {.login = gateway::login_request{.password = std::string{message->token},
+                                            .mechanism = bearer_mechanism},
+            .vhost = std::optional<std::string>{message->vhost}};
   }
 };
 
@@ -93,12 +105,17 @@ private:
 }  // namespace
 
 std::vector<std::string> sasl_mechanisms(const broker& node) {
-  if (!node.offers_scram()) return {plain_mechanism};
-  return {plain_mechanism, scram_mechanism(scram_hash::sha256), scram_mechanism(scram_hash::sha512)};
+  std::vector<std::string> out{plain_mechanism};
+  for (const auto hash : {scram_hash::sha256, scram_hash::sha512}) {
+    if (node.offers_scram()) out.emplace_back(scram_mechanism(hash));
+  }
+  if (node.accepts_tokens()) out.emplace_back(bearer_mechanism);
+  return out;
 }
 
 std::unique_ptr<sasl_exchange> begin_sasl(const broker& node, std::string_view mechanism) {
   if (mechanism == plain_mechanism) return std::make_unique<plain_exchange>();
+  if (mechanism == bearer_mechanism && node.accepts_tokens()) return std::make_unique<bearer_exchange>();
   for (const auto hash : {scram_hash::sha256, scram_hash::sha512}) {
     if (node.offers_scram() && mechanism == scram_mechanism(hash))
       return std::make_unique<scram_exchange>(node, hash);

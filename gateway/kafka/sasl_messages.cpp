@@ -1,6 +1,8 @@
 #include "gateway/kafka/sasl_messages.hpp"
 
+#include "access/token_shape.hpp"
 #include "base/base64.hpp"
+#include "base/letter_case.hpp"
 
 #include <algorithm>
 #include <utility>
@@ -40,12 +42,31 @@ bool is_scram_nonce(std::string_view text) {
 }  // namespace
 
 std::optional<plain_message> parse_plain(std::string_view message) {
-  if (message.size() > sasl_message_size_max || std::count(message.begin(), message.end(), '\0') != 2)
+  if (message.size() > sasl_message_size_max + token_size_max ||
+      std::count(message.begin(), message.end(), '\0') != 2)
     return std::nullopt;
   const auto acts_as = take_sasl_field(message, '\0');
   const auto user = take_sasl_field(message, '\0');
-  if (user.empty() || (!acts_as.empty() && acts_as != user)) return std::nullopt;
+  if ((user.empty() && !looks_like_token(message)) || (!acts_as.empty() && acts_as != user))
+    return std::nullopt;
   return plain_message{user, message};
+}
+
+std::optional<bearer_message> parse_bearer(std::string_view message) {
+  if (message.size() > sasl_message_size_max + token_size_max || !message.ends_with("\1\1"))
+    return std::nullopt;
+  const auto header = take_sasl_field(message, '\1');
+  if (!header.starts_with("n,") && !header.starts_with("y,")) return std::nullopt;
+  bearer_message out;
+  while (!message.empty()) {
+    auto value = take_sasl_field(message, '\1');
+    const auto key = take_sasl_field(value, '=');
+    if (key == "vhost") out.vhost = value;
+    if (key == "auth" && http::is_same(take_sasl_field(value, ' '), "Bearer"))
+      out.token = value.substr(std::min(value.find_first_not_of(' '), value.size()));
+  }
+  if (!looks_like_token(out.token)) return std::nullopt;
+  return out;
 }
 
 std::optional<scram_first_message> parse_scram_first(std::string_view message) {

@@ -2,6 +2,7 @@
 //
 //   fresh --SaslHandshake--> exchanging --last token--> checking --accepted--> open
 //   fresh --any other request but ApiVersions--------> checking, by certificate or as the anonymous user
+//   open --SaslHandshake--> exchanging, for a client that replaces its token (KIP-368)
 //
 // A request that has to wait stays in the socket: only its first bytes are read.
 //
@@ -72,6 +73,9 @@ private:
   void send_token(std::string token);
   void log_in_without_sasl();
   void log_in(sasl_step last);
+  void renew_token(std::string token);
+  void enter_open();
+  void refuse_to_open(const gateway::open_refusal& no);
   [[nodiscard]] std::optional<gateway::open_refusal> open(const std::string& vhost);
   void refuse_login(const std::string& why);
 

@@ -4,9 +4,14 @@
 #include "base/readable_text.hpp"
 #include "gateway/kafka/hub.hpp"
 
+#include <algorithm>
+
 namespace posthorn::kafka {
 
 namespace {
+
+// Clients convert the lifetime to nanoseconds, which must not overflow.
+constexpr std::int64_t session_lifetime_ms_max = std::int64_t{7} * 24 * 3'600'000;
 
 std::string reported_text(std::string_view given) { return utf8_text(given.substr(0, 255)); }
 
@@ -46,7 +51,7 @@ void session::on_handshake(call& c, wire& in) {
   const auto answer = [&c](error_code error) {
     c.respond(sasl_handshake_response{error, sasl_mechanisms(c.node())});
   };
-  if (phase_ != phase::fresh) {
+  if (phase_ != phase::fresh && !(phase_ == phase::open && broker_.has_token())) {
     answer(error_code::illegal_sasl_state);
     if (phase_ != phase::open) client_.close_for_error("it sent SaslHandshake twice");
     return;
@@ -75,6 +80,7 @@ void session::on_authenticate(call& c, wire& in) {
 
 void session::on_token(std::string_view token) {
   auto step = sasl_->next(token);
+  if (step.login && broker_.is_open()) return renew_token(std::move(step.login->password));
   if (step.login) return log_in(std::move(step));
   send_token(std::move(step.reply));
 }
@@ -85,7 +91,10 @@ void session::send_token(std::string token) {
     return transfer_bytes(out, token);
   }
   const auto open_request = calls_.front().running;
-  open_request->respond(sasl_authenticate_response{.token = std::move(token)});
+  sasl_authenticate_response response{.token = std::move(token)};
+  if (const auto left = broker_.time_left())
+    response.session_lifetime_ms = std::clamp<std::int64_t>(left->count(), 1, session_lifetime_ms_max);
+  open_request->respond(std::move(response));
 }
 
 void session::log_in_without_sasl() {
@@ -101,19 +110,25 @@ void session::log_in(sasl_step last) {
   const auto on_verdict = [this, token = last.reply,
                            vhost = last.vhost.value_or(hub_.config.vhost)](broker::login verdict) {
     // Clients give up after error 58, but retry after a closed connection. So only a lasting refusal gets a response.
-    if (verdict == broker::login::overloaded) return client_.close("too many logins are waiting");
+    if (verdict == broker::login::overloaded) return client_.close("the login cannot be checked now");
     if (verdict != broker::login::accepted) {
       refuse_login("the user name or the password is wrong, or not valid from this address");
       return client_.close("the login was refused");  // The broker session has logged it.
     }
-    if (const auto no = open(vhost)) {
-      using kind = gateway::open_refusal::kind;
-      if (no->why == kind::no_vhost || no->why == kind::access_refused) refuse_login(no->text);
-      return client_.close_for_error(one_line(no->text));
-    }
+    if (const auto no = open(vhost)) return refuse_to_open(*no);
     if (std::exchange(sasl_, nullptr)) send_token(token);
   };
   broker_.log_in(std::move(*last.login), on_verdict);
+}
+
+void session::renew_token(std::string token) {
+  phase_ = phase::checking;
+  sasl_.reset();
+  broker_.renew_token(std::move(token), [this](const std::optional<gateway::open_refusal>& no) {
+    if (no) return refuse_to_open(*no);
+    enter_open();
+    send_token({});
+  });
 }
 
 std::optional<gateway::open_refusal> session::open(const std::string& vhost) {
@@ -132,9 +147,23 @@ std::optional<gateway::open_refusal> session::open(const std::string& vhost) {
   wanted.needs_this_node = !hub_.config.single_address;
   if (auto no = broker_.open(std::move(wanted))) return no;
   client_.cancel_timer();
-  origin_ = {broker_.user(), host_of_peer(client_.peer()), broker_.vhost()};
-  phase_ = phase::open;
+  enter_open();
   return std::nullopt;
+}
+
+void session::enter_open() {
+  origin_ = {broker_.user(), host_of_peer(client_.peer()), broker_.vhost()};
+  if (const auto& who = broker_.external(); !uses_registry(who.get())) {
+    origin_.external = who;
+    origin_.granted = who->permissions_in(origin_.vhost->name());
+  }
+  phase_ = phase::open;
+}
+
+void session::refuse_to_open(const gateway::open_refusal& no) {
+  using kind = gateway::open_refusal::kind;
+  if (no.why == kind::no_vhost || no.why == kind::access_refused) refuse_login(no.text);
+  client_.close_for_error(one_line(no.text));
 }
 
 void session::refuse_login(const std::string& why) {

@@ -139,6 +139,10 @@ void client::on_timer() {
 
 void client::on_close_request(gateway::end_cause cause, const std::string& why) {
   if (cause == gateway::end_cause::shutdown) return c_.fail(reason::server_shutting_down, why);
+  if (cause == gateway::end_cause::expired) {
+    if (!c_.is_leaving) discard_will();
+    return c_.fail(c_.is_accepted ? reason::maximum_connect_time : reason::not_authorized, why);
+  }
   c_.fail(cause == gateway::end_cause::forced ? reason::administrative_action : reason::unspecified_error,
           why);
 }

@@ -116,7 +116,7 @@ void client::log_in(const connect_packet& packet) {
   c_.session().log_in(std::move(request), [this](broker::login verdict) {
     if (verdict == broker::login::accepted) return open();
     if (verdict == broker::login::overloaded)
-      return c_.fail(reason::server_busy, "too many logins are pending");
+      return c_.fail(reason::server_busy, "the login cannot be checked now: try again later");
     c_.fail(reason::bad_user_name_or_password, "the login was refused");
   });
 }

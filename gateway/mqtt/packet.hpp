@@ -73,6 +73,7 @@ enum class reason : std::uint8_t {
   payload_format_invalid = 0x99,
   use_another_server = 0x9C,
   connection_rate_exceeded = 0x9F,
+  maximum_connect_time = 0xA0,
 };
 
 [[nodiscard]] constexpr bool is_error(reason code) noexcept { return code >= reason::unspecified_error; }

@@ -169,7 +169,8 @@ void session::close_with(const error_frame& why) {
 }
 
 void session::on_close_request(gateway::end_cause cause, const std::string& reason) {
-  write_error({cause == gateway::end_cause::failure ? "internal_error" : "connection_forced", reason});
+  const char* message = cause == gateway::end_cause::failure ? "internal_error" : "connection_forced";
+  write_error({cause == gateway::end_cause::expired ? "access_refused" : message, reason});
   client_.close(reason);
 }
 

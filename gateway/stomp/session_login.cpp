@@ -1,6 +1,7 @@
 // CONNECT: the login and the virtual host.
 #include "gateway/stomp/session.hpp"
 
+#include "access/token_shape.hpp"
 #include "base/version.hpp"
 
 namespace posthorn::stomp {
@@ -21,9 +22,11 @@ void session::on_connect() {
   const auto user = headers.find("login").value_or("");
   if (std::max({wanted.client_id.size(), wanted.vhost.size(), user.size()}) > id_size_max)
     return fail("Bad CONNECT", "'login', 'host' and 'client-id' may have at most 255 bytes");
-  auto login = user.empty() ? default_login()
-                            : gateway::login_request{gateway::login_by::password, std::string{user},
-                                                     std::string{headers.find("passcode").value_or("")}};
+  const auto passcode = headers.find("passcode").value_or("");
+  const bool has_token = client_.server().node.accepts_tokens() && looks_like_token(passcode);
+  auto login = user.empty() && !has_token ? default_login()
+                                          : gateway::login_request{gateway::login_by::password,
+                                                                   std::string{user}, std::string{passcode}};
   log_in(std::move(login), std::move(wanted), [this, agreed = *beats] { send_connected(agreed); });
 }
 
@@ -58,7 +61,7 @@ void session::open(broker::login verdict, const gateway::open_request& wanted) {
     // The broker session has logged and counted the attempt.
     write_error({"Bad CONNECT",
                  verdict == broker::login::overloaded
-                     ? "too many logins are waiting: try again later"
+                     ? "the login cannot be checked now: try again later"
                      : "Access refused: the login or the passcode is wrong, or not valid from this address",
                  receipt_});
     return client_.close("the login was refused");

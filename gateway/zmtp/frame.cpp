@@ -28,7 +28,7 @@ result<std::size_t> frame_reader::read(std::string_view input, const message_lim
   frames_.clear();
   commands_.clear();
   expected_size_ = 0;
-  std::size_t message_room = limits.size, command_room = command_size_max;
+  std::size_t message_room = limits.size, command_room = limits.command_size;
   for (auto rest = input; !rest.empty();) {
     const unsigned flags = static_cast<unsigned char>(rest[0]);
     if ((flags & ~long_flag) > command_flag) return refused("invalid frame flags " + std::to_string(flags));
@@ -40,7 +40,7 @@ result<std::size_t> frame_reader::read(std::string_view input, const message_lim
 
     auto& room = is_command ? command_room : message_room;
     if (size > room)
-      return is_command ? above_limit("a command", command_size_max, "bytes")
+      return is_command ? above_limit("a command", limits.command_size, "bytes")
                         : above_limit("a message", limits.size, "bytes");
     room -= size;
     if ((is_command ? commands_.size() : frames_.size()) == limits.frame_count)

@@ -29,6 +29,7 @@ struct command {
 struct message_limits {
   std::size_t size = command_size_max;  // of all frames together
   std::size_t frame_count = frame_count_max;
+  std::size_t command_size = command_size_max;
 };
 
 class frame_reader {

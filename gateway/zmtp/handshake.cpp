@@ -1,5 +1,6 @@
 #include "gateway/zmtp/handshake.hpp"
 
+#include "access/token_shape.hpp"
 #include "base/letter_case.hpp"
 #include "base/readable_text.hpp"
 #include "mailbox/message/field_table.hpp"
@@ -117,7 +118,8 @@ result<std::size_t> handshake::read_greeting(std::string_view input) {
 
 result<std::size_t> handshake::read_command(std::string_view input) {
   frame_reader reader;
-  auto size = reader.read(input, {});
+  const bool is_initiate = mechanism_ == mechanism_kind::plain && phase_ == phase::metadata;
+  auto size = reader.read(input, {.command_size = command_size_max + (is_initiate ? token_size_max : 0)});
   if (!size || *size == 0) return size;
   const bool is_hello = phase_ == phase::hello;
   const std::string expected = is_hello                              ? "HELLO"
@@ -160,6 +162,8 @@ result<void> handshake::on_property(std::string_view name, std::string_view valu
     peer_.socket = *found;
   } else if (is("Identity")) {
     peer_.identity = value.substr(0, UINT8_MAX);
+  } else if (is("X-token") && lacks_password()) {
+    credentials_.password = value;
   } else if (is("X-confirm")) {
     if (value != "true" && value != "false") return refused("the property X-confirm must be true or false");
     peer_.confirm = value == "true";

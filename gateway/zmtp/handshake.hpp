@@ -62,6 +62,10 @@ public:
   // Makes one step, and appends the node's response to `out`. Returns the number of bytes read, or 0 if the input is
   // incomplete. Do not call it at `login` or `done`. No error contains a password.
   [[nodiscard]] result<std::size_t> read(std::string_view input, std::string& out);
+  // Returns true if HELLO had no password. The property X-token may then bring one that HELLO is too small for.
+  [[nodiscard]] bool lacks_password() const noexcept {
+    return mechanism_ == mechanism_kind::plain && credentials_.password.empty();
+  }
   // Both strings are empty with the mechanism NULL.
   [[nodiscard]] credentials take_credentials() noexcept { return std::exchange(credentials_, {}); }
   void on_login(std::string& out);

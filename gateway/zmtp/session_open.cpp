@@ -17,7 +17,13 @@ std::size_t session::read_handshake(std::string_view input) {
     fail(size.error().text);
     return 0;
   }
-  if (handshake_.at() == handshake::phase::login) log_in();
+  const bool is_at_login = handshake_.at() == handshake::phase::login;
+  if (is_at_login && handshake_.lacks_password() && client_.server().node.accepts_tokens()) {
+    // A token comes with the metadata, which the peer sends only after WELCOME.
+    handshake_.on_login(client_.out());
+  } else if (is_at_login || (handshake_.at() == handshake::phase::done && !broker_.is_logged_in())) {
+    log_in();
+  }
   return *size;
 }
 
@@ -29,7 +35,10 @@ void session::log_in() {
   ++open_request_count_;
   broker_.log_in(std::move(login), [this](broker::login verdict) {
     --open_request_count_;
-    if (verdict == broker::login::accepted) return handshake_.on_login(client_.out());
+    if (verdict == broker::login::accepted) {
+      if (handshake_.at() == handshake::phase::login) handshake_.on_login(client_.out());
+      return;
+    }
     // libzmq reports this status code as a failed authentication. The broker session has logged the attempt.
     if (verdict != broker::login::overloaded && handshake_.has_commands()) append_error(client_.out(), "400");
     client_.close("the login was refused");
