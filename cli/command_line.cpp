@@ -9,6 +9,7 @@
 #include "cli/rabbitmq/rabbitmqctl_syntax.hpp"
 #include "cli/terminal/password_prompt.hpp"
 #include "cli/usage_error.hpp"
+#include "net/http/authorization.hpp"
 #include "node/config/password_text.hpp"
 #include "node/standard_output.hpp"
 
@@ -133,16 +134,39 @@ public:
   }
 };
 
-// Finds the password of the user who asks. If only a name was given, and there is a terminal, the password is asked for
+std::string text_of_variable(const char* name) {
+  const char* const value = std::getenv(name);
+  return value == nullptr ? "" : value;
+}
+
+// Returns an empty string if the command uses no token. The variables count only if no user or password is named.
+result<std::string> find_bearer_token(const CLI::App& app) {
+  auto file = text_of_variable("POSTHORN_TOKEN_FILE");
+  auto token = text_of_variable("POSTHORN_TOKEN");
+  if (app.count("--token-file") != 0) {
+    file = app.get_option("--token-file")->as<std::string>();
+    token.clear();
+  } else if (app.count("--user") + app.count("--password") + app.count("--password-file") != 0 ||
+             (file.empty() && token.empty())) {
+    return std::string{};
+  }
+  const auto source = token.empty() ? file : "POSTHORN_TOKEN";
+  auto text = token.empty() ? password_in_file(file) : password_from(token);
+  if (!text) return refused("no usable token: " + text.error().text);
+  if (!http::parse_bearer_authorization("Bearer " + *text))
+    return refused(source + " must contain only the access token, without quotes, JSON or the word Bearer");
+  return text;
+}
+
+// Finds the token, or else the password of the user who asks. If only a name was given, and there is a terminal, the password is asked for
 // there.
 result<void> find_password(const CLI::App& app, command_context& context, const std::string& file) {
-  if (app.count("--password") != 0) return {};
-  const auto variable = [](const char* name) {
-    const char* const value = std::getenv(name);
-    return std::string{value == nullptr ? "" : value};
-  };
-  const auto word = file.empty() ? variable("POSTHORN_PASSWORD") : std::string{};
-  const auto from = file.empty() ? variable("POSTHORN_PASSWORD_FILE") : file;
+  auto token = find_bearer_token(app);
+  if (!token) return token.error();
+  context.access.bearer_token = std::move(*token);
+  if (!context.access.bearer_token.empty() || app.count("--password") != 0) return {};
+  const auto word = file.empty() ? text_of_variable("POSTHORN_PASSWORD") : std::string{};
+  const auto from = file.empty() ? text_of_variable("POSTHORN_PASSWORD_FILE") : file;
   if (!word.empty()) {
     context.access.password = word;
   } else if (!from.empty()) {
@@ -157,10 +181,7 @@ result<void> find_password(const CLI::App& app, command_context& context, const 
   return {};
 }
 
-bool has_variable(const char* name) {
-  const char* const value = std::getenv(name);
-  return value != nullptr && *value != '\0';
-}
+bool has_variable(const char* name) { return !text_of_variable(name).empty(); }
 
 // CLI11 counts an option that came from its variable, too.
 node_choice node_choice_of(const CLI::App& app) {
@@ -207,8 +228,9 @@ exit_code run_parsed(CLI::App& app, command_context& context, const std::string&
     context.err << "posthorn: " << known.error().text << '\n';
     return exit_code::wrong_usage;
   }
-  if (const auto found = find_own_node(node_choice_of(app), context.access); !found)
-    return context.fail(found.error());
+  auto choice = node_choice_of(app);
+  if (!context.access.bearer_token.empty()) choice.has_credentials = true;
+  if (const auto found = find_own_node(choice, context.access); !found) return context.fail(found.error());
   if (std::find(checking_node.begin(), checking_node.end(), asked) == checking_node.end()) {
     if (const auto meant = check_named_node(context, reach_of(command)); !meant)
       return context.fail(meant.error());
@@ -236,8 +258,11 @@ void add_options(CLI::App& app, command_context& context, std::string& password_
       ->envname("POSTHORN_USER")
       ->option_text("NAME");
   app.add_option("--password", context.access.password)->group("");  // named with --password-file
-  app.add_option("--password-file", password_file, "Or POSTHORN_PASSWORD; --password WORD shows in ps")
+  app.add_option("--password-file", password_file, "Or --password WORD (shows in ps), --token-file FILE")
       ->option_text("FILE");
+  app.add_option("--token-file")
+      ->excludes("--password", "--password-file")
+      ->group("");  // named with --password-file
   app.add_option("--ca", context.access.ca, "CA certificate that verifies the node, for https")
       ->envname("POSTHORN_CA")
       ->option_text("FILE")

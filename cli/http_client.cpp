@@ -154,7 +154,10 @@ result<http_answer> talk_to(const node_access& access, const http_order& order,
   if (admin_secret) {
     request.preface = *admin_secret;
   } else {
-    request.headers.emplace_back("Authorization", http::basic_authorization({access.user, access.password}));
+    request.headers.emplace_back("Authorization",
+                                 access.bearer_token.empty()
+                                     ? http::basic_authorization({access.user, access.password})
+                                     : "Bearer " + access.bearer_token);
     ready = client->connect(url->host, url->port);
   }
   if (ready && tls) ready = client->start_tls(*tls, url->host);
@@ -188,6 +191,8 @@ error refusal_of(const node_access& access, const http_answer& answer) {
   }
   // The reason of a 404 is RabbitMQ's "Not Found", and this field says what is missing.
   if (auto detail = text_at(body, "detail"); !detail.empty()) reason = std::move(detail);
+  if (answer.status == 401 && !access.bearer_token.empty())
+    return refused("the node at " + access.url + " refuses the request with this token: " + reason);
   if (answer.status == 401) {
     return refused("the node at " + access.url + " does not let the user " + access.user + " in: " + reason +
                    ". Give --user and --password, or run the command on the node's machine, with --data-dir, "

@@ -32,6 +32,7 @@ struct node_access {
   bool is_url_default = false;    // if nothing listens at `url`, the directory's node is meant
   // From --timeout. It replaces the timeout of each request.
   std::optional<std::chrono::seconds> timeout{};
+  std::string bearer_token{};  // If not empty, it is sent instead of the user and the password.
 };
 
 // Returns true if the URL leads to the node that wrote the token.

@@ -31,6 +31,7 @@ constexpr word_pair admin_options[] = {{"-f", "format"},
                                        {"--base-uri", "url"},
                                        {"--url", "url"},
                                        {"--password-file", "password-file"},
+                                       {"--token-file", "token-file"},
                                        {"--ssl-ca-cert-file", "ca"},
                                        {"--ca", "ca"},
                                        {"--ssl-cert-file", "certificate"},
@@ -163,7 +164,8 @@ std::vector<std::string> arguments_of_admin(const std::vector<std::string>& argu
                     (given.has_tls ? "https://" : "http://") + options["host"] + ':' + options["port"]);
   }
   std::vector<std::string> out;
-  for (const std::string name : {"url", "user", "password", "password-file", "ca", "certificate", "key"}) {
+  for (const std::string name :
+       {"url", "user", "password", "password-file", "token-file", "ca", "certificate", "key"}) {
     if (options.contains(name)) out.insert(out.end(), {"--" + name, options[name]});
   }
   out.insert(out.end(), given.words.begin(), given.words.end());

@@ -156,8 +156,8 @@ constexpr auto node_verbs = std::to_array<std::string_view>({"stop_app",
 
 // These options have a value, and may stand before the command.
 constexpr auto with_value = std::to_array<std::string_view>(
-    {"--url", "--user", "--password", "--password-file", "--ca", "--key", "--certificate", "--data-dir", "-n",
-     "--node", "-t", "--timeout", "--erlang-cookie", "-p", "--vhost", "--formatter"});
+    {"--url", "--user", "--password", "--password-file", "--token-file", "--ca", "--key", "--certificate",
+     "--data-dir", "-n", "--node", "-t", "--timeout", "--erlang-cookie", "-p", "--vhost", "--formatter"});
 
 // No argument of a process can contain this byte.
 constexpr char literal_mark = '\0';
