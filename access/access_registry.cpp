@@ -1,6 +1,7 @@
 #include "access/access_registry.hpp"
 
 #include "access/access_record.hpp"
+#include "access/account_name.hpp"
 #include "access/definitions/definitions_entry.hpp"
 #include "access/links/federation_policy.hpp"
 #include "access/links/vhost_links.hpp"
@@ -377,7 +378,7 @@ result<access_answer> access_registry::apply(const begin_passes& c, touched& out
 }
 
 result<access_answer> access_registry::apply(const end_passes& c, touched& out) {
-  if (!users_.find(c.user)) return no_user(c.user);
+  if (!is_external_account(c.user) && !users_.find(c.user)) return no_user(c.user);
   if (c.signed_in_at) {
     auto next = *passes_;
     next.end_one(c.user, *c.signed_in_at, c.now);

@@ -7,6 +7,7 @@
 #include <boost/json/array.hpp>
 #include <boost/json/object.hpp>
 
+#include <algorithm>
 #include <array>
 #include <utility>
 #include <vector>
@@ -17,7 +18,7 @@ namespace {
 
 using pass_key = std::array<unsigned char, crypto_secretbox_KEYBYTES>;
 
-constexpr std::size_t pass_text_max = 4096;  // a browser keeps no longer cookie
+constexpr std::size_t pass_text_max = 16384;
 
 std::optional<pass_key> key_of(std::string_view hex) {
   pass_key out{};
@@ -36,8 +37,13 @@ std::int64_t number_in(const boost::json::object& from, std::string_view name) {
 
 }  // namespace
 
+std::int64_t session_token::ends_at() const noexcept {
+  const std::int64_t latest = signed_in_at + age_max.count();
+  return expires_at == 0 ? latest : std::min(latest, expires_at - 1);
+}
+
 bool session_token::is_over(std::int64_t now) const noexcept {
-  return now - renewed_at > idle_max.count() || now - signed_in_at > age_max.count();
+  return now - renewed_at > idle_max.count() || now > ends_at();
 }
 
 bool session_token_registry::is_good(const session_token& pass) const {
@@ -125,11 +131,14 @@ std::string sealed(const session_token& pass, const std::string& key) {
   expects(sodium_init() >= 0, "libsodium can be started");
   const auto with = key_of(key);
   expects(with.has_value(), "the key is one");
-  const auto text = json_text(boost::json::object{{"user", json_of_text(pass.user)},
-                                                  {"in", pass.signed_in_at},
-                                                  {"at", pass.renewed_at},
-                                                  {"secure", pass.is_secure ? 1 : 0},
-                                                  {"epoch", static_cast<std::int64_t>(pass.epoch)}});
+  auto text = json_text(boost::json::object{{"user", json_of_text(pass.user)},
+                                            {"in", pass.signed_in_at},
+                                            {"at", pass.renewed_at},
+                                            {"expires", pass.expires_at},
+                                            {"secure", pass.is_secure ? 1 : 0},
+                                            {"epoch", static_cast<std::int64_t>(pass.epoch)}});
+  // An older release, which would ignore the identity and its expiry, rejects this as invalid JSON.
+  if (!pass.packed_identity.empty()) text.append(1, '\0').append(pass.packed_identity);
   std::vector<unsigned char> box(crypto_secretbox_NONCEBYTES + crypto_secretbox_MACBYTES + text.size());
   randombytes_buf(box.data(), crypto_secretbox_NONCEBYTES);
   crypto_secretbox_easy(box.data() + crypto_secretbox_NONCEBYTES,
@@ -153,15 +162,19 @@ std::optional<session_token> unsealed(std::string_view text, const std::string& 
                                  with->data()) != 0) {
     return std::nullopt;
   }
-  const auto parsed = json_value(opened);
+  const auto json_end = opened.find('\0');
+  const auto parsed = json_value(std::string_view{opened}.substr(0, json_end));
   if (!parsed || !parsed->is_object()) return std::nullopt;
   const auto& fields = parsed->get_object();
   const auto* const user = fields.if_contains("user");
   if (user == nullptr || !user->is_string()) return std::nullopt;
   return session_token{std::string{user->get_string().data(), user->get_string().size()},
-                       number_in(fields, "in"), number_in(fields, "at"),
+                       number_in(fields, "in"),
+                       number_in(fields, "at"),
                        static_cast<std::uint64_t>(number_in(fields, "epoch")),
-                       number_in(fields, "secure") != 0};
+                       number_in(fields, "secure") != 0,
+                       number_in(fields, "expires"),
+                       json_end == std::string::npos ? std::string{} : opened.substr(json_end + 1)};
 }
 
 }  // namespace posthorn

@@ -30,11 +30,16 @@ struct session_token {
   static constexpr std::chrono::milliseconds idle_max = std::chrono::hours{1};
   static constexpr std::chrono::milliseconds age_max = std::chrono::hours{12};
 
-  std::string user;
+  std::string user;                               // an account name (access/account_name.hpp)
   std::int64_t signed_in_at = 0, renewed_at = 0;  // milliseconds since 1970
   std::uint64_t epoch = 0;                        // the registry's epoch when the user signed in
   bool is_secure = false;  // Its browser signed in over HTTPS, perhaps through a proxy.
+  // These two are set if an external back end has logged the user in.
+  std::int64_t expires_at = 0;
+  std::string packed_identity{};  // any bytes
 
+  // The time after which no renewal keeps the token valid.
+  [[nodiscard]] std::int64_t ends_at() const noexcept;
   [[nodiscard]] bool is_over(std::int64_t now) const noexcept;
 
   friend bool operator==(const session_token&, const session_token&) = default;

@@ -49,9 +49,8 @@ void forget_actors(const call& asked, const responder& answer) {
                                       R"({"name": "order/7"} or {"prefix": "order/2025"})"));
   }
   if (auto no = refusal_of_internal(asked, name ? *name : *prefix)) return answer(std::move(*no));
-  const auto check = [access = asked.access, user = asked.who->name,
+  const auto check = [permissions = vhost_access{asked.permissions("/")},
                       is_administrator = asked.who->may_administer()](const std::string& actor) {
-    const vhost_access permissions{access->users().permissions(user, "/")};
     if (is_administrator) return std::optional<refusal>{};
     const auto no = permissions.read_queue(actor);
     return no ? no : permissions.delete_queue(actor);

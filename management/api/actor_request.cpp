@@ -72,6 +72,7 @@ actor_request::actor_request(const call& asked, std::string actor, typed_json me
                                                                                    {},
                                                                                    std::move(message.json),
                                                                                    true} {
+  order_.external = asked.external;
   order_.properties.type = std::move(message.type);
   order_.properties.content_type = "application/json";
   order_.properties.delivery_mode = std::uint8_t{2};
@@ -90,7 +91,8 @@ void actor_request::set_header(std::string_view name, field_value value) {
 }
 
 void actor_request::set_key(const std::string& key) {
-  set_header(requests::key_header, field_value::of_string(scoped_key(order_.user, key)));
+  set_header(requests::key_header,
+             field_value::of_string(scoped_key(account_name(order_.user, order_.external.get()), key)));
 }
 
 void actor_request::require_reply() { set_header(requests::reply_always_header, field_value::of_bool(true)); }

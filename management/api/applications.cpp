@@ -25,7 +25,7 @@ namespace {
 std::variant<kind_description, response> callable_kind(const call& asked) {
   if (asked.node.durable == nullptr || asked.node.mail == nullptr) return nothing_here(asked);
   const auto actor = actor_in_path(asked);
-  if (!asked.access->users().permissions(asked.who->name, "/")->allows(permission::write, actor)) {
+  if (!asked.permissions("/")->allows(permission::write, actor)) {
     return error_response(403, "the user " + in_quotes(asked.who->name) + " has no write permission on " +
                                    in_quotes(actor) + " in the virtual host '/'");
   }

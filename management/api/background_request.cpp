@@ -14,7 +14,7 @@ std::optional<response> refusal_to_take(const call& asked, const std::string& vh
                                         const std::string& queue) {
   if (auto no = refusal_to_look(asked, vhost, queue)) return no;
   if (asked.who->may_administer()) return std::nullopt;
-  const auto no = vhost_access{asked.access->users().permissions(asked.who->name, vhost)}.delete_queue(queue);
+  const auto no = vhost_access{asked.permissions(vhost)}.delete_queue(queue);
   return no ? std::optional{error_response(401, no->text)} : std::nullopt;
 }
 

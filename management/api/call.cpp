@@ -29,7 +29,15 @@ const std::string& call::operator[](std::string_view name) const {
 }
 
 bool call::may_see(std::string_view vhost) const {
-  return who->may_monitor() || access->users().permissions(who->name, vhost)->may_open();
+  return who->may_monitor() || permissions(vhost)->may_open();
+}
+
+vhost_permissions_ptr call::permissions(std::string_view vhost) const {
+  return permissions_of(access->users(), who->name, external.get(), vhost);
+}
+
+std::string account_of(const client_report& client) {
+  return client.uses_registry ? client.user : external_account(client.user, client.auth_backend);
 }
 
 std::optional<response> refusal_of(who_may who, const call& asked) {
@@ -56,12 +64,13 @@ std::optional<response> refusal_of(who_may who, const call& asked) {
     case who_may::any_tag_reads: return is_read ? std::nullopt : only_administrators();
     case who_may::policymakers: {
       const bool may = is_read || user.may_administer() ||
-                       (user.may_make_policies() &&
-                        asked.access->users().permissions(user.name, asked["vhost"])->may_open());
+                       (user.may_make_policies() && asked.permissions(asked["vhost"])->may_open());
       return only(may, "the tag policymaker and permissions there");
     }
     case who_may::policymakers_alone: return only(user.may_make_policies(), "the tag policymaker");
-    case who_may::oneself: return asked["user"] == user.name ? std::nullopt : only_administrators();
+    case who_may::oneself:
+      return uses_registry(asked.external.get()) && asked["user"] == user.name ? std::nullopt
+                                                                               : only_administrators();
     case who_may::vhost_administrators: {
       if (auto refused = only_administrators()) return refused;
       if (asked.access->find_vhost(asked["vhost"])) return std::nullopt;
@@ -74,7 +83,7 @@ std::optional<response> refusal_of(who_may who, const call& asked) {
 std::optional<response> refusal_to_see(const call& asked, const std::string& vhost, const std::string& name) {
   if (asked.who->may_administer()) return std::nullopt;
   if (auto refused = refusal_of_internal(asked, name)) return refused;
-  const auto no = vhost_access{asked.access->users().permissions(asked.who->name, vhost)}.read_queue(name);
+  const auto no = vhost_access{asked.permissions(vhost)}.read_queue(name);
   return no ? std::optional{error_response(401, no->text)} : std::nullopt;
 }
 

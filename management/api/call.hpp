@@ -5,6 +5,7 @@
 #pragma once
 
 #include "access/access_registry.hpp"
+#include "access/account_name.hpp"
 #include "access/user.hpp"
 #include "management/api/route.hpp"
 #include "management/api/samples.hpp"
@@ -35,6 +36,7 @@ class durable_view;
 class history_view;
 class live_server;
 class membership_view;
+class oauth_client;
 class stream_view;
 class trace_view;
 class running_imports;
@@ -59,6 +61,7 @@ struct node_parts {
   membership_view* membership = nullptr;   // null: the node cannot join or leave a cluster
   const history_view* history = nullptr;   // null: no history is recorded
   std::uint32_t frame_max = 131072;  // The largest frame that AMQP clients can negotiate; 0 if unlimited.
+  oauth_client* oauth = nullptr;     // null: the dashboard has no single sign-on
 
   // AMQP sends the properties of a message in one frame, with 20 bytes around them.
   [[nodiscard]] std::size_t properties_size_max() const noexcept {
@@ -80,6 +83,9 @@ struct call {
   const run_later* later = nullptr;
   sample_book* samples = nullptr;  // null: none are kept
   running_imports* imports = nullptr;
+  // Null for a local user. Otherwise `who->name` may also be the name of an unrelated local user, so handlers use
+  // `permissions` and `account`, and never look that name up.
+  identity_ptr external{};
 
   // The segment of the path that the pattern gives this name. Null: there is no such name in the pattern.
   [[nodiscard]] const std::string* find(std::string_view name) const;
@@ -87,7 +93,13 @@ struct call {
   [[nodiscard]] const std::string& operator[](std::string_view name) const;
   // Whether the user may know of this virtual host.
   [[nodiscard]] bool may_see(std::string_view vhost) const;
+  // The caller's permissions; never null.
+  [[nodiscard]] vhost_permissions_ptr permissions(std::string_view vhost) const;
+  [[nodiscard]] std::string account() const { return account_name(who->name, external.get()); }
 };
+
+// Returns the account name of the connection's user.
+[[nodiscard]] std::string account_of(const client_report& client);
 
 // Why this user may not do that; nothing: it may.
 [[nodiscard]] std::optional<response> refusal_of(who_may who, const call& asked);

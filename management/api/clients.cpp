@@ -126,6 +126,7 @@ json::object connection_as_json(const client_report& one, const std::string& nod
   }
   add_protocol_fields(one, out);
   out["type"] = "network";
+  if (one.auth_backend != "internal") out["auth_backend"] = text_of(one.auth_backend);
   out["auth_mechanism"] = text_of(one.mechanism);
   out["channels"] = one.channels.size();
   out["channel_max"] = one.channel_max;
@@ -251,13 +252,13 @@ void look_at_clients(const call& asked, const responder& answer,
   std::optional<std::string> vhost, user;
   if (const auto* const wanted = asked.find("vhost")) vhost = *wanted;
   if (asked.request.is_read() ? !asked.who->may_monitor() : !asked.who->may_administer())
-    user = asked.who->name;
+    user = asked.account();
   // Each node of a cluster closes its own.
   const auto list = asked.request.is_read() ? &client_view::list_clients : &client_view::list_own_clients;
   (asked.node.clients->*list)(
       [vhost, user, answer, show = std::move(show), later = asked.later](clients all) {
         std::erase_if(all, [&](const client_report& each) {
-          return (vhost && each.vhost != *vhost) || (user && each.user != *user);
+          return (vhost && each.vhost != *vhost) || (user && account_of(each) != *user);
         });
         // Not on the thread of the clients themselves, for there may be thousands.
         (*later)([all = std::move(all), answer, show]() mutable {
@@ -325,7 +326,17 @@ void close_connection_named(const call& asked, const responder& answer) {
 }
 
 response close_connections_of_user(const call& asked) {
-  asked.node.administration.close_connections(std::nullopt, asked["user"], closing_reason(asked));
+  if (asked.who->may_administer() || !asked.node.broker.has_external_logins()) {
+    asked.node.administration.close_connections(std::nullopt, asked["user"], closing_reason(asked));
+    return done();
+  }
+  // A user must not close the connections of an external user who has the same name.
+  const auto close_all = [node = asked.node.clients, reason = closing_reason(asked)](const clients& own) {
+    for (const auto& each : own) node->close_client(each.id, reason);
+    return done();
+  };
+  look_at_clients(
+      asked, [](const response&) {}, close_all);
   return done();
 }
 
@@ -423,7 +434,7 @@ void list_queues_of_user(const call& asked, const responder& answer) {
       [answer, where = std::move(where), user = asked["user"]](const clients& all) {
         std::set<std::uint64_t> own;
         for (const auto& each : all) {
-          if (each.user == user) own.insert(each.id);
+          if (account_of(each) == user) own.insert(each.id);
         }
         json::array out;
         for (const auto& vhost : where) {

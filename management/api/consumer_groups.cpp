@@ -22,8 +22,7 @@ namespace json = boost::json;
 
 std::optional<response> refusal_without_read(const call& asked, const std::string& vhost,
                                              const std::string& name) {
-  if (asked.access->users().permissions(asked.who->name, vhost)->allows(permission::read, name))
-    return std::nullopt;
+  if (asked.permissions(vhost)->allows(permission::read, name)) return std::nullopt;
   return error_response(401, "not allowed: the user lacks the read permission on " + in_quotes(name));
 }
 

@@ -10,6 +10,7 @@
 #include "management/api/handlers.hpp"
 #include "management/api/import_outcomes.hpp"
 #include "management/api/json_answer.hpp"
+#include "management/api/link_author.hpp"
 #include "management/api/running_imports.hpp"
 #include "net/http/query.hpp"
 
@@ -134,7 +135,7 @@ void load_definitions(const call& asked, const responder& answer) {
       answer(json_response(out));
     });
   };
-  import_file(node, asked.request.body, vhost, asked.who->name, on_done,
+  import_file(node, asked.request.body, vhost, link_owner_of(asked), on_done,
               asked.imports->begin(wish_in_query(asked, "id")));
 }
 

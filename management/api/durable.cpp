@@ -66,7 +66,7 @@ std::variant<actor_request, response> actor_message_of(const call& asked, given_
   if (!name || !type || (body != nullptr && !body->is_object()))
     return error_response(
         400, R"(a message is such as {"name": "order/7", "type": "Charge", "body": {"amount": 5}})");
-  const vhost_access permissions{asked.access->users().permissions(asked.who->name, "/")};
+  const vhost_access permissions{asked.permissions("/")};
   if (const auto no = permissions.publish("")) return error_response(401, no->text);
   typed_json message{*type, body == nullptr ? "{}" : json_text(*body)};
   if (const auto checked = asked.node.durable->check_message(*name, message); !checked)

@@ -57,10 +57,10 @@ void list_own_actors(const call& asked, const responder& answer) {
   const auto which = led_range_of(asked);
   if (!which) return answer(error_response(which.error()));
   const auto make = [range = *which, node = asked.node.broker.node_name(), who = asked.who,
-                     access = asked.access](durable_view& actors) -> result<json::object> {
+                     permissions =
+                         vhost_access{asked.permissions("/")}](durable_view& actors) -> result<json::object> {
     const auto found = actors.list_actors(range);
     if (!found) return found.error();
-    const vhost_access permissions{access->users().permissions(who->name, "/")};
     json::array rows;
     for (const auto& actor : found->actors) {
       auto row = durable_as_json(actor);

@@ -5,11 +5,20 @@
 
 #include "access/access_registry.hpp"
 #include "access/directory_admin.hpp"
+#include "management/api/call.hpp"
 
 #include <chrono>
 #include <random>
 
 namespace posthorn::http {
+
+// A link outlives the login of an external user, whose rights the node cannot look up later. So the links of an
+// external administrator, who could grant itself any permission, belong to the node. For other external users,
+// the result is an account that cannot own a link.
+[[nodiscard]] inline std::string link_owner_of(const call& asked) {
+  const bool is_of_node = !uses_registry(asked.external.get()) && asked.who->may_administer();
+  return is_of_node ? std::string{directory_admin_name} : asked.account();
+}
 
 [[nodiscard]] inline link_author new_link_author(std::string_view user) {
   std::random_device source;

@@ -1,11 +1,25 @@
 #include "management/api/login.hpp"
 
 #include "access/directory_admin.hpp"
+#include "management/api/json_answer.hpp"
 #include "net/http/authorization.hpp"
 
 #include <utility>
 
 namespace posthorn::http {
+namespace {
+
+std::optional<response> refusal_by_chain(const chain_verdict& told, const std::string& name, bool is_bearer) {
+  if (told.verdict == login::overloaded && told.is_provider_down)
+    return error_response(503, "the identity provider or directory server is not available: try again later");
+  if (told.verdict != login::refused || !is_bearer) return refusal_of(told.verdict, name);
+  auto out = error_response(401, "the token is expired or not valid here: the node's log has the reason",
+                            "not_authorized");
+  out.headers.emplace_back("WWW-Authenticate", R"(Bearer error="invalid_token")");
+  return out;
+}
+
+}  // namespace
 
 std::optional<response> refusal_of(login verdict, const std::string& name) {
   switch (verdict) {
@@ -54,6 +68,33 @@ void log_in(const broker_view& broker, const claim& who, const request& asked,
   };
   if (!who.password) return tell(broker.check_certified(who.user, is_local));
   broker.check_login(who.user, *who.password, is_local, std::move(tell), login_origin_of(asked));
+}
+
+void authenticate(const broker_view& broker, const claim& who, const request& asked, login_answer answer) {
+  const caller claimed{who.user, who.external};
+  const bool needs_chain =
+      !who.is_session && (who.password || !asked.is_of_directory_admin) && broker.has_external_logins();
+  if (!needs_chain && uses_registry(who.external.get())) {
+    return log_in(broker, who, asked, [claimed, answer = std::move(answer)](std::optional<response> refusal) {
+      answer(claimed, std::move(refusal));
+    });
+  }
+  if (const auto reason = broker.unhealthy_reason()) return answer(claimed, error_response(503, *reason));
+  if (who.is_session) return answer(claimed, std::nullopt);
+  const auto on_verdict = [claimed, is_bearer = who.is_bearer,
+                           answer = std::move(answer)](const chain_verdict& told) {
+    answer(told.external ? caller{told.external->name(), told.external} : claimed,
+           refusal_by_chain(told, claimed.name, is_bearer));
+  };
+  broker.check_in_chain(who.user, who.password, is_loopback(asked.remote), on_verdict,
+                        login_origin_of(asked));
+}
+
+boost::json::object caller_as_json(const user& who, const identity* external) {
+  boost::json::object out{
+      {"name", text_of(who.name)}, {"tags", list_of(who.tags)}, {"is_internal_user", external == nullptr}};
+  if (external != nullptr) out["auth_backend"] = text_of(external->spec().backend);
+  return out;
 }
 
 }  // namespace posthorn::http

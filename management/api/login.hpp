@@ -4,8 +4,11 @@
 // Threads   called on the HTTP server's threads, several at a time; answers come on any.
 #pragma once
 
+#include "access/account_name.hpp"
 #include "management/views/broker_view.hpp"
 #include "net/http/message.hpp"
+
+#include <boost/json/object.hpp>
 
 #include <functional>
 #include <optional>
@@ -18,6 +21,18 @@ namespace posthorn::http {
 struct claim {
   std::string user;
   std::optional<std::string> password{};
+  bool is_bearer = false;   // `password` is a token, which names the user.
+  bool is_session = false;  // A session cookie proves the claim.
+  identity_ptr external{};  // of that session; null for a local user
+};
+
+// An authenticated user.
+struct caller {
+  std::string name;
+  identity_ptr external{};  // null for a local user
+
+  [[nodiscard]] std::string account() const { return account_name(name, external.get()); }
+  [[nodiscard]] std::string label() const { return account_label(account()); }
 };
 
 // Nothing: the request shows nobody.
@@ -31,9 +46,17 @@ struct claim {
 // Tells a client why it is not let in; nothing: it is.
 [[nodiscard]] std::optional<response> refusal_of(login verdict, const std::string& name);
 
-// Checks the claim of a request. Answers with nothing when it is true, else with what the client is told. `broker` outlives the
+// Checks the claim of a request against the local users. Answers with nothing when it is true, else with what the client is told. `broker` outlives the
 // answer.
 void log_in(const broker_view& broker, const claim& who, const request& asked,
             std::function<void(std::optional<response>)> answer);
+
+// With a refusal, the caller has the name that the client claimed, for the audit log.
+using login_answer = std::function<void(const caller&, std::optional<response> refusal)>;
+// Like `log_in`, with all back ends of the node.
+void authenticate(const broker_view& broker, const claim& who, const request& asked, login_answer answer);
+
+// The body of GET /api/whoami.
+[[nodiscard]] boost::json::object caller_as_json(const user& who, const identity* external);
 
 }  // namespace posthorn::http

@@ -34,19 +34,18 @@ void log_in_by_form(const call& asked, const responder& answer) {
   const auto *const user = value_of("username"), *const password = value_of("password");
   if (user == nullptr || password == nullptr)
     return answer(error_response(400, "send a form: username=NAME&password=PASSWORD"));
-  log_in(asked.node.broker, {*user, *password}, asked.request,
-         [answer, &administration = asked.node.administration, name = *user,
-          token = base64_of(*user + ':' + *password)](std::optional<response> refused) {
-           if (refused) return answer(std::move(*refused));
-           const auto access = administration.access();
-           const auto who = access ? access->users().find(name) : nullptr;
-           if (!who) return answer(error_response(401, "wrong user or password"));
-           answer(json_response(
-               json::object{{"token", json::object{{"type", "basic"}, {"value", text_of(token)}}},
-                            {"user", json::object{{"name", text_of(who->name)},
-                                                  {"tags", list_of(who->tags)},
-                                                  {"is_internal_user", true}}}}));
-         });
+  authenticate(
+      asked.node.broker, {*user, *password}, asked.request,
+      [answer, &administration = asked.node.administration, token = base64_of(*user + ':' + *password)](
+          const caller& known, std::optional<response> refused) {
+        if (refused) return answer(std::move(*refused));
+        const auto access = administration.access();
+        const auto who = access ? user_of(access->users(), known.name, known.external.get()) : nullptr;
+        if (!who) return answer(error_response(401, "wrong user or password"));
+        answer(
+            json_response(json::object{{"token", json::object{{"type", "basic"}, {"value", text_of(token)}}},
+                                       {"user", caller_as_json(*who, known.external.get())}}));
+      });
 }
 
 // Nothing was kept for the client.

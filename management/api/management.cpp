@@ -15,6 +15,7 @@
 #include "management/api/sign_in.hpp"
 #include "management/api/topology_request.hpp"
 #include "management/views/json_body.hpp"
+#include "net/http/authorization.hpp"
 #include "net/http/compression.hpp"
 #include "net/http/form.hpp"
 #include "net/http/query.hpp"
@@ -88,7 +89,27 @@ response refusal_without_login(const management& m, const route_match& found, co
   if (!tells_all(found.who)) return unauthorized(needed);
   if (found.line != nullptr && m.is_refused(asked)) return refusal_from_elsewhere(asked);
   if (auto refused = refusal_of(found, asked)) return std::move(*refused);
-  return unauthorized(asked.authorization.empty() ? needed : "only Basic authentication is supported");
+  if (asked.authorization.empty()) return unauthorized(needed);
+  return unauthorized(m.node.broker.has_auth_backend("oauth2")
+                          ? "the header Authorization must have valid Basic credentials or a Bearer token"
+                          : "only Basic authentication is supported");
+}
+
+// Returns nullopt if the request has no credentials that this node can check.
+std::optional<claim> claim_in(const broker_view& broker, const request& asked,
+                              const std::optional<session_token>& session) {
+  if (session) return claim_of_session(broker, *session);
+  if (auto found = claim_of(asked)) return found;
+  auto token = parse_bearer_authorization(asked.authorization);
+  if (!token || !broker.has_auth_backend("oauth2")) return std::nullopt;
+  return claim{.user = {}, .password = std::move(token), .is_bearer = true};
+}
+
+// Returns null if the node is starting, or the user was removed.
+std::shared_ptr<const user> current_user(const access_registry* access, const caller& known) {
+  if (access == nullptr) return nullptr;
+  return uses_registry(known.external.get()) ? find_caller(access->users(), known.name)
+                                             : known.external->as_user();
 }
 
 // Leaves nothing in the request but the file that a form brings, and does not copy it: it may be large.
@@ -149,20 +170,21 @@ std::optional<response> refusal_while_fenced(const management& m, const route& l
 
 enum class asked_at : std::uint8_t { this_node, another_node };
 
-// The user `name` has shown who it is. The node that was asked keeps the event, and chooses who answers.
-void run(const management& m, const std::string& name, route_match& found, request& asked,
-         const responder& told, asked_at door) {
-  const auto answer =
-      door == asked_at::this_node && is_action(found, asked) ? kept_as_event(m, name, asked, told) : told;
+// The node that was asked keeps the event, and chooses who answers.
+void run(const management& m, const caller& known, route_match& found, request& asked, const responder& told,
+         asked_at door) {
+  const auto answer = door == asked_at::this_node && is_action(found, asked)
+                          ? kept_as_event(m, known.label(), asked, told)
+                          : told;
   auto access = m.node.administration.access();
-  auto who = access ? find_caller(access->users(), name) : nullptr;
+  auto who = current_user(access.get(), known);
   if (!who) return answer(unauthorized("wrong user or password"));
   const bool takes_file = found.line != nullptr && found.line->body == body_rule::file;
   if (takes_file && is_form(asked.content_type)) {
     if (const auto taken = take_file_of_form(asked); !taken) return answer(error_response(taken.error()));
   }
-  const call one{m.node,     asked,     std::move(found.values), std::move(who), std::move(access), &m.later,
-                 &m.samples, &m.imports};
+  const call one{m.node,     asked,      std::move(found.values), std::move(who), std::move(access), &m.later,
+                 &m.samples, &m.imports, known.external};
   if (auto refused = refusal_of(found.who, one)) return answer(std::move(*refused));
   if (auto refused = refusal_of(found, asked)) return answer(std::move(*refused));
   if (auto refused = refusal_of_internal(one)) return answer(std::move(*refused));
@@ -180,7 +202,13 @@ void run_passed(const management& m, passed_call& passed, const responder& answe
   auto found = find_route(all_routes(), passed.asked.method, path);
   if (found.line == nullptr || (found.line->where == answered::here && !is_for_one_part(passed.asked)))
     return answer(error_response(501, "the node that must handle this request runs a different version"));
-  run(m, passed.user, found, passed.asked, answer, asked_at::another_node);
+  caller known{passed.user};
+  if (!passed.encoded_identity.empty()) {
+    const auto external = decode_identity(passed.encoded_identity);
+    if (!external) return answer(error_response(external.error()));
+    known = {(*external)->name(), *external};
+  }
+  run(m, known, found, passed.asked, answer, asked_at::another_node);
 }
 
 // Counts the response, and tells the application when to repeat a request that may succeed later.
@@ -202,35 +230,35 @@ void serve(const std::shared_ptr<const management>& m, const request& asked, res
   const auto path = path_segments(asked.path);
   if (!path) return answer(error_response(400, "the path is not percent-encoded correctly"));
   auto found = find_route(all_routes(), asked.method, *path);
-  // A node that reads its store knows no cookie yet, and a 401 would sign the browser out.
+  // A node that reads its store can check no cookie or token yet, and a 401 would sign the browser out.
   const bool needs_user = found.who != who_may::anybody || asked.path == "/api/session";
-  if (needs_user && !asked.cookie.empty() && !m->node.administration.access())
+  const bool has_token = !asked.cookie.empty() || parse_bearer_authorization(asked.authorization);
+  if (needs_user && has_token && !m->node.administration.access())
     return answer(error_response(503, "the node is starting"));
   if (found.who == who_may::anybody) {
     if (auto refused = refusal_of(found, asked)) return answer(std::move(*refused));
-    return found.line->run(call{m->node, asked, std::move(found.values)}, answer);
+    return found.line->run(call{m->node, asked, std::move(found.values), nullptr, nullptr, &m->later},
+                           answer);
   }
   const auto access = m->node.administration.access();
   const auto pass = asked.authorization.empty() ? pass_of(access.get(), asked) : std::nullopt;
-  const auto who = pass ? claim{pass->user} : claim_of(asked);
+  const auto who = claim_in(m->node.broker, asked, pass);
   if (!who) return answer(refusal_without_login(*m, found, asked));
-  if (found.who != who_may::applications)
-    answer = audited(m->node.administration, who->user, asked, std::move(answer));
-  if (pass) {
-    if (auto refused = refusal_of_page(asked)) return answer(std::move(*refused));
-    answer = renewing(access.get(), *pass, asked, std::move(answer));
-  } else if (m->is_refused(asked)) {
-    return answer(refusal_from_elsewhere(asked));
-  }
-  log_in(m->node.broker, *who, asked,
-         [m, name = who->user, found = std::move(found), asked = asked,
-          answer = answer](std::optional<response> refused) mutable {
-           if (refused) return answer(std::move(*refused));
-           m->later([m, name = std::move(name), found = std::move(found), asked = std::move(asked),
-                     answer = std::move(answer)]() mutable {
-             run(*m, name, found, asked, answer, asked_at::this_node);
-           });
-         });
+  auto cross_site = pass ? refusal_of_page(asked) : std::nullopt;
+  if (!pass && m->is_refused(asked)) cross_site = refusal_from_elsewhere(asked);
+  if (pass && !cross_site) answer = renewing(access.get(), *pass, asked, std::move(answer));
+  auto on_login = [m, found = std::move(found), asked = asked, answer = std::move(answer)](
+                      const caller& known, std::optional<response> refused) mutable {
+    if (found.who != who_may::applications)
+      answer = audited(m->node.administration, known.label(), asked, std::move(answer));
+    if (refused) return answer(std::move(*refused));
+    m->later(
+        [m, known, found = std::move(found), asked = std::move(asked), answer = std::move(answer)]() mutable {
+          run(*m, known, found, asked, answer, asked_at::this_node);
+        });
+  };
+  if (cross_site) return on_login({who->user, who->external}, std::move(cross_site));
+  authenticate(m->node.broker, *who, asked, std::move(on_login));
 }
 
 // An answer still depends on these parts of a request when the handler is done with it.
@@ -339,21 +367,22 @@ response methods_of(const request& asked) {
 }
 
 // Checks the permissions that the path alone asks for, so that only a permitted user makes the node read a large body.
-admission admission_of(const node_parts& node, const std::string& name, const route_match& found,
+admission admission_of(const node_parts& node, const caller& known, const route_match& found,
                        const request& head) {
   auto access = node.administration.access();
-  auto who = access ? access->users().find(name) : nullptr;
+  auto who = current_user(access.get(), known);
   if (!who) return {.refusal = unauthorized("wrong user or password")};
   if (found.line->body == body_rule::file) {
     if (who->may_administer()) return {.may_be_large = true};
     return {.refusal = error_response(401, "not allowed: the user has not been given the tag administrator")};
   }
-  const call one{node, head, found.values, std::move(who), std::move(access)};
+  call one{node, head, found.values, std::move(who), std::move(access)};
+  one.external = known.external;
   auto refused = refusal_of(found.who, one);
   if (const auto* const queue = one.find("queue"); !refused && queue != nullptr)
     refused = refusal_to_see(one, one["vhost"], *queue);
   if (const auto* const exchange = one.find("exchange"); !refused && exchange != nullptr) {
-    const vhost_access may{one.access->users().permissions(name, one["vhost"])};
+    const vhost_access may{one.permissions(one["vhost"])};
     if (const auto no = may.publish(exchange_in_path(*exchange))) {
       if (parameter_in(head.query, "plan")) return {};  // A plan needs no permission to write.
       refused = refusal_response(*no);
@@ -404,22 +433,23 @@ body_gate make_body_gate(const node_parts& node, run_later later, allowed_origin
     }
     const auto access = node.administration.access();
     const auto pass = head.authorization.empty() ? pass_of(access.get(), head) : std::nullopt;
-    const auto who = pass ? claim{pass->user} : claim_of(head);
+    const auto who = claim_in(node.broker, head, pass);
     if (!who) return answer({.refusal = unauthorized("a user name and a password are required")});
-    const auto refuse = audited(node.administration, who->user, head,
-                                [answer](response why) { answer({.refusal = std::move(why)}); });
-    if (is_from_elsewhere(head, origins)) return refuse(refusal_from_elsewhere(head));
-    log_in(
-        node.broker, *who, head,
-        [node, later, name = who->user, rule, found, head, answer, refuse](std::optional<response> refused) {
-          if (refused) return refuse(std::move(*refused));
-          if (rule != body_rule::file && rule != body_rule::large) return answer({});
-          later([node, name, found, head, answer, refuse] {
-            auto given = admission_of(node, name, found, head);
-            if (given.refusal) return refuse(std::move(*given.refusal));
-            answer(std::move(given));
-          });
-        });
+    const login_answer on_login = [node, later, rule, found, head, answer](const caller& known,
+                                                                           std::optional<response> refused) {
+      const auto refuse = audited(node.administration, known.label(), head,
+                                  [answer](response why) { answer({.refusal = std::move(why)}); });
+      if (refused) return refuse(std::move(*refused));
+      if (rule != body_rule::file && rule != body_rule::large) return answer({});
+      later([node, known, found, head, answer, refuse] {
+        auto given = admission_of(node, known, found, head);
+        if (given.refusal) return refuse(std::move(*given.refusal));
+        answer(std::move(given));
+      });
+    };
+    if (is_from_elsewhere(head, origins))
+      return on_login({who->user, who->external}, refusal_from_elsewhere(head));
+    authenticate(node.broker, *who, head, on_login);
   };
 }
 

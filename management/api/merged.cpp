@@ -66,8 +66,8 @@ response merged_bodies(const std::vector<part_of_answer>& parts, const body_merg
 
 // The result refers to `other`.
 call with_request(const call& asked, const request& other) {
-  return {asked.node,   other,       asked.values,  asked.who,
-          asked.access, asked.later, asked.samples, asked.imports};
+  return {asked.node,  other,         asked.values,  asked.who,     asked.access,
+          asked.later, asked.samples, asked.imports, asked.external};
 }
 
 // An invalid query is left for the handler to reject.

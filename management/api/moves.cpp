@@ -33,7 +33,7 @@ json::object to_json(const move_status& move) {
   out["state"] = states.at(static_cast<std::size_t>(move.state));
   out["vhost"] = text_of(move.vhost);
   out["queue"] = text_of(move.queue);
-  out["user"] = text_of(move.user);
+  out["user"] = text_of(account_label(move.user));
   out["read"] = move.read;
   out["total"] = std::max(move.total, move.read);
   out["sent"] = move.sent;
@@ -79,7 +79,7 @@ void order_move(const call& asked, const responder& answer, move_kind kind) {
   if (!wanted) return answer(error_response(wanted.error()));
   wanted->order.which.vhost = asked["vhost"];
   wanted->order.which.queue = asked["queue"];
-  wanted->order.user = asked.who->name;
+  wanted->order.user = asked.account();
   wanted->order.changes.properties_size_max = asked.node.properties_size_max();
   if (auto no = refusal_to_send_on(asked, wanted->order)) return answer(std::move(*no));
   run_move(asked, answer, std::move(*wanted));
@@ -92,7 +92,7 @@ std::vector<Item> those_of_user(const call& asked, std::vector<Item> all) {
   std::erase_if(all, [&](const Item& each) {
     if (id != nullptr && *id != std::to_string(each.id)) return true;
     return !asked.who->may_administer() &&
-           (each.user != asked.who->name || refusal_to_take(asked, each.vhost, each.queue));
+           (each.user != asked.account() || refusal_to_take(asked, each.vhost, each.queue));
   });
   return all;
 }
@@ -120,7 +120,7 @@ response steer_move(const call& asked, move_state wanted) {
 std::optional<response> refusal_to_send_on(const call& asked, move_order& order) {
   const bool sends = order.kind != move_kind::empty && order.kind != move_kind::remove;
   if (!sends || asked.who->may_administer()) return std::nullopt;
-  const vhost_access may{asked.access->users().permissions(order.user, order.which.vhost)};
+  const vhost_access may{asked.permissions(order.which.vhost)};
   auto no = may.publish(order.exchange);
   if (!no && order.kind == move_kind::park) no = may.declare_queue(parking_queue);
   order.may_use_key = [may, exchange = order.exchange](std::string_view key) {
@@ -179,7 +179,7 @@ response list_bin(const call& asked) {
     out["vhost"] = text_of(entry.vhost);
     out["queue"] = text_of(entry.queue);
     out["action"] = entry.action;
-    out["user"] = text_of(entry.user);
+    out["user"] = text_of(account_label(entry.user));
     out["at"] = entry.at;
     out["until"] = entry.until;
     out["messages"] = entry.count;
@@ -194,7 +194,7 @@ void undo_from_bin(const call& asked, const responder& answer) {
   const auto found = bin_asked_for(asked);
   if (found.empty()) return answer(not_in_bin(asked));
   wanted->order.which = {found.front().vhost, found.front().queue};
-  wanted->order.user = asked.who->name;
+  wanted->order.user = asked.account();
   wanted->order.entry = found.front().id;
   run_move(asked, answer, std::move(*wanted));
 }

@@ -20,10 +20,12 @@ namespace json = boost::json;
 constexpr std::string_view openapi_frame = R"({
 "openapi": "3.1.0",
 "info": {"title": "Posthorn actors", "description": "The durable actors and workflows of this cluster."},
-"security": [{"basic": []}],
+"security": [{"basic": []}, {"bearer": []}],
 "paths": {},
 "components": {
-  "securitySchemes": {"basic": {"type": "http", "scheme": "basic"}},
+  "securitySchemes": {"basic": {"type": "http", "scheme": "basic"},
+                      "bearer": {"type": "http", "scheme": "bearer", "bearerFormat": "JWT",
+                                 "description": "Needs the back end oauth2."}},
   "parameters": {
     "id": {"name": "id", "in": "path", "required": true, "schema": {"type": "string"},
            "description": "The id of the actor. Its first message creates it."},

@@ -5,17 +5,36 @@
 #include "management/api/json_answer.hpp"
 #include "net/http/query.hpp"
 
+#include <algorithm>
 #include <atomic>
 #include <utility>
 
 namespace posthorn::http {
+namespace {
+
+// Only a node that ignores the forwarded identity asks for a password.
+result<response> explained_for_external_user(result<response> told) {
+  const auto is_challenge = [](const auto& header) { return header.first == "WWW-Authenticate"; };
+  if (!told || std::none_of(told->headers.begin(), told->headers.end(), is_challenge)) return told;
+  return overloaded(
+      "a node that must handle this request runs a version without OAuth 2 and LDAP logins: upgrade it, or "
+      "log in as a local user");
+}
+
+}  // namespace
 
 // A node of an older version does not know the data directory's administrator, and answers 401 without doing
 // anything. It is then asked again in the name of a user who is an administrator.
 void pass_call(const call& asked, node_number to, const request& what, std::chrono::milliseconds within,
                std::function<void(result<response>)> answer) {
   auto& cluster = *asked.node.cluster;
-  passed_call passed{asked.who->name, what};
+  passed_call passed{asked.account(), what};
+  if (!uses_registry(asked.external.get())) {
+    passed.encoded_identity = encode_identity(*asked.external);
+    return cluster.pass(to, std::move(passed), within, [answer = std::move(answer)](result<response> told) {
+      answer(explained_for_external_user(std::move(told)));
+    });
+  }
   std::string substitute;
   if (passed.user == directory_admin_name) {
     asked.access->users().for_each_user([&](const user& each) {
@@ -48,7 +67,7 @@ void run_on_each(std::vector<member_summary> nodes, handler local, const call& a
     };
     if (part.from.is_self) {
       local({asked.node, whole, asked.values, asked.who, asked.access, asked.later, asked.samples,
-             asked.imports},
+             asked.imports, asked.external},
             take);
     } else {
       pass_call(asked, part.from.number, whole,

@@ -227,10 +227,10 @@ void show_overview(const call& asked, const responder& answer) {
   if (asked.who->may_monitor() || asked.node.clients == nullptr) return answer(json_response(shown));
   // Others see their own connections, also in numbers.
   asked.node.clients->list_clients([answer, shown = std::move(shown),
-                                    user = asked.who->name](const std::vector<client_report>& all) mutable {
+                                    user = asked.account()](const std::vector<client_report>& all) mutable {
     std::size_t connections = 0, channels = 0;
     for (const auto& each : all) {
-      if (each.user != user) continue;
+      if (account_of(each) != user) continue;
       ++connections;
       channels += each.channels.size();
     }

@@ -108,13 +108,19 @@ void set_policy_parameter(const call& asked, const json::object& fields, const r
 }
 
 void set_link_parameter(const call& asked, const responder& answer) {
+  const auto owner = link_owner_of(asked);
+  if (is_external_account(owner)) {
+    return answer(error_response(401,
+                                 "not allowed: a link outlives an OAuth 2 or LDAP login, so such a user "
+                                 "needs the tag administrator; or set the link as a local user"));
+  }
   auto fields = json_body(asked.request);
   if (!fields) return answer(error_response(fields.error()));
   auto* const value = fields->if_contains("value");
   if (value == nullptr) return answer(error_response(400, "the field 'value' is missing"));
   change(asked,
          put_parameter{asked["vhost"], asked["component"], asked["name"], std::move(*value),
-                       new_link_author(asked.who->name)},
+                       new_link_author(owner)},
          answer);
 }
 

@@ -154,7 +154,7 @@ void park_actors(const call& asked, const responder& answer) {
   if (!wanted) return answer(error_response(wanted.error()));
   auto& order = wanted->move.order;
   order.which.vhost = "/";
-  order.user = asked.who->name;
+  order.user = asked.account();
   order.changes.properties_size_max = asked.node.properties_size_max();
   for (const auto& name : order.actors) {
     if (auto no = refusal_to_take(asked, "/", name)) return answer(std::move(*no));

@@ -171,8 +171,14 @@ result<publish_order> publish_order_of(const call& asked) {
   if ((*texts)[0].size() > short_text_max) return refused("the field 'routing_key' exceeds 255 bytes");
   auto payload = payload_of((*texts)[1], (*texts)[2]);
   if (!payload) return payload.error();
-  return publish_order{asked["vhost"],         asked.who->name,        exchange_in_path(asked["exchange"]),
-                       std::move((*texts)[0]), std::move(*properties), std::move(*payload)};
+  return publish_order{asked["vhost"],
+                       asked.who->name,
+                       exchange_in_path(asked["exchange"]),
+                       std::move((*texts)[0]),
+                       std::move(*properties),
+                       std::move(*payload),
+                       false,
+                       asked.external};
 }
 
 bool wants_plan(const call& asked) {
@@ -248,7 +254,7 @@ void fetch_messages(const call& asked, const responder& answer) {
   if (asked.node.mail == nullptr) return answer(error_response(503, "there are no queues here"));
   // As in RabbitMQ, a number below 0 means all.
   const auto count_max = *count < 0 ? UINT64_MAX : static_cast<std::uint64_t>(*count);
-  asked.node.mail->fetch({asked["vhost"], asked.who->name, asked["queue"], count_max, *then},
+  asked.node.mail->fetch({asked["vhost"], asked.who->name, asked["queue"], count_max, *then, asked.external},
                          [answer, how](const std::variant<std::vector<fetched_message>, refusal>& done) {
                            if (const auto* const no = std::get_if<refusal>(&done))
                              return answer(refusal_response(*no));

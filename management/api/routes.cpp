@@ -8,6 +8,7 @@
 #include "management/api/history.hpp"
 #include "management/api/links.hpp"
 #include "management/api/merged.hpp"
+#include "management/api/oauth_sign_in.hpp"
 #include "management/api/park_actors.hpp"
 #include "management/api/topic_job.hpp"
 #include "management/api/topics.hpp"
@@ -224,6 +225,8 @@ constexpr route table[] = {
   {"POST",   "/api/session",                       anybody,              sign_in},
   {"GET",    "/api/session",                       anybody,              show_sign_in},
   {"DELETE", "/api/session",                       anybody,              sign_out},
+  {"GET",    "/api/oauth/login",                   anybody,              begin_oauth_sign_in},
+  {"GET",    "/api/oauth/callback",                anybody,              finish_oauth_sign_in},
   {"DELETE", "/api/users/{user}/sessions",         oneself,              sign_out_everywhere},
   {"GET",    "/live",                              any_tag,              open_live},
 

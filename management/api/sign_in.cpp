@@ -1,12 +1,15 @@
 #include "management/api/sign_in.hpp"
 
+#include "base/base64.hpp"
 #include "base/json_text.hpp"
 #include "base/readable_text.hpp"
+#include "management/api/cookies.hpp"
 #include "management/api/handlers.hpp"
 #include "management/api/json_answer.hpp"
 #include "management/api/login.hpp"
 #include "management/views/json_body.hpp"
 #include "net/http/authorization.hpp"
+#include "net/http/compression.hpp"
 #include "net/http/query.hpp"
 
 #include <algorithm>
@@ -19,78 +22,110 @@ namespace {
 namespace json = boost::json;
 
 constexpr std::int64_t renewal_interval = 60'000;
+// The node keeps no password with which it could ask a directory again, so changes there take effect by expiry.
+constexpr std::chrono::milliseconds directory_session_max = std::chrono::hours{1};
 
-// Cookies do not know ports: nodes on one machine would sign each other out.
-std::string cookie_name(const request& asked) {
-  const auto colon = asked.host.rfind(':');
-  const bool has_port = colon != std::string::npos && asked.host.find(']', colon) == std::string::npos;
-  std::string port = has_port ? asked.host.substr(colon + 1) : asked.is_encrypted ? "443" : "80";
-  const bool is_number =
-      !port.empty() && std::all_of(port.begin(), port.end(), [](char c) { return c >= '0' && c <= '9'; });
-  return "posthorn_" + (is_number ? port : "80");
+cookie_spec session_cookie() {
+  return {.lifetime = std::chrono::duration_cast<std::chrono::seconds>(session_token::age_max)};
 }
 
-// "a=1; b=2"; the first of the name counts.
-std::string_view cookie_of(std::string_view all, std::string_view name) {
-  while (!all.empty()) {
-    const auto end = std::min(all.find(';'), all.size());
-    auto one = all.substr(0, end);
-    all.remove_prefix(std::min(end + 1, all.size()));
-    while (one.starts_with(' ')) one.remove_prefix(1);
-    if (one.size() > name.size() && one.starts_with(name) && one[name.size()] == '=')
-      return one.substr(name.size() + 1);
-  }
-  return {};
-}
-
-// Behind a proxy that ends TLS, only the proxy's header or the page's origin shows that the browser uses HTTPS.
-bool is_https(const request& asked) {
-  return asked.is_encrypted || asked.is_forwarded_https || asked.origin.starts_with("https://");
-}
-
-void set_cookie(response& to, const request& asked, const std::string& value, std::int64_t seconds,
-                bool is_secure) {
-  to.headers.emplace_back(
-      "Set-Cookie", cookie_name(asked) + '=' + value + "; Path=/; Max-Age=" + std::to_string(seconds) +
-                        "; HttpOnly; SameSite=Strict" + (is_secure || is_https(asked) ? "; Secure" : ""));
+cookie_spec error_cookie() {
+  return {.suffix = "_error", .path = "/api/session", .lifetime = std::chrono::minutes{1}};
 }
 
 void give_pass(response& to, const request& asked, const session_token& pass, const std::string& key) {
-  set_cookie(to, asked, sealed(pass, key), session_token::age_max.count() / 1000, pass.is_secure);
+  auto browser = browser_of(asked);
+  if (pass.is_secure) browser.is_forwarded_https = true;
+  set_cookie(to, browser, session_cookie(), sealed(pass, key));
 }
 
-response answer_about(const user& who, const session_token& pass) {
+// The result may have expired.
+std::optional<session_token> unrevoked_session(const access_registry* access, const request& asked) {
+  if (asked.cookie.empty() || access == nullptr || access->passes().key().empty()) return std::nullopt;
+  auto session = unsealed(read_cookie(asked, session_cookie()), access->passes().key());
+  if (!session || !access->passes().is_good(*session)) return std::nullopt;
+  return session;
+}
+
+// Maps each virtual host that the user may open to whether it may declare anything there.
+json::object granted_vhosts(const access_registry& access, const identity& external) {
+  auto spec = external.spec();
+  std::erase_if(spec.grants,
+                [](const grant& one) { return one.which != permission::configure || one.name.empty(); });
+  const auto declaring = identity::make(std::move(spec));
   json::object out;
-  out["name"] = text_of(who.name);
-  out["tags"] = list_of(who.tags);
+  for (const auto& entry : access.vhosts()) {
+    const auto& name = entry->what.name;
+    if (external.permissions_in(name)->may_open())
+      out[name] = declaring && (*declaring)->permissions_in(name)->may_open();
+  }
+  return out;
+}
+
+response answer_about(const access_registry& access, const caller& known, const session_token& pass) {
+  const auto* const external = known.external.get();
+  auto out = caller_as_json(*user_of(access.users(), known.name, external), external);
   out["signed_in_at"] = pass.signed_in_at;
-  out["ends_at"] = pass.signed_in_at + session_token::age_max.count();
+  out["ends_at"] = pass.ends_at();
+  if (!uses_registry(external)) out["vhosts"] = granted_vhosts(access, *external);
   return json_response(out);
 }
 
-// Before one tries, the page says whether guest may come in from here.
-response nobody_is_signed_in(const request& asked) {
+bool has_expired_token(const call& asked, const access_registry* access) {
+  const auto session = unrevoked_session(access, asked.request);
+  const auto who = session ? claim_of_session(asked.node.broker, *session) : std::nullopt;
+  return who && who->external && who->external->is_expired(std::chrono::system_clock::now());
+}
+
+// Tells the sign-in page what to offer, and whether guest may come in from here.
+response nobody_is_signed_in(const call& asked, const access_registry* access) {
   json::object out;
   out["error"] = "Unauthorized";
   out["reason"] = "not signed in";
-  out["is_local"] = is_loopback(asked.remote);
-  return json_response(out, 401);
+  out["is_local"] = is_loopback(asked.request.remote);
+  if (asked.node.oauth == nullptr) return json_response(out, 401);
+  const auto failure = read_cookie(asked.request, error_cookie());
+  out["oauth"] =
+      json::object{{"error", text_of(octets_of_base64(failure, base64_form::url_safe).value_or(""))},
+                   {"is_expired", has_expired_token(asked, access)}};
+  auto told = json_response(out, 401);
+  if (!failure.empty()) set_cookie(told, asked.request, error_cookie(), "");
+  return told;
 }
 
-void answer_sign_in(administration& node, const request& asked, const std::string& name,
+session_token new_session(const session_token_registry& sessions, const caller& known, bool is_secure) {
+  const auto now = date_now();
+  session_token out{known.account(), now, now, sessions.epoch(), is_secure};
+  // A session of the same millisecond may have been signed out.
+  while (!sessions.is_good(out)) ++out.signed_in_at;
+  if (!known.external) return out;
+  out.packed_identity = gzipped(encode_identity(*known.external));
+  out.expires_at = now + directory_session_max.count();
+  // The minimum is taken in seconds, because a distant expiry would overflow in milliseconds.
+  if (const auto& expiry = known.external->spec().expires_at) {
+    const auto latest = (now + session_token::age_max.count()) / 1000;
+    out.expires_at = 1000 * std::min<std::int64_t>(expiry->time_since_epoch().count(), latest);
+  }
+  return out;
+}
+
+void answer_sign_in(administration& node, const request& asked, const caller& known,
                     const responder& answer) {
   const auto access = node.access();
-  const auto who = access ? access->users().find(name) : nullptr;
+  const auto who = access ? user_of(access->users(), known.name, known.external.get()) : nullptr;
   if (!who) return answer(error_response(401, "wrong user or password"));
+  const auto name = known.label();
   if (!who->may_manage()) {
     return answer(error_response(
         403, "the user " + one_line(name) + " has no management tag: give it at least the tag management"));
   }
-  const auto now = date_now();
-  session_token pass{name, now, now, access->passes().epoch(), is_https(asked)};
-  // A pass of the same millisecond may have been signed out.
-  while (!access->passes().is_good(pass)) ++pass.signed_in_at;
-  auto told = answer_about(*who, pass);
+  const auto pass = new_session(access->passes(), known, is_https(asked));
+  if (sealed(pass, access->passes().key()).size() > cookie_spec::size_max) {
+    return answer(error_response(
+        403, "the user " + one_line(name) +
+                 " has too many permissions for a browser's cookies: combine them with wildcards"));
+  }
+  auto told = answer_about(*access, known, pass);
   give_pass(told, asked, pass, access->passes().key());
   node.keep("signed_in", "dashboard", "user " + in_quotes(name) + " from " + asked.remote.to_string(), name);
   answer(std::move(told));
@@ -105,11 +140,39 @@ std::int64_t date_now() {
 }
 
 std::optional<session_token> pass_of(const access_registry* access, const request& asked) {
-  if (asked.cookie.empty() || access == nullptr || access->passes().key().empty()) return std::nullopt;
-  auto pass = unsealed(cookie_of(asked.cookie, cookie_name(asked)), access->passes().key());
-  if (!pass || pass->is_over(date_now()) || !access->passes().is_good(*pass)) return std::nullopt;
-  if (!access->users().find(pass->user)) return std::nullopt;
+  auto pass = unrevoked_session(access, asked);
+  if (!pass || pass->is_over(date_now())) return std::nullopt;
+  if (!is_external_account(pass->user) && !access->users().find(pass->user)) return std::nullopt;
   return pass;
+}
+
+std::optional<claim> claim_of_session(const broker_view& broker, const session_token& session) {
+  if (session.packed_identity.empty()) return claim{.user = session.user, .is_session = true};
+  const auto external = decode_identity(gunzipped(session.packed_identity).value_or(""));
+  if (!external || !broker.has_auth_backend((*external)->spec().backend)) return std::nullopt;
+  return claim{.user = (*external)->name(), .is_session = true, .external = *external};
+}
+
+void start_session(const node_parts& node, const claim& who, const request& asked, const responder& answer) {
+  const auto on_login = [&to = node.administration, asked, answer](const caller& known,
+                                                                   std::optional<response> refused) {
+    const auto logged = audited(to, known.label(), asked, answer);
+    if (refused) return logged(std::move(*refused));
+    const auto access = to.access();
+    if (access && !access->passes().key().empty()) return answer_sign_in(to, asked, known, logged);
+    to.change(begin_passes{new_pass_key()},
+              [&to, browser = browser_of(asked), known, logged](const auto& begun) {
+                if (!begun) return logged(error_response(begun.error()));
+                answer_sign_in(to, browser, known, logged);
+              });
+  };
+  authenticate(node.broker, who, asked, on_login);
+}
+
+void leave_sign_in_error(response& to, const request& browser, std::string_view text) {
+  constexpr std::size_t size_max = 600;
+  set_cookie(to, browser, error_cookie(),
+             base64_of(cut_between_characters(text, size_max), base64_form::url_safe));
 }
 
 std::optional<response> refusal_of_other_site(const request& asked) {
@@ -157,37 +220,20 @@ void sign_in(const call& asked, const responder& answer) {
   const auto name = user ? user : text_in(*fields, "username"), password = text_in(*fields, "password");
   if (!name || !password)
     return answer(error_response(400, "'user' and 'password' are required and must be strings"));
-  auto* const node = &asked.node.administration;
-  const http::request head{.remote = request.remote,
-                           .host = request.host,
-                           .is_encrypted = request.is_encrypted,
-                           .is_forwarded_https = is_https(request)};
-  log_in(asked.node.broker, claim{*name, *password}, request,
-         [node, head, name = *name,
-          answer = audited(*node, *name, request, answer)](std::optional<response> refused) {
-           if (refused) {
-             std::erase_if(refused->headers, [](const auto& h) { return h.first == "WWW-Authenticate"; });
-             return answer(std::move(*refused));
-           }
-           const auto access = node->access();
-           if (access && !access->passes().key().empty()) return answer_sign_in(*node, head, name, answer);
-           node->change(begin_passes{new_pass_key()}, [node, head, name, answer](const auto& done) {
-             if (!done) return answer(error_response(done.error()));
-             answer_sign_in(*node, head, name, answer);
-           });
-         });
+  start_session(asked.node, claim{*name, *password}, request, answer);
 }
 
 response show_sign_in(const call& asked) {
   const auto access = asked.node.administration.access();
   const auto pass = pass_of(access.get(), asked.request);
-  if (!pass) {
-    auto nobody = nobody_is_signed_in(asked.request);
+  const auto who = pass ? claim_of_session(asked.node.broker, *pass) : std::nullopt;
+  if (!pass || !who) {
+    auto nobody = nobody_is_signed_in(asked, access.get());
     // A browser writes every 401 to its console, and a first visit is no error.
     if (parameter_in(asked.request.query, "optional")) nobody.status = 200;
     return nobody;
   }
-  auto told = answer_about(*access->users().find(pass->user), *pass);
+  auto told = answer_about(*access, {who->user, who->external}, *pass);
   auto next = *pass;
   next.renewed_at = date_now();
   give_pass(told, asked.request, next, access->passes().key());
@@ -198,12 +244,10 @@ response show_sign_in(const call& asked) {
 void sign_out(const call& asked, const responder& answer) {
   const auto& request = asked.request;
   if (auto refused = refusal_of_page(request)) return answer(std::move(*refused));
-  const auto without_cookie =
-      [answer, is_secure = is_https(request),
-       head = http::request{.host = request.host, .is_encrypted = request.is_encrypted}](response told) {
-        set_cookie(told, head, "", 0, is_secure);
-        answer(std::move(told));
-      };
+  const auto without_cookie = [answer, browser = browser_of(request)](response told) {
+    set_cookie(told, browser, session_cookie(), "");
+    answer(std::move(told));
+  };
   const auto pass = pass_of(asked.node.administration.access().get(), request);
   if (!pass) return without_cookie(done());
   asked.node.administration.change(end_passes{pass->user, pass->signed_in_at, date_now()},
@@ -213,7 +257,14 @@ void sign_out(const call& asked, const responder& answer) {
 }
 
 void sign_out_everywhere(const call& asked, const responder& answer) {
-  change(asked, end_passes{asked["user"]}, answer);
+  const auto backend = parameter_in(asked.request.query, "backend");
+  if (!backend) return change(asked, end_passes{asked["user"]}, answer);
+  if (auto refused = refusal_of(who_may::administrators, asked)) return answer(std::move(*refused));
+  if (!asked.node.broker.has_auth_backend(*backend))
+    return answer(error_response(400, "'backend' must be one that this node uses, such as ldap or oauth2"));
+  if (asked["user"].size() > access_registry::name_size_max)
+    return answer(error_response(400, "the name of a user has at most 255 bytes"));
+  change(asked, end_passes{external_account(asked["user"], *backend)}, answer);
 }
 
 }  // namespace posthorn::http

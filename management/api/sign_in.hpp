@@ -1,5 +1,6 @@
 // Signing in to the dashboard. A browser receives a session token (access/session_token.hpp) as a cookie, and
-// sends it with each request instead of a password.
+// sends it with each request instead of a password. The session token of an external user contains its
+// identity, but neither its password nor its OAuth 2 token, so every node can check it alone.
 //
 // CSRF protection: a browser attaches cookies to a request whichever site caused it. So a request with a
 // cookie may change something only if a page of this node sent it. Two headers prove that: Origin, and
@@ -10,6 +11,7 @@
 
 #include "access/session_token.hpp"
 #include "management/api/call.hpp"
+#include "management/api/login.hpp"
 #include "net/http/message.hpp"
 
 #include <cstdint>
@@ -22,6 +24,12 @@ namespace posthorn::http {
 
 // Returns the request's session token, or nullopt if it has none or the token is no longer valid.
 [[nodiscard]] std::optional<session_token> pass_of(const access_registry* access, const request& asked);
+// Returns nullopt if the session comes from a back end that this node does not use.
+[[nodiscard]] std::optional<claim> claim_of_session(const broker_view& broker, const session_token& session);
+// Checks the claim, and responds with 200 and the cookies of a new session, or with an error. Both are audited.
+void start_session(const node_parts& node, const claim& who, const request& asked, const responder& answer);
+// Makes the browser's next GET /api/session report this error, for a sign-in that ends with a redirect.
+void leave_sign_in_error(response& to, const request& browser, std::string_view text);
 // Returns an error response for a cross-site request. Returns nullopt if the request comes from a page of
 // this node, or not from a page at all.
 [[nodiscard]] std::optional<response> refusal_of_other_site(const request& asked);

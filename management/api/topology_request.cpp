@@ -77,7 +77,7 @@ response refusal_response(const refusal& why) {
 void carry_out(const call& asked, decltype(topology_order::what) what, response when_done,
                const responder& answer) {
   if (asked.node.topology == nullptr) return answer(error_response(503, "there are no queues here"));
-  asked.node.topology->change({asked["vhost"], asked.who->name, std::move(what)},
+  asked.node.topology->change({asked["vhost"], asked.who->name, std::move(what), asked.external},
                               [answer, when_done = std::move(when_done)](const std::optional<refusal>& why) {
                                 answer(why ? refusal_response(*why) : when_done);
                               });

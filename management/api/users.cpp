@@ -2,6 +2,7 @@
 // one with `if-present` when there is none.
 #include "management/api/handlers.hpp"
 #include "management/api/json_answer.hpp"
+#include "management/api/login.hpp"
 #include "management/api/object_list.hpp"
 #include "management/views/json_body.hpp"
 
@@ -34,13 +35,12 @@ json::object shown(const user& who) {
 }  // namespace
 
 response show_self(const call& asked) {
-  return json_response(json::object{
-      {"name", text_of(asked.who->name)}, {"tags", list_of(asked.who->tags)}, {"is_internal_user", true}});
+  return json_response(caller_as_json(*asked.who, asked.external.get()));
 }
 
 // A page asks which buttons to show, because a browser's regular expressions are not the node's.
 response show_own_permissions(const call& asked) {
-  const auto granted = asked.access->users().permissions(asked.who->name, asked["vhost"]);
+  const auto granted = asked.permissions(asked["vhost"]);
   json::object out;
   for (const auto which : {permission::configure, permission::write, permission::read})
     out[to_string(which)] = granted != nullptr && granted->allows(which, asked["name"]);

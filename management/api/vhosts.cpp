@@ -53,7 +53,7 @@ json::object shown(const vhost_entry& entry, const call& asked) {
 // result where it can.
 std::string creator_of_vhost(const call& asked) {
   const auto guest = asked.who->name == directory_admin_name ? asked.access->users().find("guest") : nullptr;
-  return guest && guest->may_administer() ? guest->name : asked.who->name;
+  return guest && guest->may_administer() ? guest->name : asked.account();
 }
 
 }  // namespace
@@ -124,13 +124,13 @@ void set_vhost(const call& asked, const responder& answer) {
   command.tags = std::move(*tags);
   command.description = text_in(*fields, "description");
   command.default_queue_type = text_in(*fields, "default_queue_type");
-  // Whoever makes a virtual host may use it, as in RabbitMQ.
+  // Whoever makes a virtual host may use it, as in RabbitMQ. An external user's rights come only from its back end.
   const bool is_new = asked.access->find_vhost(name) == nullptr;
   asked.node.administration.change(
       std::move(command), [&node = asked.node.administration, name, answer, is_new, tracing,
                            user = creator_of_vhost(asked)](const result<access_answer>& done) {
         if (done && tracing) node.trace(name, *tracing);
-        if (!done || !is_new) return answer(response_to(done));
+        if (!done || !is_new || is_external_account(user)) return answer(response_to(done));
         const auto outcome = *done;
         node.change(put_permissions{user, name, {".*", ".*", ".*"}},
                     [answer, outcome](const auto&) { answer(response_to(outcome)); });

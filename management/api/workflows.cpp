@@ -46,7 +46,7 @@ std::optional<response> refusal_of_workflow(const call& asked) {
 }
 
 std::optional<response> refusal_to_change_run(const call& asked) {
-  const vhost_access permissions{asked.access->users().permissions(asked.who->name, "/")};
+  const vhost_access permissions{asked.permissions("/")};
   if (const auto no = permissions.publish("")) return error_response(401, no->text);
   return refusal_of_workflow(asked);
 }

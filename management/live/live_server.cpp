@@ -63,12 +63,19 @@ struct live_door_state : std::enable_shared_from_this<live_door_state> {
     std::string user;
     std::optional<session_token> pass;  // none: it came in with a password or a certificate
     password_hash password;             // of the user, as it was then
+    identity_ptr external{};            // null for a local user
     live_client client{};
     std::shared_ptr<live_socket> socket{};
     std::size_t unsent = 0;         // at the last look
     std::int64_t moved_at = 0;      // when it has last taken something, or had nothing to take
     std::size_t unread_errors = 0;  // These were queued behind more than `unsent_max` bytes.
     bool is_behind = false;         // it has to take what is on its way first
+
+    // Returns null if the user was removed, or its token has expired.
+    [[nodiscard]] std::shared_ptr<const posthorn::user> user_in(const access_registry& access) const {
+      if (external && external->is_expired(std::chrono::system_clock::now())) return nullptr;
+      return user_of(access.users(), user, external.get());
+    }
   };
 
   live_door_state(asio::io_context& io, const node_parts& parts, live_view& view, std::string version)
@@ -256,9 +263,9 @@ void live_door_state::tell(visitor& who, std::int64_t now, std::int64_t date) {
   }
   if (unsent > live_server::unsent_max) return;
   const auto access = node.administration.access();
-  const auto user = access ? access->users().find(who.user) : nullptr;
+  const auto user = access ? who.user_in(*access) : nullptr;
   if (!user) return;
-  const live_viewer viewer{user, access};
+  const live_viewer viewer{user, access, who.external};
   who.client.tell(
       now, date, [&](const live_subscription& want) { return pictures.picture_of(want, viewer); },
       [&](std::vector<live_frame> frames) {
@@ -273,10 +280,9 @@ void live_door_state::look_for_gone_users() {
   const auto date = date_now();
   const auto all = visitors;
   for (const auto& each : all) {
-    const auto user = access->users().find(each->user);
+    const auto user = each->user_in(*access);
     const auto& pass = each->pass;
-    const bool has_ended = pass && (date - pass->signed_in_at > session_token::age_max.count() ||
-                                    !access->passes().is_good(*pass));
+    const bool has_ended = pass && (date > pass->ends_at() || !access->passes().is_good(*pass));
     if (!user || !user->may_manage() || has_ended || user->password != each->password)
       each->socket->close(policy_violation, "signed out");
   }
@@ -324,6 +330,7 @@ response live_server::admit(const call& asked) {
   }
   auto who = std::make_shared<live_door_state::visitor>();
   who->user = asked.who->name;
+  who->external = asked.external;
   who->pass = std::move(pass);
   who->password = asked.who->password;
   response out;

@@ -48,6 +48,8 @@ void live_snapshots::on_clients(std::vector<client_report> all) {
 }
 
 live_snapshots::outcome live_snapshots::picture_of(const live_subscription& want, const live_viewer& viewer) {
+  // Two tokens of one name can have different rights, so external users share no snapshots.
+  if (!uses_registry(viewer.external.get())) return make(want, viewer);
   const auto key = viewer.who->name + '\n' + want.key();
   if (const auto found = pictures_.find(key); found != pictures_.end()) return found->second;
   return pictures_.emplace(key, make(want, viewer)).first->second;
@@ -94,7 +96,7 @@ live_snapshots::made live_snapshots::health(const live_subscription& want, const
   const auto now = live_.health();
   json::object row;
   if (!want.node.empty()) {
-    auto nodes = health_of_nodes(node_, now, want, viewer.who->name, peers_);
+    auto nodes = health_of_nodes(node_, now, want, viewer.polling_user(), peers_);
     if (!nodes) return nullptr;
     row["nodes"] = std::move(*nodes);
   }

@@ -1,6 +1,7 @@
 #include "management/live/live_tables.hpp"
 
 #include "access/definitions/topology_definitions.hpp"
+#include "access/directory_admin.hpp"
 #include "base/json_text.hpp"
 #include "broker/durable/internal_actors.hpp"
 #include "management/api/client_totals.hpp"
@@ -39,7 +40,7 @@ bool has_part(std::string_view text, std::string_view part) {
 
 // "1 read, 2 write, 4 configure".
 int rights_of(const live_viewer& viewer, const std::string& vhost, const std::string& name) {
-  const auto given = viewer.access->users().permissions(viewer.who->name, vhost);
+  const auto given = viewer.permissions(vhost);
   return (given->allows(permission::read, name) ? 1 : 0) | (given->allows(permission::write, name) ? 2 : 0) |
          (given->allows(permission::configure, name) ? 4 : 0);
 }
@@ -172,7 +173,7 @@ std::optional<std::map<scoped_name, stream_times>> times_of_streams(const node_p
   for (const auto& member : members_or_self(node)) {
     const auto is_there = [&member](const queue_summary& one) { return one.node == member.name; };
     if (member.is_self || std::none_of(streams.begin(), streams.end(), is_there)) continue;
-    const auto told = peers.latest(*node.cluster, member, viewer.who->name, "/api/streams",
+    const auto told = peers.latest(*node.cluster, member, viewer.polling_user(), "/api/streams",
                                    "columns=vhost,name,age_ms,lag_ms");
     is_complete = is_complete && told.has_value();
     if (!told || !told->is_array()) continue;
@@ -308,7 +309,15 @@ json::object live_row_of(const client_report& client, const std::string& node) {
 }  // namespace
 
 bool live_viewer::sees_vhost(std::string_view vhost) const {
-  return who->may_monitor() || access->users().permissions(who->name, vhost)->may_open();
+  return who->may_monitor() || permissions(vhost)->may_open();
+}
+
+vhost_permissions_ptr live_viewer::permissions(std::string_view vhost) const {
+  return permissions_of(access->users(), who->name, external.get(), vhost);
+}
+
+std::string live_viewer::polling_user() const {
+  return uses_registry(external.get()) ? who->name : std::string{directory_admin_name};
 }
 
 live_outcome queue_table(const node_parts& node, const live_subscription& want, const live_viewer& viewer) {
@@ -425,7 +434,9 @@ live_outcome connection_table(const node_parts& node, const live_subscription& w
   for (std::size_t i = 0; i < clients.size(); ++i) {
     const auto& one = clients[i];
     if ((want.vhost && one.vhost != *want.vhost) || !want.selects(node_of(one))) continue;
-    if (!viewer.who->may_monitor() && one.user != viewer.who->name) continue;
+    if (!viewer.who->may_monitor() &&
+        account_of(one) != account_name(viewer.who->name, viewer.external.get()))
+      continue;
     ++total;
     auto name = connection_name_of(one);
     if (has_part(name, want.filter) || has_part(one.user, want.filter) ||

@@ -20,8 +20,13 @@ namespace posthorn::http {
 struct live_viewer {
   std::shared_ptr<const user> who;
   std::shared_ptr<const access_registry> access;
+  identity_ptr external{};  // null for a local user
 
   [[nodiscard]] bool sees_vhost(std::string_view vhost) const;
+  [[nodiscard]] vhost_permissions_ptr permissions(std::string_view vhost) const;
+  // The user in whose name other nodes are polled. They do not know an external user, so the node polls as itself,
+  // and the caller must use only those parts of the responses that the viewer may see.
+  [[nodiscard]] std::string polling_user() const;
 };
 
 [[nodiscard]] live_outcome queue_table(const node_parts& node, const live_subscription& want,

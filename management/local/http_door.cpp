@@ -114,7 +114,9 @@ result<std::unique_ptr<http_door>> http_door::listen(broker& node, const http_do
   made->live_server =
       std::make_unique<http::live_server>(made->io, made->shown, made->live, made->pages.version());
   made->shown.live = made->live_server.get();
-  auto server = http::server::listen(made->io, settings.host, settings.port, made->open(amqp), {},
+  http::server_limits limits;
+  if (node.auth() != nullptr) limits.header_size_max = http::server_limits::token_header_size_max;
+  auto server = http::server::listen(made->io, settings.host, settings.port, made->open(amqp), limits,
                                      http::make_body_gate(made->shown, made->later));
   if (!server) return server.error();
   made->server = std::move(*server);

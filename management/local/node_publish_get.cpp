@@ -163,7 +163,7 @@ void publish_on(broker* running, http::publish_order order,
   if (lease == lease_state::awaited) return publish_later(running, std::move(order), std::move(answer));
   const auto vhost = running->find_vhost(order.vhost);
   if (!vhost) return answer(no_vhost(order.vhost));
-  const amqp091::client_permissions may{*running->access(), order.user, order.vhost};
+  const amqp091::client_permissions may{*running->access(), order.user, order.external.get(), order.vhost};
   if (auto no = order.is_authorized ? std::nullopt : may->publish(order.exchange))
     return answer(std::move(*no));
   const auto now = vhost->snapshot();
@@ -219,7 +219,7 @@ void node_publish_get::fetch(http::fetch_order order, fetching::answer_function 
   if (running == nullptr) return answer(not_started());
   const auto vhost = running->find_vhost(order.vhost);
   if (!vhost) return answer(no_vhost(order.vhost));
-  const amqp091::client_permissions may{*running->access(), order.user, order.vhost};
+  const amqp091::client_permissions may{*running->access(), order.user, order.external.get(), order.vhost};
   if (auto no = may->read_queue(order.queue)) return answer(std::move(*no));
   auto& node = running->context();
   const auto by = node_context::next_id<connection_id>(node.last_connection);

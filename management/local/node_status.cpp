@@ -4,6 +4,7 @@
 #include "base/processors.hpp"
 #include "base/readable_text.hpp"
 #include "base/version.hpp"
+#include "broker/auth/auth_settings.hpp"
 #include "broker/broker_events.hpp"
 #include "broker/health_history.hpp"
 #include "broker/metrics_text.hpp"
@@ -214,6 +215,37 @@ http::login node_status::check_certified(std::string_view user, bool remote_is_l
   broker* const running = broker_;
   return running == nullptr ? http::login::refused
                             : to_http(running->authenticate_certified(user, remote_is_loopback));
+}
+
+bool node_status::has_auth_backend(std::string_view name) const {
+  const broker* const running = broker_;
+  const auto* const auth = running == nullptr ? nullptr : running->auth();
+  if (auth == nullptr) return false;
+  return std::any_of(auth->backends.begin(), auth->backends.end(), [name](const auth_step& step) {
+    return to_string(step.authn) == name || (step.authz && to_string(*step.authz) == name);
+  });
+}
+
+void node_status::check_in_chain(const std::string& user, const std::optional<std::string>& password,
+                                 bool remote_is_loopback,
+                                 const std::function<void(const http::chain_verdict&)>& answer,
+                                 const login_origin& from) const {
+  broker* const running = broker_;
+  if (running == nullptr) return answer({});
+  const auto on_result = [&node = running->context(), lines = refusal_lines_, user, address = from.address,
+                          answer](const broker::login_result& told) {
+    node.figures.http_logins.add(told.verdict == broker::login::accepted);
+    if (told.verdict == broker::login::refused || told.verdict == broker::login::loopback_only) {
+      keep_refused_login(node, "HTTP", user, address);
+      if (!told.reason.empty() && lines->take(time_since_boot() / std::chrono::milliseconds{1}))
+        node.log(node_context::severity::warning,
+                 "HTTP login from " + address + " refused: " + one_line(told.reason));
+    }
+    answer({to_http(told.verdict), told.external, told.is_provider_down});
+  };
+  std::optional<secret> given;
+  if (password) given.emplace(*password);
+  running->log_in(user, std::move(given), remote_is_loopback, on_result, from);
 }
 
 http::vhost_totals_summary node_status::vhost_totals(std::string_view vhost) const {

@@ -4,6 +4,7 @@
 // Threads   `attach` from the thread that starts the broker; everything else from any.
 #pragma once
 
+#include "base/log_rate_limiter.hpp"
 #include "broker/broker.hpp"
 #include "gateway/amqp091/server.hpp"
 #include "management/views/actor_tree_view.hpp"
@@ -61,6 +62,10 @@ public:
   void check_login(std::string user, std::string password, bool remote_is_loopback,
                    std::function<void(http::login)> answer, login_origin from) const override;
   [[nodiscard]] http::login check_certified(std::string_view user, bool remote_is_loopback) const override;
+  [[nodiscard]] bool has_auth_backend(std::string_view name) const override;
+  void check_in_chain(const std::string& user, const std::optional<std::string>& password,
+                      bool remote_is_loopback, const std::function<void(const http::chain_verdict&)>& answer,
+                      const login_origin& from) const override;
   [[nodiscard]] http::vhost_totals_summary vhost_totals(std::string_view vhost) const override;
   [[nodiscard]] std::string settings_text() const override { return settings_; }
   // Fixed before the first request.
@@ -104,6 +109,8 @@ private:
   std::atomic<broker*> broker_ = nullptr;              // null while the store is read
   std::atomic<std::uint64_t> read_ = 0, to_read_ = 0;  // records of messages
   std::atomic<stage> stage_ = stage::reading_store;
+  // Shared with the logins that are pending.
+  const std::shared_ptr<log_rate_limiter> refusal_lines_ = std::make_shared<log_rate_limiter>();
 };
 
 }  // namespace posthorn

@@ -71,7 +71,7 @@ void node_topology::change(http::topology_order order, answer_function answer) {
   const auto vhost = running->find_vhost(order.vhost);
   if (!vhost) return answer(refusal{not_found, "there is no virtual host '" + order.vhost + "'"});
   const auto now = vhost->snapshot();
-  const amqp091::client_permissions may{*running->access(), order.user, order.vhost};
+  const amqp091::client_permissions may{*running->access(), order.user, order.external.get(), order.vhost};
   if (auto no = refusal_of(may, *now, order)) return answer(std::move(no));
 
   auto& node = running->context();

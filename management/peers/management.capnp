@@ -61,6 +61,7 @@ struct Management {  # topic management: a question, or the answer with its id
     traceParent @8 :Data;
     traceState @9 :Data;
     pathPrefix @10 :Data;
+    identity @11 :Data;  # Of an external user. `user` is then a name that no local user can have, so older nodes refuse.
   }
 
   struct Response {
@@ -193,6 +194,8 @@ struct Management {  # topic management: a question, or the answer with its id
     clientId @25 :Data;
     sessions @26 :List(Session);
     socket @27 :Socket;
+    authBackend @28 :Data = "internal";
+    usesRegistry @29 :Bool = true;
   }
 
   struct Socket {  # of a ZeroMQ peer

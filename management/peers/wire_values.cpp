@@ -152,6 +152,8 @@ void put(Management::Client::Builder to, const client_report& from) {
   to.setPort(from.port);
   to.setUser(as_data(from.user));
   to.setVhost(as_data(from.vhost));
+  to.setAuthBackend(as_data(from.auth_backend));
+  to.setUsesRegistry(from.uses_registry);
   to.setMechanism(as_data(from.mechanism));
   to.setState(as_data(from.state));
   to.setTls(as_data(from.tls));
@@ -182,6 +184,8 @@ void get(Management::Client::Reader from, client_report& to) {
   to.port = from.getPort();
   to.user = text_of(from.getUser());
   to.vhost = text_of(from.getVhost());
+  to.auth_backend = text_of(from.getAuthBackend());
+  to.uses_registry = from.getUsesRegistry();
   to.mechanism = text_of(from.getMechanism());
   to.state = text_of(from.getState());
   to.tls = text_of(from.getTls());
@@ -225,6 +229,7 @@ void put(Management::Call::Builder to, const http::passed_call& from) {
   if (from.asked.idempotency_key) to.setIdempotencyKey(as_data(*from.asked.idempotency_key));
   to.setTraceParent(as_data(from.asked.trace_parent));
   to.setTraceState(as_data(from.asked.trace_state));
+  to.setIdentity(as_data(from.encoded_identity));
   to.setPathPrefix(as_data(from.asked.path_prefix));
 }
 void get(Management::Call::Reader from, http::passed_call& to) {
@@ -238,6 +243,7 @@ void get(Management::Call::Reader from, http::passed_call& to) {
   if (from.getIdempotencyKey().size() != 0) to.asked.idempotency_key = text_of(from.getIdempotencyKey());
   to.asked.trace_parent = text_of(from.getTraceParent());
   to.asked.trace_state = text_of(from.getTraceState());
+  to.encoded_identity = text_of(from.getIdentity());
   to.asked.path_prefix = text_of(from.getPathPrefix());
 }
 

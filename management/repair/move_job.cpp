@@ -1,5 +1,6 @@
 #include "management/repair/move_job.hpp"
 
+#include "access/account_name.hpp"
 #include "broker/actor_registry.hpp"
 #include "broker/durable/internal_actors.hpp"
 #include "broker/queues/outgoing.hpp"
@@ -128,7 +129,7 @@ private:
                                problem_kind::workflow_stopped};
     const auto trouble =
         source_.definition ? std::nullopt : node_.problems.find(kinds, actor_registry::path_of(source_.name));
-    const auto why = trouble ? trouble->reason : "parked by " + order_.user;
+    const auto why = trouble ? trouble->reason : "parked by " + account_label(order_.user);
     death event;
     event.queue = source_.name;
     event.time = std::chrono::seconds{node_.clock.date() / 1000};

@@ -12,12 +12,17 @@
 #include <array>
 #include <cstdint>
 #include <functional>
+#include <memory>
 #include <optional>
 #include <string>
 #include <string_view>
 #include <utility>
 #include <variant>
 #include <vector>
+
+namespace posthorn {
+class identity;
+}
 
 namespace posthorn::http {
 
@@ -175,6 +180,12 @@ enum class login : std::uint8_t {
   overloaded,     // too many passwords wait to be checked
 };
 
+struct chain_verdict {
+  login verdict = login::refused;
+  std::shared_ptr<const identity> external{};  // null for a local user
+  bool is_provider_down = false;
+};
+
 // Every function answers from what it has: it never waits for an actor, the disk or a lock that is held over either.
 class broker_view {
 public:
@@ -218,6 +229,18 @@ public:
   // Checks a user whose certificate has shown who it is.
   [[nodiscard]] virtual login check_certified(std::string_view /*user*/, bool /*remote_is_loopback*/) const {
     return login::refused;
+  }
+  // Whether the chain of back ends contains "oauth2", "ldap" or "internal". False for all if none is configured.
+  [[nodiscard]] virtual bool has_auth_backend(std::string_view /*name*/) const { return false; }
+  [[nodiscard]] bool has_external_logins() const {
+    return has_auth_backend("oauth2") || has_auth_backend("ldap");
+  }
+  // Asks the chain, and records a refusal. Without a password, the client's certificate has named the user.
+  virtual void check_in_chain(const std::string& /*user*/, const std::optional<std::string>& /*password*/,
+                              bool /*remote_is_loopback*/,
+                              const std::function<void(const chain_verdict&)>& answer,
+                              const login_origin& /*from*/) const {
+    answer({});
   }
   [[nodiscard]] virtual std::vector<login_attempts_summary> login_attempts() const { return {}; }
   // Keeps an event of it.

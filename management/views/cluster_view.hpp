@@ -132,8 +132,9 @@ using replica_choices = std::map<group_id, std::vector<std::string>>;
 
 // A forwarded request of a user who authenticated at another node.
 struct passed_call {
-  std::string user;
+  std::string user;  // an account name (access/account_name.hpp)
   request asked;
+  std::string encoded_identity{};  // empty if the rights come from the access registry
 };
 using passed_handler = std::function<void(passed_call, const responder&)>;
 

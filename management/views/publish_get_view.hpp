@@ -10,9 +10,14 @@
 
 #include <cstdint>
 #include <functional>
+#include <memory>
 #include <string>
 #include <variant>
 #include <vector>
+
+namespace posthorn {
+class identity;
+}
 
 namespace posthorn::http {
 
@@ -20,7 +25,8 @@ struct publish_order {
   std::string vhost, user, exchange, routing_key;
   basic_properties properties;
   std::string body;
-  bool is_authorized = false;  // The caller has checked the user's permissions.
+  bool is_authorized = false;                  // The caller has checked the user's permissions.
+  std::shared_ptr<const identity> external{};  // null for a local user
 };
 
 struct fetch_order {
@@ -34,6 +40,7 @@ struct fetch_order {
   std::string vhost, user, queue;
   std::uint64_t count_max = 1;
   fate then = fate::returned;
+  std::shared_ptr<const identity> external{};  // null for a local user
 };
 
 struct fetched_message {

@@ -16,8 +16,9 @@
 #include <vector>
 
 namespace posthorn {
+class identity;
 struct client_report;
-}
+}  // namespace posthorn
 
 namespace posthorn::http {
 
@@ -36,6 +37,7 @@ struct topology_order {
   std::string vhost, user;
   std::variant<declare_exchange, delete_exchange, declare_queue, bind, unbind, queue_purge, queue_deletion>
       what;
+  std::shared_ptr<const identity> external{};  // null for a local user
 };
 
 class topology_view {

@@ -14,17 +14,29 @@ bool equal_ignoring_case(std::string_view a, std::string_view lower) {
   return true;
 }
 
-}  // namespace
-
-std::optional<credentials> parse_basic_authorization(std::string_view header) {
-  constexpr std::string_view scheme = "basic";
+std::optional<std::string_view> after_scheme(std::string_view header, std::string_view scheme) {
   if (header.size() <= scheme.size() || !equal_ignoring_case(header.substr(0, scheme.size()), scheme) ||
       header[scheme.size()] != ' ') {
     return std::nullopt;
   }
   header.remove_prefix(scheme.size());
   while (header.starts_with(' ')) header.remove_prefix(1);
-  const auto decoded = octets_of_base64(header, base64_form::noncanonical);
+  return header;
+}
+
+}  // namespace
+
+std::optional<std::string> parse_bearer_authorization(std::string_view header) {
+  constexpr std::string_view allowed =
+      "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789-._~+/=";
+  const auto token = after_scheme(header, "bearer").value_or("");
+  if (token.empty() || token.find_first_not_of(allowed) != std::string_view::npos) return std::nullopt;
+  return std::string{token};
+}
+
+std::optional<credentials> parse_basic_authorization(std::string_view header) {
+  const auto encoded = after_scheme(header, "basic");
+  const auto decoded = encoded ? octets_of_base64(*encoded, base64_form::noncanonical) : std::nullopt;
   if (!decoded) return std::nullopt;
   const auto colon = decoded->find(':');
   if (colon == std::string::npos) return std::nullopt;

@@ -26,6 +26,9 @@
 namespace posthorn::http {
 
 struct server_limits {
+  // For nodes with external logins: a token of 16 KiB fits, also as a Basic password.
+  static constexpr std::uint32_t token_header_size_max = 32U << 10U;
+
   std::uint32_t header_size_max = 8U << 10U;  // beyond: 431; also of a chunk's size line with the trailers
   std::uint64_t body_size_max = 64U << 10U;   // beyond: 413, unless the gate lets it in
   std::uint64_t large_body_size_max = 16U << 20U;  // of a body that it lets in
