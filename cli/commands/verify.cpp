@@ -1,5 +1,7 @@
 // posthorn verify: reads every record of a store that no node is using. Ends with 65 when one is damaged.
 #include "persist/tools/verify.hpp"
+#include "base/key_ring.hpp"
+#include "base/master_keys.hpp"
 #include "cli/command.hpp"
 #include "cli/terminal/text_table.hpp"
 #include "cli/terminal/work_progress.hpp"
@@ -16,6 +18,7 @@
 #include <optional>
 #include <sstream>
 #include <string>
+#include <vector>
 
 namespace posthorn {
 namespace {
@@ -37,6 +40,8 @@ std::string as_json(const verify_report& report) {
   out["bindings"] = report.bindings;
   out["messages"] = report.messages;
   out["message_bytes"] = report.message_bytes;
+  out["encrypted"] = report.encrypted;
+  out["decrypted"] = report.decrypted;
   out["segments"] = report.segments;
   out["segment_bytes"] = report.segment_bytes;
   out["actors"] = report.actors;
@@ -76,6 +81,10 @@ std::string as_text(const verify_report& report) {
   add("bindings", report.bindings);
   add("messages", report.messages);
   add("bytes", report.message_bytes, "in their bodies");
+  if (report.encrypted != 0) {
+    add("encrypted", report.encrypted, "of these messages");
+    add("decrypted", report.decrypted, "and found unaltered, which needs --key-file");
+  }
   if (report.segments != 0) {
     add("segments", report.segments, "files of topics");
     add("segment bytes", report.segment_bytes);
@@ -100,13 +109,29 @@ std::string as_text(const verify_report& report) {
   return table.to_string();
 }
 
-exit_code verify_store(const command_context& context, const std::string& directory) {
+// Returns null if there are no files.
+result<std::unique_ptr<key_ring>> key_ring_from(const std::vector<std::string>& files) {
+  if (files.empty()) return std::unique_ptr<key_ring>{};
+  key_sources sources;
+  sources.files.assign(files.begin(), files.end());
+  auto masters = read_master_keys(sources);
+  if (!masters) return masters.error();
+  auto ring = std::make_unique<key_ring>();
+  if (auto r = ring->set_masters(std::move(*masters)); !r) return r.error();
+  return ring;
+}
+
+exit_code verify_store(const command_context& context, const std::string& directory,
+                       const std::vector<std::string>& key_files) {
+  const auto keys = key_ring_from(key_files);
+  if (!keys) return context.fail(keys.error());
   const damage_guard guard{"posthorn", directory};
   std::optional<work_progress> progress;
-  const auto report = verify(directory, [&](std::uint64_t read, std::uint64_t all) {
+  const auto on_progress = [&](std::uint64_t read, std::uint64_t all) {
     if (!progress) progress.emplace(context.err, "records", all, context.is_json);
     progress->show(read);
-  });
+  };
+  const auto report = verify(directory, on_progress, keys->get());
   progress.reset();
   if (!report) return context.fail(report.error());
   context.out << (context.is_json ? as_json(*report) + '\n' : as_text(*report));
@@ -131,8 +156,14 @@ void add_verify(CLI::App& app, command_context& context) {
   command->add_option("DATA_DIR", *directory, "The data directory of a stopped node")
       ->required()
       ->option_text(" ");
-  command->callback([&context, directory] {
-    context.action = [&context, directory] { return verify_store(context, *directory); };
+  const auto key_files = std::make_shared<std::vector<std::string>>();
+  command->add_option("--key-file", *key_files, "Also decrypt each record, with this master key")
+      ->allow_extra_args(false)
+      ->option_text("FILE");
+  command->callback([&context, directory, key_files] {
+    context.action = [&context, directory, key_files] {
+      return verify_store(context, *directory, *key_files);
+    };
   });
 }
 

@@ -45,6 +45,17 @@ result<std::span<const std::byte>> read_replica_record(std::string_view table, c
                    (content ? "a record has an invalid size" : content.error().text));
 }
 
+past_deliveries::returned_message delivery_count_in(sequence at, std::span<const std::byte> content) {
+  past_deliveries::returned_message out{at, big_endian::load<std::uint16_t>(content.data()),
+                                        big_endian::load<std::uint16_t>(content.data() + 2),
+                                        content[4] != std::byte{0}};
+  if (content.size() == plain_count_size) return out;
+  out.change.due =
+      static_cast<std::int64_t>(big_endian::load<std::uint64_t>(content.data() + plain_count_size));
+  out.change.annotations = as_text(content.subspan(modified_count_size_min));
+  return out;
+}
+
 result<void> put_replica_record(write_transaction& txn, table_id table, std::string_view key,
                                 std::string_view content) {
   const auto room = txn.reserve(table, as_key(key), record::header_size + content.size());
@@ -138,13 +149,7 @@ result<std::vector<past_deliveries::returned_message>> replica_tables::counts(ma
   const auto take = [&](std::string_view key, std::span<const std::byte> content) {
     const sequence at{id_key::read(as_key(key))};
     if (where.last < at) return false;
-    out.push_back({at, big_endian::load<std::uint16_t>(content.data()),
-                   big_endian::load<std::uint16_t>(content.data() + 2), content[4] != std::byte{0}});
-    if (content.size() == plain_count_size) return true;
-    auto& change = out.back().change;
-    change.due =
-        static_cast<std::int64_t>(big_endian::load<std::uint64_t>(content.data() + plain_count_size));
-    change.annotations = as_text(content.subspan(modified_count_size_min));
+    out.push_back(delivery_count_in(at, content));
     return true;
   };
   const auto read = each("replica_notes", tables_.replica_notes, key_under(mailbox.value, replica_key::count),

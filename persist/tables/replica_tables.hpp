@@ -51,6 +51,10 @@ struct replica_standing {
 // Returns nullopt if this record of a replicated mailbox is not a receipt.
 [[nodiscard]] std::optional<receipt> receipt_in_record(std::string_view key, std::string_view value);
 
+// Decodes the validated content of a note with the tag `count`.
+[[nodiscard]] past_deliveries::returned_message delivery_count_in(sequence at,
+                                                                  std::span<const std::byte> content);
+
 struct outline_block {
   mailbox_id mailbox{};
   std::vector<message_outline> outlines{};

@@ -1,7 +1,8 @@
 #include "persist/tools/verify.hpp"
 
-#include "mailbox/kafka/record_batch.hpp"
-#include "mailbox/message/envelope.hpp"
+#include "mailbox/kafka/topic_encryption.hpp"
+#include "mailbox/message/encrypted_envelope.hpp"
+#include "mailbox/queue/encrypted_annotations.hpp"
 #include "persist/lmdb/directory_lock.hpp"
 #include "persist/lmdb/environment.hpp"
 #include "persist/lmdb/keys.hpp"
@@ -13,6 +14,7 @@
 #include "persist/store/commit_log.hpp"
 #include "persist/store/recent_changes.hpp"
 #include "persist/tables/access_table.hpp"
+#include "persist/tables/actor_encryption.hpp"
 #include "persist/tables/actor_tables.hpp"
 #include "persist/tables/definitions.hpp"
 #include "persist/tables/kept_clock.hpp"
@@ -24,6 +26,7 @@
 #include "persist/tables/seen_table.hpp"
 #include "persist/tables/shared_bodies.hpp"
 #include "persist/tables/store_tables.hpp"
+#include "persist/tables/stored_keys.hpp"
 #include "persist/tables/stream_spans.hpp"
 #include "persist/tables/trash_table.hpp"
 #include "persist/tables/tree_events.hpp"
@@ -47,13 +50,13 @@ class verifier {
 public:
   using progress = std::function<void(std::uint64_t, std::uint64_t)>;
 
-  verifier(MDB_txn* txn, const std::filesystem::path& directory, const progress& on_progress)
-      : txn_{txn}, directory_{directory}, on_progress_{on_progress} {}
+  verifier(MDB_txn* txn, const std::filesystem::path& directory, const progress& on_progress,
+           const key_ring* keys)
+      : txn_{txn}, directory_{directory}, on_progress_{on_progress}, keys_{keys} {}
 
   verify_report run() {
     if (on_progress_) all_ = count_records();
     read_version();
-    read_log_file();
     read_erasures();
     read_definitions("exchanges", report_.exchanges, [this](std::uint64_t, auto bytes) -> result<void> {
       const auto made = decode_exchange(bytes);
@@ -65,6 +68,7 @@ public:
       const auto made = decode_queue(bytes);
       if (!made) return made.error();
       mailboxes_.insert({id});
+      queues_.insert({id});
       return {};
     });
     read_definitions("bindings", report_.bindings, [](std::uint64_t, auto bytes) -> result<void> {
@@ -72,6 +76,7 @@ public:
       if (!made) return made.error();
       return {};
     });
+    read_log_file();
     read_actors();
     read_timers();
     read_histories();
@@ -118,6 +123,46 @@ private:
   void problem(std::string text) {
     ++report_.problem_count;
     if (report_.problems.size() < problems_listed_max) report_.problems.push_back(std::move(text));
+  }
+
+  // The records of a deleted virtual host have an unknown key, which is no damage.
+  template <class Value>
+  void note_altered(const std::string& where, const result<Value>& decrypted) {
+    if (!decrypted && !is_unknown_key(decrypted.error())) problem(where + decrypted.error().text);
+  }
+
+  template <class Record>
+  void check_tag(const std::string& where, const Record& stored) {
+    if (keys_ == nullptr) return;
+    auto copy = stored;
+    note_altered(where, decrypt_record(*keys_, copy));
+  }
+
+  void count_message(mailbox_id mailbox, sequence at, const envelope_ptr& message) {
+    ++report_.messages;
+    report_.message_bytes += sizes_of(*message).body;
+    if (!message->is_encrypted()) return;
+    ++report_.encrypted;
+    if (keys_ == nullptr) return;
+    if (const auto clear = decrypt_envelope(message, *keys_)) {
+      ++report_.decrypted;
+    } else if (!is_unknown_key(clear.error()) || queues_.contains(mailbox)) {
+      problem(error_of_message(clear.error(), mailbox, at).text);
+    }
+  }
+
+  void check_note_tag(const cursor::item& item) {
+    const auto content = read_replica_record("replica_notes", item);
+    if (!content) return;
+    const auto kind = static_cast<replica_key>(as_text(item.key)[sizeof(mailbox_id)]);
+    const auto rest = item.key.subspan(sizeof(mailbox_id) + 1);
+    const auto where = "mailbox " + std::to_string(message_key::mailbox_of(item.key).value) + ": ";
+    if (kind == replica_key::count) {
+      const auto count = delivery_count_in({id_key::read(rest)}, *content);
+      note_altered(where, check_annotations({&count, 1}, *keys_));
+    } else if (kind == replica_key::record) {
+      note_altered(where, kafka::decrypt_group_record(as_text(rest), std::string{as_text(*content)}, *keys_));
+    }
   }
 
   // A second pass over a table does not count as progress.
@@ -167,10 +212,10 @@ private:
     report_.logged = entries->size();
     for (const auto& batches : *entries) {
       for (const auto& [mailbox, batch] : batches) recent_.add(mailbox, batch);
+      for (const auto& state : batches.states) check_tag("actor " + state.path + ": ", state);
     }
     for (const auto& [mailbox, batch] : recent_.batches()) {
-      report_.messages += batch.appends.size();
-      for (const auto& a : batch.appends) report_.message_bytes += a.message->body().size();
+      for (const auto& a : batch.appends) count_message(mailbox, a.at, a.message);
       recent_erasures_[mailbox] = batch.erasures;
     }
   }
@@ -226,6 +271,7 @@ private:
         return problem(where + path.error().text);
       const auto state = read_state_record(item.key, item.value);
       if (!state) return problem(where + state.error().text);
+      check_tag(where, *state);
       const id_key mailbox{state->mailbox.value};
       const auto entry = look_up(actors, mailbox);
       if (!entry) return problem(where + "its mailbox does not name it");
@@ -252,6 +298,7 @@ private:
       const auto timer = read_timer_record(item.key, item.value);
       if (!timer) return problem("timer " + std::to_string(report_.timers) + ": " + timer.error().text);
       const auto where = "timer " + timer->name + " of actor " + timer->path + ": ";
+      check_tag(where, *timer);
       const auto index_key = name_key(timer->path, timer->name);
       const auto entry = look_up(names, as_key(index_key));
       if (!entry) return problem(where + "the index does not name it");
@@ -277,6 +324,8 @@ private:
       if (const auto event = read_event_record(item.key, item.value); !event) {
         problem("event " + std::to_string(report_.actor_events) +
                 " in the journals of actors: " + event.error().text);
+      } else {
+        check_tag("actor " + event->path + ": ", *event);
       }
     });
   }
@@ -288,6 +337,7 @@ private:
       ++report_.actor_entries;
       const auto stored = read_entry_record(item);
       if (!stored) return problem(stored.error().text);
+      check_tag("actor " + stored->path + ": ", stored->entry);
       if (!stored->entry.key.starts_with(actor_entry::index_tag)) return;
       ++indexed;
       if (!look_up(indexes, as_key(index_row_key(stored->path, stored->entry))))
@@ -308,6 +358,8 @@ private:
       if (const auto event = read_tree_event(item.key, item.value); !event) {
         problem("event " + std::to_string(report_.tree_events) +
                 " of the tree of actors: " + event.error().text);
+      } else {
+        check_tag("table events: ", *event);
       }
     });
   }
@@ -334,8 +386,9 @@ private:
 
   void read_deliveries() {
     each("deliveries", [&](const cursor::item& item) {
-      if (const auto r = read_past_deliveries(item.key, item.value); !r)
-        problem("table deliveries: " + r.error().text);
+      const auto r = read_past_deliveries(item.key, item.value);
+      if (!r) return problem("table deliveries: " + r.error().text);
+      if (keys_ != nullptr) note_altered("table deliveries: ", check_annotations(r->returned, *keys_));
     });
   }
 
@@ -397,6 +450,7 @@ private:
         "replica_notes",
         [&](const cursor::item& item) {
           if (is_seen_record(item)) ++report_.seen;
+          if (keys_ != nullptr) check_note_tag(item);
           const auto block = outline_block_in(item);
           for (const auto& one : block.outlines) {
             if (look_up(messages, message_key{block.mailbox, one.at}) &&
@@ -457,8 +511,7 @@ private:
       } else if (r->transient && !is_replica) {
         ++report_.transient;
       } else {
-        ++report_.messages;
-        report_.message_bytes += r->message->body().size();
+        count_message(mailbox, at, r->message);
         if (summary == nullptr) return;
         ++summary->messages;
         summary->checksum =
@@ -472,6 +525,9 @@ private:
     const auto id = table("segments"), replicated = table("replicas");
     if (!id) return;
     const stored_segments stored{txn_, *id, directory_};
+    const auto check_batch = [this](std::span<const std::byte> batch) {
+      return kafka::check_stored_batch(batch, keys_);
+    };
     each("segments", [&](const cursor::item& item) {
       const auto row = read_segment_row(item);
       if (!row) return problem(row.error().text);
@@ -485,7 +541,7 @@ private:
       ++report_.segments;
       report_.segment_bytes += row->size;
       segment_state checked;
-      if (auto r = stored.check(partition, *row, checked, UINT64_MAX, kafka::is_intact_batch); !r)
+      if (auto r = stored.check(partition, *row, checked, UINT64_MAX, check_batch); !r)
         problem(r.error().text);
       const id_key key{partition.value};
       const auto standing = look_up(replicated, key).value_or(std::span<const std::byte>{});
@@ -519,12 +575,13 @@ private:
   MDB_txn* txn_;
   const std::filesystem::path& directory_;
   const progress& on_progress_;
+  const key_ring* keys_;              // may be null
   std::uint64_t read_ = 0, all_ = 0;  // records
   std::uint64_t epoch_ = 0;           // of the log's entries that count
   recent_changes recent_;
   std::map<mailbox_id, std::vector<sequence_range>> recent_erasures_;
   verify_report report_;
-  std::set<mailbox_id> mailboxes_;
+  std::set<mailbox_id> mailboxes_, queues_;
   erasure_map erasures_;
   std::map<sequence, references> shared_;  // by place
 };
@@ -533,6 +590,12 @@ private:
 
 result<verify_report> verify(const std::filesystem::path& directory,
                              const std::function<void(std::uint64_t, std::uint64_t)>& on_progress) {
+  return verify(directory, on_progress, nullptr);
+}
+
+result<verify_report> verify(const std::filesystem::path& directory,
+                             const std::function<void(std::uint64_t, std::uint64_t)>& on_progress,
+                             key_ring* keys) {
   std::error_code failed;
   if (!std::filesystem::exists(directory / "data.mdb", failed)) {
     return refused("there is no store in " + directory.string() + (failed ? ": " + failed.message() : ""));
@@ -562,7 +625,9 @@ result<verify_report> verify(const std::filesystem::path& directory,
   }
   auto txn = read_transaction::begin(made);
   if (!txn) return txn.error();
-  auto report = verifier{txn->handle(), directory, on_progress}.run();
+  if (auto r = keys != nullptr ? load_stored_keys(txn->handle(), *keys) : result<void>{}; !r)
+    return r.error();
+  auto report = verifier{txn->handle(), directory, on_progress, keys}.run();
   if (report.version > store_version) {
     return refused("the store in " + directory.string() + " has version " + std::to_string(report.version) +
                    ", newer than this program, which knows versions up to " + std::to_string(store_version));

@@ -15,6 +15,8 @@
 
 namespace posthorn {
 
+class key_ring;
+
 // Two replicas that were stopped in order at the same index have the same count and checksum.
 struct replica_summary {
   std::uint64_t index = 0, messages = 0;
@@ -42,6 +44,7 @@ struct verify_report {
   std::vector<std::string> problems;              // the first hundred
   std::uint64_t actor_entries = 0;                // of the maps and indexes of actors
   std::uint64_t segments = 0, segment_bytes = 0;  // of partitions, without the batches in the log
+  std::uint64_t encrypted = 0, decrypted = 0;     // of `messages`; decrypting checks the tag
 
   [[nodiscard]] bool clean() const noexcept { return problem_count == 0; }
 };
@@ -50,5 +53,9 @@ struct verify_report {
 [[nodiscard]] result<verify_report> verify(
     const std::filesystem::path& directory,
     const std::function<void(std::uint64_t read, std::uint64_t all)>& on_progress = {});
+// Also checks the tags of encrypted records, unless `keys` is null. It has the master keys, and gets the store's keys.
+[[nodiscard]] result<verify_report> verify(
+    const std::filesystem::path& directory,
+    const std::function<void(std::uint64_t read, std::uint64_t all)>& on_progress, key_ring* keys);
 
 }  // namespace posthorn
