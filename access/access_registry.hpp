@@ -112,8 +112,6 @@ struct link_author {
   std::int64_t now = 0;      // milliseconds since 1970
   // False while the cluster has a member that cannot run a shovel with an AMQP 1.0 end.
   bool may_use_amqp10 = true;
-  // The rights of an external user are known only while it is logged in, so it cannot own a link.
-  bool is_external = false;
 };
 // A parameter that means nothing here is kept for others who know it.
 struct put_parameter {

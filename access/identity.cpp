@@ -93,15 +93,6 @@ bool involves_local_user(const identity* external) noexcept {
   return uses_registry(external) || external->spec().backend == "internal";
 }
 
-std::string rights_backend(const identity* external) {
-  return uses_registry(external) ? std::string{} : external->spec().backend;
-}
-
-std::string account_name(std::string_view name, const identity* external) {
-  return uses_registry(external) ? std::string{name}
-                                 : '(' + external->spec().backend + ") " + std::string{name};
-}
-
 std::shared_ptr<const user> user_of(const user_accounts& users, std::string_view name,
                                     const identity* external) {
   return uses_registry(external) ? find_caller(users, name) : external->as_user();

@@ -80,10 +80,6 @@ private:
 }
 // Whether the local user of the same name has a part in the login, with its password or its rights.
 [[nodiscard]] bool involves_local_user(const identity* external) noexcept;
-// Returns the back end of a user who has rights of its own, and an empty string if it `uses_registry`.
-[[nodiscard]] std::string rights_backend(const identity* external);
-// Returns "anna" or "(ldap) anna": a key that separates an external user from the local user of the same name.
-[[nodiscard]] std::string account_name(std::string_view name, const identity* external);
 // The tags and limits of a user who is logged in. Returns null if its local user was removed. Does not check expiry.
 [[nodiscard]] std::shared_ptr<const user> user_of(const user_accounts& users, std::string_view name,
                                                   const identity* external);

@@ -94,8 +94,6 @@ std::vector<std::string> inactive_links_of(const vhost_entry& vhost) {
 result<void> activate_link(vhost_entry& vhost, const put_parameter& command, const user_accounts& users) {
   expects(command.value && command.author, "an active link has a value and an author");
   const auto& author = *command.author;
-  if (author.is_external)
-    return refused("a user of OAuth 2 or LDAP needs the tag administrator to set a shovel or an upstream");
   const auto size = json_text(*command.value).size();
   if (size > vhost_links::value_size_max)
     return refused("the value is larger than " + std::to_string(vhost_links::value_size_max) + " bytes");

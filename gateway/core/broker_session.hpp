@@ -12,6 +12,7 @@
 // Threads    its connection's, within an event.
 #pragma once
 
+#include "access/account_name.hpp"
 #include "broker/broker.hpp"
 #include "broker/schema_log.hpp"
 #include "gateway/core/client_permissions.hpp"

@@ -135,7 +135,8 @@ void broker_session::announce_departure(const session_channel& c, const channel_
 
 void broker_session::describe(client_report& to, std::int64_t passed) {
   to.user = user_;
-  to.auth_backend = rights_backend(external_.get());
+  if (external_) to.auth_backend = external_->spec().backend;
+  to.uses_registry = uses_registry(external_.get());
   to.vhost = vhost_->name();
   to.mechanism = mechanism_;
   to.properties = properties_;

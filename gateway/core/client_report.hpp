@@ -94,7 +94,8 @@ struct client_report {
   std::string client_id{};              // empty if the protocol has none
   std::vector<session_report> sessions{};
   socket_report socket{};
-  std::string auth_backend{};  // such as "ldap"; empty if the user has the rights of a local user
+  std::string auth_backend = "internal";  // the back end that authenticated the user
+  bool uses_registry = true;              // The user has the rights of the local user of its name.
 };
 
 }  // namespace posthorn

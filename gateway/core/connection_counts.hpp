@@ -61,7 +61,7 @@ public:
   std::optional<refusal> enter(std::string_view vhost, const vhost_limits& of_vhost, const user& who) {
     return enter(vhost, of_vhost, who, who.name);
   }
-  // The same under the user's `account_name` (access/identity.hpp), which `leave` then takes.
+  // The same under the user's `account_name` (access/account_name.hpp), which `leave` then takes.
   std::optional<refusal> enter(std::string_view vhost, const vhost_limits& of_vhost, const user& who,
                                std::string_view account) {
     const std::lock_guard guard{mutex_};
