@@ -24,3 +24,8 @@ struct Line {
 # bookings.cpp
 struct Effect { run @0 :UInt32; what @1 :Text; }
 struct Caller { handle @0 :Text; to @1 :Text; correlation @2 :Text; count @3 :UInt32; }
+
+# diaries.cpp
+struct Words { text @0 :Text; }
+struct Failure { text @0 :Text; aborts @1 :Bool; }
+struct Diary { state @0 :Text; index @1 :Text; map @2 :Text; reminder @3 :Text; event @4 :Text; reply @5 :Text; }

@@ -9,6 +9,7 @@
 //
 // With LEDGER_NOTES=N, the node has only the kind "note", in N shards. It has a query and an index, and the number 0 forgets it.
 // With LEDGER_BOOKINGS=N, it has only the service of bookings.cpp, in N shards.
+// With LEDGER_DIARIES=1, it has only that of diaries.cpp.
 #include "broker/actor_registry.hpp"
 #include "broker/broker.hpp"
 #include "node/daemon.hpp"
@@ -16,6 +17,7 @@
 #include "posthorn/lease.hpp"
 #include "posthorn/service.hpp"
 #include "tests/ledger_node/bookings.hpp"
+#include "tests/ledger_node/diaries.hpp"
 #include "tests/ledger_node/ledger.capnp.h"
 
 #include <cstdlib>
@@ -137,6 +139,8 @@ posthorn::result<void> add_kinds(posthorn::broker& node) {
     return node.context().actors->add(
         booking_service(shards, number_in_environment("LEDGER_RELEASE")).kinds().value());
   }
+  if (number_in_environment("LEDGER_DIARIES") != 0)
+    return node.context().actors->add(diary_service().kinds().value());
   if (std::getenv("LEDGER_NOTES") != nullptr) {
     const auto shards = number_in_environment("LEDGER_NOTES");
     return node.context().actors->add({shards == 0 ? notes().kind() : notes().shards(shards).kind()});
