@@ -31,7 +31,7 @@ persist = static_library('persist',
   'replicas/kept_content.cpp', 'replicas/missing_spans.cpp', 'tables/stream_spans.cpp',
   'segments/segment_files.cpp', 'segments/segment_output.cpp', 'segments/segment_record.cpp', 'segments/segment_scan.cpp',
   'segments/segment_table.cpp', 'segments/segment_writer.cpp', 'segments/topic_mailboxes.cpp', 'store_partitions.cpp',
-  'replicas/partition_salvage.cpp', 'tools/segment_backup.cpp', 'store_actors.cpp', 'tables/actor_encryption.cpp',
+  'replicas/partition_salvage.cpp', 'tools/segment_backup.cpp', 'tables/stored_keys.cpp', 'store_actors.cpp', 'tables/actor_encryption.cpp',
   include_directories: root_inc, dependencies: [mailbox_dep, persist_schema_dep, lmdb_dep, xxhash_dep],
   cpp_pch: core_pch)
 persist_dep = declare_dependency(link_with: persist, include_directories: root_inc,

@@ -9,6 +9,7 @@
 #include "persist/store/store_rebuild.hpp"
 #include "persist/tables/actor_encryption.hpp"
 #include "persist/tables/message_record.hpp"
+#include "persist/tables/stored_keys.hpp"
 
 #include <sys/statvfs.h>
 
@@ -62,6 +63,9 @@ result<std::unique_ptr<store>> store::open(const store_settings& settings) {
   const auto checked =
       check_or_rebuild(directory, is_check_requested(directory) ? UINT64_MAX : settings.read_at_start_max);
   if (!checked) return checked.error();
+  if (settings.keys) {
+    if (auto r = load_stored_keys(directory, *settings.keys); !r) return with_remedy(r.error(), directory);
+  }
 
   std::unique_ptr<store> made{new store{std::move(*lock), settings}};
   wait_for_room_in_lock_file();

@@ -12,6 +12,7 @@
 // what a start has left out; store_partitions.cpp has the segments of partitions.
 #pragma once
 
+#include "base/key_ring.hpp"
 #include "base/result.hpp"
 #include "mailbox/message/ids.hpp"
 #include "mailbox/queue/mailbox.hpp"
@@ -67,6 +68,8 @@ struct store_settings {
   std::optional<std::uint64_t> log_size{};
   // If the messages take more bytes than this, `recover` leaves those of queues unread.
   std::uint64_t read_at_start_max = UINT64_MAX;
+  // Has the master keys, and gets the store's other keys. If it is null, the store opens without any key.
+  std::shared_ptr<key_ring> keys{};
 };
 
 struct store_space {
@@ -155,6 +158,7 @@ public:
 
   // The mailboxes of journal groups: persist/replicas/replicas.hpp.
   [[nodiscard]] posthorn::replicas& replicas() const noexcept { return *replicas_; }
+  [[nodiscard]] key_ring& keys() const noexcept { return *keys_; }
 
   // Partitions are read through persist/segments/segment_reader.hpp, which uses this.
   [[nodiscard]] result<partition_view> view_partition(mailbox_id mailbox, bool with_records) const;
@@ -259,6 +263,7 @@ private:
 
   directory_lock lock_;
   store_settings settings_;
+  std::shared_ptr<key_ring> keys_ = settings_.keys ? settings_.keys : std::make_shared<key_ring>();
   environment_ptr environment_;
   store_room room_;
   store_tables tables_;
