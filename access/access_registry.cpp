@@ -289,6 +289,21 @@ result<access_answer> access_registry::apply(const forget_vhost& c, touched& out
   return access_answer::removed;
 }
 
+// A virtual host that is being deleted is included, because a restart still has to unwrap its key.
+result<access_answer> access_registry::apply(const edit_keys& c, touched& out) {
+  if (c.vhost && !find_vhost(*c.vhost)) return no_vhost_named(*c.vhost);
+  for (const auto& present : c.vhost ? std::vector{find_vhost(*c.vhost)} : vhosts()) {
+    auto key = c.edit(present->key ? &*present->key : nullptr);
+    if (!key) return key.error();
+    if (present->key == *key) continue;
+    auto next = *present;
+    next.key = std::move(*key);
+    vhosts_.set(present->what.name, std::make_shared<const vhost_entry>(std::move(next)));
+    out.insert(record_name(record_kind::vhost, present->what.name));
+  }
+  return access_answer::changed;
+}
+
 result<access_answer> access_registry::apply(const put_policy& c, touched& out) {
   if (const auto fault = fault_of("policy", c.value.name)) return *fault;
   bool had = false;

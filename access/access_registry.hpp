@@ -24,12 +24,14 @@
 #include "access/shard_rule.hpp"
 #include "access/user_accounts.hpp"
 #include "base/persistent_map.hpp"
+#include "base/wrapped_key.hpp"
 #include "mailbox/message/ids.hpp"
 
 #include <boost/json/array.hpp>
 #include <boost/json/value.hpp>
 
 #include <cstdint>
+#include <functional>
 #include <map>
 #include <memory>
 #include <optional>
@@ -167,13 +169,18 @@ struct put_shard_rules {
 struct forget_kinds {
   node_number home{};
 };
+// Replaces the wrapped keys of virtual hosts: broker/vhost_keys.hpp.
+struct edit_keys {
+  std::function<result<wrapped_key>(const wrapped_key* present)> edit;  // gets null if there is none yet
+  std::optional<std::string> vhost{};                                   // nullopt: all of them
+};
 
 using access_command =
     std::variant<put_user, remove_user, put_permissions, remove_permissions, put_topic_permissions,
                  remove_topic_permissions, forget_exchange, put_vhost, close_vhost, forget_vhost, put_policy,
                  remove_policy, put_vhost_limit, put_user_limit, put_parameter, import_definitions,
                  keep_unread, begin_passes, end_passes, claim_kind, forget_kinds, claim_kinds,
-                 put_shard_rules>;
+                 put_shard_rules, edit_keys>;
 
 // A command that succeeds has made, changed or removed something.
 enum class access_answer : std::uint8_t { created, changed, removed };
@@ -188,6 +195,9 @@ struct vhost_entry {
   boost::json::array parameters;               // of links, and of components that mean nothing here
   bool closing = false;                        // it is being deleted
   std::shared_ptr<const vhost_links> links{};  // The active ones. Null until the first is set.
+  std::optional<wrapped_key> key{};            // Only the record has it, and no export.
+
+  [[nodiscard]] bool is_encrypted() const noexcept { return key && key->is_active(); }
 };
 using vhost_entry_ptr = std::shared_ptr<const vhost_entry>;
 
@@ -291,6 +301,7 @@ private:
   result<access_answer> apply(const forget_kinds& c, touched& out);
   result<access_answer> apply(const claim_kinds& c, touched& out);
   result<access_answer> apply(const put_shard_rules& c, touched& out);
+  result<access_answer> apply(const edit_keys& c, touched& out);
   void add_placements(const group_record& group);
   void remove_placements(const group_record& group);
   void end_passes_of(const std::string& user, touched& out);

@@ -65,6 +65,15 @@ json::object taken_text(json::object& from, std::string_view key) {
   return parsed && parsed->is_object() ? std::move(parsed->get_object()) : json::object{};
 }
 
+result<std::optional<wrapped_key>> take_wrapped_key(json::object& from) {
+  const auto* value = from.if_contains(wrapped_key::field);
+  if (value == nullptr) return std::optional<wrapped_key>{};
+  const auto key = wrapped_key::of_text(value->is_string() ? std::string_view{value->get_string()} : "");
+  if (!key) return key.error();
+  from.erase(wrapped_key::field);
+  return std::optional{*key};
+}
+
 result<persistent_map<shard_rule>> shard_rules_in(const json::object& all) {
   persistent_map<shard_rule> out;
   try {
@@ -162,6 +171,7 @@ std::optional<std::string> access_registry::record(std::string_view name) const 
   const auto rest = name.substr(1);
   bool is_closing = false;
   std::shared_ptr<const vhost_links> links;
+  std::optional<wrapped_key> wrapped;
   if (name.front() == record_kind::user) {
     export_user(rest, content);
     if (content.users.empty()) return std::nullopt;
@@ -171,6 +181,7 @@ std::optional<std::string> access_registry::record(std::string_view name) const 
     export_vhost(*entry, content);
     is_closing = entry->closing;
     links = entry->links;
+    wrapped = entry->key;
   } else {
     content.global_parameters = global_parameters_;
   }
@@ -183,6 +194,7 @@ std::optional<std::string> access_registry::record(std::string_view name) const 
   }
   for (const auto& key : unsaid) out.erase(key);
   if (is_closing) out.emplace(closing_key, true);
+  if (wrapped) out.emplace(wrapped_key::field, wrapped->text());
   if (links) out.emplace(links_key, json_text(links_record(*links)));
   if (name.front() == record_kind::node && !unread_->empty()) out.emplace(unread_key, json_text(*unread_));
   if (name.front() == record_kind::node && !passes_->key().empty()) out.emplace(passes_key, passes_->text());
@@ -244,6 +256,8 @@ result<void> access_registry::restore(std::string_view name, std::string_view te
   const auto homes = taken_text(fields, kinds_key);
   const auto shards = taken_text(fields, shards_key);
   const auto links = taken_text(fields, links_key);
+  const auto wrapped = take_wrapped_key(fields);
+  if (!wrapped) return damaged(wrapped.error().text);
   auto content = definitions_in(fields);
   put_back_later(content, definitions_in(later));
   if (!content.report.left_out.empty()) return damaged(content.report.left_out.front());
@@ -254,6 +268,7 @@ result<void> access_registry::restore(std::string_view name, std::string_view te
       entry.what = vhost;
       entry.parameters = content.parameters;
       entry.closing = is_closing;
+      entry.key = *wrapped;
       if (const auto read = restore_links(entry, links); !read) return damaged(read.error().text);
       for (const auto& p : content.policies) entry.policies.of(p.kind).set(p.value);
       vhosts_.set(vhost.name, std::make_shared<const vhost_entry>(std::move(entry)));
