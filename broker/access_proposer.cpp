@@ -4,6 +4,7 @@
 #include "base/fault_injection.hpp"
 #include "broker/broker_events.hpp"
 #include "broker/schema_log.hpp"
+#include "broker/vhost_keys.hpp"
 
 #include <utility>
 #include <variant>
@@ -104,6 +105,7 @@ std::vector<access_record> access_proposer::try_waiting() {
                   : node_.members_support_links()
                       ? apply_wholly(next, without_amqp10_shovels(command), touched)
                       : apply_without_links(next, command, touched);
+    encrypt_new_vhosts(next, touched, node_.store.keys());
     // If the next request made the same name anew, the records would not show that anything was deleted.
     if (std::holds_alternative<close_vhost>(command) || std::holds_alternative<remove_user>(command)) break;
   }

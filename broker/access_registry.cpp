@@ -8,6 +8,7 @@
 #include "broker/queues/vhost.hpp"
 #include "broker/quota_registry.hpp"
 #include "broker/snapshot_owner.hpp"
+#include "broker/vhost_keys.hpp"
 
 #include <chrono>
 #include <map>
@@ -139,6 +140,7 @@ private:
   void change(access_request request) {
     auto& a = step_->requests.emplace_back(asked{std::move(request), access_answer::changed, false});
     a.outcome = step_->next.on(a.request.command, step_->touched);
+    encrypt_new_vhosts(step_->next, step_->touched, node_.store.keys());
     a.is_deletion = a.outcome.has_value() && std::holds_alternative<close_vhost>(a.request.command);
   }
 
@@ -161,6 +163,8 @@ private:
     }
     const auto& before = step.before;
     const auto& after = step.after;
+    if (const auto followed = follow_keys(*after, step.touched, node_.store.keys()); !followed)
+      node_.on_fatal(followed.error().text);
     // A virtual host works before anyone can find it, and nobody finds one that is being deleted.
     each_vhost(step.touched, [&](const std::string& name) {
       const auto had = before->find_vhost(name), has = after->find_vhost(name);

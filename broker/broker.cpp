@@ -6,6 +6,7 @@
 #include "actors/simulation.hpp"
 #include "actors/supervisor.hpp"
 #include "base/allocator.hpp"
+#include "base/master_keys.hpp"
 #include "base/memory.hpp"
 #include "base/processors.hpp"
 #include "base/readable_text.hpp"
@@ -29,6 +30,7 @@
 #include "broker/queues/queue_port.hpp"
 #include "broker/queues/unread_queues.hpp"
 #include "broker/quota_registry.hpp"
+#include "broker/vhost_keys.hpp"
 #include "persist/lmdb/damage_remedy.hpp"
 #include "persist/lmdb/file_system.hpp"
 #include "persist/replicas/replica_writer.hpp"
@@ -168,6 +170,9 @@ result<std::unique_ptr<broker>> broker::start(broker_settings settings) {
   if (auto known = make_own_types_known(); !known) return known.error();
   if (auto checked = check_otlp_settings(settings.otlp); !checked) return checked.error();
   std::unique_ptr<broker> made{new broker{std::move(settings)}};
+  auto keys = open_key_ring(made->settings_.keys);
+  if (!keys) return keys.error();
+  made->keys_ = std::move(*keys);
   if (auto opened = made->open_store(); !opened) return opened.error();
   auto recovered = made->store_->recover();
   if (!recovered) return recovered.error();
@@ -217,7 +222,7 @@ result<void> broker::open_store() {
   }
   auto opened = store::open({s.data_directory, s.map_size, !s.faults.skip_fsync, std::move(at_point),
                              read_ahead_max, std::move(on_progress), std::nullopt,
-                             s.simulated == nullptr ? s.read_at_start_max : UINT64_MAX});
+                             s.simulated == nullptr ? s.read_at_start_max : UINT64_MAX, keys_});
   if (!opened) return opened.error();
   store_ = std::move(*opened);
   // The copy of a member's store has no such file.
@@ -234,6 +239,14 @@ result<void> broker::open_store() {
             "prefer a local disk");
   }
   return {};
+}
+
+result<void> broker::reload_keys(const key_sources& from, const std::atomic<bool>* is_cancelled) {
+  auto masters = read_master_keys(from, is_cancelled);
+  if (!masters) return masters.error();
+  if (!keys_->has_keys() && masters->empty() != keys_->masters()->empty())
+    return refused("adding the first key, or removing the last one, needs a restart");
+  return keys_->set_masters(std::move(*masters));
 }
 
 // Makes what all actors share, before the first of them starts.

@@ -139,6 +139,9 @@ public:
   // Called on any thread.
   void on_eviction(std::function<void(const eviction&)> listener);
 
+  // Reads the master keys again, and blocks until then. If a key that is in use is missing, nothing changes.
+  result<void> reload_keys(const key_sources& from, const std::atomic<bool>* is_cancelled = nullptr);
+
   // Whether publishers have to wait, and why.
   [[nodiscard]] resource_alarms& alarms() noexcept { return alarms_; }
   // Bytes that the process may take before they have to; 0: any number.
@@ -191,6 +194,7 @@ private:
   [[nodiscard]] const node_context& shared() const noexcept;
 
   broker_settings settings_;
+  std::shared_ptr<key_ring> keys_;
   std::unique_ptr<store> store_;
   std::unique_ptr<runtime> runtime_;
   using vhost_map = persistent_map<std::shared_ptr<vhost_port>>;

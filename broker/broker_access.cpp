@@ -7,6 +7,7 @@
 #include "broker/password_checker.hpp"
 #include "broker/quota_registry.hpp"
 #include "broker/schema_log.hpp"
+#include "broker/vhost_keys.hpp"
 
 namespace posthorn {
 
@@ -100,10 +101,15 @@ result<access_registry> broker::first_access(const recovered_store& recovered) {
   if (settings_.others) {
     if (auto claimed = claim_stored_kinds(context(), out, touched); !claimed) return claimed.error();
   }
+  // Other members get their keys from the cluster.
+  if (!settings_.others || (recovered.access.empty() && context().number == node_number{})) {
+    if (auto encrypted = encrypt_all_vhosts(out, touched, *keys_); !encrypted) return encrypted.error();
+  }
   if (touched.empty()) return out;
   std::vector<access_record> records;
   for (const auto& name : touched) records.push_back({name, out.record(name)});
   if (auto written = store_->commit({.access = records}); !written) return written.error();
+  if (auto followed = follow_keys(out, touched, *keys_); !followed) return followed.error();
   return out;
 }
 

@@ -9,6 +9,7 @@
 #include "broker/queues/queue.hpp"
 #include "broker/queues/working_port.hpp"
 #include "broker/quota_registry.hpp"
+#include "broker/vhost_keys.hpp"
 #include "persist/replicas/replica_writer.hpp"
 
 #include <algorithm>
@@ -250,6 +251,7 @@ std::string broker::metrics() const {
   add_led_shards(*shared().actors, out);
   shared().quotas->add_metrics(out);
   load().add_metrics(out);
+  add_key_metrics(shared(), out);
   auth_chain_->add_metrics(out);
   if (const auto* exporter = shared().exporter) exporter->add_metrics(out);
   const auto s = store_->space(false);

@@ -13,6 +13,7 @@
 #include "broker/queues/vhost.hpp"
 #include "broker/queues/working_port.hpp"
 #include "broker/quota_registry.hpp"
+#include "broker/vhost_keys.hpp"
 #include "persist/lmdb/lock_file.hpp"
 #include "persist/replicas/replica_writer.hpp"
 
@@ -128,6 +129,7 @@ std::vector<problem> broker::problems() const {
   auth_chain_->find_problems(out);
   if (node.others != nullptr) node.others->find_stalled_outboxes(node, out);
   find_ending_certificate(node, out);
+  find_key_problems(node, out);
   std::stable_sort(out.begin(), out.end(),
                    [](const problem& a, const problem& b) { return a.what < b.what; });
   return out;

@@ -2,6 +2,7 @@
 #pragma once
 
 #include "access/password.hpp"
+#include "base/key_sources.hpp"
 #include "base/result.hpp"
 #include "broker/fault_plan.hpp"
 #include "broker/log_severity.hpp"
@@ -77,6 +78,7 @@ struct broker_settings {
   otlp_settings otlp{};  // the export of spans; off by default
   // Logins by OAuth 2 and LDAP (broker/auth/auth_settings.hpp). If null, the node has only its own users.
   std::shared_ptr<const auth_settings> auth{};
+  key_sources keys{};  // With a master key, the node encrypts what it stores: docs/encryption.md.
 };
 
 }  // namespace posthorn

@@ -20,6 +20,7 @@ namespace posthorn {
 
 class gateway_links;
 class mailbox_logic;
+struct member_keys;
 struct node_context;
 struct problem;
 struct recovered_store;
@@ -62,6 +63,8 @@ public:
   // Null if gateways cannot reach each other.
   [[nodiscard]] virtual gateway_links* gateways() noexcept { return nullptr; }
   [[nodiscard]] virtual gateway_links* kafka_gateways() noexcept { return nullptr; }
+  // Appends what each other member has reported about its keys.
+  virtual void list_keys(std::vector<member_keys>&) const {}
 };
 
 }  // namespace posthorn

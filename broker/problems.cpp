@@ -48,6 +48,7 @@ std::string_view to_string(problem_kind what) noexcept {
     case problem_kind::link: return "link";
     case problem_kind::partition: return "partition";
     case problem_kind::auth_backend: return "auth_backend";
+    case problem_kind::encryption: return "encryption";
   }
   return "unknown";
 }
@@ -78,6 +79,7 @@ std::string remedy_of(const problem& which) {
     case problem_kind::disk: return "posthorn alarms list";
     case problem_kind::quota: return "posthorn limits list";
     case problem_kind::link: return "posthorn links";
+    case problem_kind::encryption: return "posthorn keys list";
     case problem_kind::auth_backend: return "check the provider, and the settings in auth." + which.path;
     case problem_kind::partition:
       return "give a stopped feed a dead letter exchange (`posthorn topics add-feed --help`); restore a "

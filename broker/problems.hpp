@@ -47,6 +47,7 @@ enum class problem_kind : std::uint8_t {
   link,              // a shovel or a federation link is down or blocked
   partition,         // a partition of a Kafka topic is damaged, or one of its feeds has stopped
   auth_backend,      // an OAuth 2 provider or an LDAP server cannot be used
+  encryption,        // the node has a master key, but its cluster does not encrypt yet
 };
 inline constexpr std::array all_problem_kinds{
     problem_kind::journal,       problem_kind::memory,         problem_kind::disk,
@@ -56,7 +57,8 @@ inline constexpr std::array all_problem_kinds{
     problem_kind::nobody_takes,  problem_kind::stuck,          problem_kind::filling,
     problem_kind::growing,       problem_kind::outbox,         problem_kind::dead_letters,
     problem_kind::certificate,   problem_kind::poison_message, problem_kind::workflow_stopped,
-    problem_kind::link,          problem_kind::partition,      problem_kind::auth_backend};
+    problem_kind::link,          problem_kind::partition,      problem_kind::auth_backend,
+    problem_kind::encryption};
 // Returns the enumerator's name, such as "given_up".
 [[nodiscard]] std::string_view to_string(problem_kind) noexcept;
 
