@@ -2,6 +2,7 @@
 
 #include "access/access_record.hpp"
 #include "base/exception_text.hpp"
+#include "base/master_keys.hpp"
 #include "broker/actor_registry.hpp"
 #include "broker/broker.hpp"
 #include "broker/connection_failures.hpp"
@@ -18,6 +19,7 @@
 #include "cluster/queues/outbox.hpp"
 #include "cluster/queues/remote_queues.hpp"
 #include "cluster/recovery/recoveries.hpp"
+#include "cluster/schema/key_reports.hpp"
 #include "cluster/schema/shared_schema.hpp"
 #include "cluster/standby/promotion.hpp"
 #include "cluster/standby/standby_watch.hpp"
@@ -187,6 +189,7 @@ public:
   }
   [[nodiscard]] gateway_links* gateways() noexcept override { return gateways_.get(); }
   [[nodiscard]] gateway_links* kafka_gateways() noexcept override { return kafka_gateways_.get(); }
+  void list_keys(std::vector<member_keys>& out) const override { key_reports_->list(out); }
 
 private:
   [[nodiscard]] cluster_outline outline() const {
@@ -215,7 +218,7 @@ private:
     links_->listen_to_failures(
         {.on_exception = [&node](const std::string& line) { report_contained_exception(node, line); },
          .on_work_lost = [this] { on_work_lost(); }});
-    schema_ = shared_schema::make(*links_, log_, settings_);
+    schema_ = shared_schema::make(*links_, log_, settings_, &node.store.keys());
     queues_ = std::make_unique<remote_queues>(node, *links_, *schema_);
     const auto writer = around_->start_writer(*directory, *links_, log_, node.on_fatal);
     schema_group::parts with{.network = *links_,
@@ -227,13 +230,15 @@ private:
                              .log = log_,
                              .on_member = [this](const result<void>& how) { is_member_.set_value(how); },
                              .on_removed = [this] { on_removed(); },
-                             .on_fatal = node.on_fatal};
+                             .on_fatal = node.on_fatal,
+                             .master_keys = node.store.keys().masters()->ids()};
     group_ = std::make_unique<schema_replica>(std::move(with), writer, around_->draw_seed());
     schema_->use(*group_, [this](node_number other) { return groups_->hears(other); });
     address_ = links_->self().address;
     gateways_ = std::make_unique<gateway_relay>(*links_, topic::gateways, [this] { return outline(); });
     kafka_gateways_ = std::make_unique<gateway_relay>(*links_, topic::kafka, [this] { return outline(); });
     clocks_ = std::make_unique<clock_watch>(*links_, *group_, node.clock, log_);
+    key_reports_ = std::make_unique<key_reports>(node, *links_, *group_);
     replicas_ = make_replica_store(node, *links_, around_->store_limits());
     auto limits = around_->limits();
     limits.defect = node.faults.in_cluster;
@@ -309,6 +314,7 @@ private:
     adoptions_->attach(running);
     schema_->attach(running, [this] { end_waiting(); });
     clocks_->serve();
+    key_reports_->serve();
     links_->serve();
     leads_->serve();
     groups_->serve();
@@ -394,6 +400,7 @@ private:
   std::unique_ptr<schema_replica> group_;
   std::unique_ptr<gateway_relay> gateways_, kafka_gateways_;
   std::unique_ptr<clock_watch> clocks_;
+  std::unique_ptr<key_reports> key_reports_;
   std::unique_ptr<replica_store> replicas_;
   std::unique_ptr<journal_groups> groups_;
   std::unique_ptr<discovery> discovery_;

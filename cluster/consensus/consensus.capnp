@@ -90,6 +90,7 @@ struct MemberStart {  # member_start
   keepsQueues @5 :Bool;
   protocol @6 :UInt16;
   standby @7 :Bool;
+  masterKeys @8 :List(UInt32);
 }
 
 struct ProposalBatch {  # proposal_batch

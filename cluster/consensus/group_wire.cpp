@@ -1,4 +1,5 @@
 #include "cluster/consensus/group_wire.hpp"
+#include "base/master_keys.hpp"
 
 #include <kj/exception.h>
 
@@ -150,9 +151,14 @@ void to_wire(const member_start& start, wire::MemberStart::Builder to) {
   to.setKeepsQueues(start.keeps_queues);
   to.setProtocol(start.protocol);
   to.setStandby(start.is_standby);
+  if (!start.master_keys.empty())
+    to.setMasterKeys(kj::arrayPtr(start.master_keys.data(), start.master_keys.size()));
 }
 
 member_start from_wire(wire::MemberStart::Reader from) {
+  require_on_wire(from.getMasterKeys().size() <= master_keys::count_max, "a node has too many master keys");
+  std::vector<std::uint32_t> masters;
+  for (const auto id : from.getMasterKeys()) masters.push_back(id);
   return {{from.getStore()},
           octets_from(from.getName()),
           octets_from(from.getAddress()),
@@ -160,7 +166,8 @@ member_start from_wire(wire::MemberStart::Reader from) {
           from.getRun(),
           from.getKeepsQueues(),
           from.getProtocol(),
-          from.getStandby()};
+          from.getStandby(),
+          std::move(masters)};
 }
 
 void to_wire(const proposal_batch& batch, wire::ProposalBatch::Builder to) {

@@ -1,5 +1,7 @@
 #include "cluster/consensus/leader_admission.hpp"
 
+#include "base/master_keys.hpp"
+
 #include <algorithm>
 
 namespace posthorn::cluster {
@@ -74,6 +76,9 @@ std::optional<std::string> leader_admission::admit(const request& asked, const v
   if (asked.start.protocol < at.protocol_min)
     return "all members of the cluster run a newer version (protocol " + std::to_string(at.protocol_min) +
            ") than this node (protocol " + std::to_string(asked.start.protocol) + "): upgrade this node";
+  if (const auto& has = asked.start.master_keys;
+      at.master_key && std::count(has.begin(), has.end(), *at.master_key) == 0)
+    return missing_master_key("the cluster", *at.master_key, has).text;
   if (auto why = standby_obstacle(asked.start, at.table)) return why;
   auto next = at.group.replicas();
   if (const auto* namesake = at.table.find(asked.start.name)) {

@@ -9,7 +9,7 @@ namespace posthorn::cluster {
 
 // Incremented with each new kind of entry or frame. A new kind is used only once the roster shows that all
 // members support it.
-inline constexpr std::uint16_t member_protocol = 10;
+inline constexpr std::uint16_t member_protocol = 11;
 // Members know standbys from this version on.
 inline constexpr std::uint16_t standby_protocol = 3;
 
@@ -45,6 +45,7 @@ struct member_start {
   bool keeps_queues = true;
   std::uint16_t protocol = member_protocol;
   bool is_standby = false;
+  std::vector<std::uint32_t> master_keys{};  // the ids of those that it has at its start
 };
 
 struct start_refused {

@@ -73,6 +73,8 @@ public:
   virtual void on_removed(std::uint64_t index, node_number who, std::optional<node_number> successor) = 0;
   // The member protocol that the state depends on. The leader admits no node that has an older one.
   [[nodiscard]] virtual std::uint16_t protocol() const noexcept { return 0; }
+  // The id of the master key that a new member must have; nullopt if the cluster is not encrypted.
+  [[nodiscard]] virtual std::optional<std::uint32_t> master_key() const { return std::nullopt; }
   [[nodiscard]] virtual std::string snapshot() const = 0;
   virtual result<void> restore(std::uint64_t index, std::string_view snapshot) = 0;
 
@@ -113,6 +115,7 @@ public:
     std::function<void()> on_removed;
     // Called when the log cannot be trusted. It ends the process.
     std::function<void(const std::string&)> on_fatal;
+    std::vector<std::uint32_t> master_keys{};  // the ids of this node's
   };
 
   schema_group() = default;

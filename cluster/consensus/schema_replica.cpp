@@ -34,9 +34,9 @@ schema_replica::schema_replica(parts with, directory_writer writer, std::uint64_
       write_(std::move(writer)),
       settings_(settings),
       random_(seed),
-      self_{with_.self.store,       with_.self.name,          with_.self.address,
-            with_.self.incarnation, next_random(random_),     with_.settings.keeps_queues,
-            member_protocol,        with_.settings.is_standby},
+      self_{with_.self.store,       with_.self.name,           with_.self.address,
+            with_.self.incarnation, next_random(random_),      with_.settings.keeps_queues,
+            member_protocol,        with_.settings.is_standby, with_.master_keys},
       standing_(with_.directory->as_opened()),
       desk_(with_.settings.down_after),
       proposals_(self_.store, self_.run, settings.batch_size) {

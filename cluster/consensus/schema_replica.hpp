@@ -112,7 +112,7 @@ private:
   void carry_out(consensus& raft);
   [[nodiscard]] bool has_started() const noexcept;
   [[nodiscard]] leader_admission::view view_of(consensus& raft) {
-    return {raft, table_, peers_, now(), with_.machine.protocol()};
+    return {raft, table_, peers_, now(), with_.machine.protocol(), with_.machine.master_key()};
   }
   [[nodiscard]] time now() const { return with_.network.now(); }
 

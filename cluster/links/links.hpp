@@ -52,7 +52,8 @@ enum class topic : std::uint8_t {
   clocks = 20,
   crashes = 37,
   gateways = 44,
-  kafka = 46
+  kafka = 46,
+  keys = 48
 };
 
 // Topics that are not bulk use the connection for small frames.

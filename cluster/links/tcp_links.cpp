@@ -34,7 +34,7 @@ std::size_t lane_of(topic which) { return is_bulk(which) ? bulk_lane : small_lan
 // The sender repeats the frames of these topics, or its request times out, so the receiver may skip one.
 bool tolerates_loss(topic which) {
   return which == topic::status || which == topic::management || which == topic::groups ||
-         which == topic::copies || which == topic::standby || which == topic::clocks;
+         which == topic::copies || which == topic::standby || which == topic::clocks || which == topic::keys;
 }
 
 std::uint64_t draw_process() {

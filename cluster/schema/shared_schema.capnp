@@ -183,3 +183,11 @@ struct SharedHistory {  # node -> all others, no answer. Each envelope of the fr
   vhost @0 :Data;
   exchanges @1 :List(Data);
 }
+
+struct KeyReport {  # member_keys. It has only the ids of keys: cluster/schema/key_reports.hpp.
+  masters @0 :List(UInt32);
+  stored @1 :Bool;  # The sender's store has a key for "/", with the following id.
+  root @2 :UInt32;
+  master @3 :UInt32;
+  generation @4 :UInt32;
+}

@@ -1,6 +1,7 @@
 #include "cluster/schema/shared_schema.hpp"
 
 #include "access/access_record.hpp"
+#include "base/master_keys.hpp"
 #include "broker/broker.hpp"
 #include "broker/schema_log.hpp"
 #include "cluster/schema/lease_keeper.hpp"
@@ -120,8 +121,9 @@ struct open_change {
 
 class running_schema final : public shared_schema, private schema_log {
 public:
-  running_schema(links& network, logger log, const cluster_settings& settings)
+  running_schema(links& network, logger log, const cluster_settings& settings, const key_ring* keys)
       : network_{network},
+        keys_{keys},
         log_{std::move(log)},
         groups_per_node_{settings.groups_per_node},
         listed_count_{listed_count_of(settings)},
@@ -283,6 +285,14 @@ public:
   }
 
   std::uint16_t protocol() const noexcept override { return protocol_; }
+  std::optional<std::uint32_t> master_key() const override {
+    if (const auto entry = truth_.find_vhost(default_key_vhost))
+      return entry->key ? std::optional{entry->key->id().master} : std::nullopt;
+    // The founder admits members before it has proposed its records.
+    if (keys_ == nullptr || keys_->masters()->empty()) return std::nullopt;
+    const auto own = keys_->current(default_key_vhost);
+    return own ? own->id.master : keys_->masters()->ids().front();
+  }
   std::string snapshot() const override { return encode_schema(truth_); }
 
   // The snapshot has its own index: the group's may be that of an entry which no schema sees, and no node would ever reach it.
@@ -653,6 +663,7 @@ private:
   }
 
   links& network_;
+  const key_ring* keys_;
   logger log_;
   const unsigned groups_per_node_;
   const std::size_t listed_count_;
@@ -700,8 +711,8 @@ private:
 }  // namespace
 
 std::unique_ptr<shared_schema> shared_schema::make(links& network, logger log,
-                                                   const cluster_settings& settings) {
-  return std::make_unique<running_schema>(network, std::move(log), settings);
+                                                   const cluster_settings& settings, const key_ring* keys) {
+  return std::make_unique<running_schema>(network, std::move(log), settings, keys);
 }
 
 }  // namespace posthorn::cluster

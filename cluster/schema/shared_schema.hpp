@@ -17,6 +17,7 @@
 namespace posthorn {
 
 class broker;
+class key_ring;
 class schema_log;
 
 namespace cluster {
@@ -27,7 +28,8 @@ struct succession_change;
 class shared_schema : public state_machine {
 public:
   // Call `make` and `use` before the cluster thread starts.
-  static std::unique_ptr<shared_schema> make(links& network, logger log, const cluster_settings& settings);
+  static std::unique_ptr<shared_schema> make(links& network, logger log, const cluster_settings& settings,
+                                             const key_ring* keys = nullptr);
   // No change waits for a node for which `is_heard` returns false.
   virtual void use(schema_group& group, std::function<bool(node_number)> is_heard) = 0;
 
