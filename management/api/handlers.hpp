@@ -174,6 +174,11 @@ void list_death_reasons(const call& asked, const responder& answer);
 response list_actor_names(const call& asked);
 response show_actor_state(const call& asked);
 
+// keys.cpp
+response list_keys(const call& asked);
+void rotate_key(const call& asked, const responder& answer);
+void rewrap_keys(const call& asked, const responder& answer);
+
 // alarms.cpp
 response list_alarms(const call& asked);
 response raise_alarm(const call& asked);

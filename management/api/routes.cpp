@@ -18,7 +18,7 @@ namespace {
 
 using enum who_may;
 
-// Paths and JSON are those of RabbitMQ's management API; /api/actors, /api/alarms, /api/delayed,
+// Paths and JSON are those of RabbitMQ's management API; /api/actors, /api/alarms, /api/delayed, /api/keys,
 // /api/links, /api/problems, /api/topics, /api/consumer-groups, /api/workflows, /actors and /healthz are Posthorn's own.
 // A GET of the same path shows what a PUT made. A PUT is answered when the change is durable and holds: 201, or 204 when there
 // was one before. Errors: 400 wrong, and why; 401 not allowed; 404 there is none; 503 not just now.
@@ -209,6 +209,10 @@ constexpr route table[] = {
   {"GET",    "/actors/openapi.json",               applications,         show_openapi,       answered::described},
   {"POST",   "/actors/{kind}/{id}/{message}",      applications,         call_actor,         answered::actor_leader},
   {"GET",    "/actors/{kind}/{id}/replies/{key}",  applications,         show_actor_reply,   answered::actor_leader},
+
+  {"GET",    "/api/keys",                          administrators,       list_keys},
+  {"POST",   "/api/keys/rewrap",                   administrators,       rewrap_keys,        body_rule::none},
+  {"POST",   "/api/keys/{vhost}/rotate",           vhost_administrators, rotate_key,         body_rule::none},
 
   {"GET",    "/api/alarms",                        operators,            list_alarms},
   {"POST",   "/api/alarms/{alarm+}/raise",         operators,            raise_alarm,        body_rule::none},

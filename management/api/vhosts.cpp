@@ -31,6 +31,7 @@ json::object shown(const vhost_entry& entry, const call& asked) {
       {"tags", list_of(v.tags)},
       {"tracing", asked.node.administration.is_traced(v.name)},
       {"protected_from_deletion", v.is_protected},
+      {"encrypted", entry.is_encrypted()},
       {"cluster_state", {{text_of(asked.node.broker.node_name()), entry.closing ? "stopping" : "running"}}}};
   for (const auto& member : other_members(asked))
     out["cluster_state"].as_object()[member.name] = member.is_running ? "running" : "nodedown";

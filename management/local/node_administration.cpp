@@ -5,6 +5,7 @@
 #include "broker/queues/stateful_exchange.hpp"
 #include "broker/queues/vhost.hpp"
 #include "broker/queues/working_port.hpp"
+#include "broker/vhost_keys.hpp"
 #include "management/local/node_status.hpp"
 
 #include <algorithm>
@@ -62,6 +63,23 @@ std::uint64_t node_administration::used_quota(const std::string& vhost) const {
   broker* const running = broker_;
   const auto port = running == nullptr ? nullptr : running->find_vhost(vhost);
   return port == nullptr ? 0 : port->account->used();
+}
+
+void node_administration::list_keys(std::vector<member_keys>& out) const {
+  broker* const running = broker_;
+  if (running == nullptr) return;
+  out = keys_of_members(running->context());
+  out.front().node = running->node_name();
+}
+
+result<edit_keys> node_administration::plan_rotation(const std::string& vhost) const {
+  return key_rotation(vhost);
+}
+
+result<edit_keys> node_administration::plan_rewrap() const {
+  broker* const running = broker_;
+  if (running == nullptr) return not_yet();
+  return key_rewrapping(keys_of_members(running->context()), running->context().store.keys());
 }
 
 void node_administration::warn(const std::string& text) {

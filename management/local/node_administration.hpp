@@ -32,6 +32,9 @@ public:
   [[nodiscard]] bool is_traced(const std::string& vhost) const override;
   void trace(const std::string& vhost, bool is_on) override;
   [[nodiscard]] std::uint64_t used_quota(const std::string& vhost) const override;
+  void list_keys(std::vector<member_keys>& out) const override;
+  [[nodiscard]] result<edit_keys> plan_rotation(const std::string& vhost) const override;
+  [[nodiscard]] result<edit_keys> plan_rewrap() const override;
   void warn(const std::string& text) override;
   void record(const http::audit_entry& entry) override;
   void keep(std::string_view kind, std::string_view place, std::string_view reason,

@@ -16,6 +16,10 @@
 #include <string_view>
 #include <vector>
 
+namespace posthorn {
+struct member_keys;
+}  // namespace posthorn
+
 namespace posthorn::http {
 
 // Something that a file of definitions declares, and the broker does not.
@@ -46,6 +50,12 @@ public:
   virtual void trace(const std::string& /*vhost*/, bool /*is_on*/) {}
   // The messages of the virtual host take so many bytes of its quota, on all nodes.
   [[nodiscard]] virtual std::uint64_t used_quota(const std::string& /*vhost*/) const { return 0; }
+  // Encryption at rest: broker/vhost_keys.hpp. The last two return a command for `change`.
+  virtual void list_keys(std::vector<member_keys>&) const {}
+  [[nodiscard]] virtual result<edit_keys> plan_rotation(const std::string& /*vhost*/) const {
+    return refused("this node has no keys");
+  }
+  [[nodiscard]] virtual result<edit_keys> plan_rewrap() const { return refused("this node has no keys"); }
   // Writes a line to the node's log.
   virtual void warn(const std::string&) {}
   // Writes a line to the audit log.
