@@ -37,6 +37,7 @@ void add_top(CLI::App& app, command_context& context);
 void add_actors(CLI::App& app, command_context& context);
 void add_messages(CLI::App& app, command_context& context);
 void add_alarms(CLI::App& app, command_context& context);
+void add_keys(CLI::App& app, command_context& context);
 void add_cluster(CLI::App& app, command_context& context);
 void add_events(CLI::App& app, command_context& context);
 void add_declarations(CLI::App& app, command_context& context);

@@ -100,7 +100,7 @@ constexpr std::array<std::string_view, 11> most_used{"status", "top",   "list", 
 // Commands that belong together share a line, so that --help fits a screen.
 constexpr std::pair<std::string_view, std::string_view> shared_lines[] = {
     {"moves,bin", "Control message moves; undo actions from the trash"},
-    {"vhosts,limits", "Manage virtual hosts; set limits and quotas"},
+    {"vhosts,limits,keys", "Manage virtual hosts, quotas and encryption keys"},
     {"restore,verify,compact", "Restore, check or shrink a stopped node's store"},
     {"exchanges,bindings", "Manage exchanges and bindings"},
     {"topics,consumer-groups", "Manage Kafka topics, feeds and consumer groups"},
@@ -306,6 +306,7 @@ void add_commands(CLI::App& app, command_context& context) {
   add_trace(app, context);
   add_health(app, context);
   add_alarms(app, context);
+  add_keys(app, context);
   add_events(app, context);
   add_delayed(app, context);
   add_verify(app, context);
