@@ -30,6 +30,7 @@
 #include "node/exit_code.hpp"
 #include "node/first_definitions.hpp"
 #include "node/first_start.hpp"
+#include "node/key_reloader.hpp"
 #include "node/membership.hpp"
 #include "node/start_failure.hpp"
 #include "node/start_watch.hpp"
@@ -88,6 +89,7 @@ public:
   ~running_node() {
     outside_.stop();
     if (outside_thread_.joinable()) outside_thread_.join();
+    key_reloader_.stop();
     // After a start that has failed, the links still run, and have to end before those who listen to them.
     peers_.detach();
     amqp_.reset();
@@ -421,7 +423,11 @@ private:
     }
     if (!has_change) log_.write(log_level::info, "SIGHUP: no settings changed");
     reload_certificates(read->values);
-    if (!is_starting_ && !is_stopping_) membership_.reload_certificates();
+    if (is_starting_ || is_stopping_) return;
+    membership_.reload_certificates();
+    settings_.store_key_file = read->values.store_key_file;
+    settings_.store_key_command = read->values.store_key_command;
+    key_reloader_.reload(*broker_, key_sources_of(settings_));
   }
 
   // The files may be others behind the same names.
@@ -453,6 +459,7 @@ private:
   exit_code stop() {
     tell_service(log_, is_signalled_ ? "STOPPING=1\nSTATUS=stopping" : "RELOADING=1\nSTATUS=restarting");
     close_http();
+    key_reloader_.stop();
     const auto has_changed = membership_.record_change();
     if (has_changed) standing_ = membership_.standing_if_stopped();
     if (amqp_ != nullptr) amqp_->stop(client_timeout);
@@ -528,6 +535,7 @@ private:
   std::unique_ptr<amqp091::server> amqp_;
   http::passed_handler passed_;  // answers the calls that other nodes pass on
   node_cluster peers_;
+  key_reloader key_reloader_{log_};
   std::thread outside_thread_;
 };
 

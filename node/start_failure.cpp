@@ -1,5 +1,6 @@
 #include "node/start_failure.hpp"
 
+#include "base/master_keys.hpp"
 #include "node/first_start.hpp"
 
 #include <unistd.h>
@@ -7,6 +8,7 @@
 namespace posthorn {
 
 exit_code exit_code_of(const error& failure) {
+  if (is_master_key_error(failure)) return exit_code::bad_config;
   switch (failure.code) {
     case errc::corrupted: return exit_code::data_damaged;
     case errc::overloaded: return exit_code::no_room;

@@ -83,6 +83,7 @@ constexpr auto rare_settings = std::to_array<std::string_view>({"amqp.channel_ma
                                                                 "http.dashboard_dir",
                                                                 "store.map_size",
                                                                 "store.read_at_start_max",
+                                                                "store.key_file",
                                                                 "access.default_vhost",
                                                                 "access.definitions_at",
                                                                 "access.password_hash",

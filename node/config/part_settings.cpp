@@ -73,6 +73,13 @@ void write_audit(node_log& log, const http::audit_entry& entry) {
                                {"status", std::to_string(entry.status)}});
 }
 
+key_sources key_sources_of(const settings& chosen) {
+  key_sources out;
+  if (chosen.store_key_file) out.files.push_back(*chosen.store_key_file);
+  if (chosen.store_key_command) out.command = chosen.store_key_command->text;
+  return out;
+}
+
 broker_settings broker_settings_of(const settings& chosen, node_log& log) {
   broker_settings wanted;
   wanted.log = [&log](node_context::severity severity, const std::string& text) {
@@ -85,6 +92,7 @@ broker_settings broker_settings_of(const settings& chosen, node_log& log) {
   wanted.disk_free_min =
       chosen.store_disk_free_min ? std::max<std::uint64_t>(1, chosen.store_disk_free_min->bytes) : 0;
   wanted.read_at_start_max = chosen.store_read_at_start_max.bytes;
+  wanted.keys = key_sources_of(chosen);
   wanted.memory_messages_max = chosen.memory_messages_max.bytes;
   wanted.memory_publishes_max = chosen.memory_publishes_max.bytes;
   wanted.consumer_timeout = chosen.amqp_consumer_timeout;

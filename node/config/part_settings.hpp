@@ -14,6 +14,7 @@ namespace posthorn {
 
 // The log outlives the broker. The other functions by which a part tells something are not set.
 [[nodiscard]] broker_settings broker_settings_of(const settings& chosen, node_log& log);
+[[nodiscard]] key_sources key_sources_of(const settings& chosen);
 [[nodiscard]] amqp091::server_settings amqp_settings_of(const settings& chosen);
 [[nodiscard]] http::server_limits http_limits_of(const settings& chosen);
 // The management port tells the log of its orders by this.

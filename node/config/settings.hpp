@@ -201,6 +201,8 @@ struct settings {
   std::optional<byte_size> store_map_size;
   std::optional<byte_size> store_disk_free_min;
   byte_size store_read_at_start_max;
+  std::optional<std::filesystem::path> store_key_file;
+  std::optional<hidden_text> store_key_command;
 
   byte_size memory_messages_max;
   byte_size memory_publishes_max;
