@@ -258,7 +258,7 @@ void add_options(CLI::App& app, command_context& context, std::string& password_
       ->envname("POSTHORN_USER")
       ->option_text("NAME");
   app.add_option("--password", context.access.password)->group("");  // named with --password-file
-  app.add_option("--password-file", password_file, "Or --password WORD (shows in ps), --token-file FILE")
+  app.add_option("--password-file", password_file, "Or POSTHORN_PASSWORD, --password, --token-file FILE")
       ->option_text("FILE");
   app.add_option("--token-file")
       ->excludes("--password", "--password-file")

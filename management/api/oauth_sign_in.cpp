@@ -131,13 +131,7 @@ void sign_in_with_token(const node_parts& node, const request& browser, const st
   auto audited_as = browser;
   audited_as.method = "POST";
   audited_as.path = "/api/session";
-  authenticate(
-      node.broker, {.user = {}, .password = token, .is_bearer = true}, browser,
-      [&to = node.administration, audited_as, answer](const caller& known, std::optional<response> refusal) {
-        const auto logged = audited(to, known.label(), audited_as, answer);
-        if (refusal) return logged(std::move(*refusal));
-        start_session(to, audited_as, known, logged);
-      });
+  start_session(node, {.user = {}, .password = token, .is_bearer = true}, audited_as, answer);
 }
 
 response no_single_sign_on() {

@@ -147,7 +147,10 @@ std::optional<session_token> pass_of(const access_registry* access, const reques
 }
 
 std::optional<claim> claim_of_session(const broker_view& broker, const session_token& session) {
-  if (session.packed_identity.empty()) return claim{.user = session.user, .is_session = true};
+  if (session.packed_identity.empty()) {
+    if (broker.has_external_logins() && !broker.has_auth_backend("internal")) return std::nullopt;
+    return claim{.user = session.user, .is_session = true};
+  }
   const auto external = decode_identity(gunzipped(session.packed_identity).value_or(""));
   if (!external || !broker.has_auth_backend((*external)->spec().backend)) return std::nullopt;
   return claim{.user = (*external)->name(), .is_session = true, .external = *external};
