@@ -8,6 +8,7 @@ import threading
 import time
 import traceback
 
+import cluster_harness
 import harness
 import pairs
 import trios
@@ -27,6 +28,8 @@ class suite:
         self.shared = None
         self.shared_lock = threading.Lock()  # A test's threads may all ask for the node at once.
         harness.node.layers = {"LD_PRELOAD": self.jitter()} if options.jitter else {}
+        if options.encrypted:
+            harness.node.layers["POSTHORN_STORE_KEY_FILE"] = os.path.join(self.build_once("master-key", cluster_harness.write_secret), "secret")
 
     def shared_node(self):
         if self.peer:

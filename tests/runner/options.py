@@ -48,6 +48,7 @@ def _add_form(add) -> None:
     add("--seed", type=int, help="repeats the random choices of an earlier run")
     add("--across", action="store_true", help="clients are on one node of a cluster, and queues on another")
     add("--replicated", action="store_true", help="the node is one of three, which replicate quorum queues and streams")
+    add("--encrypted", action="store_true", help="give every node of the end-to-end tests a master key")
     add("--jitter", action="store_true", help="delay the threads of every node at random, which exposes races")
     add("--rounds", type=int, default=0, metavar="N", help="rounds of the tests of crashes, power cuts and clusters")
     add("--disk-rounds", type=int, default=0, metavar="N", help="fill and empty small disks N times, on three file systems")
