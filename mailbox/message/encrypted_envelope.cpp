@@ -85,7 +85,7 @@ result<envelope_ptr> envelope::read_stored(std::span<const std::byte> stored) {
   if (!has_encrypted_header(stored)) return read(stored);
   const auto first = encrypted_header_in(stored);
   if (stored.size() > body_size_max + metadata_size_max ||
-      std::uint64_t{first.body_size} + first.properties_size > clear_size_of(stored))
+      std::max(first.body_size, first.properties_size) > clear_size_of(stored))
     return corrupted("an encrypted envelope has invalid sizes");
   envelope_buffer out{stored.size()};
   std::memcpy(out.bytes().data(), stored.data(), stored.size());
