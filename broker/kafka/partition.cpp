@@ -288,8 +288,9 @@ private:
     // Outdated settings must not remove records.
     const auto needed_from = is_current ? parts.feeds.needed_from() : 0;
     parts.cleaner.start_compaction(needed_from);
-    auto& change = parts.change.emplace(parts.context.log, parts.context.settings, parts.context.time(),
-                                        parts.cleaner.closed_below(), parts.context.current_key());
+    auto& change =
+        parts.change.emplace(parts.context.log, parts.context.settings, parts.context.time(),
+                             parts.cleaner.closed_below(), node_.store.keys().current(where.vhost()));
     change.follow_gap(used_, node_.clock.date());
     parts.cleaner.add_removals(change, needed_from);
     journal_batch batch;

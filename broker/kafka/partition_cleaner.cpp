@@ -62,9 +62,10 @@ void partition_cleaner::start_compaction(std::int64_t needed_from) {
 
 void partition_cleaner::run_step() {
   of_.in_background(
-      [running = running_, &from = of_.node.store, id = of_.port.id, key = of_.current_key()] {
+      [running = running_, &from = of_.node.store, id = of_.port.id, vhost = of_.vhost_name] {
         return running->work.step(
-            [&](const segment_read& request) { return read_segment(from, id, request); }, key);
+            [&](const segment_read& request) { return read_segment(from, id, request); },
+            [&] { return from.keys().current(vhost); });
       },
       [this](result<compaction_output> made) {
         if (made) {

@@ -1,7 +1,6 @@
 #include "broker/kafka/partition_context.hpp"
 
 #include "actors/supervisor.hpp"
-#include "base/key_ring.hpp"
 #include "broker/kafka/reader_threads.hpp"
 #include "broker/queues/vhost.hpp"
 
@@ -26,8 +25,6 @@ partition_context::partition_context(queue_port& of, partition_log committed)
 partition_context::~partition_context() {
   if (!problems_.empty()) node.problems.end(problem_kind::partition, path_);
 }
-
-data_key_ptr partition_context::current_key() const { return node.store.keys().current(vhost_name); }
 
 void partition_context::post_job(std::function<std::function<void()>()> job) {
   node.readers->post([work = std::move(job), to = port.weak_from_this(), owner = std::weak_ptr{lifetime_}] {

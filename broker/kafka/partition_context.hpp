@@ -3,7 +3,6 @@
 // Threads   the actor's.
 #pragma once
 
-#include "base/cipher.hpp"
 #include "broker/kafka/mailbox_call.hpp"
 #include "mailbox/kafka/partition_log.hpp"
 
@@ -27,9 +26,6 @@ public:
   [[nodiscard]] std::int64_t time_ahead() const noexcept {
     return node.clock.is_cluster_time_detached() ? node.clock.cluster_ahead() : 0;
   }
-
-  // Returns the key for the next write, or null if the virtual host is not encrypted.
-  [[nodiscard]] data_key_ptr current_key() const;
 
   // Runs `job` on a reader thread, where it must not touch the actor. `then` gets its result in a later step of the
   // actor, unless this object is gone by then. If the job throws, that step throws.

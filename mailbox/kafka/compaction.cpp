@@ -56,7 +56,7 @@ std::optional<compaction> compaction::plan(const partition_log& log, const topic
   return out;
 }
 
-result<compaction_output> compaction::step(const reader& read, data_key_ptr key) {
+result<compaction_output> compaction::step(const reader& read, const key_source& current_key) {
   if (slots_.empty()) slots_.resize(free_keys_ * 4 / 3 + 1);
   if (is_mapping_ && (input_ == inputs_.size() || free_keys_ == 0)) end_mapping();
   const auto input = inputs_.at(input_);
@@ -64,7 +64,8 @@ result<compaction_output> compaction::step(const reader& read, data_key_ptr key)
   if (!batches) return batches.error();
   if (batches->empty()) return corrupted("no batch was found at offset " + std::to_string(next_));
   std::optional<encryptor> cipher;
-  if (key) cipher.emplace(std::move(key));
+  // The read may have shown this node that encryption has begun.
+  if (auto key = current_key()) cipher.emplace(std::move(key));
   compaction_output out;
   std::size_t work = 0;
   for (auto& batch : *batches) {

@@ -34,6 +34,7 @@ struct compaction_output {
 class compaction {
 public:
   using reader = std::function<result<std::vector<log_batch>>(const segment_read&)>;
+  using key_source = std::function<data_key_ptr()>;
 
   static constexpr std::size_t keys_max = 2'000'000;  // Their map takes 64 MB.
 
@@ -46,8 +47,8 @@ public:
   // The end of the segments that it may read.
   [[nodiscard]] std::int64_t closed_below() const noexcept { return closed_below_; }
   // Reads about a megabyte. After an error, the compaction is over.
-  // `read` returns decrypted batches. Unless `key` is null, all output is encrypted with it, with new nonces.
-  [[nodiscard]] result<compaction_output> step(const reader& read, data_key_ptr key = {});
+  // `read` returns decrypted batches. Unless `current_key` returns null, all output is encrypted anew.
+  [[nodiscard]] result<compaction_output> step(const reader& read, const key_source& current_key);
 
 private:
   struct key_slot {

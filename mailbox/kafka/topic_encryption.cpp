@@ -29,8 +29,11 @@ result<void> check_batch_crc(std::span<const std::byte> batch) {
 }  // namespace
 
 bool is_encrypted_batch(std::span<const std::byte> stored) noexcept {
-  return stored.size() >= encrypted_batch_mark.size() &&
-         batch_chars(stored)[encrypted_batch_mark.size() - 1] == encrypted_batch_mark.back();
+  if (stored.size() < encrypted_batch_mark.size()) return false;
+  // No clear batch has this magic, or a length of zero. Either counts, so that an altered mark is damage too.
+  const auto all = batch_chars(stored);
+  return all[batch_prefix_size] == encrypted_batch_mark.back() ||
+         all.starts_with(encrypted_batch_mark.substr(0, batch_prefix_size));
 }
 
 std::size_t decrypted_batch_size(std::span<const std::byte> stored) noexcept {
