@@ -9,6 +9,7 @@
 #include "access/definitions/definitions.hpp"
 #include "access/definitions/definitions_entry.hpp"
 #include "access/definitions/topology_definitions.hpp"
+#include "access/identity.hpp"
 #include "access/links/link_parameters.hpp"
 #include "base/json_text.hpp"
 #include "tests/fuzz/invariant.hpp"
@@ -43,6 +44,14 @@ void check_uri(std::string_view text) {
   require(shown && *shown == address, "a shown URI has only the address");
 }
 
+void check_identity(std::string_view text) {
+  const auto who = decode_identity(text);
+  if (!is_accepted(who)) return;
+  const auto again = decode_identity(encode_identity(**who));
+  require(again && (*again)->spec() == (*who)->spec(), "an identity survives a round trip");
+  require(!(*who)->permissions_in("/")->may_open() || !(*who)->spec().grants.empty(), "access needs a grant");
+}
+
 void check_link(const boost::json::object& parameter) {
   const auto component = string_field(parameter, "component");
   const auto* value = parameter.if_contains("value");
@@ -63,6 +72,7 @@ void check_link(const boost::json::object& parameter) {
 extern "C" int LLVMFuzzerTestOneInput(const std::uint8_t* data, std::size_t size) {
   const std::string_view input{reinterpret_cast<const char*>(data), size};
   check_uri(input);
+  check_identity(input);
   (void)is_accepted(definitions_of(input, "/"));
   const auto first = definitions_of(input);
   if (!is_accepted(first)) return 0;
