@@ -41,7 +41,7 @@ list_packages() {
   local purpose=$1
   packages=(g++ clang lld meson ninja-build pkg-config cmake ca-certificates libcapnp-dev capnproto liblmdb-dev libxxhash-dev
     libssl-dev libsodium-dev libre2-dev libcli11-dev libtomlplusplus-dev libspdlog-dev esbuild
-    zlib1g-dev libsnappy-dev liblz4-dev libzstd-dev libcjose-dev libjansson-dev)
+    zlib1g-dev libsnappy-dev liblz4-dev libzstd-dev libcjose-dev libjansson-dev libldap-dev)
   backports=()
   case $codename in
     bookworm) packages+=(libboost1.81-dev libboost-url1.81-dev) ;;
@@ -75,7 +75,7 @@ list_test_packages() {
   if wants e2e cluster suites; then packages+=(python3-celery python3-kombu python3-gevent python3-tornado); fi
   # A system that has Java, Go, Chromium or Node.js from elsewhere keeps them: those packages and Debian's exclude each other.
   if wants e2e cluster; then
-    packages+=(btrfs-progs fish iproute2 librdkafka-dev mosquitto-clients nftables prometheus python3-prometheus-client zsh)
+    packages+=(btrfs-progs fish iproute2 librdkafka-dev mosquitto-clients nftables prometheus python3-prometheus-client slapd zsh)
     packages+=(amqp-specs libjeromq-java libsasl2-modules librabbitmq-client-java golang-github-rabbitmq-amqp091-go-dev ruby-bunny php-amqplib php-cli)
     packages+=(curl dnsmasq-base etcd-client etcd-server haproxy keepalived libnginx-mod-stream nginx python3-kubernetes python3-yaml)
     command -v javac >/dev/null || packages+=(default-jdk-headless)
@@ -119,7 +119,7 @@ check_foreign_system() {
     command -v "$tool" >/dev/null || missing+=("$tool")
   done
   if command -v pkg-config >/dev/null; then
-    for library in capnp capnp-json lmdb libxxhash openssl libsodium re2 CLI11 tomlplusplus spdlog zlib snappy liblz4 libzstd cjose; do
+    for library in capnp capnp-json lmdb libxxhash openssl libsodium re2 CLI11 tomlplusplus spdlog zlib snappy liblz4 libzstd cjose ldap; do
       pkg-config --exists "$library" || missing+=("$library (library)")
     done
   fi

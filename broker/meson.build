@@ -6,6 +6,7 @@ workflow_capnp = custom_target('workflow.capnp', input: 'workflow.capnp',
 lease_schema = static_library('lease_schema', lease_capnp, workflow_capnp, include_directories: root_inc, dependencies: capnp_dep,
   override_options: warnings_off, cpp_args: '-w')
 cjose_dep = dependency('cjose', include_type: 'system')
+ldap_deps = [dependency('ldap', include_type: 'system'), dependency('lber', include_type: 'system')]
 broker = static_library('broker',
   'access_proposer.cpp', 'access_registry.cpp', 'actor_registry.cpp', 'actor_registry_leads.cpp', 'alarms.cpp', 'broker.cpp',
   'broker_access.cpp', 'broker_events.cpp', 'broker_metrics.cpp', 'broker_problems.cpp', 'event_exchange.cpp',
@@ -42,8 +43,10 @@ broker = static_library('broker',
   'kafka/partition_queries.cpp', 'kafka/reader_threads.cpp', 'kafka/record_cursor.cpp',
   'journal/segment_thread.cpp', 'auth/auth_chain.cpp',
   'kafka/coordinator.cpp', 'kafka/group_calls.cpp',
+  'auth/identity_cache.cpp', 'auth/ldap_backend.cpp', 'auth/ldap_connection.cpp', 'auth/ldap_login.cpp', 'auth/ldap_rules.cpp',
+  'auth/socket_watchdog.cpp',
   'auth/access_token.cpp', 'auth/jwks_cache.cpp', 'auth/oauth_backend.cpp', 'auth/oauth_provider.cpp', 'auth/signing_key.cpp',
   'auth/token_scopes.cpp',
-  include_directories: root_inc, dependencies: [access_dep, cjose_dep, actors_dep, net_dep, capnp_json_dep], cpp_pch: caf_pch)
+  include_directories: root_inc, dependencies: [access_dep, cjose_dep, ldap_deps, actors_dep, net_dep, capnp_json_dep], cpp_pch: caf_pch)
 broker_dep = declare_dependency(link_with: [broker, lease_schema], sources: lease_capnp[1], include_directories: root_inc,
   dependencies: [access_dep, actors_dep, net_dep, capnp_json_dep])

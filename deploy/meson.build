@@ -77,7 +77,7 @@ if is_variable('actors_dep')
   posthorn_library = shared_library('posthorn',
     link_whole: posthorn_parts,
     dependencies: [resolver_dep, capnp_dep, capnp_json_dep, lmdb_dep, openssl_dep, sodium_dep, re2_dep, compression_deps, threads_dep,
-      cjose_dep, caf_dep.partial_dependency(compile_args: true)],
+      cjose_dep, ldap_deps, caf_dep.partial_dependency(compile_args: true)],
     version: meson.project_version(),
     soversion: '0',
     install: true)

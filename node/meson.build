@@ -10,8 +10,9 @@ node_base = static_library('node_base',
   'config/daemon_options.cpp', 'config/log.cpp', 'config/password_text.cpp', 'config/rabbitmq_config.cpp',
   'config/rabbitmq_formation.cpp', 'config/setting_faults.cpp', 'config/setting_table.cpp', 'config/setting_value.cpp',
   'config/settings.cpp', 'config/settings_file.cpp', 'config/settings_given.cpp', 'config/endpoint_setting.cpp',
+  'config/config_term.cpp', 'config/login_setting.cpp', 'config/rabbitmq_ldap_queries.cpp', 'config/rabbitmq_logins.cpp',
   include_directories: root_inc, cpp_args: version_args,
-  dependencies: [cluster_core_dep, amqp091_codec_dep, cli11_dep, toml_dep, spdlog_dep], override_options: cold_code)
+  dependencies: [access_dep, cluster_core_dep, amqp091_codec_dep, cli11_dep, toml_dep, spdlog_dep], override_options: cold_code)
 node_base_dep = declare_dependency(link_with: node_base, include_directories: root_inc, compile_args: version_args,
   dependencies: [cluster_core_dep, amqp091_codec_dep])
 
@@ -19,7 +20,7 @@ node = static_library('node',
   'admin_socket.cpp', 'announcement.cpp', 'daemon.cpp', 'first_definitions.cpp', 'first_start.cpp', 'membership.cpp',
   'membership_promotion.cpp', 'run.cpp', 'start_failure.cpp', 'start_watch.cpp', 'stopped_server.cpp', 'stopped_node.cpp',
   'store_change.cpp',
-  'config/otlp_config.cpp', 'config/part_settings.cpp', 'config/protocol_settings.cpp',
+  'config/auth_config.cpp', 'config/otlp_config.cpp', 'config/part_settings.cpp', 'config/protocol_settings.cpp',
   include_directories: root_inc, dependencies: [node_base_dep, management_dep, spdlog_dep], override_options: cold_code)
 node_dep = declare_dependency(link_with: node, include_directories: root_inc, dependencies: [node_base_dep, management_dep])
 

@@ -24,6 +24,7 @@
 #include "net/http/server.hpp"
 #include "node/admin_socket.hpp"
 #include "node/announcement.hpp"
+#include "node/config/auth_config.hpp"
 #include "node/config/log.hpp"
 #include "node/config/otlp_config.hpp"
 #include "node/config/part_settings.hpp"
@@ -120,6 +121,8 @@ public:
     shown.cluster = &peers_;
     shown.membership = &membership_;
     shown.frame_max = static_cast<std::uint32_t>(settings_.amqp_frame_max);
+    if (const auto code = prepare_logins(); code != exit_code::ok) return to_int(code);
+    if (oauth_client_) shown.oauth = &*oauth_client_;
     live_door_ = std::make_unique<http::live_server>(outside_, shown, live_, pages_->version());
     shown.live = live_door_.get();
     if (const auto effective = read_again_()) status_.tell_settings(print_config(*effective));
@@ -173,6 +176,17 @@ private:
     return code;
   }
 
+  exit_code prepare_logins() {
+    auto auth = auth_settings_of(settings_);
+    if (!auth) return fail(exit_code::bad_config, auth.error().text);
+    auth_ = std::move(*auth);
+    if (!settings_.http_oauth_client_id) return exit_code::ok;
+    auto dashboard = oauth_client_settings_of(settings_);
+    if (!dashboard) return fail(exit_code::bad_config, dashboard.error().text);
+    oauth_client_.emplace(std::move(*dashboard));
+    return exit_code::ok;
+  }
+
   // A file that is not what it should be is a wrong setting, and no trouble with a port.
   exit_code start_https() {
     const auto wanted = tls_settings_of(settings_);
@@ -219,6 +233,7 @@ private:
   exit_code start_broker() {
     auto wanted = broker_settings_of(settings_, log_);
     wanted.faults = faults_;
+    wanted.auth = auth_;
     auto otlp = otlp_settings_of(settings_);
     if (!otlp) return fail(exit_code::bad_config, otlp.error().text);
     wanted.otlp = std::move(*otlp);
@@ -477,6 +492,7 @@ private:
     durable_.detach();
     messages_.stop();
     live_door_->stop();
+    if (oauth_client_) oauth_client_->stop();
     if (admin_ != nullptr) admin_->stop();
     http_->stop();
     if (metrics_ != nullptr) metrics_->stop();
@@ -536,6 +552,8 @@ private:
   http::passed_handler passed_;  // answers the calls that other nodes pass on
   node_cluster peers_;
   key_reloader key_reloader_{log_};
+  std::shared_ptr<const auth_settings> auth_;
+  std::optional<http::oauth_client> oauth_client_;
   std::thread outside_thread_;
 };
 

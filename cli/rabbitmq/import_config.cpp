@@ -18,7 +18,7 @@ namespace {
 namespace json = boost::json;
 
 struct import_options {
-  std::string from, to;
+  std::string from, to, advanced;
 };
 
 std::string as_json(const imported_config& imported) {
@@ -40,15 +40,21 @@ void tell_rest(const command_context& context, const import_options& options,
               << printable(options.from) << ", " << with_thousands(count)
               << (count == 1 ? " was skipped:\n" : " were skipped:\n");
   for (const auto& one : imported.rest) {
-    context.err << "  line " << one.line << ": " << printable(one.key) << "\n    " << printable(one.why)
-                << '\n';
+    context.err << (one.line == 0 ? "  " : "  line " + std::to_string(one.line) + ": ") << printable(one.key)
+                << "\n    " << printable(one.why) << '\n';
   }
 }
 
 exit_code import_config(const command_context& context, const import_options& options) {
   const auto bytes = whole_input(options.from);
   if (!bytes) return context.fail(bytes.error());
-  const auto imported = import_rabbitmq_config(*bytes);
+  std::optional<std::string> advanced;
+  if (!options.advanced.empty()) {
+    const auto content = whole_input(options.advanced);
+    if (!content) return context.fail(content.error());
+    advanced = *content;
+  }
+  const auto imported = import_rabbitmq_config(*bytes, advanced);
   if (!imported) return context.fail(refused(options.from + ": " + imported.error().text));
   if (context.is_json) {
     context.out << as_json(*imported);
@@ -78,6 +84,8 @@ void add_import_config(CLI::App& app, command_context& context) {
       ->required()
       ->option_text(" ");
   command->add_option("TARGET", options->to, "Output file (standard output)")->option_text(" ");
+  command->add_option("--advanced", options->advanced, "The advanced.config, for its LDAP queries")
+      ->option_text("FILE");
   command->callback([&context, options] {
     context.action = [&context, options] { return import_config(context, *options); };
   });

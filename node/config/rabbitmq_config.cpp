@@ -3,6 +3,7 @@
 #include "base/saved_text.hpp"
 #include "base/typed_text.hpp"
 #include "node/config/rabbitmq_formation.hpp"
+#include "node/config/rabbitmq_logins.hpp"
 #include "node/config/settings.hpp"
 
 #include <algorithm>
@@ -11,6 +12,7 @@
 #include <cstdint>
 #include <map>
 #include <optional>
+#include <set>
 #include <utility>
 
 namespace posthorn {
@@ -39,6 +41,7 @@ enum class how : std::uint8_t {
   level,
   format,
   formation,   // together with the other keys of its kind
+  logins,      // likewise
   all_names,   // a pattern that is .* already
   is_default,  // what the node does anyway
 };
@@ -152,6 +155,11 @@ constexpr auto rows = std::to_array<known_key>({
     {"management.listener.ssl_opts.*", "", {}, "the settings in [tls] also apply to HTTPS"},
     {"management.cors.allow_origins.*", "http.allow_origins", how::site},
     {"management.http.max_body_size", "http.definitions_size_max", how::size},
+    {"management.oauth_*", "", how::logins},
+    {"management.disable_basic_auth",
+     "",
+     {},
+     "the management API accepts every login that auth.backends accepts"},
     {"management.*", "", {}, "the management API has no such setting"},
     {"management_agent.*", "", {}, "the management API has no such setting"},
     {"prometheus.tcp.port", "http.metrics_listen", how::metrics_port},
@@ -178,8 +186,11 @@ constexpr auto rows = std::to_array<known_key>({
     {"net_ticktime", "", {}, "cluster.down_after sets when a node is considered down"},
     {"peer_discovery*", "", {}, "cluster.nodes or cluster.discovery sets how nodes find each other"},
     {"auth_mechanisms.*", "", {}, "the node supports PLAIN, AMQPLAIN and, with certificates, EXTERNAL"},
-    {"auth_backends.*", "", {}, "only the internal user database is supported"},
-    {"auth_*", "", {}, "only the internal user database is supported"},
+    {"auth_backends*", "auth.backends", how::logins},
+    {"auth_cache.*", "auth.ldap.cache_ttl", how::logins},
+    {"auth_ldap.*", "[auth.ldap]", how::logins},
+    {"auth_oauth2.*", "[auth.oauth2]", how::logins},
+    {"auth_*", "", {}, "only local users, LDAP and OAuth 2 are supported: see docs/logins.md"},
     {"password_hashing_module", "access.password_hash", how::hashing,
      "new passwords are hashed with Argon2id, or with SHA-256 if access.password_hash says so"},
     {"queue_master_locator", "", {}, locator_advice},
@@ -300,7 +311,15 @@ std::vector<config_line> lines_of(std::string_view text) {
     const auto comment = line.find('#');
     if (trimmed(line.substr(0, comment)).empty()) continue;
     config_line one{number, trimmed(line.substr(0, std::min(equals, comment))), {}, equals >= comment, false};
-    if (!one.is_broken) {
+    if (!one.is_broken && trimmed(line.substr(equals + 1)) == "'''") {
+      // The value has several lines.
+      const auto closing = text.find("'''");
+      one.is_broken = closing == std::string_view::npos;
+      const auto value = text.substr(0, closing);
+      one.value = value;
+      number += static_cast<std::size_t>(std::count(value.begin(), value.end(), '\n'));
+      text.remove_prefix(std::min(value.size() + 3, text.size()));
+    } else if (!one.is_broken) {
       auto value = trimmed(line.substr(equals + 1));
       const char quote = value.empty() ? '\0' : value.front();
       one.is_quoted = quote == '"';
@@ -366,18 +385,26 @@ public:
     if (auto why = fault_of(line, *r); !why.empty()) leave(line, std::move(why));
   }
 
-  void take_formation() {
-    auto made = import_formation(formation_);
+  void take_together(imported_formation made) {
     for (const auto& one : made.settings) {
       auto why = set(one.name, one.value, one.from.key);
       if (!why.empty()) made.rest.push_back({one.from.line, one.from.key, std::move(why)});
+      if (one.name.ends_with("_password") || one.name.ends_with("_secret")) out_.has_password = true;
     }
+    out_.rest.insert(out_.rest.end(), made.rest.begin(), made.rest.end());
+  }
+
+  void take_logins(const std::optional<config_term>& advanced) {
+    take_together(import_logins(logins_, advanced));
+  }
+
+  void take_formation() {
+    take_together(import_formation(formation_));
     if (taken_.contains("cluster.nodes") || taken_.contains("cluster.discovery"))
       set("cluster.listen", "*:25672",
           "add secret_file: it replaces the Erlang cookie, and can be the same file");
-    out_.rest.insert(out_.rest.end(), made.rest.begin(), made.rest.end());
-    std::sort(out_.rest.begin(), out_.rest.end(),
-              [](const auto& a, const auto& b) { return a.line < b.line; });
+    std::stable_sort(out_.rest.begin(), out_.rest.end(),
+                     [](const auto& a, const auto& b) { return a.line < b.line; });
   }
 
   std::string toml() {
@@ -495,6 +522,7 @@ private:
         if (value == "json") return take("json");
         return value == "plaintext" || value == "text" ? take("text") : unlike();
       case how::formation: formation_.push_back({line.number, line.key, value}); return {};
+      case how::logins: logins_.push_back({line.number, line.key, value}); return {};
       case how::all_names: return value == ".*" ? std::string{} : std::string{r.why};
       case how::proxy: return truth_of(value) == false ? std::string{} : std::string{r.why};
       case how::is_default: {
@@ -534,7 +562,7 @@ private:
 
   imported_config& out_;
   std::map<std::string, entry, std::less<>> taken_;
-  std::vector<formation_key> formation_;
+  std::vector<formation_key> formation_, logins_;
   std::string http_port_, http_ip_, metrics_port_, metrics_ip_;
   std::map<std::string_view, std::string> sites_;                                  // by setting
   std::map<std::string_view, std::pair<std::string, std::string>> address_parts_;  // by setting
@@ -543,7 +571,8 @@ private:
 
 }  // namespace
 
-result<imported_config> import_rabbitmq_config(std::string_view bytes) {
+result<imported_config> import_rabbitmq_config(std::string_view bytes,
+                                               const std::optional<std::string>& advanced) {
   const auto text = saved_text(bytes);
   if (!text) return text.error();
   if (is_erlang_terms(*text)) {
@@ -551,13 +580,24 @@ result<imported_config> import_rabbitmq_config(std::string_view bytes) {
         "the Erlang term format (rabbitmq.config, advanced.config) is not supported: write the settings as "
         "KEY = VALUE, as in rabbitmq.conf, or see docs/configuration.md");
   }
+  std::optional<config_term> terms;
+  if (advanced) {
+    const auto saved = saved_text(*advanced);
+    auto parsed = saved ? parse_advanced_config(*saved) : result<config_term>{saved.error()};
+    if (!parsed) return refused("its advanced.config: " + parsed.error().text);
+    terms = std::move(*parsed);
+  }
   imported_config out;
   importer work{out};
   const auto lines = lines_of(*text);
   for (const auto& line : lines) work.take(line);
+  work.take_logins(terms);
   work.take_formation();
   out.toml = work.toml();
-  out.taken = lines.size() - out.rest.size();
+  std::set<std::size_t> skipped;
+  for (const auto& one : out.rest) skipped.insert(one.line);
+  skipped.erase(0);
+  out.taken = lines.size() - skipped.size();
   return out;
 }
 

@@ -9,6 +9,7 @@
 #include "base/result.hpp"
 
 #include <cstddef>
+#include <optional>
 #include <string>
 #include <string_view>
 #include <vector>
@@ -19,7 +20,7 @@ struct imported_config {
   // This is a configuration file of posthornd. It holds the password of the first user, if there is one.
   std::string toml;
   struct left_out {
-    std::size_t line;
+    std::size_t line;      // 0 if the key is not in rabbitmq.conf
     std::string key, why;  // a sentence without its end
   };
   std::vector<left_out> rest;
@@ -28,7 +29,9 @@ struct imported_config {
 };
 
 // `refused`: it is no text, or written in the older format of Erlang terms.
-[[nodiscard]] result<imported_config> import_rabbitmq_config(std::string_view bytes);
+// `advanced` is the content of advanced.config, of which only the LDAP queries are converted.
+[[nodiscard]] result<imported_config> import_rabbitmq_config(std::string_view bytes,
+                                                             const std::optional<std::string>& advanced = {});
 
 // Whether that is what somebody has given as a configuration of ours.
 [[nodiscard]] bool is_rabbitmq_config(std::string_view text);

@@ -2,6 +2,7 @@
 #include "base/typed_text.hpp"
 #include "node/config/settings.hpp"
 
+#include <algorithm>
 #include <array>
 
 namespace posthorn {
@@ -74,6 +75,20 @@ std::span<const setting> setting_table() {
        "maximum definitions upload size", &settings::http_definitions_size_max, 64ULL << 10, 512ULL << 20},
       {"http", "dashboard_dir", "--dashboard-dir", "DIR", "none",
        "serve the dashboard from DIR (development)", &settings::http_dashboard_dir},
+      {"http", "oauth_client_id", "--http-oauth-client-id", "ID", "none",
+       "OAuth 2 client id of the dashboard", &settings::http_oauth_client_id},
+      {"http", "oauth_client_secret", "", "", "", "secret of that client; prefer the file",
+       &settings::http_oauth_client_secret},
+      {"http", "oauth_client_secret_file", "--http-oauth-client-secret-file", "FILE", "none",
+       "file with the secret of that client", &settings::http_oauth_client_secret_file},
+      {"http", "oauth_scopes", "--http-oauth-scopes", "SCOPES", "openid profile", "scopes to request",
+       &settings::http_oauth_scopes},
+      {"http", "oauth_provider_url", "--http-oauth-provider-url", "URL", "none",
+       "provider, if not auth.oauth2.issuer", &settings::http_oauth_provider_url},
+      {"http", "oauth_authorization_params", "--http-oauth-authorization-params", "QUERY", "none",
+       "extra parameters for the provider", &settings::http_oauth_authorization_params},
+      {"http", "oauth_redirect_url", "--http-oauth-redirect-url", "URL", "none",
+       "callback URL, if a proxy rewrites Host", &settings::http_oauth_redirect_url},
       {"log", "level", "--log-level", "LEVEL", "info", "debug, info, warning or error", &settings::level, 0,
        0, true},
       {"log", "format", "--log-format", "FORMAT", "text", "text or json, on standard error",
@@ -114,6 +129,70 @@ std::span<const setting> setting_table() {
        "user of local clients that send none", &settings::access_anonymous_login_user},
       {"access", "anonymous_login_pass", "", "", "", "password of that user, if not guest",
        &settings::access_anonymous_login_pass},
+      {"auth", "backends", "--auth-backends", "LIST", "internal", "internal, ldap, oauth2, in order",
+       &settings::auth_backends},
+      {"auth.oauth2", "resource_server_id", "--oauth2-resource-server-id", "ID", "none", "audience of tokens",
+       &settings::oauth2_resource_server_id},
+      {"auth.oauth2", "issuer", "--oauth2-issuer", "URL", "none", "issuer of tokens",
+       &settings::oauth2_issuer},
+      {"auth.oauth2", "jwks_uri", "--oauth2-jwks-uri", "URL", "none", "URL of the keys, instead of discovery",
+       &settings::oauth2_jwks_uri},
+      {"auth.oauth2", "ca_file", "--oauth2-ca-file", "FILE", "none", "CA that verifies the provider (PEM)",
+       &settings::oauth2_ca_file},
+      {"auth.oauth2", "signing_keys", "--oauth2-signing-keys", "MAP", "none",
+       "files with public keys, by key id", &settings::oauth2_signing_keys},
+      {"auth.oauth2", "default_key", "--oauth2-default-key", "ID", "none", "key id for tokens that name none",
+       &settings::oauth2_default_key},
+      {"auth.oauth2", "algorithms", "--oauth2-algorithms", "LIST", "none",
+       "accepted algorithms (empty: all supported)", &settings::oauth2_algorithms},
+      {"auth.oauth2", "verify_aud", "--oauth2-verify-aud", "BOOL", "true", "check the audience of tokens",
+       &settings::oauth2_verify_aud},
+      {"auth.oauth2", "scope_prefix", "--oauth2-scope-prefix", "PREFIX", "none",
+       "scope prefix, if not the audience and a dot", &settings::oauth2_scope_prefix},
+      {"auth.oauth2", "additional_scopes_key", "--oauth2-additional-scopes-key", "LIST", "none",
+       "further claims with scopes", &settings::oauth2_additional_scopes_key},
+      {"auth.oauth2", "scope_aliases", "--oauth2-scope-aliases", "MAP", "none",
+       "scopes that each alias stands for", &settings::oauth2_scope_aliases},
+      {"auth.oauth2", "preferred_username_claims", "--oauth2-preferred-username-claims", "LIST", "none",
+       "claims with the user name", &settings::oauth2_preferred_username_claims},
+      {"auth.oauth2", "timeout", "--oauth2-timeout", "TIME", "5 s", "time limit for the provider",
+       &settings::oauth2_timeout, 100, day_ms / 24},
+      {"auth.oauth2", "jwks_refresh_interval", "--oauth2-jwks-refresh-interval", "TIME", "5 min",
+       "how often keys are fetched", &settings::oauth2_jwks_refresh_interval, 100, day_ms},
+      {"auth.ldap", "servers", "--ldap-servers", "URLS", "none", "ldap:// or ldaps:// URLs, in order",
+       &settings::ldap_servers},
+      {"auth.ldap", "starttls", "--ldap-starttls", "BOOL", "true", "false: ldap:// is unencrypted",
+       &settings::ldap_starttls},
+      {"auth.ldap", "ca_file", "--ldap-ca-file", "FILE", "none", "CA that verifies the servers (PEM)",
+       &settings::ldap_ca_file},
+      {"auth.ldap", "certificate", "--ldap-certificate", "FILE", "none",
+       "client certificate for the servers (PEM)", &settings::ldap_certificate},
+      {"auth.ldap", "key", "--ldap-key", "FILE", "none", "private key of the certificate (PEM)",
+       &settings::ldap_key},
+      {"auth.ldap", "user_dn_pattern", "--ldap-user-dn-pattern", "DN", "none",
+       "name to bind with, containing {username}", &settings::ldap_user_dn_pattern},
+      {"auth.ldap", "user_base", "--ldap-user-base", "DN", "none", "where to search for users",
+       &settings::ldap_user_base},
+      {"auth.ldap", "user_filter", "--ldap-user-filter", "FILTER", "(uid={username})",
+       "filter that finds a user", &settings::ldap_user_filter},
+      {"auth.ldap", "bind_dn", "--ldap-bind-dn", "DN", "none", "service account for searches",
+       &settings::ldap_bind_dn},
+      {"auth.ldap", "bind_password", "", "", "", "password of that account; prefer the file",
+       &settings::ldap_bind_password},
+      {"auth.ldap", "bind_password_file", "--ldap-bind-password-file", "FILE", "none",
+       "file with the password of that account", &settings::ldap_bind_password_file},
+      {"auth.ldap", "member_attribute", "--ldap-member-attribute", "NAME", "member",
+       "attribute with a group's members", &settings::ldap_member_attribute},
+      {"auth.ldap", "nested_group_base", "--ldap-nested-group-base", "DN", "none",
+       "where to search for nested groups", &settings::ldap_nested_group_base},
+      {"auth.ldap", "timeout", "--ldap-timeout", "TIME", "4 s", "time limit for a login at one server",
+       &settings::ldap_timeout, 100, day_ms / 24},
+      {"auth.ldap", "cache_ttl", "--ldap-cache-ttl", "TIME", "15 s", "how long a login is cached",
+       &settings::ldap_cache_ttl, 0, day_ms},
+      {"auth.ldap", "threads", "--ldap-threads", "N", "8", "maximum concurrent logins",
+       &settings::ldap_threads, 1, 256},
+      {"auth.ldap", "grant", "--ldap-grant", "TABLES", "none", "tags and permissions of groups",
+       &settings::ldap_grant_tables},
       {"web_amqp", "listen", "--web-amqp", "HOST:PORT", "auto", "WebSocket listener (auto: localhost:15678)",
        &settings::web_amqp_listen},
       {"web_amqp", "tls_listen", "--web-amqps", "HOST:PORT", "none", "TLS-only WebSocket listener",
@@ -302,6 +381,10 @@ std::span<const setting> setting_table() {
 
 std::string setting::name() const { return std::string{table} + '.' + std::string{key}; }
 
-std::string setting::variable() const { return "POSTHORN_" + in_capitals(table) + '_' + in_capitals(key); }
+std::string setting::variable() const {
+  auto out = "POSTHORN_" + in_capitals(name());
+  std::replace(out.begin(), out.end(), '.', '_');
+  return out;
+}
 
 }  // namespace posthorn

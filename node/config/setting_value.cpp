@@ -3,6 +3,7 @@
 #include "base/quantity.hpp"
 #include "base/typed_text.hpp"
 #include "node/config/endpoint_setting.hpp"
+#include "node/config/login_setting.hpp"
 #include "node/config/password_text.hpp"
 
 #include <algorithm>
@@ -423,13 +424,43 @@ bool read(const setting&, const found_value& found, endpoint_settings& out) {
   return all.has_value();
 }
 
+bool read(const setting&, const found_value& found, std::optional<std::string>& out) {
+  std::string text;
+  if (!read_value(found, text)) return false;
+  out = text == "none" ? std::nullopt : std::optional{text};
+  return true;
+}
+
+bool read(const setting&, const found_value& found, string_list_setting& out) {
+  return read_value(found, out);
+}
+bool read(const setting&, const found_value& found, string_map_setting& out) {
+  return read_value(found, out);
+}
+
+bool read(const setting&, const found_value& found, std::vector<ldap_grant>& out) {
+  auto all = read_ldap_grants(found);
+  if (all) out = std::move(*all);
+  return all.has_value();
+}
+
 }  // namespace
 
 bool read_value(const found_value& found, listen_address& out) { return read(setting{}, found, out); }
 bool read_value(const found_value& found, object_name& out) { return read(setting{}, found, out); }
 bool read_value(const found_value& found, bool& out) { return read(setting{}, found, out); }
 
+bool read_value(const found_value& found, std::string& out) {
+  const auto* text = found.text();
+  if (text == nullptr || text->size() > 4096 || (!text->empty() && password_fault(*text))) return false;
+  out = *text;
+  return true;
+}
+
 std::string rejection_of(const setting& row, const found_value& found) {
+  if (std::holds_alternative<std::vector<ldap_grant> settings::*>(row.member)) {
+    if (const auto all = read_ldap_grants(found); !all) return all.error().text;
+  }
   if (std::holds_alternative<endpoint_settings settings::*>(row.member) && found.text() != nullptr) {
     if (const auto all = parse_endpoints(*found.text()); !all) return all.error().text;
   }
@@ -530,12 +561,17 @@ std::string show(const protocol_address& value) {
 }
 std::string show(const url_path& value) { return toml_string(value.text); }
 std::string show(const endpoint_settings& value) { return endpoints_as_toml(value); }
+std::string show(const std::optional<std::string>& value) { return toml_string(value.value_or("none")); }
+std::string show(const string_list_setting& value) { return as_toml(value); }
+std::string show(const string_map_setting& value) { return as_toml(value); }
+std::string show(const std::vector<ldap_grant>& value) { return as_toml(value); }
 std::string show(log_level value) { return toml_string(to_string(value)); }
 std::string show(log_format value) { return toml_string(value == log_format::json ? "json" : "text"); }
 
 // A path, a name or a password may hold any character. In all else, what is no plain space was not meant.
 template <class Value>
 constexpr bool is_free_text =
+    std::is_same_v<Value, std::vector<ldap_grant>> || std::is_same_v<Value, string_map_setting> ||
     std::is_same_v<Value, std::filesystem::path> ||
     std::is_same_v<Value, std::optional<std::filesystem::path>> || std::is_same_v<Value, object_name> ||
     std::is_same_v<Value, std::optional<object_name>> || std::is_same_v<Value, std::optional<hidden_text>>;
@@ -612,6 +648,14 @@ std::string setting::expected() const {
           return R"("auto", "none", or HOST:PORT)";
         } else if constexpr (std::is_same_v<type, endpoint_settings>) {
           return R"("none", tables [[zmtp.endpoint]], or a comma-separated list of HOST:PORT?KEY=VALUE&KEY=VALUE)";
+        } else if constexpr (std::is_same_v<type, std::optional<std::string>>) {
+          return R"("none", or a string of up to 4096 bytes)";
+        } else if constexpr (std::is_same_v<type, string_list_setting>) {
+          return "an array of strings, or a comma-separated list";
+        } else if constexpr (std::is_same_v<type, string_map_setting>) {
+          return "a table of strings, or a comma-separated list of KEY=VALUE";
+        } else if constexpr (std::is_same_v<type, std::vector<ldap_grant>>) {
+          return "tables [[auth.ldap.grant]], or an array of inline tables";
         } else if constexpr (std::is_same_v<type, url_path>) {
           return R"(a URL path, such as "/ws")";
         } else if constexpr (std::is_same_v<type, dialect_name>) {

@@ -17,7 +17,11 @@ struct found_value {
   std::variant<std::monostate, std::string, std::int64_t, double, bool, std::vector<std::string>> value;
   bool is_typed = false;
   std::string shown;  // as it was written, for errors
+  bool is_table = false;
+  std::vector<found_value> children{};  // of an array or a table
+  std::string key{};                    // in its table
 
+  [[nodiscard]] bool is_array() const { return std::holds_alternative<std::vector<std::string>>(value); }
   [[nodiscard]] const std::string* text() const { return std::get_if<std::string>(&value); }
 };
 
@@ -31,6 +35,7 @@ bool assign(const setting& row, const found_value& found, settings& values);
 bool read_value(const found_value& found, listen_address& out);
 bool read_value(const found_value& found, object_name& out);
 bool read_value(const found_value& found, bool& out);
+bool read_value(const found_value& found, std::string& out);  // up to 4096 bytes without control characters
 
 // Says why `assign` has rejected the value.
 [[nodiscard]] std::string rejection_of(const setting& row, const found_value& found);

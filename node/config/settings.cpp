@@ -1,5 +1,6 @@
 #include "node/config/settings.hpp"
 
+#include "node/config/login_setting.hpp"
 #include "node/config/setting_faults.hpp"
 #include "node/config/setting_value.hpp"
 #include "node/config/settings_file.hpp"
@@ -148,6 +149,7 @@ result<effective_settings> load_settings(const setting_sources& sources, std::st
   if (!wrong.any()) check_cluster(effective.values, wrong);
   if (!wrong.any()) check_tls_listeners(effective.values, wrong);
   if (!wrong.any()) check_kafka(effective.values, wrong);
+  if (!wrong.any()) check_logins(effective.values, wrong);
   for (std::size_t i = 0; i < setting_table().size(); ++i) {
     const auto& from = effective.origins[i];
     if (from.kind != origin_kind::rabbitmq) continue;

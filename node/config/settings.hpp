@@ -10,6 +10,7 @@
 #pragma once
 
 #include "base/result.hpp"
+#include "broker/auth/ldap_settings.hpp"
 #include "net/network.hpp"
 
 #include <chrono>
@@ -138,6 +139,9 @@ struct endpoint_setting {
 };
 using endpoint_settings = std::vector<endpoint_setting>;
 
+using string_list_setting = std::vector<std::string>;
+using string_map_setting = std::map<std::string, std::string>;
+
 // A password. It is in no error, and in nothing that is printed.
 struct hidden_text {
   std::string text;
@@ -194,6 +198,13 @@ struct settings {
   site_list http_allow_origins;
   byte_size http_definitions_size_max;
   std::optional<std::filesystem::path> http_dashboard_dir;
+  std::optional<object_name> http_oauth_client_id;
+  std::optional<hidden_text> http_oauth_client_secret;
+  std::optional<std::filesystem::path> http_oauth_client_secret_file;
+  std::optional<std::string> http_oauth_scopes;
+  std::optional<std::string> http_oauth_provider_url;
+  std::optional<std::string> http_oauth_authorization_params;
+  std::optional<std::string> http_oauth_redirect_url;
 
   log_level level = log_level::info;
   log_format format = log_format::text;
@@ -218,6 +229,41 @@ struct settings {
   bool access_scram = false;
   std::optional<object_name> access_anonymous_login_user;
   std::optional<hidden_text> access_anonymous_login_pass;
+
+  string_list_setting auth_backends{"internal"};
+
+  std::optional<std::string> oauth2_resource_server_id;
+  std::optional<std::string> oauth2_issuer;
+  std::optional<std::string> oauth2_jwks_uri;
+  std::optional<std::filesystem::path> oauth2_ca_file;
+  string_map_setting oauth2_signing_keys;
+  std::optional<std::string> oauth2_default_key;
+  string_list_setting oauth2_algorithms;
+  bool oauth2_verify_aud = true;
+  std::optional<std::string> oauth2_scope_prefix;
+  string_list_setting oauth2_additional_scopes_key;
+  string_map_setting oauth2_scope_aliases;
+  string_list_setting oauth2_preferred_username_claims;
+  std::chrono::milliseconds oauth2_timeout{};
+  std::chrono::milliseconds oauth2_jwks_refresh_interval{};
+
+  string_list_setting ldap_servers;
+  bool ldap_starttls = true;
+  std::optional<std::filesystem::path> ldap_ca_file;
+  std::optional<std::filesystem::path> ldap_certificate;
+  std::optional<std::filesystem::path> ldap_key;
+  std::optional<std::string> ldap_user_dn_pattern;
+  std::optional<std::string> ldap_user_base;
+  std::optional<std::string> ldap_user_filter;
+  std::optional<std::string> ldap_bind_dn;
+  std::optional<hidden_text> ldap_bind_password;
+  std::optional<std::filesystem::path> ldap_bind_password_file;
+  std::string ldap_member_attribute;
+  std::optional<std::string> ldap_nested_group_base;
+  std::chrono::milliseconds ldap_timeout{};
+  std::chrono::milliseconds ldap_cache_ttl{};
+  std::uint64_t ldap_threads = 0;
+  std::vector<ldap_grant> ldap_grant_tables;
 
   protocol_address mqtt_listen;
   std::optional<listen_address> mqtt_tls_listen;
@@ -322,7 +368,9 @@ using setting_member = std::variant<
     site_list settings::*, address_list settings::*, discovery_source settings::*, bool settings::*,
     collector_url settings::*, protocol_address settings::*, url_path settings::*, dialect_name settings::*,
     websocket_frame_type settings::*, std::optional<object_name> settings::*,
-    std::optional<login_source> settings::*, endpoint_settings settings::*>;
+    std::optional<login_source> settings::*, endpoint_settings settings::*,
+    std::optional<std::string> settings::*, string_list_setting settings::*, string_map_setting settings::*,
+    std::vector<ldap_grant> settings::*>;
 
 // One row of the table.
 struct setting {

@@ -27,7 +27,9 @@ struct file_entry {
   const toml::array* list = nullptr;  // null unless the value is an array
 };
 
-found_value found_in(const toml::node& node) {
+// The deepest value of a setting is a string in a list in a table in a list.
+found_value found_in(const toml::node& node, int levels_left = 3) {
+  if (levels_left < 0) return {{}, true, {}};
   found_value found{{}, true, {}};
   if (const auto* text = node.as_string()) found.value = text->get();
   if (const auto* number = node.as_integer()) found.value = number->get();
@@ -36,6 +38,12 @@ found_value found_in(const toml::node& node) {
   if (const auto* list = node.as_array()) {
     auto& texts = found.value.emplace<std::vector<std::string>>();
     for (const auto& item : *list) texts.push_back(item.value_or(std::string{}));
+    for (const auto& item : *list) found.children.push_back(found_in(item, levels_left - 1));
+  }
+  if (const auto* table = node.as_table()) {
+    found.is_table = true;
+    for (const auto& [key, item] : *table)
+      found.children.emplace_back(found_in(item, levels_left - 1)).key = key.str();
   }
   if (found.text() != nullptr) {
     found.shown = toml_string(*found.text());
@@ -47,10 +55,18 @@ found_value found_in(const toml::node& node) {
   return found;
 }
 
+bool takes_table(const std::string& name) {
+  return std::any_of(setting_table().begin(), setting_table().end(), [&name](const setting& row) {
+    return (std::holds_alternative<string_map_setting settings::*>(row.member) ||
+            std::holds_alternative<std::vector<ldap_grant> settings::*>(row.member)) &&
+           row.name() == name;
+  });
+}
+
 void flatten(const toml::table& from, const std::string& prefix, std::vector<file_entry>& out) {
   for (const auto& [key, node] : from) {
     std::string name = prefix.empty() ? std::string{key.str()} : prefix + '.' + std::string{key.str()};
-    if (const auto* inner = node.as_table()) {
+    if (const auto* inner = node.as_table(); inner != nullptr && !takes_table(name)) {
       // An empty table is looked at too: a header that nobody knows is a mistake, even before its first key.
       if (inner->empty())
         out.push_back({std::move(name), {}, node.source().begin.line});
@@ -159,6 +175,8 @@ std::string syntax_fault(std::string_view text, const toml::parse_error& failure
   if (value.empty() || value.starts_with('#')) return "missing value after " + std::string{key} + " =";
   if (value.starts_with('"') && value.find('"', 1) == std::string_view::npos)
     return "the string after " + std::string{key} + " = has no closing quote";
+  if (key.ends_with("password") || key.ends_with("secret") || key.ends_with("_pass"))
+    return std::string{key} + " must be set once, to a string in 'single quotes'";
   const auto word = value.substr(0, value.find_first_of(" \t#\""));
   const bool is_text = std::isalpha(static_cast<unsigned char>(value.front())) != 0 ||
                        word.find_first_of("/*:") != std::string_view::npos;
@@ -168,6 +186,16 @@ std::string syntax_fault(std::string_view text, const toml::parse_error& failure
 }
 
 }  // namespace
+
+found_value value_from_toml(std::string_view text) {
+  try {
+    const toml::table parsed = toml::parse("value = " + std::string{text});
+    if (parsed.size() == 1) return found_in(*parsed.get("value"));
+  } catch (const toml::parse_error&) {
+    // The caller says what it expected.
+  }
+  return {};
+}
 
 void apply_file(std::string_view file_text, std::string_view file_name, effective_settings& effective,
                 setting_faults& wrong) {

@@ -12,4 +12,7 @@ namespace posthorn {
 void apply_file(std::string_view text, std::string_view file_name, effective_settings& effective,
                 setting_faults& wrong);
 
+// Parses one TOML value. The result has no type if the text is invalid.
+[[nodiscard]] found_value value_from_toml(std::string_view text);
+
 }  // namespace posthorn

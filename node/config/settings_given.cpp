@@ -16,7 +16,7 @@ namespace {
 // These are meant for the command line tool, or name the file. They are no settings of the node.
 constexpr auto other_variables = std::to_array<std::string_view>(
     {"POSTHORN_CONFIG", "POSTHORN_URL", "POSTHORN_USER", "POSTHORN_PASSWORD", "POSTHORN_PASSWORD_FILE",
-     "POSTHORN_CA", "POSTHORN_CERTIFICATE", "POSTHORN_KEY"});
+     "POSTHORN_CA", "POSTHORN_CERTIFICATE", "POSTHORN_KEY", "POSTHORN_TOKEN", "POSTHORN_TOKEN_FILE"});
 
 // Kubernetes gives every container the addresses of the services around it, as POSTHORN_PORT_5672_TCP and alike
 // for a service that is called posthorn. These are no settings, and no mistakes.
