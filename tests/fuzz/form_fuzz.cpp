@@ -4,6 +4,10 @@
 //   1. A refusal says why.
 //   2. Each part's content stands in the body, behind that of the part before it, and they are not too many.
 //   3. What follows the last boundary's line changes nothing.
+//
+// The first line is also read as the headers Cookie and Authorization.
+#include "management/api/cookies.hpp"
+#include "net/http/authorization.hpp"
 #include "net/http/form.hpp"
 
 #include <cstddef>
@@ -23,6 +27,17 @@ void require(bool holds, const char* what) {
   std::abort();
 }
 
+void check_credentials(const std::string& header) {
+  request asked;
+  asked.cookie = "posthorn_80=" + header;
+  require(read_cookie(asked, {}).find(';') == std::string::npos, "a cookie ends at a semicolon");
+  const auto token = parse_bearer_authorization("Bearer " + header);
+  require(!token || (header.ends_with(*token) && token->find_first_of(" \r") == std::string::npos),
+          "a token is the last word of its header");
+  require(!parse_basic_authorization(header) || !parse_bearer_authorization(header),
+          "a header has one scheme");
+}
+
 }  // namespace
 
 extern "C" int LLVMFuzzerTestOneInput(const std::uint8_t* data, std::size_t size) {
@@ -31,6 +46,7 @@ extern "C" int LLVMFuzzerTestOneInput(const std::uint8_t* data, std::size_t size
   if (line_end == std::string_view::npos) return 0;
   const std::string kind{in.substr(0, line_end)};
   const std::string body{in.substr(line_end + 1)};  // of its own, so that the sanitizer sees a read behind it
+  check_credentials(kind);
   static_cast<void>(is_form(kind));
   const auto parts = parse_form(kind, body);
   require(parts || !parts.error().text.empty(), "a refusal says why");

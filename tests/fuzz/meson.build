@@ -45,7 +45,7 @@ fuzz_libraries = {
       'gateway/links/amqp10_converter.cpp', 'gateway/links/amqp10_end.cpp'],
     'codecs': [amqp10_codec_dep],
   },
-  'form': {'sources': ['net/http/form.cpp']},
+  'form': {'sources': ['management/api/cookies.cpp', 'net/http/authorization.cpp', 'net/http/form.cpp']},
   'page': {'sources': ['persist/lmdb/page_layout.cpp']},
   'proxy': {'sources': ['net/network.cpp', 'net/proxy_protocol.cpp']},
   'websocket': {'sources': ['net/http/websocket_upgrade.cpp', 'net/network.cpp', 'net/websocket.cpp'], 'packages': ['openssl']},

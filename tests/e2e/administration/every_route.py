@@ -18,7 +18,7 @@ route = collections.namedtuple("route", "method pattern who body")
 # This list does not come from the table: whoever opens a route to all has to say so here, too.
 OPEN = {"/healthz", "/metrics", "/api/version", "/api/login", "/api/session", "/api/health/checks/is-in-service",
         "/api/health/checks/ready-to-serve-clients", "/api/health/checks/below-node-connection-limit",
-        "/api/health/checks/reached-target-cluster-size"}
+        "/api/health/checks/reached-target-cluster-size", "/api/oauth/login", "/api/oauth/callback"}
 TAGS = ("untagged", "management", "policymaker", "monitoring")
 NO_TAG, NO_MONITOR, NO_POLICYMAKER = TAGS[:1], TAGS[:3], ("untagged", "management", "monitoring")
 # For each rule of the table, these users are too weak to read, and those to change.
