@@ -15,6 +15,7 @@
 #include "management/local/node_history.hpp"
 #include "management/local/node_live.hpp"
 #include "management/local/node_messages.hpp"
+#include "management/local/node_oauth_client.hpp"
 #include "management/local/node_publish_get.hpp"
 #include "management/local/node_status.hpp"
 #include "management/local/node_streams.hpp"
@@ -122,7 +123,7 @@ public:
     shown.membership = &membership_;
     shown.frame_max = static_cast<std::uint32_t>(settings_.amqp_frame_max);
     if (const auto code = prepare_logins(); code != exit_code::ok) return to_int(code);
-    if (oauth_client_) shown.oauth = &*oauth_client_;
+    shown.oauth = oauth_client_.get();
     live_door_ = std::make_unique<http::live_server>(outside_, shown, live_, pages_->version());
     shown.live = live_door_.get();
     if (const auto effective = read_again_()) status_.tell_settings(print_config(*effective));
@@ -183,7 +184,9 @@ private:
     if (!settings_.http_oauth_client_id) return exit_code::ok;
     auto dashboard = oauth_client_settings_of(settings_);
     if (!dashboard) return fail(exit_code::bad_config, dashboard.error().text);
-    oauth_client_.emplace(std::move(*dashboard));
+    auto made = make_oauth_client(std::move(*dashboard));
+    if (!made) return fail(exit_code::bad_config, made.error().text);
+    oauth_client_ = std::move(*made);
     return exit_code::ok;
   }
 
@@ -492,9 +495,9 @@ private:
     durable_.detach();
     messages_.stop();
     live_door_->stop();
-    if (oauth_client_) oauth_client_->stop();
     if (admin_ != nullptr) admin_->stop();
     http_->stop();
+    if (oauth_client_ != nullptr) oauth_client_->stop();
     if (metrics_ != nullptr) metrics_->stop();
     std::promise<void> is_quiet;
     asio::post(outside_, [this, &is_quiet] {
@@ -553,7 +556,7 @@ private:
   node_cluster peers_;
   key_reloader key_reloader_{log_};
   std::shared_ptr<const auth_settings> auth_;
-  std::optional<http::oauth_client> oauth_client_;
+  std::unique_ptr<http::oauth_client> oauth_client_;
   std::thread outside_thread_;
 };
 

@@ -140,10 +140,11 @@ private:
 
   auth_result result_of(const login_task& job) {
     if (auto known = known_result(job)) return std::move(*known);
-    if (steady::now() - job.since > settings_.timeout)
-      return unavailable("the login waited too long: raise auth.ldap.threads");
     for (auto& server : servers_) {
       if (!is_usable(server)) continue;
+      // The next back end of the chain needs its turn before the client gives up.
+      if (steady::now() - job.since > settings_.timeout * 5 / 4)
+        return unavailable("the login has waited longer than auth.ldap.timeout");
       const auto who = with_connection<identity_ptr>(server, [this, &job](ldap_connection& opened) {
         return ldap_log_in(opened, settings_, job.name, job.password);
       });

@@ -1,7 +1,7 @@
 // The back end that logs users in against an LDAP directory (docs/ldap.md).
 //
 // Owns      `threads` workers with their queue, a thread that probes the servers, a watchdog, and the cache.
-// Limits    A request waits up to `timeout` for a worker, and up to `timeout` for each server that is not known to be down.
+// Limits    An attempt at one server takes up to `timeout`. None begins later than 1.25 times `timeout` after the request.
 #pragma once
 
 #include "broker/auth/auth_backend.hpp"

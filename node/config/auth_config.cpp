@@ -2,7 +2,6 @@
 
 #include "broker/auth/ldap_backend.hpp"
 #include "broker/auth/oauth_backend.hpp"
-#include "broker/auth/oauth_provider.hpp"
 #include "node/config/login_setting.hpp"
 #include "node/config/password_text.hpp"
 
@@ -87,9 +86,7 @@ result<http::oauth_client_settings> oauth_client_settings_of(const settings& cho
   out.authorization_params = chosen.http_oauth_authorization_params.value_or("");
   out.redirect_url = chosen.http_oauth_redirect_url.value_or("");
   out.ca_file = chosen.oauth2_ca_file.value_or("").string();
-  if (const auto checked = check_provider_url(out.provider_url); !checked)
-    return refused((chosen.http_oauth_provider_url ? "http.oauth_provider_url " : "auth.oauth2.issuer ") +
-                   checked.error().text);
+  out.timeout = chosen.oauth2_timeout;
   return out;
 }
 

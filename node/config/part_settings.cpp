@@ -57,6 +57,8 @@ net::tls_settings tls_settings_of(const settings& chosen) {
 
 http::server_limits http_limits_of(const settings& chosen) {
   http::server_limits limits;
+  if (chosen.auth_backends != string_list_setting{"internal"})
+    limits.header_size_max = http::server_limits::token_header_size_max;
   limits.large_body_size_max = chosen.http_definitions_size_max.bytes;
   for (const auto& part : std::filesystem::path{chosen.http_path_prefix.text}.relative_path()) {
     if (!part.empty()) limits.path_prefix += '/' + part.string();

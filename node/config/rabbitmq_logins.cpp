@@ -303,6 +303,7 @@ private:
       for (const auto& entry : application.items[1].items) {
         const std::string key{entry.tag(2)};
         const formation_key from{0, "advanced.config: " + application.items[0].text + '.' + key, {}};
+        if (key == "auth_backends") set("auth.backends", "[]", from);  // It overrides rabbitmq.conf.
         const bool is_query = key == "tag_queries" || key.ends_with("_access_query");
         if (!is_query || application.tag(2) != "rabbitmq_auth_backend_ldap") {
           report(from, "only LDAP queries are read from this file: write the setting in rabbitmq.conf");
