@@ -25,9 +25,11 @@ struct root_secrets {
   secret_key root;
   std::map<std::uint32_t, secret_key> branches{};
 
+  void add_branch(std::uint32_t id, const secret_key& master) {
+    branches.emplace(id, master.derive("branch", root.bytes()));
+  }
   void add_branches(const master_keys& masters) {
-    for (const auto id : masters.ids())
-      branches.emplace(id, masters.find(id)->derive("branch", root.bytes()));
+    for (const auto id : masters.ids()) add_branch(id, *masters.find(id));
   }
 };
 
@@ -40,7 +42,8 @@ secret_key generation_key(const secret_key& branch, std::uint32_t generation) {
 result<wrapped_key> wrap_secrets(root_secrets secrets, key_id id, const master_keys& masters) {
   const auto* master = masters.find(id.master);
   if (master == nullptr) return refused("the master key " + key_name(id.master) + " is not configured");
-  secrets.add_branches(masters);
+  // The branch of a later master key must not be stored under this one, which may have leaked.
+  secrets.add_branch(id.master, *master);
   std::string plain(secret_key::size + secrets.branches.size() * branch_size, '\0');
   const wipe_guard wipe{plain};
   auto* at = reinterpret_cast<unsigned char*>(plain.data());
@@ -70,7 +73,6 @@ result<root_secrets> unwrap_secrets(const wrapped_key& key, const std::string& o
     out.branches.emplace(boost::endian::load_little_u32(reinterpret_cast<const unsigned char*>(rest.data())),
                          secret_key::of(rest.substr(master_id_size, secret_key::size)));
   }
-  out.add_branches(masters);
   return out;
 }
 
@@ -196,6 +198,7 @@ result<void> key_ring::put(std::string_view vhost, const wrapped_key& key) {
   const std::lock_guard guard{state_->mutex};
   auto secrets = unwrap_secrets(key, key_owner(vhost), *state_->masters);
   if (!secrets) return secrets.error();
+  secrets->add_branches(*state_->masters);
   auto id = key.id();
   id.generation = std::max(id.generation, 1U);
   const auto next = std::make_shared<unwrapped_key>(vhost, std::move(*secrets), id);
