@@ -698,6 +698,7 @@ std::string setting::expected() const {
         } else if constexpr (std::is_same_v<type, object_name>) {
           return "a name of 1 to 255 bytes without control characters";
         } else if constexpr (std::is_same_v<type, std::optional<hidden_text>>) {
+          if (row.key == "key_command") return "one line";
           return "a non-empty password without control characters";
         } else if constexpr (std::is_same_v<type, log_level>) {
           return names_of(log_levels);
