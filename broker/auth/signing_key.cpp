@@ -125,6 +125,9 @@ bool signing_key::verifies(std::string_view token, std::string_view algorithm) c
   const bool is_rsa = cjose_jwk_get_kty(key_.get(), nullptr) == CJOSE_JWK_KTY_RSA;
   if (is_rsa && !algorithm.starts_with("RS") && !algorithm.starts_with("PS")) return false;
   if (!algorithm_.empty() && algorithm != algorithm_) return false;
+  // cjose would ignore a byte that is appended to an ECDSA signature.
+  const auto signature_size = (cjose_jwk_get_keysize(key_.get(), nullptr) + 7) / 8 * (is_rsa ? 1 : 2);
+  if (token.substr(token.rfind('.') + 1).size() * 3 / 4 != signature_size) return false;
   cjose_err failure{};
   const std::unique_ptr<cjose_jws_t, decltype(&cjose_jws_release)> jws{
       cjose_jws_import(token.data(), token.size(), &failure), cjose_jws_release};

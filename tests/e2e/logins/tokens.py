@@ -15,7 +15,7 @@ from ports import free_port
 
 AUDIENCE = "posthorn"
 ALL = "posthorn.configure:*/* posthorn.write:*/* posthorn.read:*/*"
-BACKEND_FLAGS = ["--auth-backends", "internal,oauth2", "--auth-oauth2-resource-server-id", AUDIENCE]
+BACKEND_FLAGS = ["--auth-backends", "internal,oauth2", "--oauth2-resource-server-id", AUDIENCE]
 CURVES = {"ES256": ("P-256", 32), "ES384": ("P-384", 48), "ES512": ("P-521", 66)}
 
 
@@ -69,7 +69,7 @@ def static_flags(t, *keys):
         path = pathlib.Path(t.directory, f"{key.kid}.pem")
         path.write_bytes(key.public_pem())
         entries.append(f"{key.kid}={path}")
-    return [*BACKEND_FLAGS, "--auth-oauth2-signing-keys", ",".join(entries)]
+    return [*BACKEND_FLAGS, "--oauth2-signing-keys", ",".join(entries)]
 
 
 class Provider:
@@ -112,7 +112,7 @@ class Provider:
         self.command(keys=keys)
 
     def flags(self, timeout="5m"):
-        return [*BACKEND_FLAGS, "--auth-oauth2-issuer", self.issuer, "--auth-oauth2-timeout", timeout]
+        return [*BACKEND_FLAGS, "--oauth2-issuer", self.issuer, "--oauth2-timeout", timeout]
 
     def token(self, scope=ALL, audience=AUDIENCE):
         """A token that the provider issues to the client "service"."""
