@@ -7,6 +7,7 @@
 #include "net/http/authorization.hpp"
 #include "net/http/cross_origin.hpp"
 #include "net/http/query.hpp"
+#include "node/config/login_setting.hpp"
 #include "node/config/part_settings.hpp"
 
 #include <algorithm>
@@ -26,6 +27,11 @@ bool is_for_stopped_node(const http::request& asked) {
 http::response node_is_stopped() {
   return http::json_response(
       boost::json::object{{"status", "failed"}, {"reason", "the node is stopped: start_app starts it"}}, 503);
+}
+
+bool accepts_local_users(const settings& chosen) {
+  const auto steps = parse_auth_backends(chosen.auth_backends);
+  return steps && std::find(steps->begin(), steps->end(), auth_step{}) != steps->end();
 }
 
 }  // namespace
@@ -97,7 +103,8 @@ void stopped_server::on_request(const http::request& asked, const http::responde
 
 void stopped_server::on_login(const std::string& name, bool is_true, const http::request& asked,
                               const http::responder& answer) const {
-  const auto who = is_true ? find_caller(access_->users(), name) : nullptr;
+  const bool is_accepted = is_true && (asked.is_of_directory_admin || accepts_local_users(settings_));
+  const auto who = is_accepted ? find_caller(access_->users(), name) : nullptr;
   if (!who) return answer(*http::refusal_of(http::login::refused, name));
   if (name == "guest" && !http::is_loopback(asked.remote))
     return answer(*http::refusal_of(http::login::loopback_only, name));
