@@ -75,7 +75,7 @@ list_test_packages() {
   if wants e2e cluster suites; then packages+=(python3-celery python3-kombu python3-gevent python3-tornado); fi
   # A system that has Java, Go, Chromium or Node.js from elsewhere keeps them: those packages and Debian's exclude each other.
   if wants e2e cluster; then
-    packages+=(btrfs-progs fish iproute2 librdkafka-dev mosquitto-clients nftables prometheus python3-prometheus-client slapd zsh)
+    packages+=(btrfs-progs fish iproute2 librdkafka-dev mosquitto-clients nftables prometheus python3-prometheus-client slapd ldap-utils zsh)
     packages+=(amqp-specs libjeromq-java libsasl2-modules librabbitmq-client-java golang-github-rabbitmq-amqp091-go-dev ruby-bunny php-amqplib php-cli)
     packages+=(curl dnsmasq-base etcd-client etcd-server haproxy keepalived libnginx-mod-stream nginx python3-kubernetes python3-yaml)
     command -v javac >/dev/null || packages+=(default-jdk-headless)
