@@ -24,6 +24,12 @@ fuzz_libraries = {
       'access/replica_count.cpp', 'access/user.cpp', 'access/scram_verifier.cpp', 'access/identity.cpp', 'access/user_accounts.cpp'],
     'packages': ['re2'],
   },
+  'oauth': {
+    'sources': ['broker/auth/access_token.cpp', 'broker/auth/oauth_provider.cpp', 'broker/auth/signing_key.cpp',
+      'broker/auth/token_scopes.cpp', 'net/http_client.cpp', 'net/network.cpp'],
+    'libraries': ['access'],
+    'packages': ['cjose', 'openssl'],
+  },
   'persist': {
     'schemas': ['persist/group_change.capnp', 'persist/schema.capnp'],
     'sources': ['persist/lmdb/crash_record.cpp', 'persist/lmdb/damage_guard.cpp', 'persist/lmdb/damage_remedy.cpp',
@@ -57,7 +63,7 @@ fuzz_library_of = {'archive_fuzz': 'persist', 'cluster_frame_fuzz': 'consensus',
   'kafka_request_fuzz': 'kafka_codec', 'zmtp_fuzz': 'zmtp',
   'amqp10_address_fuzz': 'amqp10', 'amqp10_flow_fuzz': 'amqp10',
   'amqp10_frame_fuzz': 'amqp10', 'amqp10_message_fuzz': 'amqp10',
-  'stomp_fuzz': 'stomp', 'store_record_fuzz': 'persist', 'websocket_fuzz': 'websocket'}
+  'stomp_fuzz': 'stomp', 'token_fuzz': 'oauth', 'store_record_fuzz': 'persist', 'websocket_fuzz': 'websocket'}
 
 fuzz_deps = {'amqp10': amqp10_codec_dep, 'mqtt': mqtt_codec_dep, 'stomp': stomp_codec_dep, 'zmtp': zmtp_codec_dep, 'kafka_codec': kafka_codec_dep}
 foreach name, parts : fuzz_libraries
@@ -69,6 +75,9 @@ foreach name, parts : fuzz_libraries
     sources += fuzz_capnp.process(fuzz_root / path, preserve_path_from: fuzz_root)
   endforeach
   deps = [mailbox_dep, xxhash_dep, threads_dep] + parts.get('codecs', [])
+  foreach earlier : parts.get('libraries', [])
+    deps += fuzz_deps[earlier]
+  endforeach
   foreach package : parts.get('packages', [])
     deps += dependency(package, include_type: 'system')
   endforeach
