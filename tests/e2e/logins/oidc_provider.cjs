@@ -23,7 +23,7 @@ const SCOPES_OF_USER = new Map([
 ]);
 const BROWSER_CLIENT = {
   application_type: "native", // The port of a loopback redirect is then free.
-  redirect_uris: ["http://127.0.0.1/api/oauth/callback"],
+  redirect_uris: ["http://127.0.0.1/api/oauth/callback", "http://localhost/api/oauth/callback"],
   post_logout_redirect_uris: ["http://127.0.0.1/"],
 };
 const CLIENTS = [
