@@ -149,6 +149,13 @@ data_key_ptr key_ring::current(std::string_view vhost) const {
   return key && key->is_active ? data_key_ptr{key, &key->current} : nullptr;
 }
 
+data_key_ptr key_ring::for_lookups(std::string_view vhost) const {
+  if (!has_keys()) return nullptr;
+  const std::lock_guard guard{state_->mutex};
+  const auto key = state_->of_vhost(vhost);
+  return key ? data_key_ptr{key, &key->current} : nullptr;
+}
+
 result<void> key_ring::decrypt(content_kind kind, std::string_view ciphertext, std::span<char> out) const {
   const auto failed = [this](errc code, std::string text) {
     ++state_->failure_count;

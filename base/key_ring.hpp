@@ -42,6 +42,8 @@ public:
   // Returns null if the virtual host is not encrypted. Call it for each batch. A deleted virtual host keeps
   // its key until the node stops, so that late writes are still encrypted.
   [[nodiscard]] data_key_ptr current(std::string_view vhost) const;
+  // Also returns a key that is not active here yet, since another node may already have stored hashes with it.
+  [[nodiscard]] data_key_ptr for_lookups(std::string_view vhost) const;
 
   // The error is `corrupted` if the ciphertext was altered or is of another kind; otherwise `is_unknown_key`.
   // `out` has `cipher_overhead` bytes less than `ciphertext`.

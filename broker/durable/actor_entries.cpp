@@ -1,5 +1,6 @@
 #include "broker/durable/actor_entries.hpp"
 
+#include "base/key_ring.hpp"
 #include "broker/node_context.hpp"
 #include "persist/tables/actor_encryption.hpp"
 
@@ -73,10 +74,12 @@ void actor_entries::set(std::string key, std::optional<value> to) {
 
 actor_entries::value actor_entries::index_value(std::string_view index, std::string_view text) const {
   const auto hash = hashed_index_value(node_.store.keys(), path_, index, text);
-  if (hash) text = *hash;
+  if (hash && writes_hashes()) text = *hash;
   const auto bytes = std::as_bytes(std::span{text});
   return {bytes.begin(), bytes.end()};
 }
+
+bool actor_entries::writes_hashes() const { return node_.store.keys().current(default_key_vhost) != nullptr; }
 
 std::optional<std::string> actor_entries::hashed_key(std::string_view idempotency_key) const {
   return hashed_request_key(node_.store.keys(), path_, idempotency_key);

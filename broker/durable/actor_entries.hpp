@@ -34,7 +34,8 @@ public:
 
   // Returns what an index stores for a value.
   [[nodiscard]] value index_value(std::string_view index, std::string_view text) const;
-  // Returns nullopt if the store is not encrypted.
+  [[nodiscard]] bool writes_hashes() const;
+  // Returns nullopt if the store has no key.
   [[nodiscard]] std::optional<std::string> hashed_key(std::string_view idempotency_key) const;
 
   void discard_turn() { turn_ = {}; }

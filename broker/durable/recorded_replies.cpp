@@ -38,7 +38,8 @@ std::string_view chars_of(std::span<const std::byte> bytes) {
 // A record from before encryption was enabled stays under its clear key.
 std::string stored_reply_key(const actor_entries& entries, std::string_view key) {
   auto hash = entries.hashed_key(key);
-  return hash && !entries.get(record_tag + std::string{key}) ? std::move(*hash) : std::string{key};
+  if (!hash || entries.get(record_tag + std::string{key})) return std::string{key};
+  return entries.writes_hashes() || entries.get(record_tag + *hash) ? std::move(*hash) : std::string{key};
 }
 
 }  // namespace

@@ -83,7 +83,7 @@ void encrypt_timer(encryptor& cipher, timer_record& timer) {
 // `scope` and `name` contain no zero byte, so different arguments give different inputs.
 std::optional<std::string> hashed_actor_value(const key_ring& keys, std::string_view scope,
                                               std::string_view name, std::string_view value) {
-  const auto key = key_of_actors(keys);
+  const auto key = keys.for_lookups(default_key_vhost);
   if (!key) return std::nullopt;
   const auto hash = key->hash(content_kind::actor_index, name_key(name_key(scope, name), value));
   return std::string{as_text(std::as_bytes(std::span{hash}))};
