@@ -12,8 +12,8 @@ export class ApiError extends Error {
 }
 
 /** Called when the node no longer knows who asks. */
-let signedOut = () => {};
-export function onSignedOut(tell: () => void): void {
+let signedOut = (_answer: ApiError['answer']) => {};
+export function onSignedOut(tell: typeof signedOut): void {
   signedOut = tell;
 }
 
@@ -60,7 +60,7 @@ export async function checkSession(): Promise<void> {
   try {
     await ask('GET', '/api/session');
   } catch (error) {
-    if (error instanceof ApiError && error.status === 401) signedOut();
+    if (error instanceof ApiError && error.status === 401) signedOut(error.answer);
   }
 }
 

@@ -16,6 +16,8 @@ export interface Me {
   name: string;
   tags: string[];
   permissions: Permission[];
+  /** The rights come from a token or a directory. A local user of the same name is somebody else. */
+  isExternal: boolean;
 }
 
 /** `undefined`: not known yet; `null`: nobody. */
@@ -24,6 +26,19 @@ export const me = signal<Me | null | undefined>(undefined);
 export const isLocal = signal(false);
 /** Why one has to sign in again. */
 export const signOutReason = signal('');
+
+interface SingleSignOn {
+  /** Why the last attempt failed. */
+  error: string;
+  /** The session has ended because its token has expired. */
+  is_expired: boolean;
+}
+
+/** `undefined` if the node has no single sign-on. */
+export const singleSignOn = signal<SingleSignOn | undefined>(undefined);
+let hasSignedOut = false;
+
+export const isOwnLocalUser = (name: string): boolean => name === me.value?.name && !me.value.isExternal;
 
 export const isAdministrator = computed(() => has('administrator'));
 export const isMonitoring = computed(() => has('administrator', 'monitoring'));
@@ -36,17 +51,35 @@ function has(...tags: Tag[]): boolean {
 interface Known {
   name: string;
   tags: string[];
+  /** The virtual hosts of an external user, each with whether the user may declare anything there. */
+  vhosts?: Record<string, boolean>;
 }
 
-async function enter({ name, tags }: Known): Promise<void> {
-  me.value = { name, tags, permissions: await ask<Permission[]>('GET', apiPath('users', name, 'permissions')) };
+async function enter({ name, tags, vhosts }: Known): Promise<void> {
+  // '?' stands for patterns that only the node knows, so `may` asks it.
+  const permissions = vhosts
+    ? Object.keys(vhosts).map(vhost => ({ vhost, configure: vhosts[vhost] ? '?' : '', write: '?', read: '?' }))
+    : await ask<Permission[]>('GET', apiPath('users', name, 'permissions'));
+  me.value = { name, tags, permissions, isExternal: !!vhosts };
+}
+
+type Nobody = { is_local: boolean; oauth?: SingleSignOn };
+
+function leave(nobody: Nobody): void {
+  isLocal.value = nobody.is_local;
+  singleSignOn.value = nobody.oauth;
+  me.value = null;
 }
 
 export async function loadSession(): Promise<void> {
-  const known = await ask<Known | { is_local: boolean }>('GET', '/api/session?optional');
-  if ('name' in known) return enter(known);
-  isLocal.value = known.is_local;
-  me.value = null;
+  const known = await ask<Known | Nobody>('GET', '/api/session?optional');
+  return 'name' in known ? enter(known) : leave(known);
+}
+
+/** After a sign-out or a failure, the provider asks for a login even if it has a session, so one can change users. */
+export function goToProvider(): void {
+  const prompt = hasSignedOut || singleSignOn.value?.error ? '&prompt=login' : '';
+  location.assign(`/api/oauth/login?return=${encodeURIComponent(location.pathname + location.search)}${prompt}`);
 }
 
 export async function signIn(username: string, password: string): Promise<void> {
@@ -58,12 +91,16 @@ export async function signIn(username: string, password: string): Promise<void> 
 export async function signOut(): Promise<void> {
   await ask('DELETE', '/api/session');
   me.value = null;
+  hasSignedOut = true;
+  await loadSession();
 }
 
-onSignedOut(() => {
+onSignedOut(answer => {
   if (!me.value) return;
   signOutReason.value = 'Your session has ended. Sign in again to continue.';
-  me.value = null;
+  leave(answer as Nobody);
+  // A provider that still has its own session sends the browser straight back with a new token.
+  if (singleSignOn.value?.is_expired) goToProvider();
 });
 
 type Right = 'configure' | 'write' | 'read';

@@ -2,6 +2,7 @@
 
 import { computed, signal } from '@preact/signals';
 import { checkSession } from '../app/api';
+import { me } from '../app/session';
 import type { CellFrame, Frame, Hello, Want } from './protocol';
 import { readCells } from './rows';
 
@@ -61,7 +62,8 @@ export function connect(): void {
   opened.onmessage = event => hear(event.data);
   opened.onclose = ({ reason }) => {
     if (socket !== opened) return;
-    if (reason === 'signed out') void checkSession();
+    // A token may expire while the socket is down, and a refused handshake gives no reason.
+    if (reason === 'signed out' || me.value?.isExternal) void checkSession();
     socket = null;
     if (connection.value.state !== 'lost') connection.value = { state: 'lost', since: Date.now() };
     const wait = Math.min(5000, 250 * 2 ** attempt++) * (0.75 + Math.random() / 2);

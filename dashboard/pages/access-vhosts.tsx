@@ -41,6 +41,7 @@ export function Vhosts({ access, at }: { access: Access; at: number }) {
       from: 700,
       cell: row => <span class="muted">{shortened(row.description ?? '', 100)}</span>,
     },
+    { title: 'Encrypted', width: '80px', from: 700, cell: row => (row.encrypted ? 'yes' : 'no') },
     { title: 'Users', sort: 'users', width: '60px', isNumber: true, cell: row => row.users || '' },
     { title: 'Max connections', width: '140px', isNumber: true, cell: row => row.limits['max-connections'] ?? '' },
     { title: 'Max queues', width: '110px', isNumber: true, cell: row => row.limits['max-queues'] ?? '' },
@@ -58,7 +59,10 @@ export function Vhosts({ access, at }: { access: Access; at: number }) {
       onSort={to => setQuery({ sort: to })}
       filter={name}
       onClear={() => setQuery({ name: null })}
-      phone={row => ({ title: shortened(row.name, 34), detail: counted(row.users, 'user') })}
+      phone={row => ({
+        title: shortened(row.name, 34),
+        detail: counted(row.users, 'user') + (row.encrypted ? ', encrypted' : ''),
+      })}
       empty={<Empty title="No virtual host" />}
     />
   );

@@ -4,7 +4,7 @@ import { useState } from 'preact/hooks';
 import { apiPath, ask } from '../app/api';
 import { useOrder } from '../app/orders';
 import { address, setQuery } from '../app/router';
-import { me } from '../app/session';
+import { isOwnLocalUser } from '../app/session';
 import { isNarrow } from '../app/settings';
 import { useWhole } from '../live/lists';
 import { usePoll } from '../live/polled';
@@ -40,6 +40,7 @@ export interface Vhost {
   name: string;
   description: string;
   default_queue_type?: string;
+  encrypted?: boolean;
 }
 interface Limits {
   used_bytes?: number;
@@ -197,7 +198,7 @@ function Users({ access, at }: { access: Access; at: number }) {
 
 function UserPanel({ user, vhosts }: { user: UserRow; vhosts: Vhost[] }) {
   const own = tagsOf(user);
-  const isMe = user.name === me.value?.name;
+  const isMe = isOwnLocalUser(user.name);
   useOrder({
     password: () => openSheet(<Password name={user.name} />),
     delete: !isMe && (() => openSheet(<DeleteUser name={user.name} />)),
@@ -460,8 +461,8 @@ function SignOut({ name }: { name: string }) {
       }}
     >
       <p>
-        All browsers of this user have to sign in again{name === me.value?.name && ', this one too'}. Its AMQP
-        connections stay open.
+        All browsers of this user have to sign in again{isOwnLocalUser(name) && ', this one too'}. Its AMQP connections
+        stay open.
       </p>
     </Sheet>
   );

@@ -47,6 +47,7 @@ interface Connection {
   ssl_protocol: string;
   timeout: number;
   auth_mechanism: string;
+  auth_backend?: string;
   recv_oct_details: Rate;
   send_oct_details: Rate;
   client_properties: Record<string, unknown>;
@@ -256,7 +257,8 @@ function Shown({ connection, isGone }: { connection: Connection; isGone: boolean
         <div>
           <h1>{shortened(clientName(connection), 100)}</h1>
           <p class="muted">
-            {connection.user} from {addressOf(connection)}
+            {connection.user}
+            {connection.auth_backend && ` (${connection.auth_backend})`} from {addressOf(connection)}
             {connection.vhost === '/' ? '' : ` in ${shortened(connection.vhost, 40)}`}
             {onNode(connection.node)}, since <When at={connection.connected_at} />
             {`, ${connection.protocol}`}

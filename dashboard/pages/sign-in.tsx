@@ -2,13 +2,14 @@
 
 import { useRef, useState } from 'preact/hooks';
 import { ApiError, reasonOf } from '../app/api';
-import { isLocal, signIn, signOutReason } from '../app/session';
+import { goToProvider, isLocal, signIn, signOutReason, singleSignOn } from '../app/session';
 import { Logo } from '../parts/shapes';
 
 export function SignIn() {
   const [error, setError] = useState('');
   const [isAsking, setAsking] = useState(false);
   const password = useRef<HTMLInputElement>(null);
+  const sso = singleSignOn.value;
 
   async function submit(event: SubmitEvent) {
     event.preventDefault();
@@ -35,6 +36,19 @@ export function SignIn() {
           <Logo /> Posthorn
         </h1>
         {signOutReason.value && <p>{signOutReason.value}</p>}
+        {sso && (
+          <>
+            <button type="button" class="go" onClick={goToProvider}>
+              Use single sign-on
+            </button>
+            {sso.error && (
+              <p class="fault" role="alert">
+                Single sign-on failed: {sso.error}
+              </p>
+            )}
+            <p class="hint">Or sign in with a password:</p>
+          </>
+        )}
         <label class="field">
           <span>Name</span>
           <input name="username" autocomplete="username" autocapitalize="none" spellcheck={false} required autofocus />
@@ -46,7 +60,7 @@ export function SignIn() {
         <p class="fault" role="alert">
           {error}
         </p>
-        <button type="submit" class="go" disabled={isAsking}>
+        <button type="submit" class={sso ? '' : 'go'} disabled={isAsking}>
           Sign in
         </button>
         <p class="hint">

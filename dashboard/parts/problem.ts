@@ -199,6 +199,10 @@ function tellOfNode(problem: Problem): ToldProblem {
         title: `${counted(problem.count ?? 1, 'dead letter')} in ${queue}`,
         look: 'Inspect and send back',
       };
+    case 'auth_backend':
+      return { ...seen, href: null, title: `The login provider for ${shortened(path)} is failing`, detail };
+    case 'encryption':
+      return { ...seen, href: '/access?see=vhosts', title: 'New data is not encrypted yet', detail };
     default:
       return { ...seen, href: problem.path ? seen.href : null, title: detail, detail: '' };
   }

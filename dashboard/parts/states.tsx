@@ -97,9 +97,9 @@ export function NotAllowed({ page, tag }: { page: string; tag: string }) {
     <Empty title={`${page} needs the tag ${tag}`}>
       <p>
         You are signed in as {me.value?.name}, with {me.value?.tags.length ? me.value.tags.join(', ') : 'no tag'}. An
-        administrator can change that:
+        administrator can change that{me.value?.isExternal ? ' at the identity provider.' : ':'}
       </p>
-      <Command text={`posthorn users tags ${me.value?.name} ${tag}`} />
+      {!me.value?.isExternal && <Command text={`posthorn users tags ${me.value?.name} ${tag}`} />}
     </Empty>
   );
 }

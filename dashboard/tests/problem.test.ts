@@ -31,6 +31,11 @@ test('a problem names its actor as people do', () => {
   assert.equal(tell(aProblem('given_up', '/vhosts/%2F/queues/a%2Fb')).title, 'queue a/b has failed permanently');
 });
 
+test('a login provider is not an actor that one could inspect', () => {
+  const { title, href } = tell(aProblem('auth_backend', 'ldap'));
+  assert.deepEqual([title, href], ['The login provider for ldap is failing', null]);
+});
+
 test('dead letters lead to their queue, and only what was given up can be started again', () => {
   assert.equal(tell(aProblem('dead_letters', 'order.dead', 1284)).href, '/queues/%2F/order.dead');
   assert.equal(tell(aProblem('given_up', '/user/a/b')).restart, '/user/a/b');
