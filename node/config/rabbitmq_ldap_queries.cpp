@@ -44,7 +44,7 @@ public:
 
 private:
   using shape = config_term::shape;
-  static constexpr std::size_t clauses_max = 200;
+  static constexpr std::size_t clauses_max = 200, pairs_max = 20'000;
 
   static query_clauses always() { return {query_clause{}}; }
 
@@ -207,6 +207,9 @@ private:
   }
 
   query_clauses conjunction(const query_clauses& left, const query_clauses& right) {
+    pair_count_ += left.size() * right.size();
+    if (pair_count_ > pairs_max)
+      return lose("it has too many combinations: write the remaining grants by hand");
     query_clauses out;
     for (const auto& a : left) {
       for (const auto& b : right) add_alternatives(out, conjunction(a, b));
@@ -220,6 +223,7 @@ private:
   std::map<std::string, std::string> facts_;  // the variables whose values are fixed meanwhile
   std::string routing_key_ = ".*";
   std::string nested_in_;  // a query that has in_group_nested
+  std::size_t pair_count_ = 0;
   bool has_direct_group_ = false;
 };
 
