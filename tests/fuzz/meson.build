@@ -52,6 +52,10 @@ fuzz_libraries = {
     'codecs': [amqp10_codec_dep],
   },
   'form': {'sources': ['management/api/cookies.cpp', 'net/http/authorization.cpp', 'net/http/form.cpp']},
+  'ldap': {
+    'sources': ['access/pattern.cpp', 'broker/auth/ldap_rules.cpp', 'node/config/config_term.cpp', 'node/config/rabbitmq_ldap_queries.cpp'],
+    'packages': ['ldap', 're2'],
+  },
   'page': {'sources': ['persist/lmdb/page_layout.cpp']},
   'proxy': {'sources': ['net/network.cpp', 'net/proxy_protocol.cpp']},
   'websocket': {'sources': ['net/http/websocket_upgrade.cpp', 'net/network.cpp', 'net/websocket.cpp'], 'packages': ['openssl']},
@@ -60,7 +64,7 @@ fuzz_libraries = {
 fuzz_library_of = {'archive_fuzz': 'persist', 'cluster_frame_fuzz': 'consensus', 'definitions_fuzz': 'access',
   'form_fuzz': 'form', 'http_fuzz': 'http', 'link_fuzz': 'links', 'page_fuzz': 'page', 'proxy_fuzz': 'proxy',
   'mqtt_fuzz': 'mqtt', 'mqtt_session_fuzz': 'mqtt', 'shovel_fuzz': 'shovel', 'sasl_fuzz': 'kafka_codec',
-  'kafka_request_fuzz': 'kafka_codec', 'zmtp_fuzz': 'zmtp',
+  'kafka_request_fuzz': 'kafka_codec', 'zmtp_fuzz': 'zmtp', 'ldap_fuzz': 'ldap',
   'amqp10_address_fuzz': 'amqp10', 'amqp10_flow_fuzz': 'amqp10',
   'amqp10_frame_fuzz': 'amqp10', 'amqp10_message_fuzz': 'amqp10',
   'stomp_fuzz': 'stomp', 'token_fuzz': 'oauth', 'store_record_fuzz': 'persist', 'websocket_fuzz': 'websocket'}
