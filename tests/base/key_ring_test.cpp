@@ -63,7 +63,7 @@ TEST_CASE("a node that has missed both rotations reads what was written after th
   const ring_with leader{"b", next};
   CHECK(leader.read(lagging.write("old")) == "old");
   CHECK(lagging.read(leader.write("new")) == "unknown");
-  REQUIRE(lagging.set_masters(test_master_keys("ba")));
+  REQUIRE(lagging.set_masters(test_master_keys("ba")).has_value());
   CHECK(lagging.read(leader.write("new")) == "new");
   CHECK(leader.current("v")->hash(message_kind, "x") == lagging.current("v")->hash(message_kind, "x"));
   CHECK(leader.current("v")->hash(message_kind, "x") !=
@@ -81,10 +81,10 @@ TEST_CASE("a master key can be dropped only when no virtual host needs it", "[ke
   const auto key = new_key();
   CHECK(is_master_key_error(ring_with{"b"}.put("v", key).error()));
   ring_with ring{"a", key};
-  CHECK_FALSE(ring.set_masters(test_master_keys("b")));
+  CHECK_FALSE(ring.set_masters(test_master_keys("b")).has_value());
   CHECK(ring.masters()->ids().front() == master_id("a"));
   ring.retire("v");
-  CHECK(ring.set_masters(test_master_keys("b")));
+  CHECK(ring.set_masters(test_master_keys("b")).has_value());
   CHECK(ring.read(ring.write("late")) == "late");
   ring.put_none("v");
   CHECK_FALSE(ring.current("v"));
@@ -109,8 +109,8 @@ TEST_CASE("the keys of deleted virtual hosts do not pile up", "[keys]") {
 TEST_CASE("a wrapped key survives its text, and an altered one is damage", "[keys]") {
   auto key = new_key();
   CHECK(wrapped_key::of_text(key.text()).value() == key);
-  CHECK_FALSE(wrapped_key::of_text("-" + key.text()));
-  CHECK_FALSE(wrapped_key::of_text("1:"));
+  CHECK_FALSE(wrapped_key::of_text("-" + key.text()).has_value());
+  CHECK_FALSE(wrapped_key::of_text("1:").has_value());
   key.ciphertext.back() ^= 1;
   CHECK(ring_with{"a"}.put("v", key).error().code == errc::corrupted);
 }

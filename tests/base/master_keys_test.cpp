@@ -16,7 +16,7 @@ TEST_CASE("a master key is read in every form in which users save it", "[keys]")
   for (const auto& file : {raw, wide, std::string(64, 'A'), base64_of(raw) + "\n", digits + "\n" + digits,
                            "\xEF\xBB\xBF# ours\r\n\r\n " + digits + " # new\r\n"}) {
     master_keys keys;
-    CHECK(keys.add(file));
+    CHECK(keys.add(file).has_value());
     CHECK(keys.ids() == test_master_keys("a").ids());
   }
 }
@@ -26,10 +26,10 @@ TEST_CASE("what is not a master key is refused without being quoted", "[keys]") 
   for (const auto& file : {std::string{}, "#" + half + half, half, half + half + "a",
                            half + std::string(32, 'g'), half + half + "\n" + half, base64_of(half + "a")}) {
     const auto added = master_keys{}.add(file);
-    REQUIRE_FALSE(added);
+    REQUIRE_FALSE(added.has_value());
     CHECK(added.error().text.find("aaaa") == std::string::npos);
   }
-  CHECK_FALSE(test_master_keys("0123456789abcdef").add(generate_master_key()));
+  CHECK_FALSE(test_master_keys("0123456789abcdef").add(generate_master_key()).has_value());
 }
 
 TEST_CASE("a key command counts only if it succeeds in time", "[keys]") {
