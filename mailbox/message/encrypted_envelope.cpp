@@ -154,7 +154,7 @@ result<addressed_message> decrypt_addressed(const envelope_ptr& stored, const ke
   return addressed_message{std::string{to}, nullptr};
 }
 
-message_sizes sizes_of(const envelope& stored) {
+envelope_sizes sizes_of(const envelope& stored) {
   if (!stored.is_encrypted()) {
     return {static_cast<std::uint32_t>(stored.bytes().size()),
             static_cast<std::uint32_t>(stored.body().size()),

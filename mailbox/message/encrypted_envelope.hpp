@@ -35,14 +35,14 @@ inline constexpr std::size_t encrypted_envelope_overhead = 64;
 [[nodiscard]] result<addressed_message> decrypt_addressed(const envelope_ptr& stored, const key_ring& keys);
 
 // Encryption changes none of these, so limits and retention do not depend on it.
-struct message_sizes {
+struct envelope_sizes {
   std::uint32_t whole = 0, body = 0;
   std::uint32_t properties = 0;  // at least the two bytes of their flags
   std::optional<std::uint8_t> priority{};
 
-  friend bool operator==(const message_sizes&, const message_sizes&) = default;
+  friend bool operator==(const envelope_sizes&, const envelope_sizes&) = default;
 };
-[[nodiscard]] message_sizes sizes_of(const envelope& stored);
+[[nodiscard]] envelope_sizes sizes_of(const envelope& stored);
 // Returns `sizes_of(…).whole` from the bytes of an envelope.
 [[nodiscard]] std::size_t clear_size_of(std::span<const std::byte> stored) noexcept;
 
