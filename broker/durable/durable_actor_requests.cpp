@@ -3,6 +3,7 @@
 #include "broker/durable/actor_handler.hpp"
 #include "broker/durable/known_types.hpp"
 #include "broker/node_context.hpp"
+#include "broker/queues/salvaged_state.hpp"
 #include "broker/queues/vhost.hpp"
 #include "mailbox/message/properties.hpp"
 
