@@ -31,7 +31,9 @@ void encrypt_batch(node_context& node, write_batch& batch) {
   auto key = batch.from ? data_key_of(*batch.from) : nullptr;
   if (!key) return;
   encryptor cipher{std::move(key)};
-  for (auto& one : own.appends) one.message = node.ciphertexts.encrypt(one.message, cipher);
+  for (auto& one : own.appends) {
+    if (!one.message->is_encrypted()) one.message = node.ciphertexts.encrypt(one.message, cipher);
+  }
   encrypt_annotations(own.counts, cipher);
   if (!own.deliveries) return;
   auto copy = std::make_shared<past_deliveries>(*own.deliveries);
@@ -53,14 +55,22 @@ envelope_ptr encrypt_transfer(node_context& node, data_key_ptr key, mailbox_id i
   return with_clear_address(letter.to, *encrypt_envelope(*letter.message, cipher));
 }
 
-deduplication_key keyed_deduplication_key(const data_key& key, const deduplication_key& hash) {
+deduplication_key key_to_remember(const queue_port& exchange, const seen_messages& seen,
+                                  const deduplication_key& hash, std::int64_t now) {
+  const auto& keys = exchange.origin->node.store.keys();
+  const auto vhost = keys.has_keys() ? exchange.origin->vhost.lock() : nullptr;
+  const auto key = vhost ? keys.for_lookups(vhost->name()) : nullptr;
+  // A hash from before the virtual host was encrypted counts until it is forgotten.
+  if (!key || seen.remembers(hash, now)) return hash;
   std::string text;
   big_endian::append(text, hash.high);
   big_endian::append(text, hash.low);
-  const auto keyed = key.hash(content_kind::deduplication, text);
-  const auto bytes = std::as_bytes(std::span{keyed});
-  return {big_endian::load<std::uint64_t>(bytes.data()),
-          big_endian::load<std::uint64_t>(&bytes[sizeof hash.high])};
+  const auto digest = key->hash(content_kind::deduplication, text);
+  const auto bytes = std::as_bytes(std::span{digest});
+  const deduplication_key keyed{big_endian::load<std::uint64_t>(bytes.data()),
+                                big_endian::load<std::uint64_t>(&bytes[sizeof hash.high])};
+  // An earlier leader may have used a key that is not active here yet.
+  return keys.current(vhost->name()) || seen.remembers(keyed, now) ? keyed : hash;
 }
 
 }  // namespace posthorn

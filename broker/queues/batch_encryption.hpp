@@ -21,7 +21,9 @@ void decrypt_unwritten(const node_context& node, journal_batch& batch);
 [[nodiscard]] envelope_ptr encrypt_transfer(node_context& node, data_key_ptr key, mailbox_id into,
                                             const envelope_ptr& message);
 
-// An unkeyed hash would let a reader of the disk test guesses of the header's value.
-[[nodiscard]] deduplication_key keyed_deduplication_key(const data_key& key, const deduplication_key& hash);
+// Returns a keyed hash in an encrypted virtual host.
+// An unkeyed one would let a reader of the disk test guesses of the header's value.
+[[nodiscard]] deduplication_key key_to_remember(const queue_port& exchange, const seen_messages& seen,
+                                                const deduplication_key& hash, std::int64_t now);
 
 }  // namespace posthorn

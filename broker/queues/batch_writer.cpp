@@ -3,6 +3,8 @@
 #include "base/fault_injection.hpp"
 #include "base/key_ring.hpp"
 #include "base/result.hpp"
+#include "broker/queues/batch_encryption.hpp"
+#include "broker/queues/early_encryption.hpp"
 
 #include <chrono>
 #include <stdexcept>
@@ -33,6 +35,8 @@ void batch_writer::write_lingering(journal_batch batch) {
 }
 
 void batch_writer::send(journal_batch batch, bool may_linger) {
+  if (batch.appends.empty()) early_.reset();
+  if (early_) early_->apply(batch);
   journal().write({port_.shared_from_this(), port_.id, std::move(batch), under_way_, nullptr, may_linger});
   is_writing_ = true;
   port_.origin->node.reached("batch.sent");
@@ -51,6 +55,23 @@ bool batch_writer::await_answer() noexcept {
     return false;
   is_writing_ = false;
   return true;
+}
+
+void batch_writer::announce(sequence first, std::span<const arrival> messages) {
+  if (!is_writing_ || !port_.durable || !port_.origin->node.store.keys().has_keys()) return;
+  if (!early_) early_ = std::make_shared<early_encryption>();
+  for (const auto& one : messages) {
+    if (one.message->persistent() || port_.stream || port_.is_replicated()) early_->add(first, one.message);
+    ++first.value;
+  }
+}
+
+void batch_writer::encrypt_early() {
+  if (!early_) return;
+  auto key = is_writing_ ? data_key_of(port_) : nullptr;
+  if (!key) return early_.reset();
+  encryptor cipher{std::move(key)};
+  early_->encrypt(port_.origin->node.ciphertexts, cipher, batch_max().size_max);
 }
 
 bool batch_writer::on_written() {

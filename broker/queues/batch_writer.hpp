@@ -19,6 +19,7 @@
 
 #include <cstdint>
 #include <memory>
+#include <span>
 #include <stdexcept>
 #include <utility>
 #include <vector>
@@ -29,6 +30,8 @@ namespace posthorn {
 struct data_key_missing : std::runtime_error {
   using std::runtime_error::runtime_error;
 };
+
+class early_encryption;
 
 class batch_writer {
 public:
@@ -56,6 +59,11 @@ public:
   // True: the unawaited batch is written by now, and no answer will come. Otherwise any batch under way is answered as ever.
   [[nodiscard]] bool await_answer() noexcept;
 
+  // See early_encryption.hpp. The mailbox announces messages that no acknowledgement will save from being written,
+  // and calls `encrypt_early` after each attempt to write.
+  void announce(sequence first, std::span<const arrival> messages);
+  void encrypt_early();
+
   // The journal's answers. False: no batch is under way, and there is nothing to do.
   [[nodiscard]] bool on_written();
   // Messages for other mailboxes that were not written stand in front of those in `next` afterwards.
@@ -81,8 +89,9 @@ private:
   [[nodiscard]] posthorn::journal& journal() const noexcept { return port_.origin->journal; }
 
   queue_port& port_;
-  worker_actor::pointer self_ = nullptr;  // the actor of now
-  std::shared_ptr<outgoing> under_way_;   // went with the batch under way; the journal reads it
+  worker_actor::pointer self_ = nullptr;     // the actor of now
+  std::shared_ptr<outgoing> under_way_;      // went with the batch under way; the journal reads it
+  std::shared_ptr<early_encryption> early_;  // null unless announced messages wait
   bool is_writing_ = false, is_waiting_ = false, is_finishing_ = false, is_unawaited_ = false;
 };
 

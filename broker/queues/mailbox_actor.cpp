@@ -142,6 +142,7 @@ void mailbox_actor::publish(std::vector<arrival>& messages, std::int64_t now, bo
   limits_.take_room(messages.size());
   const auto settled = static_cast<std::ptrdiff_t>(fx().settlements.size());
   note_arrivals(now);
+  if (box_.consumer_count() == 0 || records_) writer_.announce({last + 1}, messages);
   box_.publish(messages, fx(), now, is_admitted);
   if (!box_.waits_for_memory() || records_) [[likely]]
     return;
@@ -382,6 +383,7 @@ void mailbox_actor::run(std::int64_t now) {
   write();
   publish_counts(now);
   end_run(now);
+  writer_.encrypt_early();
 }
 
 void mailbox_actor::collect_parcels() {

@@ -2,6 +2,7 @@
 
 #include "actors/simulation.hpp"
 #include "base/fault_injection.hpp"
+#include "base/key_ring.hpp"
 #include "broker/actor_registry.hpp"
 #include "broker/message_spans.hpp"
 #include "broker/queues/channel_limit.hpp"
@@ -133,8 +134,11 @@ private:
     }
     constexpr std::uint64_t few = 8;
     const bool hands_out_little = box_.ready_count() <= few || box_.consumer_count() == 0;
-    port_.is_brief.store(hands_out_little && !box_.may_load() && browsers_.empty() && !parcels_,
-                         std::memory_order_relaxed);
+    // The thread that answers a batch must not encrypt the next one.
+    const bool will_encrypt = node_.store.keys().has_keys() && box_.has_unsent();
+    port_.is_brief.store(
+        hands_out_little && !will_encrypt && !box_.may_load() && browsers_.empty() && !parcels_,
+        std::memory_order_relaxed);
   }
 
   void export_deliveries() {

@@ -242,9 +242,7 @@ private:
   bool is_new(const envelope& message, publish& p, std::int64_t now) {
     p.key = deduplication_key_of(message.properties());
     if (!p.key) return true;
-    // An unkeyed hash from before the virtual host was encrypted counts until it is forgotten.
-    if (const auto key = data_key_of(port_); key && !seen_->remembers(*p.key, now))
-      p.key = keyed_deduplication_key(*key, *p.key);
+    p.key = key_to_remember(port_, *seen_, *p.key, now);
     switch (seen_->see(*p.key, now, deduplication_ttl_of(message.properties()))) {
       case seen_messages::verdict::fresh: return true;
       case seen_messages::verdict::duplicate: fx_.settle(p.from, p.number); break;

@@ -149,6 +149,7 @@ private:
   void publish(std::vector<arrival>& messages) {
     const auto last = port_.last_sequence.fetch_add(messages.size(), std::memory_order_relaxed);
     log_.skip_to({last + 1});
+    writer_.announce({last + 1}, messages);
     log_.publish(messages, node_.now());
   }
 
@@ -403,6 +404,7 @@ private:
     if (peers_.owes_reports()) send_reports();
     arm_retention();
     publish_counts();
+    writer_.encrypt_early();
     if (std::exchange(figures_due_, true)) return;
     self_->delayed_send(self_, figures_delay, tick{figures_tick});
   }
