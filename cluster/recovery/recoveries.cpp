@@ -181,8 +181,15 @@ void recoveries::bring_in(const std::string& vhost, const std::string& name,
   if (!queue) return done(refused("there is no replicated " + described(vhost, name)));
   if (node.disk_low)
     return done(overloaded("this node's disk is nearly full: free some space, and try again"));
+  auto clear = messages;
+  for (auto& one : clear) {
+    auto read = decrypt_envelope(one, node.store.keys());
+    if (!read)
+      return done(refused("this cluster cannot decrypt a message from that directory: " + read.error().text));
+    one = std::move(*read);
+  }
   auto sent = std::make_shared<outgoing>();
-  const bool takes_all = std::all_of(messages.begin(), messages.end(), [&](const envelope_ptr& one) {
+  const bool takes_all = std::all_of(clear.begin(), clear.end(), [&](const envelope_ptr& one) {
     return sent->add(*node.journal, port_of(*queue), one, node.now());
   });
   const auto how =

@@ -6,10 +6,7 @@
 
 #include "access/group_record.hpp"
 #include "base/readable_text.hpp"
-#include "broker/broker.hpp"
-#include "broker/node_context.hpp"
 #include "cluster/recovery/recovery_commands.hpp"
-#include "mailbox/message/encrypted_envelope.hpp"
 #include "mailbox/message/field_table.hpp"
 #include "mailbox/routing/topic_definition.hpp"
 #include "management/api/groups.hpp"
@@ -73,7 +70,7 @@ json::object held_as_json(const cluster::held_messages& held) {
   return {{"groups", std::move(groups)}, {"queues", std::move(queues)}};
 }
 
-result<std::vector<envelope_ptr>> envelopes_in(const std::string& body, const key_ring& keys) {
+result<std::vector<envelope_ptr>> envelopes_in(const std::string& body) {
   constexpr std::size_t head_size = sizeof(std::uint32_t);
   const auto wrong =
       refused("the body is not a list of stored messages: `posthorn cluster recover --from-dir` sends these");
@@ -84,9 +81,6 @@ result<std::vector<envelope_ptr>> envelopes_in(const std::string& body, const ke
     if (size > rest.size() - head_size) return wrong;
     auto message = envelope::read_stored(rest.subspan(head_size, size));
     if (!message) return wrong;
-    message = decrypt_envelope(std::move(*message), keys);
-    if (!message)
-      return refused("this cluster cannot decrypt a message from that directory: " + message.error().text);
     out.push_back(std::move(*message));
     rest = rest.subspan(head_size + size);
   }
@@ -215,7 +209,7 @@ void show_held_messages(const call& asked, const responder& answer) {
 }
 
 void bring_messages_in(const call& asked, const responder& answer) {
-  auto messages = envelopes_in(asked.request.body, asked.node.broker.context().store.keys());
+  auto messages = envelopes_in(asked.request.body);
   if (!messages) return answer(error_response(400, messages.error().text));
   auto* const cluster = if_member(asked.node.cluster);
   if (cluster == nullptr) return answer(nothing_to_recover());
