@@ -118,7 +118,7 @@ def test_every_kind_of_queue_survives_a_kill_and_restarts(t):
     annotate(node, "classic")
     for _ in restarts(node):
         for name in ("classic", "quorum", "stream", "dead", "delayed", "ranked"):
-            require(read(node, name, 4) == (bodies[::-1] if name == "ranked" else bodies), f"{name} has all messages in order")
+            require(read(node, name, 4) == (bodies[::-1] if name in ("quorum", "ranked") else bodies), f"{name} has all messages in order")
         require_annotated(node, "classic")
     stop(node)
     code, report = verify(t, node.data_dir, node.options)

@@ -80,14 +80,18 @@ def test_outboxes_are_delivered_by_their_node_and_by_its_backup(t):
     equal(files_with(t.directory), [])
 
 
-def test_an_outbox_is_erased_after_the_key_of_its_virtual_host(t):
+def test_an_outbox_with_an_unknown_key_waits_and_is_erased_with_its_virtual_host(t):
+    """A crash right after the deletion leaves such an outbox. Here, the key ids are changed instead."""
     mq1, mq2, _ = group = encrypted_cluster(t)
     mq2.api("PUT", "vhosts/gone", {}, 201)
     poll("the virtual host is known", lambda: len(mq1.api("GET", "vhosts")) == 2, WITHIN)
     fill_outboxes(t, mq1, mq2, "gone")
-    mq1.api("DELETE", "vhosts/gone", status=204)
-    mq1.restart()
+    stop(mq1)
+    alter(mq1, 600, offset=20)
+    mq1.start(WITHIN)
     group.wait_formed(timeout=WITHIN)
+    poll("the messages are kept", lambda: outbox_of(mq1) >= 2 * (len(BODIES) - 1), WITHIN)
+    mq1.api("DELETE", "vhosts/gone", status=204)
     poll("the outboxes are erased", lambda: outbox_of(mq1) == 0, WITHIN)
     stop(mq1)
     equal(verify(t, mq1.data_dir, group.options)[0], 0, "the exit code of verify")
