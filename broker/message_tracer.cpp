@@ -3,6 +3,7 @@
 #include "broker/queues/outgoing.hpp"
 #include "broker/queues/queue_port.hpp"
 #include "broker/queues/vhost.hpp"
+#include "mailbox/message/encrypted_envelope.hpp"
 
 #include <caf/telemetry/metric_registry.hpp>
 
@@ -127,7 +128,7 @@ trace_number message_tracer::number_of(const envelope& message) const {
   if (!is_on() || mark <= now_->marks_before || mark > now_->marks_before + known.size()) return 0;
   // Marks are given again after 64 full traces. The size tells most messages that have waited so long from the new ones.
   const auto& found = known[mark - now_->marks_before - 1];
-  return found.body_size == message.body().size() ? found.number : trace_number{0};
+  return found.body_size == sizes_of(message).body ? found.number : trace_number{0};
 }
 
 trace_number message_tracer::enter(const envelope& message, trace_number cause, std::string_view by) {

@@ -9,6 +9,7 @@ import struct
 import amqp10_queues
 import amqp10_raw
 import disk
+import following
 from behaviours_stage import confirming, open_channel
 from cluster_harness import write_secret
 from harness import equal, poll, require
@@ -203,6 +204,20 @@ def test_messages_that_found_no_space_are_written_later(t):
     node.kill()
     node.start(WITHIN)
     require(read(node, "q", 1) == [body], "the message is whole")
+
+
+def test_traces_and_paging_see_clear_messages(t):
+    node = t.node(options=[*key_options(t), "--memory-messages-max", "1MiB"])
+    api, bodies = door(node), [secret_body(number, 100_000) for number in range(40)]
+    open_channel(t, node).queue("q", durable=True)
+    send(node, "", "q", bodies[:-1], delivery_mode=1)
+    api.ask("POST", "trace", {"queue": "q"}, 201)
+    send(node, "", "q", bodies[-1:])
+    poll("transient messages are paged out", lambda: disk.metric(node, "posthorn_store_messages_written_total") > 10, WITHIN)
+    require(read(node, "q", len(bodies)) == bodies, "all messages come back")
+    equal(following.ways(api)[0][:4], ["published amq.default", "routed q", "synced q", "delivered q"])
+    node.kill()
+    equal(files_with(node.data_dir), [])
 
 
 def test_an_altered_message_is_damage(t):
