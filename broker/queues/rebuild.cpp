@@ -1,6 +1,7 @@
 #include "broker/queues/rebuild.hpp"
 
 #include "actors/supervisor.hpp"
+#include "base/key_ring.hpp"
 #include "broker/actor_registry.hpp"
 #include "broker/failure_streak.hpp"
 #include "broker/queues/mailbox_actor.hpp"
@@ -298,10 +299,10 @@ private:
   }
 
   void on_unreadable(const error& why) {
-    if (why.code != errc::corrupted)
+    if (why.code != errc::corrupted && !is_unknown_key(why))
       node().on_fatal("cannot read from the store: " + port_.described + ": " + why.text);
     recovery_->scan.reset();
-    stop("the store has lost " + why.text);
+    stop((is_unknown_key(why) ? "cannot decrypt " : "the store has lost ") + why.text);
   }
 
   // --- messages that come while no logic works ---

@@ -10,7 +10,7 @@ import amqp10_queues
 import amqp10_raw
 import disk
 import following
-from behaviours_stage import confirming, open_channel
+from behaviours_stage import asker, confirming, open_channel
 from cluster_harness import write_secret
 from harness import equal, poll, require
 from management import door
@@ -232,6 +232,12 @@ def test_an_altered_message_is_damage(t):
         equal([verify(t, node.data_dir, options)[0] for options in ((), node.options)], [0, 65], f"verify, at {offset}")
         if offset != 20:
             equal(node.spawn().process.wait(WITHIN), 65, "the exit code")
+        else:
+            node.start(WITHIN)
+            said = asker(t, node)("basic.get", queue="altered", timeout=WITHIN)
+            require(said.startswith("channel.close 406"), said)
+            poll("the log has the reason", lambda: "cannot decrypt message 1" in node.log_tail(), WITHIN)
+            stop(node)
         alter(node, 777, offset)
     alter(node, 777)
     node.environment = BACKGROUND_START
