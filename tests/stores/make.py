@@ -8,6 +8,7 @@ Each format has one FILE, format-N.tar.gz, made once; `stored` in ../e2e opens a
 whose node was killed, so that the log has what the tables do not have yet. turns-N.tar.gz is the same for the turns of actors.
 protocols-N.tar.gz has what protocols_content.py describes, and links-N.tar.gz what links_content.py does.
 topics_content.py describes topics-N.tar.gz, and amqp10_content.py amqp10-N.tar.gz.
+encrypted-N.tar.gz is like format-N.tar.gz, but encrypted, and both kinds of keys were rotated afterwards. encrypted_topics-N.tar.gz has the topics.
 """
 import json
 import os
@@ -21,6 +22,7 @@ import amqp10_content
 import content
 import links_content
 import protocols_content
+import sample_keys
 import topics_content
 from harness import equal, node, require
 
@@ -60,28 +62,40 @@ def pack_with_log(prefix, data_dir, target):
     pack(data_dir, target)
 
 
+def make_whole(prefix, actors, directory, target, is_encrypted=False):
+    running = node(os.path.join(prefix, "bin", "posthornd"), directory)
+    equal(subprocess.run([actors, "make", running.data_dir], capture_output=True, text=True, check=True).stdout,
+          content.ACTORS)
+    if is_encrypted:
+        sample_keys.credential(os.environ["CREDENTIALS_DIRECTORY"], sample_keys.CURRENT, sample_keys.OLD)
+    running.start()
+
+    def posthorn(*arguments):
+        return subprocess.run([os.path.join(prefix, "bin", "posthorn"), "--url", f"http://127.0.0.1:{running.http_port}",
+                               *arguments], capture_output=True, text=True, check=False)
+
+    content.fill(posthorn, running, directory)
+    for words in (["rotate", "/"], ["rewrap"]) if is_encrypted else ():
+        equal(posthorn("keys", *words).returncode, 0)
+    equal(running.terminate()[0], 0, "an orderly stop")
+    pack(running.data_dir, target)
+
+
 def main():
     prefix, actors, target = sys.argv[1:]
     directory = tempfile.mkdtemp(prefix="posthorn-store-")
     try:
-        running = node(os.path.join(prefix, "bin", "posthornd"), directory)
-        equal(subprocess.run([actors, "make", running.data_dir], capture_output=True, text=True, check=True).stdout,
-              content.ACTORS)
-        running.start()
-
-        def posthorn(*arguments):
-            return subprocess.run([os.path.join(prefix, "bin", "posthorn"), "--url", f"http://127.0.0.1:{running.http_port}",
-                                   *arguments], capture_output=True, text=True, check=False)
-
-        content.fill(posthorn, running, directory)
-        equal(running.terminate()[0], 0, "an orderly stop")
-        pack(running.data_dir, target)
+        make_whole(prefix, actors, directory, target)
         for kind, fill in (("killed", content.leave_in_log), ("topics", topics_content.fill)):
             make_killed(prefix, os.path.join(directory, kind), target.replace("format-", f"{kind}-"), fill)
         subprocess.run([actors, "die", os.path.join(directory, "turns")], check=True)
         pack_with_log(prefix, os.path.join(directory, "turns"), target.replace("format-", "turns-"))
         for kind, fill in (("protocols", protocols_content.fill), ("links", links_content.fill), ("amqp10", amqp10_content.fill)):
             make_filled(prefix, os.path.join(directory, kind), target.replace("format-", f"{kind}-"), fill)
+        os.environ.update(sample_keys.credential(directory, sample_keys.OLD))
+        make_whole(prefix, actors, os.path.join(directory, "encrypted"), target.replace("format-", "encrypted-"), is_encrypted=True)
+        make_killed(prefix, os.path.join(directory, "encrypted_topics"), target.replace("format-", "encrypted_topics-"),
+                    lambda running: topics_content.fill(running, topics_content.SMALL_VALUES))
     finally:
         shutil.rmtree(directory)
 

@@ -15,6 +15,7 @@ import amqp10_content  # noqa: E402
 import content  # noqa: E402
 import links_content  # noqa: E402
 import protocols_content  # noqa: E402
+import sample_keys  # noqa: E402
 import topics_content  # noqa: E402
 
 
@@ -78,10 +79,22 @@ def test_stored_topics_go_on(t):
         topics_content.check(t.node(name, listeners=["kafka"]))
 
 
+def test_encrypted_stores_open_with_their_last_master_key(t):
+    key = sample_keys.credential(t.directory, sample_keys.CURRENT)
+    for name, directory in each_store(t, "encrypted"):
+        verified = t.posthorn("--json", "verify", directory, "--key-file", os.path.join(t.directory, "posthorn.key"))
+        require(verified.returncode == 0 and json.loads(verified.stdout)["decrypted"] > 0, verified.stdout + verified.stderr)
+        node = t.node(name, environment=key)
+        content.check(lambda *arguments, n=node: t.posthorn("--url", f"http://127.0.0.1:{n.http_port}", *arguments), node)
+    for name, _ in each_store(t, "encrypted_topics"):
+        topics_content.check(t.node(name, environment=key, listeners=["kafka"]), topics_content.SMALL_VALUES)
+
+
 def test_durable_actors_go_on_from_what_older_programs_have_stored(t):
     if not t.suite.options.stored_actors:
         raise skip("no --stored-actors given")
-    for name, directory in (*each_store(t), *each_store(t, "turns")):
+    for name, directory in (*each_store(t), *each_store(t, "turns"), *each_store(t, "encrypted")):
+        key = sample_keys.credential(t.directory, sample_keys.CURRENT) if name.startswith("encrypted") else {}
         done = subprocess.run([t.suite.options.stored_actors, "show", directory], capture_output=True, text=True,
-                              timeout=60, check=False)
+                              timeout=60, env={**os.environ, **key}, check=False)
         equal((done.returncode, done.stdout), (0, content.ACTORS), f"{name}: {done.stderr}")
