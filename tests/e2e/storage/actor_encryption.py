@@ -58,7 +58,7 @@ def test_clear_and_encrypted_actors_mix(t):
     node.start(WITHIN)
     for mark, name in ((clear, "old"), (hidden, "new")):
         actor_markers.check(node, mark, name)
-        equal(call(node, f"diary/{name}/Diary", {}, mark("idempotency key"), GUEST).status, 422, "another request with a used key")
+        equal(call(node, f"diary/{name}/Diary", {}, mark("idempotency key"), GUEST).status, 409, "another request with a used key")
 
     def search():
         return node.posthorn("actors", "search", "diary", "index", clear("actor index")).stdout.split()
@@ -94,6 +94,7 @@ def test_mqtt_state_goes_with_the_key_of_its_virtual_host(t):
     def leave_will(**login):
         client = s.persistent(will=will_of(s.topic("will"), "hidden-will", will_delay=3000), **login)
         client.publish(s.root, "hidden-retained", retain=True)
+        client.disconnect(4)  # This code keeps the will.
         return client
 
     create_tenant()

@@ -7,7 +7,9 @@ import json
 import urllib.parse
 
 from applications import GUEST, WITHIN, request
+from behaviours_stage import confirming
 from harness import poll
+from turn_ledger import tell
 
 ENVIRONMENT = {"LEDGER_DIARIES": "1"}
 
@@ -35,6 +37,12 @@ def write_diary(node, mark, name):
 def send(node, mark, name="a"):
     expect(node, "PUT", "/api/queues/%2F/diaries", [], {"durable": True, "arguments": {"x-queue-type": "quorum"}})
     write_diary(node, mark, name)
+    # Over HTTP, the actor only gets a digest of the idempotency key.
+    with node.connect() as connection:
+        channel = confirming(connection.channel())
+        tell(channel, f"diary/{name}", "Words", {"text": mark("actor reminder")},
+             headers={"x-idempotency-key": mark("idempotency key"), "x-once-sender": mark("actor sender"), "x-once-number": 1})
+        channel.confirm(timeout=WITHIN)
     expect(node, "POST", f"/actors/diary/{name}/Failure?wait=0", [], {"text": mark("actor failure")})
     expect(node, "POST", f"/actors/review/{name}/Words?wait=0", [], {"text": mark("workflow input")}, "start")
     expect(node, "POST", f"/api/workflows/review/{name}/signal", [], {"type": "Effect", "body": {"what": mark("workflow signal")}})

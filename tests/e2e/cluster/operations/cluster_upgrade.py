@@ -15,7 +15,7 @@ from replicas import WITHIN, wait_whole
 def older_ledger_node(t):
     program = os.path.abspath(os.path.join(t.suite.options.older_node or "", "../../tests/ledger_node/ledger_node"))
     if not t.suite.options.older_node or not os.path.exists(program):
-        raise skip("needs --older-node in a build directory that has tests/ledger_node/ledger_node")
+        raise skip("needs --older-node in a build directory that also has the program ledger_node")
     return program
 
 
