@@ -108,7 +108,7 @@ def test_mqtt_state_goes_with_the_key_of_its_virtual_host(t):
     for client, login, retained, wills in ((kept, {}, ["hidden-retained"], ["hidden-will"]), (shredded, tenant, [], [])):
         witness = s.connect(**login).subscribe(s.topic("#"))
         witness.expect(*retained)
-        s.connect(client_id=client.id, **login).publish(s.root, "end", retain=True)
+        s.persistent(client_id=client.id, clean=True, **login).publish(s.root, "end", retain=True)
         witness.expect(*wills, "end")
     equal(s.queues("amq.mqtt.dead"), [], "requests have failed")
 
