@@ -4,6 +4,8 @@
 // describe its group and let all members expire.
 #include "mailbox/kafka/group_payloads.hpp"
 #include "mailbox/kafka/group_table.hpp"
+#include "mailbox/kafka/topic_encryption.hpp"
+#include "tests/base/test_keys.hpp"
 #include "tests/fuzz/invariant.hpp"
 
 extern "C" int LLVMFuzzerTestOneInput(const std::uint8_t* data, std::size_t size) {
@@ -20,6 +22,10 @@ extern "C" int LLVMFuzzerTestOneInput(const std::uint8_t* data, std::size_t size
 
   const auto key = group_record_key(1);
   const auto group = read_group_record(key, input);
+  static const auto keys = posthorn::test_key_ring({"/"});
+  const auto decrypted = decrypt_group_record(key, std::string{input}, *keys);
+  require(decrypted ? *decrypted == input : !group,
+          "a clear record passes, and a forged ciphertext does not");
   if (!group) return 0;
   const auto written = group_record_value(group->id, group->empty_since, group->roster);
   const auto again = read_group_record(key, written);

@@ -1,5 +1,7 @@
 #include "mailbox/kafka/log_change.hpp"
+#include "mailbox/kafka/topic_encryption.hpp"
 #include "mailbox/queue/stream_gap.hpp"
+#include "tests/base/test_keys.hpp"
 
 #include <catch2/catch_test_macros.hpp>
 
@@ -27,13 +29,20 @@ struct stored_log {
   partition_records records;
   std::map<segment_name, std::vector<log_batch>> files;
   std::set<segment_name> dropped;
+  std::shared_ptr<key_ring> keys = test_key_ring({});
+
+  [[nodiscard]] log_batch decrypted(log_batch batch) const {
+    batch.bytes = decrypt_record_batch(batch.bytes->body(), *keys).value();
+    return batch;
+  }
 
   template <class Fill>
   void write(const Fill& fill) {
-    log_change change{log, settings, now, closed_below};
+    log_change change{log, settings, now, closed_below, keys->current("/")};
     fill(change);
     for (const auto& one : change.write().appends) {
       REQUIRE_FALSE(dropped.contains(one.segment));
+      REQUIRE(is_encrypted_batch(one.batch.bytes->body()) == keys->has_keys());
       files[one.segment].push_back(one.batch);
     }
     for (const auto& name : change.write().dropped) {
@@ -70,12 +79,13 @@ struct stored_log {
 
   // Returns true when the compaction is finished. Each step reads one batch.
   bool step(compaction& running) {
-    const auto made = running.step([&](const segment_read& wanted) -> result<std::vector<log_batch>> {
+    const auto read = [&](const segment_read& wanted) -> result<std::vector<log_batch>> {
       for (const auto& batch : files.at(wanted.segment)) {
-        if (batch.next_offset > wanted.offset) return std::vector{batch};
+        if (batch.next_offset > wanted.offset) return std::vector{decrypted(batch)};
       }
       return std::vector<log_batch>{};
-    });
+    };
+    const auto made = running.step(read, [this] { return keys->current("/"); });
     write([&](log_change& change) { change.add(made.value()); });
     return made->finished.has_value();
   }
@@ -84,7 +94,7 @@ struct stored_log {
     std::map<std::int64_t, keyed> out;
     for (const auto& [base, segment] : log.segments()) {
       for (const auto& batch : files.at(segment.name)) {
-        auto reader = record_reader::open(batch.bytes).value();
+        auto reader = record_reader::open(decrypted(batch).bytes).value();
         while (const auto one = reader.next())
           out[batch.offset + one->offset_delta] = keyed{*one->key, one->value};
       }
@@ -170,6 +180,7 @@ TEST_CASE("compaction keeps last values and offsets through crashes at any step 
     std::map<std::int64_t, keyed> written;
     std::optional<compaction> running;
     for (s.now = 0; s.now < 300; ++s.now) {
+      if (seed % 2 == 1 && s.now == 150) s.keys = test_key_ring({"/"});
       s.closed_below = running ? running->closed_below() : 0;
       if (const auto action = dice() % 30; action < 4) {
         std::vector<keyed> some(1 + dice() % 4);

@@ -1,7 +1,9 @@
 #include "persist/segments/segment_reader.hpp"
 
 #include "mailbox/kafka/record_batch.hpp"
+#include "mailbox/kafka/topic_encryption.hpp"
 #include "persist/replicas/partition_salvage.hpp"
+#include "tests/base/test_keys.hpp"
 #include "tests/persist/replica_bench.hpp"
 
 #include <random>
@@ -200,6 +202,28 @@ TEST_CASE("verify notices a missing index entry, another partition's file and a 
     b.flush();
   }
   CHECK(b.verified().problem_count == 1);
+}
+
+TEST_CASE("an altered ciphertext marks a partition's replica as damaged, and an unknown key does not",
+          "[persist][segments]") {
+  replica_bench b;
+  auto& keys = b.s->keys();
+  REQUIRE(keys.set_masters(test_master_keys("a")));
+  const auto key = keys.generate(keys.masters()->ids().front()).value();
+  const auto leader = test_key_ring({});
+  REQUIRE(leader->put("/", key));
+  encryptor cipher{leader->current("/")};
+  auto with = model_log{}.appending(10);
+  auto& bytes = with.logs.front().appends.front().batch.bytes;
+  bytes = message_of(std::string{as_text(kafka::encrypt_record_batch(*bytes, cipher)->body())} + 'x');
+  b.carry_out(change_of(partition_id, {}, with));
+  b.flush();
+
+  CHECK(is_unknown_key(read_segment(*b.s, partition_id, {}).error()));
+  CHECK(b.writer().scrub().damaged_groups().empty());
+  REQUIRE(keys.put("/", key));
+  CHECK(read_segment(*b.s, partition_id, {}).error().code == errc::corrupted);
+  CHECK(b.writer().scrub().damaged_groups().size() == 1);
 }
 
 TEST_CASE("a start erases the segments and records of a partition that has no definition",
