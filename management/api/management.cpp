@@ -241,12 +241,14 @@ void serve(const std::shared_ptr<const management>& m, const request& asked, res
                            answer);
   }
   const auto access = m->node.administration.access();
-  const auto pass = asked.authorization.empty() ? pass_of(access.get(), asked) : std::nullopt;
+  const auto pass =
+      asked.authorization.empty() ? pass_of(access.get(), asked, &m->node.administration) : std::nullopt;
   const auto who = claim_in(m->node.broker, asked, pass);
   if (!who) return answer(refusal_without_login(*m, found, asked));
   auto cross_site = pass ? refusal_of_page(asked) : std::nullopt;
   if (!pass && m->is_refused(asked)) cross_site = refusal_from_elsewhere(asked);
-  if (pass && !cross_site) answer = renewing(access.get(), *pass, asked, std::move(answer));
+  if (pass && !cross_site)
+    answer = renewing(access.get(), *pass, asked, std::move(answer), &m->node.administration);
   auto on_login = [m, found = std::move(found), asked = asked, answer = std::move(answer)](
                       const caller& known, std::optional<response> refused) mutable {
     if (found.who != who_may::applications)
@@ -432,7 +434,8 @@ body_gate make_body_gate(const node_parts& node, run_later later, allowed_origin
       return answer({.refusal = std::move(refused)});
     }
     const auto access = node.administration.access();
-    const auto pass = head.authorization.empty() ? pass_of(access.get(), head) : std::nullopt;
+    const auto pass =
+        head.authorization.empty() ? pass_of(access.get(), head, &node.administration) : std::nullopt;
     const auto who = claim_in(node.broker, head, pass);
     if (!who) return answer({.refusal = unauthorized("a user name and a password are required")});
     const login_answer on_login = [node, later, rule, found, head, answer](const caller& known,

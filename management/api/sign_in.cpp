@@ -39,10 +39,15 @@ void give_pass(response& to, const request& asked, const session_token& pass, co
   set_cookie(to, browser, session_cookie(), sealed(pass, key));
 }
 
+std::string cookie_key(const access_registry& access, const administration* node) {
+  return node == nullptr ? access.passes().key() : node->session_key(access.passes().key());
+}
+
 // The result may have expired.
-std::optional<session_token> unrevoked_session(const access_registry* access, const request& asked) {
+std::optional<session_token> unrevoked_session(const access_registry* access, const request& asked,
+                                               const administration* node) {
   if (asked.cookie.empty() || access == nullptr || access->passes().key().empty()) return std::nullopt;
-  auto session = unsealed(read_cookie(asked, session_cookie()), access->passes().key());
+  auto session = unsealed(read_cookie(asked, session_cookie()), cookie_key(*access, node));
   if (!session || !access->passes().is_good(*session)) return std::nullopt;
   return session;
 }
@@ -72,7 +77,7 @@ response answer_about(const access_registry& access, const caller& known, const 
 }
 
 bool has_expired_token(const call& asked, const access_registry* access) {
-  const auto session = unrevoked_session(access, asked.request);
+  const auto session = unrevoked_session(access, asked.request, &asked.node.administration);
   const auto who = session ? claim_of_session(asked.node.broker, *session) : std::nullopt;
   return who && who->external && who->external->is_expired(std::chrono::system_clock::now());
 }
@@ -120,13 +125,14 @@ void answer_sign_in(administration& node, const request& asked, const caller& kn
         403, "the user " + one_line(name) + " has no management tag: give it at least the tag management"));
   }
   const auto pass = new_session(access->passes(), known, is_https(asked));
-  if (sealed(pass, access->passes().key()).size() > cookie_spec::size_max) {
+  const auto key = cookie_key(*access, &node);
+  if (sealed(pass, key).size() > cookie_spec::size_max) {
     return answer(error_response(
         403, "the user " + one_line(name) +
                  " has too many permissions for a browser's cookies: combine them with wildcards"));
   }
   auto told = answer_about(*access, known, pass);
-  give_pass(told, asked, pass, access->passes().key());
+  give_pass(told, asked, pass, key);
   node.keep("signed_in", "dashboard", "user " + in_quotes(name) + " from " + asked.remote.to_string(), name);
   answer(std::move(told));
 }
@@ -139,8 +145,9 @@ std::int64_t date_now() {
       .count();
 }
 
-std::optional<session_token> pass_of(const access_registry* access, const request& asked) {
-  auto pass = unrevoked_session(access, asked);
+std::optional<session_token> pass_of(const access_registry* access, const request& asked,
+                                     const administration* node) {
+  auto pass = unrevoked_session(access, asked, node);
   if (!pass || pass->is_over(date_now())) return std::nullopt;
   if (!is_external_account(pass->user) && !access->users().find(pass->user)) return std::nullopt;
   return pass;
@@ -194,12 +201,12 @@ std::optional<response> refusal_of_page(const request& asked) {
 }
 
 responder renewing(const access_registry* access, const session_token& pass, const request& asked,
-                   responder answer) {
+                   responder answer, const administration* node) {
   const auto now = date_now();
   if (now - pass.renewed_at < renewal_interval) return answer;
   auto next = pass;
   next.renewed_at = now;
-  return [answer = std::move(answer), next = std::move(next), key = access->passes().key(),
+  return [answer = std::move(answer), next = std::move(next), key = cookie_key(*access, node),
           head = request{.host = asked.host, .is_encrypted = asked.is_encrypted}](response told) {
     give_pass(told, head, next, key);
     answer(std::move(told));
@@ -228,7 +235,7 @@ void sign_in(const call& asked, const responder& answer) {
 
 response show_sign_in(const call& asked) {
   const auto access = asked.node.administration.access();
-  const auto pass = pass_of(access.get(), asked.request);
+  const auto pass = pass_of(access.get(), asked.request, &asked.node.administration);
   const auto who = pass ? claim_of_session(asked.node.broker, *pass) : std::nullopt;
   if (!pass || !who) {
     auto nobody = nobody_is_signed_in(asked, access.get());
@@ -239,7 +246,7 @@ response show_sign_in(const call& asked) {
   auto told = answer_about(*access, {who->user, who->external}, *pass);
   auto next = *pass;
   next.renewed_at = date_now();
-  give_pass(told, asked.request, next, access->passes().key());
+  give_pass(told, asked.request, next, cookie_key(*access, &asked.node.administration));
   return told;
 }
 
@@ -251,7 +258,7 @@ void sign_out(const call& asked, const responder& answer) {
     set_cookie(told, browser, session_cookie(), "");
     answer(std::move(told));
   };
-  const auto pass = pass_of(asked.node.administration.access().get(), request);
+  const auto pass = pass_of(asked.node.administration.access().get(), request, &asked.node.administration);
   if (!pass) return without_cookie(done());
   asked.node.administration.change(end_passes{pass->user, pass->signed_in_at, date_now()},
                                    [without_cookie](const result<access_answer>& ended) {

@@ -23,7 +23,9 @@ namespace posthorn::http {
 [[nodiscard]] std::int64_t date_now();
 
 // Returns the request's session token, or nullopt if it has none or the token is no longer valid.
-[[nodiscard]] std::optional<session_token> pass_of(const access_registry* access, const request& asked);
+// Here and in `renewing`, `node` supplies the key; it may be null only if the node is not encrypted.
+[[nodiscard]] std::optional<session_token> pass_of(const access_registry* access, const request& asked,
+                                                   const administration* node = nullptr);
 // Returns nullopt if the session comes from a back end that this node does not use.
 [[nodiscard]] std::optional<claim> claim_of_session(const broker_view& broker, const session_token& session);
 // Checks the claim, and responds with 200 and the cookies of a new session, or with an error. Both are audited.
@@ -37,7 +39,8 @@ void leave_sign_in_error(response& to, const request& browser, std::string_view 
 [[nodiscard]] std::optional<response> refusal_of_page(const request& asked);
 // Wraps `answer` so that the response carries a renewed session token when renewal is due.
 [[nodiscard]] responder renewing(const access_registry* access, const session_token& pass,
-                                 const request& asked, responder answer);
+                                 const request& asked, responder answer,
+                                 const administration* node = nullptr);
 // Wraps `answer` to remove WWW-Authenticate for requests from a page. Its script still learns that it has to
 // sign in, but the browser shows no password dialog.
 [[nodiscard]] responder without_question(const request& asked, responder answer);

@@ -139,6 +139,7 @@ void live_door_state::open(net::transport bytes, std::string first, const reques
     --count;
     throw;
   }
+  wake(live_idle_tick);  // A socket that never subscribes has to end with its session, too.
 }
 
 void live_door_state::greet(const visitor& who) const {
@@ -318,7 +319,8 @@ response live_server::admit(const call& asked) {
     return out;
   }
   if (auto refused = refusal_of_other_site(request)) return std::move(*refused);
-  auto pass = request.authorization.empty() ? pass_of(asked.access.get(), request) : std::nullopt;
+  auto pass = request.authorization.empty() ? pass_of(asked.access.get(), request, &asked.node.administration)
+                                            : std::nullopt;
   // A browser says where its page is from; without that, its cookie proves nothing.
   if (pass && request.origin.empty()) return error_response(403, "the Origin header is required");
   if (!speaks_live(request.web_socket_protocols))

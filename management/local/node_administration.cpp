@@ -1,5 +1,6 @@
 #include "management/local/node_administration.hpp"
 
+#include "base/key_ring.hpp"
 #include "broker/node_events.hpp"
 #include "broker/queues/quota_account.hpp"
 #include "broker/queues/stateful_exchange.hpp"
@@ -7,8 +8,12 @@
 #include "broker/queues/working_port.hpp"
 #include "broker/vhost_keys.hpp"
 #include "management/local/node_status.hpp"
+#include "persist/store.hpp"
+
+#include <sodium.h>
 
 #include <algorithm>
+#include <array>
 #include <mutex>
 #include <utility>
 
@@ -80,6 +85,21 @@ result<edit_keys> node_administration::plan_rewrap() const {
   broker* const running = broker_;
   if (running == nullptr) return not_yet();
   return key_rewrapping(keys_of_members(running->context()), running->context().store.keys());
+}
+
+std::string node_administration::session_key(const std::string& stored) const {
+  broker* const running = broker_;
+  const auto key =
+      running == nullptr ? nullptr : running->context().store.keys().for_lookups(default_key_vhost);
+  if (!key) return stored;
+  std::string out;
+  for (const char* half : {"session key 1 ", "session key 2 "}) {
+    // No client's data is hashed as this kind, so no client can make the node store these hashes.
+    const auto bytes = key->hash(content_kind::wrapped_key, half + stored);
+    std::array<char, 2 * sizeof bytes + 1> digits{};
+    out += sodium_bin2hex(digits.data(), digits.size(), bytes.data(), bytes.size());
+  }
+  return out;
 }
 
 void node_administration::warn(const std::string& text) {

@@ -56,6 +56,9 @@ public:
     return refused("this node has no keys");
   }
   [[nodiscard]] virtual result<edit_keys> plan_rewrap() const { return refused("this node has no keys"); }
+  // Returns the key of session cookies. An encrypted node derives it from the stored one and its own keys, so that
+  // a copy of its store is not enough to make a cookie.
+  [[nodiscard]] virtual std::string session_key(const std::string& stored) const { return stored; }
   // Writes a line to the node's log.
   virtual void warn(const std::string&) {}
   // Writes a line to the audit log.
