@@ -24,7 +24,7 @@ def files() -> list[str]:
 def _environment(options: argparse.Namespace) -> dict[str, str]:
     shop = {"POSTHORN_SHOP": os.path.abspath(options.shop)} if options.shop else {}
     demo = {"POSTHORN_DEMO": os.path.abspath(os.path.join(options.examples, "demo", "demo_node"))} if options.examples else {}
-    modules = {"POSTHORN_NODE_MODULES": os.path.abspath(options.node_modules)} if options.node_modules else {}
+    modules = {"SUITE_NODE_MODULES": os.path.abspath(options.node_modules)} if options.node_modules else {}
     return {**os.environ, **shop, **demo, **modules, "POSTHORN_PREFIX": os.path.abspath(options.prefix),
             "POSTHORN_LOADER": suite(options).loader(), "POSTHORN_TEST_PORT": str(ports.port_range(128).start)}
 

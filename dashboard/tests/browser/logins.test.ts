@@ -14,7 +14,7 @@ import type { Page } from 'playwright-core';
 import { checkFitness } from './fitness';
 import { closeBrowser, closePages, look, lookFromOutside, signIn, TestNode, until, visit } from './node';
 
-const modules = process.env.POSTHORN_NODE_MODULES;
+const modules = process.env.SUITE_NODE_MODULES;
 
 afterEach(closePages);
 after(closeBrowser);
