@@ -49,7 +49,7 @@ def over_amqp10(node, user, password, name):
     proton = library("proton")
     logging.getLogger("proton").setLevel(logging.CRITICAL)
     try:
-        # Proton does not send an empty user name.
+        # Proton, librdkafka and libzmq do not send an empty user name.
         connection = library("proton.utils").BlockingConnection(f"127.0.0.1:{node.port}", WITHIN, user=user or "-", password=password,
                                                                 allowed_mechs="PLAIN", allow_insecure_mechs=True)
         sender = connection.create_sender(name)
@@ -91,7 +91,7 @@ def over_kafka(mechanism, node, user, password, name):
     settings = {"bootstrap.servers": f"127.0.0.1:{port_of(node, 'kafka')}", "security.protocol": "SASL_PLAINTEXT", "log_level": 0,
                 "sasl.mechanism": mechanism, "error_cb": errors.append}
     if mechanism == "PLAIN":
-        settings |= {"sasl.username": user, "sasl.password": password}
+        settings |= {"sasl.username": user or "-", "sasl.password": password}
     else:
         settings["oauth_cb"] = lambda _: (password, time.time() + 3600)
     producer = kafka.Producer(settings)
