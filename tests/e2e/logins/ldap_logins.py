@@ -131,7 +131,7 @@ def test_tls_verifies_the_server(t):
         equal(tags_of(node, "admin"), 503 if failure else ["administrator"], f"case {index}")
         require(failure in outage(node), outage(node))
         node.stop()
-    equal(["BIND" in one.log() for one in (server, misnamed, plain, strict)], [False, False, False, True])
+    equal(["BIND dn=" in one.log() for one in (server, misnamed, plain, strict)], [False, False, False, True])
 
 
 def test_referrals_are_not_followed(t):
@@ -167,7 +167,7 @@ def test_pairs_of_back_ends_and_certificates(t):
     with closes(403, "ACCESS_REFUSED…", "connection"):
         with_certificate("unknown")
     require(not opens(node, "guest", "guest"), "a local user logs in without the back end internal")
-    equal(ask(node, "app/stop", "admin", PASSWORD, method="POST", body={})[0] // 100, 2)
+    equal(ask(node, "app/stop", "admin", PASSWORD, method="POST")[0], 202)
 
     def is_stopped():
         with contextlib.suppress(OSError, http.client.HTTPException):
