@@ -26,7 +26,7 @@ result<identity_ptr> with_claims(std::string_view changes, const oauth_settings&
 
 TEST_CASE("a token is valid from a minute before its start until its expiry", "[oauth]") {
   CHECK(with_claims(R"({"exp":1001.5})").value()->spec().expires_at == token_now + std::chrono::seconds{1});
-  CHECK(with_claims(R"({"nbf":1060,"iat":1060})"));
+  CHECK(with_claims(R"({"nbf":1060,"iat":1060})").has_value());
   CHECK_FALSE(with_claims(R"({"exp":1e300})").value()->is_expired(token_now));
   CHECK(is_refused_with(with_claims(R"({"exp":1000})"), "expired"));
   CHECK(is_refused_with(with_claims(R"({"exp":-1e300})"), "expired"));
@@ -38,11 +38,11 @@ TEST_CASE("a token is valid from a minute before its start until its expiry", "[
 }
 
 TEST_CASE("a token's issuer and audience must match exactly", "[oauth]") {
-  CHECK(with_claims(R"({"aud":["account",7,"mq"]})"));
+  CHECK(with_claims(R"({"aud":["account",7,"mq"]})").has_value());
   for (const auto* wrong :
        {R"({"aud":"mq2"})", R"({"aud":"a mq"})", R"({"aud":[["mq"]]})", R"({"aud":null})"}) {
     CHECK(is_refused_with(with_claims(wrong), "audience"));
-    CHECK(with_claims(wrong, {.resource_server_id = "mq", .verify_aud = false}));
+    CHECK(with_claims(wrong, {.resource_server_id = "mq", .verify_aud = false}).has_value());
   }
   for (const auto* wrong :
        {R"({"iss":"idp/"})", R"({"iss":"idp\u0000"})", R"({"iss":["idp"]})", R"({"iss":null})"})
@@ -55,7 +55,7 @@ TEST_CASE("a token's user is named by a preferred claim, then sub, then client_i
   CHECK(with_claims(R"({"client_id":"c"})", settings).value()->name() == "app");
   CHECK(with_claims(R"({"sub":"","client_id":"c"})").value()->name() == "c");
   CHECK(is_refused_with(with_claims(R"({"sub":null})"), "preferred_username_claims"));
-  CHECK_FALSE(with_claims(R"({"sub":"a\nb"})"));
+  CHECK_FALSE(with_claims(R"({"sub":"a\nb"})").has_value());
 }
 
 TEST_CASE("a token selects its key by id, and the settings restrict the choice", "[oauth]") {
@@ -65,14 +65,14 @@ TEST_CASE("a token selects its key by id, and the settings restrict the choice",
   const auto checked = [&](const token_signer& signer) {
     return check_token(signer.token(), keys, settings, token_now);
   };
-  CHECK(checked(second).who);
-  CHECK(checked(second.named("")).who);
+  CHECK(checked(second).who.has_value());
+  CHECK(checked(second.named("")).who.has_value());
   CHECK(is_refused_with(checked(second.named("first")).who, "does not match"));
   CHECK_FALSE(checked(second.named("first")).is_key_unknown);
   CHECK(checked(second.named("third")).is_key_unknown);
   settings.default_key = "first";
-  CHECK(checked(first.named("")).who);
-  CHECK_FALSE(checked(second.named("")).who);
+  CHECK(checked(first.named("")).who.has_value());
+  CHECK_FALSE(checked(second.named("")).who.has_value());
   settings.algorithms = {"RS256"};
   CHECK(is_refused_with(checked(first).who, "auth.oauth2.algorithms"));
 }

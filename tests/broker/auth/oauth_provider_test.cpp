@@ -9,11 +9,11 @@ namespace posthorn::oauth_test {
 TEST_CASE("a provider's URL uses https unless it is on loopback", "[oauth]") {
   for (const auto* url :
        {"https://idp.example/keys?appid=1", "http://localhost:8080", "http://127.0.0.1/", "http://[::1]:1/a"})
-    CHECK(check_provider_url(url));
+    CHECK(check_provider_url(url).has_value());
   for (const auto* url : {"", "idp.example", "file:///keys", "https://", "https://idp.example:0",
                           "https://a:b@idp.example", "https://idp.example/\r\nX:y", "http://idp.example",
                           "http://127.0.0.1.example", "http://localhost@idp.example"})
-    CHECK_FALSE(check_provider_url(url));
+    CHECK_FALSE(check_provider_url(url).has_value());
 }
 
 TEST_CASE("a discovery document must name its issuer, and keep to https", "[oauth]") {

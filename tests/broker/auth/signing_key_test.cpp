@@ -36,7 +36,7 @@ TEST_CASE("a JWKS yields only strong public keys for signatures", "[oauth]") {
   CHECK(parsed[0].id() == "good");
   keys.resize(jwks_keys_max + 1);
   CHECK(is_refused_with(parse_jwks("{\"keys\":" + json_text(keys) + "}"), "more than 100"));
-  for (const auto* wrong : {"", "[]", "{}", R"({"keys":{}})"}) CHECK_FALSE(parse_jwks(wrong));
+  for (const auto* wrong : {"", "[]", "{}", R"({"keys":{}})"}) CHECK_FALSE(parse_jwks(wrong).has_value());
 }
 
 TEST_CASE("a key file contains one public key", "[oauth]") {

@@ -89,7 +89,7 @@ TEST_CASE("aliases and the scope prefix follow the settings", "[oauth]") {
   settings.scope_aliases["admins"] = "tag:a  tag:b";
   CHECK(tags_of_claims(R"({"scope":"admins tag:c mq.tag:x"})", settings) == "abc");
   CHECK(tags_of_claims(R"({"scope":["former admins"]})", settings).empty());
-  CHECK(check_scope_aliases(settings));
+  CHECK(check_scope_aliases(settings).has_value());
   settings.scope_prefix.reset();
   CHECK(is_refused_with(check_scope_aliases(settings), "prefix 'mq.'"));
 }

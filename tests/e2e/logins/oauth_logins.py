@@ -15,7 +15,7 @@ from transport import authority
 
 
 def start(t, *options, **arguments):
-    return t.node(options=["--password-hash", "sha256", *options], **arguments)
+    return t.node(options=["--password-hash", "sha256", "--amqp-handshake-timeout", "5m", *options], **arguments)
 
 
 def read(path):
@@ -88,7 +88,7 @@ def test_scopes_limit_names_routing_keys_and_virtual_hosts(t):
         node.connect(password=token)
     poll("the invalid scope is logged", lambda: "'read://q' is ignored" in read(node.log_path), WITHIN)
     with node.connect(password=token, vhost="team") as connection:
-        channel = confirming(connection)
+        channel = confirming(connection.channel())
         channel.queue("service-1", durable=True)
         channel.bind("service-1", "amq.topic", "team.#")
         channel.publish("amq.topic", "team.service", "allowed")

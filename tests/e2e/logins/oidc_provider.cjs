@@ -80,10 +80,11 @@ function configuration() {
 }
 
 async function logIn(provider, request, response) {
-  const { params } = await provider.interactionDetails(request, response);
+  const { params, prompt, session } = await provider.interactionDetails(request, response);
   const form = new URLSearchParams(await text(request));
-  const accountId = form.get("login");
-  if (!SCOPES_OF_USER.has(accountId) || form.get("password") !== "secret") {
+  // The package asks for consent each time for a native client. A user who is logged in gives it at once.
+  const accountId = prompt.name === "consent" ? session.accountId : form.get("password") === "secret" && form.get("login");
+  if (!SCOPES_OF_USER.has(accountId)) {
     response.setHeader("Content-Type", "text/html");
     response.end(page('<form method="post"><input name="login"><input name="password" type="password"><button>Sign in</button></form>'));
     return;
