@@ -38,15 +38,15 @@ export function Vhosts({ access, at }: { access: Access; at: number }) {
       title: 'Description',
       sort: 'description',
       width: 'minmax(120px, 2fr)',
-      from: 700,
+      from: 800,
       cell: row => <span class="muted">{shortened(row.description ?? '', 100)}</span>,
     },
     { title: 'Encrypted', width: '80px', from: 700, cell: row => (row.encrypted ? 'yes' : 'no') },
     { title: 'Users', sort: 'users', width: '60px', isNumber: true, cell: row => row.users || '' },
     { title: 'Max connections', width: '140px', isNumber: true, cell: row => row.limits['max-connections'] ?? '' },
     { title: 'Max queues', width: '110px', isNumber: true, cell: row => row.limits['max-queues'] ?? '' },
-    { title: 'Quota used', width: '150px', from: 900, isNumber: true, cell: quotaOf },
-    { title: 'Publishes/s', width: '100px', from: 900, isNumber: true, cell: row => row.limits['quota-rate'] ?? '' },
+    { title: 'Quota used', width: '150px', from: 1000, isNumber: true, cell: quotaOf },
+    { title: 'Publishes/s', width: '100px', from: 1000, isNumber: true, cell: row => row.limits['quota-rate'] ?? '' },
   ];
   return (
     <Table
