@@ -16,9 +16,13 @@
 namespace posthorn {
 namespace {
 
-// In a cluster, the lowest bits of an id are the node's number, so that no two nodes give the same.
+// In a cluster, the lowest bits of an id are the node's number, so that no two nodes give the same. The others
+// count hundredths of a second, which JavaScript's numbers can still hold. Ids must not run ahead of the clock: a
+// restarted node does not know its entries in queues that other nodes lead, and would use their ids again.
 message_trash::claim claim_for_move(node_context& node) {
-  auto claim = node.bin.claim_new(node.clock.date());
+  const auto date = node.clock.date();
+  auto claim =
+      node.bin.claim_new(node.others != nullptr ? date / 10 * std::int64_t{node_number_max + 1} : date);
   while (node.others != nullptr && (claim->value & node_number_max) != node.number.value) {
     const auto ahead = (node.number.value - claim->value) & node_number_max;
     claim = node.bin.claim_new(static_cast<std::int64_t>(claim->value + ahead));
