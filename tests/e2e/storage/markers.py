@@ -1,0 +1,67 @@
+"""Markers are random strings that a test sends as content, and then looks for in files."""
+import base64
+import contextlib
+import pathlib
+
+from harness import equal
+
+
+def encodings(data):
+    """Returns the bytes as they are, in hexadecimal, and in Base64 at each of its three alignments."""
+    shifted = [data[skipped:] for skipped in range(3)]
+    return [data, data.hex().encode(), data.hex().upper().encode(), *(base64.b64encode(each[:len(each) // 3 * 3]) for each in shifted)]
+
+
+def surroundings(data, wanted):
+    at = -1
+    while (at := data.find(wanted, at + 1)) >= 0:
+        yield data[at:at + 64]
+
+
+def written_part(path):
+    """Leaves out the blocks of zeros, of which logs mostly consist."""
+    zeros = bytes(1 << 16)
+    with open(path, "rb") as file:
+        return b"".join(block for block in iter(lambda: file.read(len(zeros)), b"") if block != zeros)
+
+
+class marker_set:
+    """Calling it with a name returns that name's marker. All markers have one prefix, so that a search is quick."""
+
+    def __init__(self, t):
+        self.random, self.prefix = t.random, "m" + t.random.randbytes(7).hex()
+        self.strings = {}
+        self.derived = {}  # These bytes would reveal content too, such as its hash or its compressed form.
+
+    def __call__(self, name):
+        return self.strings.setdefault(name, self.prefix + self.random.randbytes(6).hex())
+
+    def names(self):
+        return {*self.strings, *self.derived}
+
+    def names_in(self, data):
+        near = b"\0".join({each for form in encodings(self.prefix.encode()) for each in surroundings(data, form)})
+        return {name for name, marker in self.strings.items() if any(form in near for form in encodings(marker.encode()))} | {
+            name for name, form in self.derived.items() if form in data}
+
+    def find(self, *places):
+        """Searches files and whole folders. Returns the files of each marker that occurs."""
+        found = {}
+        for place in map(pathlib.Path, places):
+            equal(place.exists(), True, f"{place} exists")
+            for path in filter(pathlib.Path.is_file, [place, *place.rglob("*")]):
+                with contextlib.suppress(FileNotFoundError):
+                    for name in self.names_in(written_part(path)):
+                        found.setdefault(name, []).append(str(path))
+        return found
+
+
+def test_a_marker_is_found_in_every_encoding(t):
+    mark, path = marker_set(t), pathlib.Path(t.directory, "folder", "file")
+    path.parent.mkdir()
+    mark("absent")
+    for before in (b"", b"a", b"ab"):
+        data = before + mark("present").encode() + b"after"
+        for content in (data, data.hex().encode(), base64.b16encode(data), base64.b64encode(data), base64.urlsafe_b64encode(data)):
+            path.write_bytes(content)
+            equal(mark.find(t.directory), {"present": [str(path)]}, repr(content))
