@@ -23,14 +23,22 @@ std::string take_ldap_string(char* text) {
   return text == nullptr ? "" : text;
 }
 
-// The first call also initializes libldap, which must not happen on two threads at once.
-bool ldap_uses_gnutls() {
-  static const bool is_gnutls = [] {
-    char* name = nullptr;
-    ldap_get_option(nullptr, LDAP_OPT_X_TLS_PACKAGE, &name);
-    return take_ldap_string(name) == "GnuTLS";
-  }();
-  return is_gnutls;
+// libldap initializes itself at its first call, which must not happen on two threads at once.
+void initialize_libldap() {
+  static std::once_flag once;
+  std::call_once(once, [] {
+    int ignored = 0;
+    ldap_get_option(nullptr, LDAP_OPT_PROTOCOL_VERSION, &ignored);
+  });
+}
+
+// With GnuTLS, libldap 2.5 ignores the minimum version, and a priority string leaks 8 KiB for each connection.
+result<void> check_ldap_tls_version(LDAP* handle) {
+  char* name = nullptr;
+  ldap_get_option(handle, LDAP_OPT_X_TLS_VERSION, &name);
+  const auto version = take_ldap_string(name);
+  if (version.ends_with("1.2") || version.ends_with("1.3")) return {};
+  return error{errc::unreachable, "the server uses " + version + ": enable TLS 1.2 or 1.3 there"};
 }
 
 // A TLS context of libldap trusts no CA by default.
@@ -63,12 +71,9 @@ bool set_ldap_protocol(LDAP* handle) {
 bool load_ldap_tls(LDAP* handle, const ldap_settings& given) {
   static std::mutex loading;  // libldap initializes its TLS library without a lock.
   const std::lock_guard lock{loading};
-  // With GnuTLS, libldap ignores the minimum version.
-  const auto* const priorities = ldap_uses_gnutls() ? "NORMAL:-VERS-TLS1.0:-VERS-TLS1.1" : "";
   return set_ldap_number(handle, LDAP_OPT_X_TLS_REQUIRE_CERT, LDAP_OPT_X_TLS_HARD) &&
          set_ldap_number(handle, LDAP_OPT_X_TLS_REQUIRE_SAN, LDAP_OPT_X_TLS_TRY) &&
          set_ldap_number(handle, LDAP_OPT_X_TLS_PROTOCOL_MIN, LDAP_OPT_X_TLS_PROTOCOL_TLS1_2) &&
-         set_ldap_string(handle, LDAP_OPT_X_TLS_CIPHER_SUITE, priorities) &&
          set_ldap_string(handle, LDAP_OPT_X_TLS_CACERTFILE,
                          given.ca_file.empty() ? system_ca_bundle() : given.ca_file) &&
          set_ldap_string(handle, LDAP_OPT_X_TLS_CERTFILE, given.certificate) &&
@@ -81,7 +86,7 @@ result<void> start_ldap_tls(LDAP* handle, const ldap_settings& given, const ldap
   if (!load_ldap_tls(handle, given))
     return error{errc::unreachable, "cannot load the PEM files in auth.ldap.ca_file, certificate and key"};
   const int code = server.is_ldaps ? ldap_install_tls(handle) : ldap_start_tls_s(handle, nullptr, nullptr);
-  if (code == LDAP_SUCCESS) return {};
+  if (code == LDAP_SUCCESS) return check_ldap_tls_version(handle);
   if (code > 0)
     return error{errc::unreachable, "the server does not offer StartTLS: enable it there, or use ldaps://"};
   std::string text = "the TLS handshake failed";
@@ -98,7 +103,7 @@ void ldap_connection::unbinder::operator()(::ldap* handle) const noexcept {
 
 result<ldap_connection> ldap_connection::open(const ldap_settings& settings, const ldap_server& server,
                                               socket_watchdog& watchdog, socket_watchdog::deadline until) {
-  ldap_uses_gnutls();
+  initialize_libldap();
   auto connected = watchdog.connect(server.host, server.port, until);
   if (!connected) return connected.error();
   ldap_connection out;
