@@ -61,6 +61,8 @@ class site:
             content = poll(f"{name} can be read", attempt, 2 * WITHIN, 0.2)
         except AssertionError as timeout:
             raise timeout from failures[-1]
+        if failures:
+            self.t.note(f"{name} was read after {len(failures)} failures, first {failures[0]!r}")
         equal([part for part, marker in sent.items() if marker not in content], [], f"what is missing of {name}")
 
     def read(self, names, nodes):
