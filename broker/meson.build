@@ -47,6 +47,7 @@ broker = static_library('broker',
   'auth/socket_watchdog.cpp',
   'auth/access_token.cpp', 'auth/jwks_cache.cpp', 'auth/oauth_backend.cpp', 'auth/oauth_provider.cpp', 'auth/signing_key.cpp',
   'auth/token_scopes.cpp',
+  'shared_ciphertexts.cpp',
   include_directories: root_inc, dependencies: [access_dep, cjose_dep, ldap_deps, actors_dep, net_dep, capnp_json_dep], cpp_pch: caf_pch)
 broker_dep = declare_dependency(link_with: [broker, lease_schema], sources: lease_capnp[1], include_directories: root_inc,
   dependencies: [access_dep, actors_dep, net_dep, capnp_json_dep])

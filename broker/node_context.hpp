@@ -20,7 +20,7 @@
 #include "broker/queues/deferred_writes.hpp"
 #include "broker/queues/publish_budget.hpp"
 #include "broker/queues/trash.hpp"
-#include "mailbox/message/shared_ciphertexts.hpp"
+#include "broker/shared_ciphertexts.hpp"
 #include "mailbox/queue/mailbox.hpp"
 #include "persist/store.hpp"
 

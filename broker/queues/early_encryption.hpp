@@ -4,7 +4,7 @@
 // Threads   the mailbox's actor.
 #pragma once
 
-#include "mailbox/message/shared_ciphertexts.hpp"
+#include "broker/shared_ciphertexts.hpp"
 #include "mailbox/queue/mailbox_effects.hpp"
 
 #include <cstddef>

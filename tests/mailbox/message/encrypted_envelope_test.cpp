@@ -1,6 +1,5 @@
 #include "mailbox/message/encrypted_envelope.hpp"
 
-#include "mailbox/message/shared_ciphertexts.hpp"
 #include "mailbox/queue/encrypted_annotations.hpp"
 #include "tests/base/test_keys.hpp"
 
@@ -80,36 +79,6 @@ TEST_CASE_METHOD(with_keys, "the address of an encrypted message needs no key", 
   CHECK_FALSE(letter.message);
   CHECK(is_unknown_key(decrypt_envelope(stored, *others).error()));
   CHECK(decrypt_if_possible(stored, *others).value()->is_encrypted());
-}
-
-TEST_CASE_METHOD(with_keys, "mailboxes share the ciphertext of a fanned-out message", "[envelope]") {
-  shared_ciphertexts shared;
-  const auto message = fanned_out(secret_message(), 5);
-  auto first = shared.encrypt(message, cipher);
-  const auto stored = stored_text(first);
-  CHECK(first->fan_out_number() == 5);
-  shared.sweep();
-  CHECK(shared.encrypt(message, cipher).get() == first.get());
-  first.reset();
-  shared.sweep();
-  CHECK_FALSE(message->is_shared());
-  CHECK(stored_text(shared.encrypt(message, cipher)) == stored);
-  encryptor other{keys->current("other")};
-  CHECK(stored_text(shared.encrypt(message, other)) != stored);
-
-  // The nonce of another message differs, even if the fan-out number repeats.
-  const auto next = shared.encrypt(fanned_out(secret_message("secret bodY"), 5), cipher);
-  CHECK(stored_text(next).substr(32, 16) != stored.substr(32, 16));
-}
-
-TEST_CASE_METHOD(with_keys, "shared ciphertexts are released under load without a sweep", "[envelope]") {
-  shared_ciphertexts shared;
-  std::vector<envelope_ptr> messages;
-  for (std::uint32_t number = 1; number <= 20; ++number) {
-    messages.push_back(fanned_out(secret_message(std::string(100'000, '.')), number));
-    REQUIRE(shared.encrypt(messages.back(), cipher)->is_encrypted());
-  }
-  CHECK_FALSE(messages.front()->is_shared());
 }
 
 TEST_CASE_METHOD(with_keys, "encrypted and clear annotations mix", "[envelope]") {

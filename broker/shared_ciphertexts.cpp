@@ -1,4 +1,4 @@
-#include "mailbox/message/shared_ciphertexts.hpp"
+#include "broker/shared_ciphertexts.hpp"
 
 #include "mailbox/message/encrypted_envelope.hpp"
 
