@@ -70,12 +70,12 @@ list_test_packages() {
   if wants checks smoke install dashboard e2e cluster suites; then packages+=(amqp-tools python3-pika); fi
   if wants checks e2e cluster; then packages+=(python3-paho-mqtt python3-stomp python3-websocket python3-kafka python3-confluent-kafka); fi
   if wants checks dashboard e2e cluster; then packages+=(python3-qpid-proton python3-zmq); fi
-  if wants dashboard e2e cluster; then packages+=(kcat python3-crc32c python3-lz4 python3-snappy python3-zstandard); fi
+  if wants dashboard e2e cluster; then packages+=(kcat python3-crc32c python3-lz4 python3-snappy python3-zstandard slapd ldap-utils); fi
   if wants install; then packages+=(curl); fi
   if wants e2e cluster suites; then packages+=(python3-celery python3-kombu python3-gevent python3-tornado); fi
   # A system that has Java, Go, Chromium or Node.js from elsewhere keeps them: those packages and Debian's exclude each other.
   if wants e2e cluster; then
-    packages+=(btrfs-progs fish iproute2 librdkafka-dev mosquitto-clients nftables prometheus python3-prometheus-client slapd ldap-utils zsh)
+    packages+=(btrfs-progs fish iproute2 librdkafka-dev mosquitto-clients nftables prometheus python3-prometheus-client zsh)
     packages+=(amqp-specs libjeromq-java libsasl2-modules librabbitmq-client-java golang-github-rabbitmq-amqp091-go-dev ruby-bunny php-amqplib php-cli)
     packages+=(curl dnsmasq-base etcd-client etcd-server haproxy keepalived libnginx-mod-stream nginx python3-kubernetes python3-yaml)
     command -v javac >/dev/null || packages+=(default-jdk-headless)
