@@ -44,8 +44,8 @@ TEST_CASE("one grant must match both the exchange and the routing key", "[access
 
 TEST_CASE("an identity has a local user's rights only if the registry authorizes it", "[access][identity]") {
   user_accounts users;
-  REQUIRE(users.set({"anna", {}, {"administrator"}}));
-  REQUIRE(users.set_permissions("anna", "/", {".*", ".*", ".*"}));
+  REQUIRE(users.set({"anna", {}, {"administrator"}}).has_value());
+  REQUIRE(users.set_permissions("anna", "/", {".*", ".*", ".*"}).has_value());
   for (const bool is_local : {false, true}) {
     const auto who = identity::make({.name = "anna", .backend = "ldap", .uses_registry = is_local}).value();
     CHECK(user_of(users, "anna", who.get())->may_administer() == is_local);
@@ -55,10 +55,10 @@ TEST_CASE("an identity has a local user's rights only if the registry authorizes
 
 TEST_CASE("an identity needs a usable name and valid grants", "[access][identity]") {
   for (const auto* name : {"", "(data directory)", "a\tb", "\xFF"})
-    CHECK_FALSE(identity::make({name, "ldap"}));
-  CHECK_FALSE(identity::make({std::string(256, 'a'), "ldap"}));
-  CHECK_FALSE(identity::make({"anna", "ldap", {}, {{"(", permission::read, ""}}}));
-  CHECK_FALSE(identity::make({"anna", "ldap", {}, std::vector<grant>(identity::grants_max + 1)}));
+    CHECK_FALSE(identity::make({name, "ldap"}).has_value());
+  CHECK_FALSE(identity::make({std::string(256, 'a'), "ldap"}).has_value());
+  CHECK_FALSE(identity::make({"anna", "ldap", {}, {{"(", permission::read, ""}}}).has_value());
+  CHECK_FALSE(identity::make({"anna", "ldap", {}, std::vector<grant>(identity::grants_max + 1)}).has_value());
 }
 
 TEST_CASE("an identity survives its encoding, and expires on time", "[access][identity]") {
@@ -70,7 +70,7 @@ TEST_CASE("an identity survives its encoding, and expires on time", "[access][id
   CHECK_FALSE(who->is_expired(end - std::chrono::milliseconds{1}));
   spec.expires_at = std::chrono::sys_seconds::max();
   CHECK_FALSE(identity::make(spec).value()->is_expired(end));
-  for (const auto* text : {"", "[]", R"({"name":"anna"})"}) CHECK_FALSE(decode_identity(text));
+  for (const auto* text : {"", "[]", R"({"name":"anna"})"}) CHECK_FALSE(decode_identity(text).has_value());
 }
 
 TEST_CASE("a password with dots is not a token", "[access][identity]") {

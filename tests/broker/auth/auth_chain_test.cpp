@@ -136,6 +136,7 @@ TEST_CASE("a stopped chain does not reply", "[auth]") {
 }
 
 TEST_CASE("a chain that cannot work is rejected", "[auth]") {
-  CHECK_FALSE(auth_chain::start({.backends = {}}, nullptr, {}));
-  CHECK_FALSE(auth_chain::start({.backends = {{auth_source::internal, auth_source::oauth2}}}, nullptr, {}));
+  CHECK_FALSE(auth_chain::start({.backends = {}}, nullptr, {}).has_value());
+  CHECK_FALSE(auth_chain::start({.backends = {{auth_source::internal, auth_source::oauth2}}}, nullptr, {})
+                  .has_value());
 }
