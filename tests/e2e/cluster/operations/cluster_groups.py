@@ -106,6 +106,22 @@ def test_a_hand_over_waits_for_a_slow_successor_but_not_for_ever(t):
         pool.submit(order, mq1, 503).result(10)  # Nobody waits for a node that is down.
 
 
+def test_a_restarted_node_does_not_use_a_trash_id_again(t):
+    """The entries are at the queue's leader, so the restarted node cannot learn their ids from its own."""
+    mq1, mq2, _ = group = formed(t)
+    replicated_on(mq1, "work")
+
+    def trash_id(queue):
+        fill(mq1.connect().channel(), queue, 1)
+        return mq1.api("POST", f"queues/%2F/{queue}/empty", {})["id"]
+    before = [trash_id("work") for _ in range(20)]
+    hand_to(mq2, "work", mq1)
+    mq1.kill()
+    group.start()
+    mq1.connect().channel().queue("other", durable=True)
+    require(trash_id("other") > max(before), "the new id is higher than all earlier ones")
+
+
 def test_messages_are_seen_moved_and_brought_back_under_another_leader(t):
     mq1, mq2, mq3 = formed(t)
     replicated_on(mq2, "work")
