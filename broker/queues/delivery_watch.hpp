@@ -7,6 +7,7 @@
 // Threads   one at a time: the sender until it writes its batch, then the outbox.
 #pragma once
 
+#include "broker/queues/held_answers.hpp"
 #include "broker/queues/queue_port.hpp"
 
 #include <memory>
@@ -18,8 +19,12 @@ namespace posthorn {
 struct delivery_watch {
   std::shared_ptr<void> capacity;  // The claim that the messages had before. It ends when they arrive.
   std::weak_ptr<queue_port> sender;
+  std::shared_ptr<held_answers> answers{};
 
-  void operator()(const void*) noexcept { capacity.reset(); }
+  void operator()(const void*) noexcept {
+    capacity.reset();
+    answers.reset();
+  }
 };
 
 // The result expires when the outbox has released the watch, or has dropped the messages.
@@ -28,12 +33,24 @@ struct delivery_watch {
   return messages.claim;
 }
 
+// Makes the direct replies of a turn wait for its messages to outboxes and forwarding ports.
+inline void answer_after_delivery(const node_context& node, outgoing& sent) {
+  if (sent.answers.empty()) return;
+  std::shared_ptr<held_answers> answers;
+  for (auto& one : sent.parcels) {
+    if (!one.to->is_proxy() && !one.to->is_forwarding_port()) continue;
+    if (!answers) answers = std::make_shared<held_answers>(node, sent);
+    one.messages.claim = {one.to.get(), delivery_watch{std::move(one.messages.claim), {}, answers}};
+  }
+}
+
 // Ends the claim of messages that have arrived in an outbox. Returns their watch, or null if they have none.
 [[nodiscard]] inline std::shared_ptr<void> take_watch(arrived& messages) {
   auto claim = std::move(messages.claim);
   auto* const watch = std::get_deleter<delivery_watch>(claim);
   if (watch == nullptr) return nullptr;
   watch->capacity.reset();
+  if (watch->answers) watch->answers->set_committed();
   return claim;
 }
 

@@ -3,10 +3,12 @@
 #include "broker/actor_registry.hpp"
 #include "broker/durable/internal_actors.hpp"
 #include "gateway/core/requester.hpp"
+#include "gateway/mqtt/client_context.hpp"
 #include "gateway/mqtt/hub.hpp"
 #include "gateway/mqtt/state_turn.hpp"
 #include "mailbox/message/properties.hpp"
 
+#include <algorithm>
 #include <charconv>
 
 namespace posthorn::mqtt {
@@ -45,6 +47,10 @@ void actor_calls::call(std::string_view actor, const state_request& request, std
   auto& one = calls_[++last_call_];
   one = {request_envelope(hub_.node, actor, request, {address_->address, std::to_string(last_call_)}),
          std::move(owner), std::move(then)};
+  one.may_publish_will =
+      std::any_of(request.operations.begin(), request.operations.end(), [](const operation& step) {
+        return step.what <= operation::verb::clean_start || step.what == operation::verb::disconnect;
+      });
   send(last_call_, one);
   arm_timer();
 }
@@ -65,6 +71,9 @@ void actor_calls::on_settled(const settled& message) {
       const auto found = calls_.find(at->second);
       if (found == calls_.end()) continue;
       auto& one = found->second;
+      // A repeated request is answered at once, even if the first response still waits for its will.
+      if (one.may_publish_will && !range.rejected)
+        one.retry_delay = std::max(one.retry_delay, std::chrono::milliseconds{peer_wait_max}.count());
       // With many open calls, a late response is more likely than a lost one.
       one.retry_at = hub_.node.now() + one.retry_delay + std::ssize(calls_);
       one.retry_delay = std::min(2 * one.retry_delay, retry_delay_max);

@@ -37,6 +37,7 @@ private:
     handler then;
     std::int64_t retry_at = 0;  // in milliseconds; never while the request is on its way to the mailbox
     std::int64_t retry_delay = 250;
+    bool may_publish_will = false;
   };
 
   void open_address();

@@ -3,6 +3,7 @@
 #include "broker/durable/actor_owners.hpp"
 #include "broker/durable/internal_actors.hpp"
 #include "broker/port_factory.hpp"
+#include "broker/queues/delivery_watch.hpp"
 #include "broker/queues/queue_port.hpp"
 #include "broker/queues/vhost.hpp"
 #include "gateway/mqtt/hub.hpp"
@@ -140,6 +141,7 @@ bool live_routes::on_message(const std::string& vhost, queue_message& message) {
     }
     done = when_all_done([to = batch->from, all] { caf::anon_send(to, settled{all}); });
   } else if (auto* const sent = std::get_if<arrived>(&message)) {
+    const auto watch = take_watch(*sent);
     if (*unawaited_size_ > unawaited_size_max) {
       hub_.dropped->inc(std::ssize(sent->unstored));
       return true;
@@ -147,7 +149,7 @@ bool live_routes::on_message(const std::string& vhost, queue_message& message) {
     std::size_t size = 0;
     for (auto& one : sent->unstored) size += messages.emplace_back(std::move(one.message))->footprint();
     *unawaited_size_ += size;
-    done = when_all_done([total = unawaited_size_, size] { *total -= size; });
+    done = when_all_done([total = unawaited_size_, size, watch] { *total -= size; });
   } else {
     return false;
   }

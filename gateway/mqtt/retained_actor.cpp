@@ -128,8 +128,8 @@ void run_retained_turn(const state_turn& turn, const state_request& request) {
     if (!turn.may_route()) throw turn_error{"a will waits until this node has the cluster's metadata"};
     const auto vhost = turn.owner.access()->find_vhost(request.vhost);
     if (vhost && !vhost->closing) store_retained(turn, request.vhost, state, first, /*is_repeated=*/false);
-    turn.publish(request.vhost, first.message.envelope);
-    turn.respond(turn.raw.caller(), std::as_bytes(std::span{request.operations.at(1).text}));
+    turn.publish_will(request.vhost, first.message.envelope,
+                      std::as_bytes(std::span{request.operations.at(1).text}));
   } else {
     const bool is_repeated = std::count(state.recent.begin(), state.recent.end(), request.number) != 0;
     if (state.recent.size() == recent_max) state.recent.erase(state.recent.begin());

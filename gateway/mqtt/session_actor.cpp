@@ -95,7 +95,7 @@ void publish_and_respond(const state_turn& turn, const session_state& state, con
     return turn.send(actor_name(actor_role::retained, state.vhost),
                      {.vhost = state.vhost, .operations = {store, respond}}, turn.raw.caller());
   }
-  if (will) turn.publish(state.vhost, will);
+  if (will) return turn.publish_will(state.vhost, will, response);
   turn.respond(turn.raw.caller(), response);
 }
 

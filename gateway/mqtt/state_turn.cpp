@@ -3,6 +3,7 @@
 #include "broker/actor_registry.hpp"
 #include "broker/broker.hpp"
 #include "broker/durable/message_handler.hpp"
+#include "broker/queues/delivery_watch.hpp"
 #include "broker/queues/vhost.hpp"
 #include "broker/schema_log.hpp"
 #include "gateway/mqtt/addresses.hpp"
@@ -120,6 +121,13 @@ void state_turn::send(std::string_view actor, const state_request& request,
 
 void state_turn::respond(const reply_address& caller, std::span<const std::byte> response) const {
   raw.reply_raw(caller, {std::string{response_type}, response}, raw_turn::reply_way::now);
+}
+
+void state_turn::publish_will(const std::string& vhost, envelope_ptr will,
+                              std::span<const std::byte> response) const {
+  publish(vhost, std::move(will));
+  respond(raw.caller(), response);
+  answer_after_delivery(owner.context(), raw.context().sent);
 }
 
 void state_turn::put(std::string_view map, std::string_view key, const operation& value,

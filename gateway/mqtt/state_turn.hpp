@@ -40,6 +40,8 @@ struct state_turn {
   void send(std::string_view actor, const state_request& request, const reply_address& caller = {}) const;
   void respond(const reply_address& caller, std::span<const std::byte> response) const;
   void respond(const state_response& response) const { respond(raw.caller(), encode_record(response)); }
+  // The response waits until the will has reached its queues, and the threads of its subscribers [mqtt 9].
+  void publish_will(const std::string& vhost, envelope_ptr will, std::span<const std::byte> response) const;
   // A value with content of a virtual host names it, and is encrypted with its key.
   void put(std::string_view map, std::string_view key, const operation& value,
            std::string_view vhost = {}) const;

@@ -55,6 +55,22 @@ def test_takeovers_and_wills_between_nodes(t):
     play_scenarios(t, mqtt_connections, mqtt_wills)
 
 
+def test_a_will_on_a_slow_link_precedes_the_new_connections_messages(t):
+    """[mqtt 9] The device's node has fast links to both others, so its messages could overtake a will between those."""
+    group, s = three_nodes(t, down_after=None, relayed=True)
+    for near in group:
+        far = [each for each in group if each is not near]
+        topic = s.topic(near.name)
+        witnesses = [connect(node=node).subscribe(topic) for node in far for connect in (s.connect, s.persistent)]
+        group.relays.delay(*far, 0.1)
+        for retain, will_delay in itertools.product((False, True), (0, 600)):
+            previous = s.connect(node=near, session_expiry=will_delay, will=will_of(topic, retain=retain, will_delay=will_delay))
+            s.connect(node=near, client_id=previous.id).publish(topic, "back")
+            for each in witnesses:
+                each.expect("gone", "back")
+        group.relays.delay(*far, 0)
+
+
 def test_retained_messages_on_every_node(t):
     """[mqtt 11] [mqtt 12]"""
     play_scenarios(t, mqtt_retained)
