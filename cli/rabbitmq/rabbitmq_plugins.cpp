@@ -21,6 +21,8 @@ namespace {
 // Ansible disables every explicitly enabled plugin that a task does not name, so only this one counts as explicit.
 constexpr std::string_view explicit_plugin = "rabbitmq_management";
 constexpr auto built_in_plugins = std::to_array<std::string_view>({"rabbitmq_amqp1_0",
+                                                                   "rabbitmq_auth_backend_ldap",
+                                                                   "rabbitmq_auth_backend_oauth2",
                                                                    "rabbitmq_auth_mechanism_ssl",
                                                                    "rabbitmq_consistent_hash_exchange",
                                                                    "rabbitmq_delayed_message_exchange",
@@ -58,6 +60,8 @@ bool is_built_in(const std::string& name) {
   return std::find(built_in_plugins.begin(), built_in_plugins.end(), name) != built_in_plugins.end();
 }
 
+bool is_auth_backend(const std::string& plugin) { return plugin.starts_with("rabbitmq_auth_backend_"); }
+
 // Returns the setting that opens or closes the port of a protocol's plugin; empty for other plugins.
 std::string listen_setting_of(const std::string& plugin) {
   if (!plugin.ends_with("_mqtt") && !plugin.ends_with("_stomp") && !plugin.ends_with("_web_amqp")) return {};
@@ -93,6 +97,7 @@ exit_code require_plugins(const command_context& context, const plugin_words& gi
   for (const auto& name : given.names) {
     if (const auto setting = listen_setting_of(name); !setting.empty())
       context.out << name << " serves only localhost unless " << setting << " names an address.\n";
+    if (is_auth_backend(name)) context.out << name << " checks logins only if auth.backends names it.\n";
   }
   return exit_code::ok;
 }
@@ -103,6 +108,11 @@ exit_code disable_plugins(const command_context& context, const plugin_words& gi
     if (const auto setting = listen_setting_of(name); !setting.empty()) {
       context.err << "posthorn: warning: " << name << " is built in: to disable it, set " << setting
                   << " to none\n";
+      continue;
+    }
+    if (is_auth_backend(name)) {
+      context.err << "posthorn: warning: " << name
+                  << " is built in: to disable it, remove it from auth.backends\n";
       continue;
     }
     if (name == "rabbitmq_amqp1_0") {

@@ -181,6 +181,9 @@ def test_commands_of_setup_scripts(t):
     typed(t, node, "rabbitmq-plugins enable --offline rabbitmq_management rabbitmq_prometheus; rabbitmq-plugins disable rabbitmq_mqtt")
     equal(typed(t, node, "rabbitmq-plugins list -E -m"), "rabbitmq_management\n")
     typed(t, node, "rabbitmq-plugins enable rabbitmq_shovel rabbitmq_federation rabbitmq_top", 70, "does not have rabbitmq_top,")
+    for verb in ("enable", "disable"):
+        done = t.posthorn("plugins", verb, "rabbitmq_auth_backend_ldap", "rabbitmq_auth_backend_oauth2")
+        equal((done.returncode, (done.stdout + done.stderr).count("auth.backends")), (0, 2), verb)
     typed(t, node, "rabbitmq-plugins disable rabbitmq_prometheus", 0, "stays enabled")
     typed(t, node, "rabbitmq-plugins enable rabbitmq_mqtt rabbitmq_web_stomp", 0, "unless web_stomp.listen names")
 
