@@ -22,12 +22,13 @@ usage: ./bootstrap.sh run [OPTION...]   install what is missing, build, and run 
        ./bootstrap.sh test all          every test; this takes hours
        ./bootstrap.sh test STAGE...     only these stages: checks unit smoke tidy released dashboard e2e cluster suites
                                         models install package source fuzz asan tsan. With --changed, a stage leaves out
-                                        the parts whose inputs are the same as when it last passed
+                                        the parts whose inputs are the same as when it last passed.
+                                        `system` stands for dashboard, e2e, cluster and suites
        ./bootstrap.sh package [SUITE]   Debian packages and an RPM, in packages/: for bookworm or trixie (this system's), built in
                                         a small system of their own; or on this very one: here
        ./bootstrap.sh --help            this text
 
-Environment: BUILD_DIR (build)   FUZZ_SECONDS (20, for each fuzzer)   JOBS (by processors and memory)
+Environment: BUILD_DIR (build)   FUZZ_SECONDS (20, for each fuzzer)   JOBS (by CPU cores and memory)
 TEXT
 }
 

@@ -641,7 +641,7 @@ std::string setting::expected() const {
           return R"("auto", or a size in bytes, or with a unit, such as "16 MiB" or "2 GB", from )" +
                  size_text(row.min) + " to " + size_text(row.max);
         } else if constexpr (std::is_same_v<type, std::optional<listen_address>>) {
-          return R"("none", or HOST:PORT, such as "*:5671")";
+          return R"("none", or HOST:PORT)";
         } else if constexpr (std::is_same_v<type, metrics_address>) {
           return R"("auto", "none", or HOST:PORT, such as "*:15692")";
         } else if constexpr (std::is_same_v<type, protocol_address>) {
