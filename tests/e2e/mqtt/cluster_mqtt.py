@@ -62,7 +62,7 @@ def test_a_will_on_a_slow_link_precedes_the_new_connections_messages(t):
         far = [each for each in group if each is not near]
         topic = s.topic(near.name)
         witnesses = [connect(node=node).subscribe(topic) for node in far for connect in (s.connect, s.persistent)]
-        group.relays.delay(*far, 0.1)
+        group.relays.delay(*far, 0.05)
         for retain, will_delay in itertools.product((False, True), (0, 600)):
             previous = s.connect(node=near, session_expiry=will_delay, will=will_of(topic, retain=retain, will_delay=will_delay))
             s.connect(node=near, client_id=previous.id).publish(topic, "back")
