@@ -14,11 +14,11 @@ constexpr std::int64_t window_min = std::int64_t{32} << 10;
 constexpr std::int64_t window_all = std::int64_t{8} << 20;
 
 // A confirm waits for the publishes before it in any case, so a queue may use about that time to wait for an ack
-// (ADR 30). A written message takes about 5 µs, and 30 µs if the messages are spread over thousands of queues.
+// (ADR 30). A written message takes up to 10 µs, and 30 µs if the messages are spread over thousands of queues.
+// With 5 µs, a busy consumer was often just too late, and an encrypted queue had less than half the rate at 1 KiB.
 std::chrono::milliseconds write_delay_for(std::size_t queue_count, std::uint64_t backlog) {
-  constexpr std::uint64_t many_queues = 32, backlog_max = 10'000, spread_backlog_max = 5000;
-  const auto microseconds = queue_count < many_queues ? 5 * std::min(backlog, backlog_max)
-                                                      : 30 * std::min(backlog, spread_backlog_max);
+  constexpr std::uint64_t many_queues = 32, backlog_max = 5000;
+  const auto microseconds = (queue_count < many_queues ? 10U : 30U) * std::min(backlog, backlog_max);
   return std::chrono::milliseconds{std::max<std::uint64_t>(1, microseconds / 1000)};
 }
 
