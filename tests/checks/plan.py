@@ -72,7 +72,7 @@ STAGES = (
           paths=(*BUILD_FILES, "CMakeLists.txt", "cmake/", "deploy/posthorn.wrap", "tests/install/from_source.sh",
                  "tests/install/outside/")),
     Stage("tsan", 42, paths=("tests/tsan.supp",), programs=("persist", "actors", "cluster", "gateway")),
-    Stage("asan", 44, programs=tuple(PROGRAMS)),
+    Stage("asan", 52, programs=tuple(PROGRAMS)),
 )
 
 
