@@ -56,6 +56,14 @@ fuzz_libraries = {
     'sources': ['access/pattern.cpp', 'broker/auth/ldap_rules.cpp', 'node/config/config_term.cpp', 'node/config/rabbitmq_ldap_queries.cpp'],
     'packages': ['ldap', 're2'],
   },
+  'settings': {
+    'sources': ['node/config/endpoint_setting.cpp', 'node/config/login_setting.cpp', 'node/config/password_text.cpp',
+      'node/config/rabbitmq_config.cpp', 'node/config/rabbitmq_formation.cpp', 'node/config/rabbitmq_logins.cpp',
+      'node/config/setting_faults.cpp', 'node/config/setting_table.cpp', 'node/config/setting_value.cpp',
+      'node/config/settings.cpp', 'node/config/settings_file.cpp', 'node/config/settings_given.cpp', 'net/network.cpp'],
+    'libraries': ['ldap'],
+    'packages': ['tomlplusplus'],
+  },
   'page': {'sources': ['persist/lmdb/page_layout.cpp']},
   'proxy': {'sources': ['net/network.cpp', 'net/proxy_protocol.cpp']},
   'websocket': {'sources': ['net/http/websocket_upgrade.cpp', 'net/network.cpp', 'net/websocket.cpp'], 'packages': ['openssl']},
@@ -64,7 +72,7 @@ fuzz_libraries = {
 fuzz_library_of = {'archive_fuzz': 'persist', 'cluster_frame_fuzz': 'consensus', 'definitions_fuzz': 'access',
   'form_fuzz': 'form', 'http_fuzz': 'http', 'link_fuzz': 'links', 'page_fuzz': 'page', 'proxy_fuzz': 'proxy',
   'mqtt_fuzz': 'mqtt', 'mqtt_session_fuzz': 'mqtt', 'shovel_fuzz': 'shovel', 'sasl_fuzz': 'kafka_codec',
-  'kafka_request_fuzz': 'kafka_codec', 'zmtp_fuzz': 'zmtp', 'ldap_fuzz': 'ldap',
+  'kafka_request_fuzz': 'kafka_codec', 'zmtp_fuzz': 'zmtp', 'ldap_fuzz': 'ldap', 'settings_fuzz': 'settings',
   'amqp10_address_fuzz': 'amqp10', 'amqp10_flow_fuzz': 'amqp10',
   'amqp10_frame_fuzz': 'amqp10', 'amqp10_message_fuzz': 'amqp10',
   'stomp_fuzz': 'stomp', 'token_fuzz': 'oauth', 'store_record_fuzz': 'persist', 'websocket_fuzz': 'websocket'}
