@@ -1,5 +1,6 @@
 """Splitting and recovering the shards of durable actors: docs/shards.md."""
 import json
+import os
 import threading
 import time
 
@@ -9,6 +10,7 @@ from cluster_bank import teller
 from cluster_shards import NO_SPREAD, ask, create, service_nodes, steadily, wait_for, wait_led_by
 from cluster_standby import add_standbys, start_following, wait_followed
 from cluster_turns import audit
+from disk import metric, mount, take_all_space
 from harness import equal, poll, require, skip
 from replicas import WITHIN, wait_whole
 from turn_ledger import load
@@ -145,6 +147,47 @@ def test_a_split_waits_while_a_receiver_is_full(t):
         channel.consume("turns", no_ack=True)
         equal(len({channel.wait("basic.deliver", timeout=WITHIN).body for _ in names}), len(names))
     wait_split(mq1, "ledger", 2)
+
+
+def split_on_full_disks(t, options, has_happened):
+    """Asks for a split when no disk has a free block. Once `has_happened`, a node is killed and the space is freed."""
+    group = service_nodes(t, shards=1, options=(*NO_SPREAD, *options))
+    ballasts = [os.path.join(each.data_dir, "ballast") for each in group]
+    for each in group:
+        mount(t, each, "tmpfs", 128)
+    group.start()
+    busy = load(t, group, rate=20)
+    busy.go_on(group, 20)
+    wait_whole(group)
+    for each in ballasts:
+        take_all_space(each)
+    if options:
+        poll("all nodes have a disk alarm", lambda: all(metric(each, "posthorn_disk_alarm") for each in group), WITHIN)
+    plan(group[0], "ledger", 3)
+    poll("the split is tried", lambda: has_happened(group), WITHIN)
+    equal([each for each in group if each.exited()], [], "nodes that have ended")
+    group[1].kill()
+    for each in ballasts:
+        os.remove(each)
+    group[1].start(WITHIN)
+    wait_split(group[0], "ledger", 3)
+    busy.go_on(group, 20)
+    audit(t, busy)
+    verified(group[0])
+
+
+def waits_for_space(group):
+    return any("a disk is full" in each.log() for each in group)
+
+
+def test_a_split_waits_during_a_disk_alarm(t):
+    """A store preallocates about 40 MiB, which count as free."""
+    split_on_full_disks(t, ("--store-disk-free-min", "64 MiB"), waits_for_space)
+
+
+def test_a_split_loses_nothing_on_full_disks_without_an_alarm(t):
+    """The stores still have preallocated space, so the split starts unless a Raft log has just run short."""
+    split_on_full_disks(t, (), lambda group: waits_for_space(group) or len(shards_of(group[0], "ledger")) > 1)
 
 
 def test_wrong_splits_are_refused(t):
