@@ -63,7 +63,7 @@ STAGES = (
                  "deploy/moved_headers.txt", "deploy/posthorn.service.in", "docs/actors.md", "tests/install/")),
     Stage("fuzz", 22, paths=("tests/fuzz/",),
           code=("base/", "mailbox/message/", "mailbox/kafka/", "access/", "persist/", "net/", "cluster/links/", "cluster/consensus/",
-                "cluster/groups/group_frames", "gateway/")),
+                "cluster/groups/group_frames", "cluster/schema/schema", "gateway/")),
     Stage("package", 30,
           paths=("bootstrap.sh", "debian/", "deploy/Containerfile", "deploy/meson.build", "deploy/package.sh", "deploy/posthorn.spec",
                  "deploy/posthorn.service.in", "deploy/posthorn.toml", "deploy/roots.sh", "deploy/split_debug.py",

@@ -11,10 +11,6 @@ fuzz_libraries = {
     'schemas': ['cluster/links/link.capnp'],
     'sources': ['cluster/links/handshake_message.cpp', 'cluster/links/lane.cpp'],
   },
-  'consensus': {
-    'schemas': ['cluster/consensus/consensus.capnp'],
-    'sources': ['cluster/consensus/group_wire.cpp', 'cluster/consensus/peer_message.cpp', 'cluster/groups/group_frames.cpp'],
-  },
   'access': {
     'sources': ['access/definitions/definitions.cpp', 'access/definitions/definitions_entry.cpp',
       'access/definitions/topology_definitions.cpp', 'access/definitions/unread_definitions.cpp', 'access/json_term.cpp',
@@ -42,6 +38,24 @@ fuzz_libraries = {
       'persist/tools/archive.cpp', 'persist/tools/segment_backup.cpp', 'persist/segments/segment_files.cpp',
       'persist/segments/segment_record.cpp'],
     'packages': ['lmdb'],
+  },
+  'consensus': {
+    'schemas': ['cluster/consensus/consensus.capnp'],
+    'sources': ['cluster/consensus/cluster_directory.cpp', 'cluster/consensus/flat_log.cpp', 'cluster/consensus/group_wire.cpp',
+      'cluster/consensus/log_block.cpp', 'cluster/consensus/log_folder.cpp', 'cluster/consensus/peer_message.cpp',
+      'cluster/groups/group_frames.cpp'],
+    'libraries': ['persist'],
+  },
+  'metadata': {
+    'schemas': ['cluster/schema/shared_schema.capnp'],
+    'sources': ['access/access_registry.cpp', 'access/access_registry_kinds.cpp', 'access/access_registry_records.cpp',
+      'access/group_record.cpp', 'access/links/federation_policy.cpp', 'access/links/link_definitions.cpp',
+      'access/links/vhost_links.cpp', 'access/quota.cpp', 'access/recovery_record.cpp', 'access/session_token.cpp',
+      'access/shard_rule.cpp', 'access/split_plan.cpp', 'access/topology_rules.cpp',
+      'cluster/schema/schema.cpp', 'cluster/schema/schema_codec.cpp', 'cluster/schema/schema_groups.cpp',
+      'cluster/schema/schema_members.cpp', 'cluster/schema/schema_recovery.cpp', 'cluster/schema/schema_shards.cpp',
+      'cluster/schema/schema_succession.cpp', 'cluster/schema/schema_topics.cpp', 'cluster/schema/topology_difference.cpp'],
+    'libraries': ['access'],
   },
   'http': {'sources': ['net/http/message.cpp', 'net/http/session.cpp', 'net/tls.cpp'], 'packages': ['openssl']},
   'shovel': {
@@ -75,6 +89,7 @@ fuzz_library_of = {'archive_fuzz': 'persist', 'cluster_frame_fuzz': 'consensus',
   'kafka_request_fuzz': 'kafka_codec', 'zmtp_fuzz': 'zmtp', 'ldap_fuzz': 'ldap', 'settings_fuzz': 'settings',
   'amqp10_address_fuzz': 'amqp10', 'amqp10_flow_fuzz': 'amqp10',
   'amqp10_frame_fuzz': 'amqp10', 'amqp10_message_fuzz': 'amqp10',
+  'metadata_fuzz': 'metadata', 'raft_log_fuzz': 'consensus',
   'stomp_fuzz': 'stomp', 'token_fuzz': 'oauth', 'store_record_fuzz': 'persist', 'websocket_fuzz': 'websocket'}
 
 fuzz_deps = {'amqp10': amqp10_codec_dep, 'mqtt': mqtt_codec_dep, 'stomp': stomp_codec_dep, 'zmtp': zmtp_codec_dep, 'kafka_codec': kafka_codec_dep}
