@@ -1,8 +1,7 @@
 #include "base/json_text.hpp"
 
+#include "base/json_parse.hpp"
 #include "base/readable_text.hpp"
-
-#include <boost/json/parser.hpp>
 
 #include <algorithm>
 #include <array>
@@ -103,13 +102,9 @@ private:
 }  // namespace
 
 result<json::value> json_value(std::string_view text) {
-  json::parse_options options;
-  options.max_depth = depth_max;
-  json::parser parser{{}, options};
-  boost::system::error_code wrong;
-  const auto read = parser.write(text.data(), text.size(), wrong);
-  if (wrong) return refused(mistake{text, read}.described(wrong));
-  return parser.release();
+  auto parsed = parse_json(text, depth_max);
+  if (parsed.failure) return refused(mistake{text, parsed.end}.described(parsed.failure));
+  return std::move(parsed.value);
 }
 
 }  // namespace posthorn

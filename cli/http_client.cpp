@@ -1,6 +1,7 @@
 #include "cli/http_client.hpp"
 
 #include "base/answer_field.hpp"
+#include "base/json_parse.hpp"
 #include "base/url.hpp"
 #include "cli/own_node.hpp"
 #include "net/http/authorization.hpp"
@@ -236,10 +237,9 @@ result<std::string> http_get_ok(const node_access& access, std::string_view path
 result<boost::json::value> http_get_json(const node_access& access, std::string_view path) {
   const auto body = http_get_ok(access, path);
   if (!body) return body.error();
-  boost::system::error_code failure;
-  auto parsed = boost::json::parse(*body, failure);
-  if (failure) return no_posthorn(access);
-  return parsed;
+  auto parsed = parse_json(*body);
+  if (parsed.failure) return no_posthorn(access);
+  return std::move(parsed.value);
 }
 
 result<boost::json::array> http_get_list(const node_access& access, std::string_view path) {

@@ -1,12 +1,11 @@
 #include "broker/workflows/run_report.hpp"
 
+#include "base/json_parse.hpp"
 #include "base/json_text.hpp"
 #include "base/readable_text.hpp"
 #include "broker/durable/json_bodies.hpp"
 #include "broker/durable/known_types.hpp"
 #include "broker/workflows/run_turn.hpp"
-
-#include <boost/json/parse.hpp>
 
 #include <algorithm>
 #include <array>
@@ -18,11 +17,10 @@ namespace {
 
 namespace json = boost::json;
 
-constexpr std::size_t shown_size_max = std::size_t{64} << 10, shown_steps_max = 1000;
+constexpr std::size_t shown_size_max = std::size_t{64} << 10, shown_steps_max = 1000, shown_depth_max = 32;
 
 json::value parsed_body(std::span<const std::byte> body) {
-  boost::system::error_code failed;
-  return json::parse({reinterpret_cast<const char*>(body.data()), body.size()}, failed);
+  return parse_json({reinterpret_cast<const char*>(body.data()), body.size()}, shown_depth_max).value;
 }
 
 std::uint64_t number_field(const json::value& from, std::string_view name, std::uint64_t otherwise) {

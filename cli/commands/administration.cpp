@@ -1,6 +1,7 @@
 // posthorn users, vhosts, permissions, policies, limits, connections and definitions: who may do what on a node, and what
 // the rules for its queues. docs/access.md explains them.
 #include "base/answer_field.hpp"
+#include "base/json_parse.hpp"
 #include "base/quantity.hpp"
 #include "base/typed_text.hpp"
 #include "cli/api_request.hpp"
@@ -396,9 +397,8 @@ void add_policies(CLI::App& app, command_context& context) {
       .in_vhost(true)
       .of_operator();
   auto set = policies.add("set", "Set a policy", [](const command_context& c, const access_options& o) {
-    boost::system::error_code failure;
-    auto definition = json::parse(o.definition, failure);
-    if (failure || !definition.is_object()) {
+    auto definition = parse_json(o.definition).value;
+    if (!definition.is_object()) {
       c.err << "posthorn: the definition must be a JSON object, such as '{\"max-length\": 1000}'\n";
       return exit_code::wrong_usage;
     }

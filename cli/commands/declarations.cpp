@@ -1,5 +1,6 @@
 // posthorn queues, exchanges and bindings: declares and deletes them, as a client would.
 #include "base/answer_field.hpp"
+#include "base/json_parse.hpp"
 #include "cli/api_request.hpp"
 #include "cli/command.hpp"
 #include "cli/terminal/text_table.hpp"
@@ -7,7 +8,6 @@
 #include <CLI/CLI.hpp>
 #include <boost/json/array.hpp>
 #include <boost/json/object.hpp>
-#include <boost/json/parse.hpp>
 
 #include <memory>
 #include <optional>
@@ -61,9 +61,8 @@ std::string conditions_of(const declaration_options& o) {
 
 // Nothing: --arguments is no JSON object, and the user was told.
 std::optional<json::object> body_of(const command_context& c, const declaration_options& o) {
-  boost::system::error_code wrong;
-  const auto arguments = o.arguments.empty() ? json::value(json::object{}) : json::parse(o.arguments, wrong);
-  if (wrong || !arguments.is_object()) {
+  const auto arguments = o.arguments.empty() ? json::value(json::object{}) : parse_json(o.arguments).value;
+  if (!arguments.is_object()) {
     c.err << "posthorn: --arguments must be a JSON object, such as '{\"x-max-length\": 1000}'\n";
     return std::nullopt;
   }

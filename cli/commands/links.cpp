@@ -1,13 +1,13 @@
 // posthorn links: lists and restarts shovels and federation links. It also has rabbitmqctl's commands that
 // restart or delete them.
 #include "base/answer_field.hpp"
+#include "base/json_parse.hpp"
 #include "cli/api_request.hpp"
 #include "cli/command.hpp"
 #include "cli/terminal/text_table.hpp"
 #include "cli/verb.hpp"
 
 #include <CLI/CLI.hpp>
-#include <boost/json/parse.hpp>
 
 #include <cmath>
 #include <memory>
@@ -30,8 +30,7 @@ result<json::array> fetch_links(const command_context& context, const std::strin
       context.access, {"GET", vhost.empty() ? "/api/links" : "/api/links/" + percent_encoded(vhost)});
   if (!answer) return answer.error();
   if (!answer->warnings.empty()) context.err << "posthorn: warning: " << printable(answer->warnings) << '\n';
-  boost::system::error_code ignored;
-  auto links = json::parse(answer->body, ignored);
+  auto links = parse_json(answer->body).value;
   if (!links.is_array()) return refused("the response is not a list");
   return std::move(links.get_array());
 }

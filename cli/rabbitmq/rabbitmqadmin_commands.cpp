@@ -5,6 +5,7 @@
 //   posthorn get queue=orders count=5
 #include "base/answer_field.hpp"
 #include "base/base64.hpp"
+#include "base/json_parse.hpp"
 #include "base/typed_text.hpp"
 #include "cli/api_request.hpp"
 #include "cli/command.hpp"
@@ -14,7 +15,6 @@
 #include <CLI/CLI.hpp>
 #include <boost/json/array.hpp>
 #include <boost/json/object.hpp>
-#include <boost/json/parse.hpp>
 #include <boost/json/serialize.hpp>
 
 #include <algorithm>
@@ -96,12 +96,11 @@ result<std::string> path_for(std::string_view pattern, given_values& values) {
 }
 
 result<json::value> json_in(const std::string& name, const std::string& text) {
-  boost::system::error_code failed;
-  auto out = json::parse(text, failed);
+  auto [out, failed, end] = parse_json(text);
   // A parameter may contain a password.
   if (failed && name == "value") return refused("the value is not JSON: " + failed.message());
   if (failed) return refused("the value of " + name + " is not JSON: " + text.substr(0, 60));
-  return out;
+  return std::move(out);
 }
 
 // Refuses a word that `fields` lacks, and says which one is right.
@@ -322,8 +321,7 @@ exit_code get(const command_context& context, const compat_words& given) {
     context.out << answer->body << '\n';
     return exit_code::ok;
   }
-  boost::system::error_code failed;
-  const auto messages = json::parse(answer->body, failed);
+  const auto messages = parse_json(answer->body).value;
   if (!messages.is_array()) return context.fail(refused("the response is not a list"));
   if (!given.formatter.empty()) {
     printed_list out{words_of("routing_key exchange message_count payload payload_bytes payload_encoding "

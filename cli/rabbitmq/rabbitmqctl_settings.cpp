@@ -3,12 +3,12 @@
 //   rabbitmqctl set_vhost_limits -p / '{"max-queues": 100}'
 //   rabbitmqctl set_global_parameter motto '"hello"'
 #include "base/answer_field.hpp"
+#include "base/json_parse.hpp"
 #include "cli/api_request.hpp"
 #include "cli/command.hpp"
 
 #include <CLI/CLI.hpp>
 #include <boost/json/object.hpp>
-#include <boost/json/parse.hpp>
 #include <boost/json/serialize.hpp>
 
 #include <algorithm>
@@ -66,9 +66,8 @@ exit_code replace_limits(const command_context& context, const std::string& path
 
 exit_code set_limits(const command_context& context, const std::string& path, const std::string& text,
                      other_limits others) {
-  boost::system::error_code failed;
-  const auto wanted = json::parse(text, failed);
-  if (!failed && wanted.is_object()) return replace_limits(context, path, wanted.get_object(), others);
+  const auto wanted = parse_json(text).value;
+  if (wanted.is_object()) return replace_limits(context, path, wanted.get_object(), others);
   context.err << "posthorn: limits must be a JSON object, such as '{\"max-connections\": 100}'\n";
   return exit_code::wrong_usage;
 }
@@ -91,8 +90,7 @@ std::string of_component(const setting_words& given) {
 
 exit_code put_parameter(const command_context& context, const std::string& path, const std::string& text,
                         const std::string& done) {
-  boost::system::error_code failed;
-  const auto value = json::parse(text, failed);
+  const auto [value, failed, end] = parse_json(text);
   if (failed) {
     context.err << "posthorn: the value must be JSON, such as '\"hello\"' or '{\"a\": 1}'\n";
     return exit_code::wrong_usage;

@@ -7,6 +7,7 @@
 //   POST /api/actors/ask    the same, with "timeout_ms"
 //
 // Whoever looks inside or asks may read the queue of the actor's name. Whoever sends or asks may publish to the default exchange.
+#include "base/json_parse.hpp"
 #include "base/json_text.hpp"
 #include "broker/durable/internal_actors.hpp"
 #include "broker/durable/requests.hpp"
@@ -18,7 +19,6 @@
 #include "management/views/cluster_view.hpp"
 
 #include <boost/json/array.hpp>
-#include <boost/json/parse.hpp>
 
 #include <algorithm>
 #include <array>
@@ -31,10 +31,7 @@ namespace {
 namespace json = boost::json;
 
 // Gives null for a text that is no JSON.
-json::value printed_value(const std::string& text) {
-  boost::system::error_code failed;
-  return json::parse(text, failed, {}, {.max_depth = 1100});
-}
+json::value printed_value(const std::string& text) { return parse_json(text, 1100).value; }
 
 json::value known_date(std::int64_t at) { return at == 0 ? json::value(nullptr) : json::value(at); }
 

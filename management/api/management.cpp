@@ -1,6 +1,7 @@
 #include "management/api/management.hpp"
 
 #include "access/directory_admin.hpp"
+#include "base/json_parse.hpp"
 #include "base/json_text.hpp"
 #include "base/readable_text.hpp"
 #include "management/api/actor_request.hpp"
@@ -287,8 +288,7 @@ void add_samples(const management& m, const request& asked, response& told) {
     return;
   }
   if (!*wanted) return;
-  boost::system::error_code failed;
-  auto shown = boost::json::parse(told.body, failed);
+  auto [shown, failed, end] = parse_json(told.body);
   if (failed) return;
   const auto segments = path_segments(asked.path);  // "api", "queues", …
   const auto now = std::chrono::duration_cast<std::chrono::milliseconds>(

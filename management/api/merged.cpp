@@ -1,13 +1,12 @@
 #include "management/api/merged.hpp"
 
+#include "base/json_parse.hpp"
 #include "base/readable_text.hpp"
 #include "management/api/handlers.hpp"
 #include "management/api/json_answer.hpp"
 #include "management/api/other_nodes.hpp"
 #include "management/views/json_body.hpp"
 #include "net/http/query.hpp"
-
-#include <boost/json/parse.hpp>
 
 #include <algorithm>
 #include <array>
@@ -49,8 +48,7 @@ response merged_bodies(const std::vector<part_of_answer>& parts, const body_merg
       warnings.push_back(told.error().text);
       continue;
     }
-    boost::system::error_code ignored;
-    auto body = json::parse(told->body, ignored);
+    auto body = parse_json(told->body).value;
     if (told->status < 300) {
       bodies.push_back({from.name, std::move(body)});
     } else if (from.is_self || told->status == 400) {

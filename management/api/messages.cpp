@@ -11,6 +11,7 @@
 //
 // Who sees a message or a state may read the queue, or has the tag administrator.
 #include "base/base64.hpp"
+#include "base/json_parse.hpp"
 #include "base/readable_text.hpp"
 #include "management/api/background_request.hpp"
 #include "management/api/handlers.hpp"
@@ -21,7 +22,6 @@
 
 #include <boost/json/array.hpp>
 #include <boost/json/object.hpp>
-#include <boost/json/parse.hpp>
 
 #include <algorithm>
 #include <cstddef>
@@ -73,9 +73,8 @@ result<page> page_of(const call& asked, std::initializer_list<std::string_view> 
 }
 
 json::value parsed(const std::string& text) {
-  boost::system::error_code failed;
-  auto out = json::parse(text, failed, {}, {.max_depth = 1100});
-  return failed ? json::value(text_of(text)) : out;
+  auto out = parse_json(text, 1100);
+  return out.failure ? json::value(text_of(text)) : std::move(out.value);
 }
 
 json::object to_json(const message_summary& m) {

@@ -1,6 +1,6 @@
 #include "management/live/peer_readings.hpp"
 
-#include <boost/json/parse.hpp>
+#include "base/json_parse.hpp"
 
 #include <cstdlib>
 #include <mutex>
@@ -54,8 +54,7 @@ std::optional<boost::json::value> peer_readings::latest(cluster_view& cluster, c
                  });
   }
   if (!is_known) return std::nullopt;
-  boost::system::error_code ignored;
-  return boost::json::parse(body, ignored);
+  return parse_json(body).value;
 }
 
 }  // namespace posthorn::http

@@ -1,8 +1,8 @@
 #include "management/views/message_filter.hpp"
 
+#include "base/json_parse.hpp"
 #include "base/readable_text.hpp"
 
-#include <boost/json/parse.hpp>
 #include <boost/json/serialize.hpp>
 #include <boost/json/value.hpp>
 
@@ -159,11 +159,7 @@ bool message_filter::fits(const message_summary& message) const {
   std::optional<boost::json::value> body;
   const auto field = [&](const std::string& pointer) -> const boost::json::value* {
     boost::system::error_code failed;
-    if (!body) {
-      body = boost::json::parse(message.body, failed, {}, {.max_depth = 100});
-      if (failed) body = nullptr;
-      failed = {};
-    }
+    if (!body) body = parse_json(message.body).value;
     return body->find_pointer(pointer, failed);
   };
   return std::all_of(terms_.begin(), terms_.end(), [&](const term& one) {

@@ -1,10 +1,14 @@
 #include "base/json_text.hpp"
 
+#include "base/random.hpp"
 #include "tests/mailbox/printed_result.hpp"
 
 #include <boost/json/parse.hpp>
 #include <catch2/catch_test_macros.hpp>
 
+#include <bit>
+#include <cmath>
+#include <cstdint>
 #include <string>
 
 namespace json_text_test {
@@ -38,6 +42,25 @@ TEST_CASE("numbers are written as people write them", "[json]") {
         "[1,-5,18446744073709551615,36.8,25.0,0.1,-0.5,null,true]");
   CHECK(json_text(json::value(json::object{{"a", json::object{}}, {"b", json::array{}}})) ==
         R"({"a":{},"b":[]})");
+}
+
+TEST_CASE("a number is read as the nearest double, and survives being written and read", "[json]") {
+  CHECK(json_value("[0.30000000000000004,-1.2345678901234567e-300]").value() ==
+        json::array{0.30000000000000004, -1.2345678901234567e-300});
+  CHECK(json_value(std::string(62, '5') + "10").value() == json::value(5.555555555555555555555e63));
+  std::uint64_t state = 1;
+  std::size_t changed_count = 0;
+  for (int i = 0; i < 10'000; ++i) {
+    const auto number = std::bit_cast<double>(next_random(state));
+    if (!std::isfinite(number)) continue;
+    if (json_value(json_text(json::value(number))).value() != json::value(number)) ++changed_count;
+  }
+  CHECK(changed_count == 0);
+}
+
+TEST_CASE("a number beyond the range of a double stays a number", "[json]") {
+  CHECK(json_text(json_value("[1e999,-1e999,1e-999,0e999]").value()) ==
+        "[1.7976931348623157e+308,-1.7976931348623157e+308,0.0,0.0]");
 }
 
 TEST_CASE("a mistake in JSON is told with its position, its cause and what to do", "[json]") {

@@ -1,0 +1,106 @@
+#include "base/json_parse.hpp"
+
+#include <boost/json/basic_parser_impl.hpp>
+#include <boost/json/value_stack.hpp>
+
+#include <algorithm>
+#include <charconv>
+#include <cstdint>
+#include <limits>
+
+namespace posthorn {
+
+namespace {
+
+// `estimate` is only used for a number that is too large or too small for a double.
+double nearest_double(std::string_view text, double estimate) {
+  constexpr double largest = std::numeric_limits<double>::max();
+  double exact = 0;
+  const auto read = std::from_chars(text.data(), text.data() + text.size(), exact);
+  return read.ec == std::errc{} ? exact : std::clamp(estimate, -largest, largest);
+}
+
+// The handler that Boost.JSON's `basic_parser` calls.
+struct value_builder {
+  using text = boost::json::string_view;
+  using failure = boost::system::error_code;
+
+  static constexpr std::size_t max_object_size = boost::json::object::max_size(),
+                               max_array_size = boost::json::array::max_size(),
+                               max_key_size = boost::json::string::max_size(),
+                               max_string_size = boost::json::string::max_size();
+
+  boost::json::value_stack stack;
+
+  bool on_document_begin(failure&) {
+    stack.reset();
+    return true;
+  }
+  bool on_object_end(std::size_t size, failure&) {
+    stack.push_object(size);
+    return true;
+  }
+  bool on_array_end(std::size_t size, failure&) {
+    stack.push_array(size);
+    return true;
+  }
+  bool on_key_part(text part, std::size_t, failure&) {
+    stack.push_chars(part);
+    return true;
+  }
+  bool on_key(text last, std::size_t, failure&) {
+    stack.push_key(last);
+    return true;
+  }
+  bool on_string_part(text part, std::size_t, failure&) {
+    stack.push_chars(part);
+    return true;
+  }
+  bool on_string(text last, std::size_t, failure&) {
+    stack.push_string(last);
+    return true;
+  }
+  bool on_int64(std::int64_t number, text, failure&) {
+    stack.push_int64(number);
+    return true;
+  }
+  bool on_uint64(std::uint64_t number, text, failure&) {
+    stack.push_uint64(number);
+    return true;
+  }
+  // The input is written in one piece, so `written` is the whole number.
+  bool on_double(double estimate, text written, failure&) {
+    stack.push_double(nearest_double({written.data(), written.size()}, estimate));
+    return true;
+  }
+  bool on_bool(bool flag, failure&) {
+    stack.push_bool(flag);
+    return true;
+  }
+  bool on_null(failure&) {
+    stack.push_null();
+    return true;
+  }
+
+  static bool on_document_end(failure&) { return true; }
+  static bool on_object_begin(failure&) { return true; }
+  static bool on_array_begin(failure&) { return true; }
+  static bool on_number_part(text, failure&) { return true; }
+  static bool on_comment_part(text, failure&) { return true; }
+  static bool on_comment(text, failure&) { return true; }
+};
+
+}  // namespace
+
+parsed_json parse_json(std::string_view text, std::size_t depth_max) {
+  boost::json::parse_options options;
+  options.max_depth = depth_max;
+  boost::json::basic_parser<value_builder> parser{options};
+  parsed_json out;
+  out.end = parser.write_some(false, text.data(), text.size(), out.failure);
+  if (!out.failure && out.end < text.size()) out.failure = boost::json::error::extra_data;
+  if (!out.failure) out.value = parser.handler().stack.release();
+  return out;
+}
+
+}  // namespace posthorn
