@@ -131,6 +131,19 @@ def test_the_command_line_declares_and_deletes(t):
     run("queues", "delete", "orders", code=1)
 
 
+def test_numbers_keep_their_value_through_the_command_line_and_an_import(t):
+    node = t.node()
+    api = door(node)
+    numbers = {"sum": 0.1 + 0.2, "ratio": 10 / 11, "large": 5.555555555555556e63, "small": -1.2345678901234567e-300}
+    done = t.posthorn("--url", f"http://127.0.0.1:{node.http_port}", "exchanges", "declare", "rates", "headers",
+                      "--arguments", json.dumps(numbers))
+    equal(done.returncode, 0, done.stderr)
+    exported = api.ask("GET", "definitions")
+    api.ask("DELETE", "exchanges/%2F/rates", None, 204)
+    api.ask("POST", "definitions", exported, 204)
+    equal(api.ask("GET", "exchanges/%2F/rates")["arguments"], numbers)
+
+
 def test_health_is_told_as_load_balancers_ask(t):
     node = t.node()
     api, nobody = door(node), door(node, "nobody:x")
