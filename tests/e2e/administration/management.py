@@ -10,7 +10,7 @@ from access import order
 from harness import equal, poll, require
 
 
-class door:
+class management_api:
     """The management API, with all of an answer."""
 
     def __init__(self, node, user="guest:guest"):
@@ -28,9 +28,12 @@ class door:
         return json.loads(text) if text else None
 
 
+door = management_api  # Other test files import it under this name.
+
+
 def test_queues_are_declared_emptied_and_deleted(t):
     node = t.node()
-    api = door(node)
+    api = management_api(node)
     wanted = {"durable": "true", "arguments": {"x-max-length": 5, "x-queue-type": "classic"}}
     api.ask("PUT", "queues/%2F/orders", wanted, 201)
     api.ask("PUT", "queues/%2F/orders", wanted, 204)
@@ -63,7 +66,7 @@ def test_queues_are_declared_emptied_and_deleted(t):
 
 def test_exchanges_and_bindings_survive_and_are_named_as_clients_expect(t):
     node = t.node()
-    api = door(node)
+    api = management_api(node)
     api.ask("PUT", "exchanges/%2F/events", {"type": "topic", "durable": True}, 201)
     api.ask("PUT", "exchanges/%2F/events", {"type": "topic", "durable": True}, 204)
     api.ask("PUT", "exchanges/%2F/events", {"type": "fanout", "durable": True}, 400)
@@ -110,7 +113,7 @@ def test_the_command_line_declares_and_deletes(t):
         return done.stdout + done.stderr
 
     run("queues", "declare", "orders", "--type", "classic", "--arguments", '{"x-max-length": 5}')
-    equal(door(node).ask("GET", "queues/%2F/orders")["arguments"], {"x-max-length": 5, "x-queue-type": "classic"})
+    equal(management_api(node).ask("GET", "queues/%2F/orders")["arguments"], {"x-max-length": 5, "x-queue-type": "classic"})
     run("queues", "declare", "orders", "--arguments", "{", code=2)
     require("inequivalent" in run("queues", "declare", "orders", code=1), "another queue of that name is refused")
     run("exchanges", "declare", "events", "topic")
@@ -133,7 +136,7 @@ def test_the_command_line_declares_and_deletes(t):
 
 def test_numbers_keep_their_value_through_the_command_line_and_an_import(t):
     node = t.node()
-    api = door(node)
+    api = management_api(node)
     numbers = {"sum": 0.1 + 0.2, "ratio": 10 / 11, "large": 5.555555555555556e63, "small": -1.2345678901234567e-300}
     done = t.posthorn("--url", f"http://127.0.0.1:{node.http_port}", "exchanges", "declare", "rates", "headers",
                       "--arguments", json.dumps(numbers))
@@ -146,7 +149,7 @@ def test_numbers_keep_their_value_through_the_command_line_and_an_import(t):
 
 def test_health_is_told_as_load_balancers_ask(t):
     node = t.node()
-    api, nobody = door(node), door(node, "nobody:x")
+    api, nobody = management_api(node), management_api(node, "nobody:x")
     code, status = (200, "ok") if len(node.all) != 2 else (503, "failed")  # A cluster of two needs both.
     equal(api.ask("GET", "health/checks/node-is-quorum-critical", None, code)["status"], status)
     for path in ("health/checks/virtual-hosts", "healthchecks/node", "aliveness-test/%2F"):
@@ -159,12 +162,12 @@ def test_health_is_told_as_load_balancers_ask(t):
 
 def test_users_see_and_change_what_they_may(t):
     node = t.node()
-    root = door(node)
+    root = management_api(node)
     order(t, node, "vhosts", "add", "shop")
     order(t, node, "users", "add", "anna", "secret", "--tags", "management")
     order(t, node, "permissions", "set", "--vhost", "shop", "anna", "^own", ".*", "^own")
     root.ask("PUT", "queues/%2F/hidden", {}, 201)
-    anna = door(node, "anna:secret")
+    anna = management_api(node, "anna:secret")
     anna.ask("PUT", "queues/shop/own", {}, 201)
     anna.ask("PUT", "queues/shop/other", {}, 401)
     anna.ask("PUT", "exchanges/shop/other", {}, 401)
@@ -176,12 +179,12 @@ def test_users_see_and_change_what_they_may(t):
     equal({each["vhost"] for each in anna.ask("GET", "bindings")}, {"shop"})
     anna.ask("DELETE", "queues/shop/own", None, 204)
     poll("it is gone", lambda: anna.ask("GET", "queues") == [])
-    door(node, "nobody:x").ask("GET", "exchanges", None, 401)
+    management_api(node, "nobody:x").ask("GET", "exchanges", None, 401)
 
 
 def test_rates_and_counts_are_those_of_now(t):
     node = t.node()
-    api = door(node)
+    api = management_api(node)
     with node.connect() as connection:
         channel = connection.channel()
         channel.queue("orders")
@@ -210,7 +213,7 @@ def test_rates_and_counts_are_those_of_now(t):
 
 def test_clients_are_listed_and_closed(t):
     node = t.node()
-    api = door(node)
+    api = management_api(node)
     with node.connect() as connection:
         channel = connection.channel()
         channel.queue("orders")
@@ -226,7 +229,7 @@ def test_clients_are_listed_and_closed(t):
         name = quote(one["name"], safe="")
         equal(api.ask("GET", f"channels/{name}%20(1)")["consumer_details"], [consumer])
         order(t, node, "users", "add", "anna", "secret", "--tags", "management")
-        anna = door(node, "anna:secret")
+        anna = management_api(node, "anna:secret")
         equal((anna.ask("GET", "connections"), anna.ask("GET", "consumers")), ([], []), "those of others are not shown")
         anna.ask("DELETE", "connections/" + name, None, 404)
         api.ask("DELETE", "connections/" + name, None, 204)
@@ -235,7 +238,7 @@ def test_clients_are_listed_and_closed(t):
 
 def test_messages_go_in_and_out_by_hand(t):
     node = t.node()
-    api = door(node)
+    api = management_api(node)
     api.ask("PUT", "queues/%2F/demo", {"durable": True, "arguments": {"x-dead-letter-exchange": "", "x-dead-letter-routing-key": "dead"}}, 201)
     api.ask("PUT", "queues/%2F/dead", {"durable": True}, 201)
     publish = "exchanges/%2F/amq.default/publish"
@@ -266,7 +269,7 @@ def test_messages_go_in_and_out_by_hand(t):
 
 def test_parameters_and_lists_of_users(t):
     node = t.node()
-    api = door(node)
+    api = management_api(node)
     api.ask("PUT", "global-parameters/motto", {"value": {"text": "hello"}}, 201)
     api.ask("PUT", "global-parameters/motto", {"value": 7}, 204)
     api.ask("PUT", "global-parameters/motto", {}, 400)
@@ -399,7 +402,7 @@ def test_it_answers_by_the_names_of_the_tools_that_it_knows(t):
 
 def test_the_node_knows_the_sum_of_its_queues(t):
     node = t.node()
-    api = door(node)
+    api = management_api(node)
 
     def sums():
         queues = api.ask("GET", "queues")
