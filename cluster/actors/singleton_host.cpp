@@ -1,5 +1,6 @@
 #include "cluster/actors/singleton_host.hpp"
 
+#include "access/group_record.hpp"
 #include "broker/access_registry.hpp"
 
 namespace posthorn::cluster {

@@ -1,5 +1,6 @@
 #include "cluster/queues/outbox.hpp"
 
+#include "access/group_record.hpp"
 #include "base/fault_injection.hpp"
 #include "broker/access_registry.hpp"
 #include "broker/actor_registry.hpp"

@@ -1,5 +1,6 @@
 #include "cluster/queues/outbox_relay.hpp"
 
+#include "access/group_record.hpp"
 #include "broker/access_registry.hpp"
 #include "broker/actor_registry.hpp"
 #include "broker/durable/actor_owners.hpp"

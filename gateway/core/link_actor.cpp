@@ -14,6 +14,7 @@
 #include "gateway/link_actor.capnp.h"
 #include "mailbox/message/amqp10_sections.hpp"
 #include "mailbox/message/link_parcel.hpp"
+#include "mailbox/message/properties.hpp"
 #include "mailbox/queue/balance.hpp"
 
 #include <capnp/message.h>

@@ -1,5 +1,6 @@
 #include "management/api/leader_parts.hpp"
 
+#include "access/group_record.hpp"
 #include "base/answer_field.hpp"
 #include "base/json_text.hpp"
 #include "base/readable_text.hpp"
