@@ -6,10 +6,13 @@
 #   root_inc        every #include is written from the root of the tree: "mailbox/message/envelope.hpp"
 #   capnp_cpp       the command of a custom_target that compiles a schema, see below
 #   warnings_off    override_options for generated code
-#   cold_code       override_options for code that does not run for each message
+#   hot_code        override_options for the paths of messages and turns
+#   cold_code       override_options for code that runs once per request or less. -Dquick=true does not optimize it.
+#                   A layer that has both kinds has two libraries, `NAME` and `NAME_cold`.
 #   core_pch, json_pch, caf_pch, broker_pch, command_pch
 #                   what a target's sources read first, compiled once: cpp_pch: core_pch. Each says what it is for. A path
 #                   as seen from a folder of the top level; one level deeper it is '../' + core_pch.
+#   small_pch       the same for a target of one or two units: cpp_pch: small_pch['core']. A unity build leaves it out.
 #   capnp_dep, capnp_json_dep, lmdb_dep, xxhash_dep, boost_dep, threads_dep, caf_dep, cli11_dep, toml_dep, spdlog_dep, openssl_dep
 #
 # A schema becomes C++ like this, and is included as "mailbox/envelope.capnp.h":
@@ -29,6 +32,8 @@ project('posthorn', 'cpp',
     'warning_level=3',
     'werror=true',
     'buildtype=debugoptimized',
+    'unity=on',
+    'unity_size=30',
   ])
 
 fs = import('fs')
@@ -36,12 +41,16 @@ pkgconfig = import('pkgconfig')
 cpp = meson.get_compiler('cpp')
 fuzz = get_option('fuzz')
 
+# Meson ignores a subproject's defaults for unity, so each target has to ask for it. The project's user cannot fix our warnings.
+subproject_options = meson.is_subproject() ? ['unity=on', 'werror=false'] : []
+is_unity = meson.is_subproject() or get_option('unity') == 'on'
+
 add_project_arguments('-Wconversion', '-Wshadow', language: 'cpp')
-if get_option('unity') != 'off'
+if is_unity
   # Files that are compiled as one see each other's names, which shadow nothing. clang-tidy looks at each file alone.
   add_project_arguments('-Wno-shadow', language: 'cpp')
 else
-  # CI builds with unity, so it misses a name in an unchanged file that a changed header now shadows.
+  # CI compiles only changed files alone, so it misses a name in an unchanged file that a changed header now shadows.
   add_project_arguments('-Wno-error=shadow', language: 'cpp')
 endif
 newer_gcc = cpp.get_id() == 'gcc' and cpp.version().version_compare('>= 13')
@@ -54,9 +63,19 @@ endif
 root_inc = include_directories('.')
 # For what includes base/version.hpp.
 version_args = ['-DPOSTHORN_VERSION="' + meson.project_version() + '"']
-warnings_off = ['warning_level=0', 'werror=false']
-# -Os compiles in three quarters of the time of -O2 (24 s instead of 32 s for one unit of the management API).
-cold_code = get_option('optimization') == '2' ? ['optimization=s'] : []
+warnings_off = subproject_options + ['warning_level=0', 'werror=false']
+is_quick = get_option('quick')
+hot_code = subproject_options
+cold_code = subproject_options
+if meson.is_subproject() or get_option('unity_size') == 30
+  # These replace the default size. No library then ends in a small unit, and each unit spends 6 s on headers.
+  hot_code += 'unity_size=35'
+  cold_code += 'unity_size=50'
+endif
+if is_quick
+  # A unit then compiles in less than half the time.
+  cold_code += 'optimization=0'
+endif
 
 if get_option('debug')
   # Functions and lines are all that a back trace or a report needs, and a quarter faster to build than all that a debugger
@@ -108,6 +127,11 @@ json_pch = '../pch/json_pch.hpp'
 command_pch = '../pch/command_pch.hpp'
 caf_pch = '../pch/caf_pch.hpp'
 broker_pch = '../pch/broker_pch.hpp'
+# Precompiling broker_pch.hpp takes 12 s, and saves 6 s in each unit.
+small_pch = {}
+foreach name : ['core', 'json', 'command', 'caf', 'broker']
+  small_pch += {name: is_unity ? [] : get_variable(name + '_pch')}
+endforeach
 
 threads_dep = dependency('threads')
 boost_version_min = '1.81'
@@ -136,7 +160,7 @@ cli11_dep = dependency('CLI11', include_type: 'system')
 toml_dep = dependency('tomlplusplus', include_type: 'system')
 spdlog_dep = dependency('spdlog', include_type: 'system')
 
-# CAF from the system when it is new enough; else it is built in the tree, once, in about four minutes on two cores.
+# CAF from the system when it is new enough; else it is built in the tree, once, in two to four CPU minutes.
 caf_dep = dependency('caf_core', version: '>= 0.18.7', method: 'pkg-config', required: false,
   include_type: 'system')
 caf_bundled = not caf_dep.found()
@@ -155,7 +179,8 @@ if caf_bundled
   caf_options.set_override_option('cpp_std', 'c++17')
   caf_options.set_override_option('warning_level', '0')
   caf_options.set_override_option('werror', 'false')
-  caf_options.set_override_option('optimization', '2')
+  is_for_debugging = get_option('optimization') == '0' and get_option('sanitize') == 'none'
+  caf_options.set_override_option('optimization', is_for_debugging ? '0' : '2')
   # Its functions have names in a back trace all the same, and it takes a fifth less time.
   caf_options.set_override_option('debug', 'false')
   caf_options.append_compile_args('cpp', '-w')

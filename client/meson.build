@@ -2,9 +2,11 @@
 amqp_client = static_library('amqp_client',
   'amqp_client.cpp', 'broker_connection.cpp', 'client_tls.cpp',
   'light_link.cpp', 'node_rotation.cpp', 'client_subscriptions.cpp', 'unconfirmed_messages.cpp',
-  include_directories: root_inc, dependencies: [amqp091_codec_dep, net_dep])
+  include_directories: root_inc, dependencies: [amqp091_codec_dep, net_dep],
+  override_options: hot_code, cpp_pch: small_pch['json'])
 amqp_client_dep = declare_dependency(link_with: amqp_client, include_directories: root_inc,
   dependencies: [amqp091_codec_dep, net_dep])
 
-client = static_library('client', 'amqp_link.cpp', include_directories: root_inc, dependencies: [amqp_client_dep, broker_dep])
+client = static_library('client', 'amqp_link.cpp', include_directories: root_inc, dependencies: [amqp_client_dep, broker_dep],
+  override_options: hot_code)
 client_dep = declare_dependency(link_with: client, include_directories: root_inc, dependencies: [amqp_client_dep, broker_dep])

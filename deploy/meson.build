@@ -44,9 +44,9 @@ endif
 # libposthorn: the runtime for programs of one's own, whose actors then have durable mailboxes and supervisors. CAF is
 # whole inside of it, so that such a program uses the very CAF that the runtime uses, and needs no other.
 if is_variable('actors_dep')
-  posthorn_parts = [base, mailbox, mailbox_schema, access, persist, persist_schema, actors, net, broker, lease_schema,
-    cluster_messages, cluster_core, cluster, gateway_libraries, amqp_client, client, management_schema, management_api,
-    management, posthorn_api, cluster_simulator]
+  posthorn_parts = [hot_libraries, amqp_client, client, posthorn_api, cluster_simulator,
+    access_cold, persist_cold, broker_cold, cluster_core_cold, cluster_cold, gateway_cold, management_api_cold, management_cold,
+    mailbox_schema, persist_schema, lease_schema, cluster_messages, link_actor_schema, mqtt_schema, management_schema]
   header_folders = ['base', 'mailbox', 'access', 'persist', 'actors', 'net', 'broker', 'cluster', 'gateway', 'client', 'management',
     'posthorn', 'dashboard/assets.hpp']
   if meson.is_subproject()
@@ -66,7 +66,6 @@ if is_variable('actors_dep')
   endforeach
   public_requires = ['capnp', 'capnp-json']
   if caf_bundled
-    posthorn_parts += caf_core
     # Global: where Posthorn is itself a subproject, the two stand side by side.
     caf_source = meson.global_source_root() / 'subprojects/actor-framework-0.18.7/libcaf_core'
     caf_build = meson.global_build_root() / 'subprojects/actor-framework-0.18.7/__CMake_build/libcaf_core'

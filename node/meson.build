@@ -12,7 +12,8 @@ node_base = static_library('node_base',
   'config/settings.cpp', 'config/settings_file.cpp', 'config/settings_given.cpp', 'config/endpoint_setting.cpp',
   'config/config_term.cpp', 'config/login_setting.cpp', 'config/rabbitmq_ldap_queries.cpp', 'config/rabbitmq_logins.cpp',
   include_directories: root_inc, cpp_args: version_args,
-  dependencies: [access_dep, cluster_core_dep, amqp091_codec_dep, cli11_dep, toml_dep, spdlog_dep], override_options: cold_code)
+  dependencies: [access_dep, cluster_core_dep, amqp091_codec_dep, cli11_dep, toml_dep, spdlog_dep], override_options: cold_code,
+  cpp_pch: small_pch['json'])
 node_base_dep = declare_dependency(link_with: node_base, include_directories: root_inc, compile_args: version_args,
   dependencies: [cluster_core_dep, amqp091_codec_dep])
 
@@ -21,15 +22,18 @@ node = static_library('node',
   'membership_promotion.cpp', 'run.cpp', 'start_failure.cpp', 'start_watch.cpp', 'stopped_server.cpp', 'stopped_node.cpp',
   'store_change.cpp',
   'config/auth_config.cpp', 'config/otlp_config.cpp', 'config/part_settings.cpp', 'config/protocol_settings.cpp',
-  include_directories: root_inc, dependencies: [node_base_dep, management_dep, spdlog_dep], override_options: cold_code)
-node_dep = declare_dependency(link_with: node, include_directories: root_inc, dependencies: [node_base_dep, management_dep])
+  include_directories: root_inc, dependencies: [node_base_dep, management_dep, spdlog_dep], override_options: cold_code,
+  cpp_pch: small_pch['broker'])
+node_dep = declare_dependency(link_with: node, include_directories: root_inc,
+  dependencies: [node_base_dep, management_dep, hot_first_dep])
 
 posthornd_program = executable('posthornd', 'posthornd.cpp', include_directories: root_inc, dependencies: node_dep,
   install: true, install_tag: 'node')
 
 # posthornd with defects on demand, for the tests that prove that the checkers can fail. Never installed.
 if get_option('tests')
-  executable('faulty_node', '../tests/faulty_node/main.cpp', include_directories: root_inc, dependencies: node_dep)
+  executable('faulty_node', '../tests/faulty_node/main.cpp', include_directories: root_inc, dependencies: node_dep,
+    override_options: cold_code)
 endif
 
 # Scripts written for 0.1 and 0.2 find the command line beside posthornd in the build directory.

@@ -2,11 +2,12 @@
 posthorn_api = static_library('posthorn_api',
   'slim/activity.cpp', 'slim/workflow_kind.cpp',
   'slim/actor_search.cpp', 'slim/answer.cpp', 'slim/durable.cpp', 'slim/node.cpp', 'slim/service.cpp', 'slim/turn.cpp',
-  include_directories: root_inc, dependencies: [management_dep, capnp_dep, capnp_json_dep, caf_dep, boost_dep])
+  include_directories: root_inc, dependencies: [management_dep, capnp_dep, capnp_json_dep, caf_dep, boost_dep],
+  override_options: hot_code, cpp_pch: small_pch['broker'])
 # clang 14 cannot compile an inline coroutine, and so a workflow, with this check of UndefinedBehaviorSanitizer.
 coroutine_args = []
 if get_option('sanitize') == 'address' and cpp.get_id() == 'clang' and cpp.version().version_compare('< 15')
   coroutine_args = ['-fno-sanitize=function']
 endif
 posthorn_api_dep = declare_dependency(link_with: posthorn_api, include_directories: root_inc, compile_args: coroutine_args,
-  dependencies: [management_dep, client_dep, capnp_dep, capnp_json_dep])
+  dependencies: [management_dep, client_dep, capnp_dep, capnp_json_dep, hot_first_dep])

@@ -67,6 +67,7 @@ foreach row : programs
       suite: row[4],
       timeout: 600,
       is_parallel: true,
+      priority: program in ['simulator', 'cluster', 'gateway'] ? 1 : 0,  # The longest start first.
       env: {
         'ASAN_OPTIONS': 'detect_stack_use_after_return=1:strict_string_checks=1',
         'UBSAN_OPTIONS': 'print_stacktrace=1:halt_on_error=1',

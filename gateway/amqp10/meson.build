@@ -4,16 +4,15 @@ amqp10_codec = static_library('amqp10_codec',
   'filter.cpp', 'frame.cpp', 'message.cpp', 'message_delivery.cpp', 'performatives.cpp',
   'address.cpp', 'management_messages.cpp', 'subscription.cpp', 'terminus.cpp',
   'client.cpp', 'client_links.cpp',
-  include_directories: root_inc, dependencies: [mailbox_dep, xxhash_dep])
+  include_directories: root_inc, dependencies: [mailbox_dep, xxhash_dep], override_options: hot_code)
 amqp10_codec_dep = declare_dependency(link_with: amqp10_codec, include_directories: root_inc, dependencies: mailbox_dep)
 if fuzz
   subdir_done()
 endif
 
-amqp10 = static_library('amqp10',
-  'gateway.cpp', 'connection.cpp', 'connection_handshake.cpp', 'coordinator.cpp', 'session.cpp', 'session_incoming.cpp',
-  'session_links.cpp', 'session_outcomes.cpp', 'session_outgoing.cpp',
-  'management.cpp', 'terminus_resolver.cpp',
-  include_directories: root_inc, dependencies: [gateway_core_dep, amqp10_codec_dep, xxhash_dep], cpp_pch: '../' + broker_pch)
-amqp10_dep = declare_dependency(link_with: amqp10, include_directories: root_inc, dependencies: [gateway_core_dep, amqp10_codec_dep])
-gateway_libraries += [amqp10_codec, amqp10]
+gateway_sources += files(
+  'connection.cpp', 'connection_handshake.cpp', 'coordinator.cpp', 'gateway.cpp', 'session.cpp', 'session_incoming.cpp',
+  'session_links.cpp', 'session_outcomes.cpp', 'session_outgoing.cpp', 'terminus_resolver.cpp')
+gateway_cold_sources += files(
+  'management.cpp')
+gateway_codecs += amqp10_codec

@@ -5,18 +5,17 @@ kafka_messages = custom_target('kafka_messages', input: ['generate.py', 'message
 kafka_codec = static_library('kafka_codec', kafka_messages,
   'wire.cpp', 'peer_frame.cpp',
   'sasl_messages.cpp',
-  include_directories: root_inc, dependencies: mailbox_dep)
+  include_directories: root_inc, dependencies: mailbox_dep, override_options: hot_code)
 kafka_codec_dep = declare_dependency(link_with: kafka_codec, sources: kafka_messages[0], include_directories: root_inc,
   dependencies: mailbox_dep)
 if fuzz
   subdir_done()
 endif
 
-kafka_gateway = static_library('kafka_gateway',
-  'call.cpp', 'gateway.cpp', 'request_metrics.cpp', 'session.cpp', 'session_login.cpp', 'dispatch.cpp', 'peers.cpp',
-  'peer_service.cpp', 'partitions.cpp', 'metadata.cpp', 'produce.cpp', 'fetch.cpp', 'offsets.cpp', 'brokers.cpp', 'find_coordinator.cpp',
-  'admin_changes.cpp', 'admin_topics.cpp', 'admin_configs.cpp', 'admin_cluster.cpp', 'sasl.cpp',
-  'group_access.cpp', 'group_members.cpp', 'group_commits.cpp', 'group_administration.cpp',
-  include_directories: root_inc, dependencies: [gateway_core_dep, kafka_codec_dep], cpp_pch: '../' + broker_pch)
-kafka_gateway_dep = declare_dependency(link_with: kafka_gateway, include_directories: root_inc, dependencies: gateway_core_dep)
-gateway_libraries += [kafka_codec, kafka_gateway]
+gateway_sources += files(
+  'brokers.cpp', 'call.cpp', 'dispatch.cpp', 'fetch.cpp', 'find_coordinator.cpp', 'gateway.cpp', 'group_access.cpp',
+  'group_commits.cpp', 'group_members.cpp', 'metadata.cpp', 'offsets.cpp', 'partitions.cpp', 'peer_service.cpp', 'peers.cpp',
+  'produce.cpp', 'request_metrics.cpp', 'session.cpp', 'session_login.cpp')
+gateway_cold_sources += files(
+  'admin_changes.cpp', 'admin_cluster.cpp', 'admin_configs.cpp', 'admin_topics.cpp', 'group_administration.cpp', 'sasl.cpp')
+gateway_codecs += kafka_codec
