@@ -20,9 +20,10 @@ usage: ./bootstrap.sh run [OPTION...]   install what is missing, build, and run 
        ./bootstrap.sh demo              the same, but run three nodes with a booking service and traffic, in a temporary folder
        ./bootstrap.sh test              build, then run the checks, the unit tests and a smoke test on one node and on three
        ./bootstrap.sh test all          every test; this takes hours
-       ./bootstrap.sh test STAGE...     only these stages: checks unit smoke tidy released dashboard e2e cluster suites
-                                        models install package source fuzz asan tsan. With --changed, a stage leaves out
-                                        the parts whose inputs are the same as when it last passed.
+       ./bootstrap.sh test STAGE...     only these stages: checks unit smoke tidy separate released dashboard e2e cluster
+                                        suites upgrades models install package source fuzz asan_system asan tsan. With
+                                        --changed, a stage runs its short form as in CI, and leaves out the parts whose
+                                        inputs are the same as when it last passed.
                                         `system` stands for dashboard, e2e, cluster and suites
        ./bootstrap.sh package [SUITE]   Debian packages and an RPM, in packages/: for bookworm or trixie (this system's), built in
                                         a small system of their own; or on this very one: here
@@ -65,17 +66,17 @@ list_test_packages() {
   esac
   if wants checks; then packages+=(clang-format shellcheck pylint mypy doxygen); fi
   if wants tidy; then packages+=(clang-tidy); fi
-  if wants fuzz asan tsan; then packages+=(libclang-rt-dev); fi
+  if wants fuzz asan_system asan tsan; then packages+=(libclang-rt-dev); fi
   if wants package; then packages+=(debootstrap iproute2 lintian); fi
   # pylint, too, reads pika.
-  if wants checks smoke install dashboard e2e cluster suites; then packages+=(amqp-tools python3-pika); fi
-  if wants checks e2e cluster; then packages+=(python3-paho-mqtt python3-stomp python3-websocket python3-kafka python3-confluent-kafka); fi
-  if wants checks dashboard e2e cluster; then packages+=(python3-qpid-proton python3-zmq); fi
-  if wants dashboard e2e cluster; then packages+=(kcat python3-crc32c python3-lz4 python3-snappy python3-zstandard slapd ldap-utils); fi
+  if wants checks smoke install dashboard suites || wants_clients; then packages+=(amqp-tools python3-pika); fi
+  if wants checks || wants_clients; then packages+=(python3-paho-mqtt python3-stomp python3-websocket python3-kafka python3-confluent-kafka); fi
+  if wants checks dashboard || wants_clients; then packages+=(python3-qpid-proton python3-zmq); fi
+  if wants dashboard || wants_clients; then packages+=(kcat python3-crc32c python3-lz4 python3-snappy python3-zstandard slapd ldap-utils); fi
   if wants install; then packages+=(curl); fi
-  if wants e2e cluster suites; then packages+=(python3-celery python3-kombu python3-gevent python3-tornado); fi
+  if wants suites || wants_clients; then packages+=(python3-celery python3-kombu python3-gevent python3-tornado); fi
   # A system that has Java, Go, Chromium or Node.js from elsewhere keeps them: those packages and Debian's exclude each other.
-  if wants e2e cluster; then
+  if wants_clients; then
     packages+=(btrfs-progs fish iproute2 librdkafka-dev mosquitto-clients nftables prometheus python3-prometheus-client zsh)
     packages+=(amqp-specs libjeromq-java libsasl2-modules librabbitmq-client-java golang-github-rabbitmq-amqp091-go-dev ruby-bunny php-amqplib php-cli)
     packages+=(curl dnsmasq-base etcd-client etcd-server haproxy keepalived libnginx-mod-stream nginx python3-kubernetes python3-yaml)
@@ -83,7 +84,7 @@ list_test_packages() {
     command -v go >/dev/null || packages+=(golang-go)
   fi
   if wants dashboard; then command -v chromium >/dev/null || packages+=(chromium); fi
-  if wants dashboard e2e cluster suites; then
+  if wants dashboard suites install || wants_clients; then
     command -v node >/dev/null || packages+=(nodejs)
     command -v npm >/dev/null || packages+=(npm)
   fi
@@ -132,10 +133,10 @@ check_foreign_system() {
     if wants checks; then tools+=(clang-format shellcheck pylint mypy doxygen); fi
     if wants tidy fuzz; then tools+=(clang++); fi
     if wants tidy; then tools+=(clang-tidy); fi
-    if wants smoke dashboard e2e cluster suites; then tools+=(amqp-publish) modules+=(pika); fi
-    if wants dashboard e2e cluster suites; then tools+=(node npm); fi
-    if wants e2e cluster; then tools+=(mosquitto_pub) modules+=(paho.mqtt stomp websocket kafka confluent_kafka proton zmq); fi
-    if wants dashboard e2e cluster; then tools+=(kcat) modules+=(crc32c lz4 snappy zstandard); fi
+    if wants smoke dashboard suites || wants_clients; then tools+=(amqp-publish) modules+=(pika); fi
+    if wants dashboard suites || wants_clients; then tools+=(node npm); fi
+    if wants_clients; then tools+=(mosquitto_pub) modules+=(paho.mqtt stomp websocket kafka confluent_kafka proton zmq); fi
+    if wants dashboard || wants_clients; then tools+=(kcat) modules+=(crc32c lz4 snappy zstandard); fi
     if wants suites; then modules+=(celery kombu gevent tornado); fi
     for tool in "${tools[@]}"; do
       command -v "$tool" >/dev/null || missing+=("$tool")
@@ -413,7 +414,7 @@ prepare() {
   fetch_raft
   fetch_dashboard
   if [[ $purpose == test ]] && wants suites; then fetch_pika; fi
-  if [[ $purpose == test ]] && wants e2e cluster; then
+  if [[ $purpose == test ]] && wants_clients; then
     install_rabbitmq
     install_kafka_clients
     install_tshark
@@ -440,8 +441,7 @@ job_count() {
 
 # configure DIR [MESON OPTION...]: does nothing when it was done before, unless there are new test files.
 #
-# Many files are compiled as one (unity), which takes a quarter of the time when all is built. clang++ needs half the time
-# of g++ for this code. Who sets CXX has the compiler of his choice.
+# clang++ needs half the time of g++ for this code. CXX chooses another compiler.
 configure() {
   local dir=$1
   shift
@@ -453,7 +453,7 @@ configure() {
       with=(env "CC=${cache}clang" "CXX=${cache}clang++")
       if command -v ld.lld >/dev/null; then with+=(CC_LD=lld CXX_LD=lld); fi
     fi
-    quietly "${with[@]}" meson setup "$dir" -Dunity=on -Dunity_size=30 "$@"
+    quietly "${with[@]}" meson setup "$dir" "$@"
   elif [[ -n $(find tests/*/ -maxdepth 1 -type d ! -path 'tests/e2e/*' ! -name __pycache__ -newer "$dir/build.ninja" -print -quit) ]]; then
     quietly meson setup --reconfigure "$dir" "$@"
   fi
@@ -473,7 +473,9 @@ quietly() {
 build() {
   local dir=$1
   shift
-  NINJA_STATUS=${NINJA_STATUS:-'%p after %e s: '} ninja -C "$dir" -j "${JOBS:-$(job_count)}" "$@"
+  # With huge pages for its heap, the compiler needs 9 % less CPU time.
+  GLIBC_TUNABLES=${GLIBC_TUNABLES:-glibc.malloc.hugetlb=1} NINJA_STATUS=${NINJA_STATUS:-'%p after %e s: '} \
+    ninja -C "$dir" -j "${JOBS:-$(job_count)}" "$@"
 }
 
 # build_product [TARGET...]
@@ -481,12 +483,12 @@ build_product() {
   if [[ ! -f $build_dir/build.ninja ]]; then
     say "Building; this takes 5 to 20 minutes on two CPU cores, the first time only"
   fi
-  configure "$build_dir" -Dtests=false
+  configure "$build_dir" -Dtests=false -Dquick=true
   build "$build_dir" "$@" >&2
 }
 
 run_node() {
-  build_product
+  build_product node/posthornd cli/posthorn
   local -a data=(--data-dir "$PWD/data")
   local argument
   for argument in "$@"; do

@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-"""Prints "PASSED FAILED": the test cases in the XML reports of Catch2 programs.
+"""Prints "PASSED FAILED": the test cases in the XML reports of Catch2 programs. Then a line with the reason of each skip.
 
 A report that is missing its end comes from a program that died: one more failure. So is a call without reports.
 """
@@ -8,8 +8,7 @@ import re
 import sys
 
 
-def counts(path):
-    text = open(path, encoding="utf-8", errors="replace").read() if os.path.exists(path) else ""
+def counts(text):
     found = re.search(r'<OverallResultsCases successes="(\d+)" failures="(\d+)" expectedFailures="(\d+)"', text)
     if found is None:
         return text.count("</TestCase>"), 1
@@ -17,5 +16,8 @@ def counts(path):
     return successes + expected, failures
 
 
-results = [counts(path) for path in sys.argv[1:]] or [(0, 1)]
+reports = [open(path, encoding="utf-8", errors="replace").read() if os.path.exists(path) else "" for path in sys.argv[1:]]
+results = [counts(text) for text in reports] or [(0, 1)]
 print(sum(passed for passed, _ in results), sum(failed for _, failed in results))
+for reason in re.findall(r"<Skip\b[^>]*>(.*?)</Skip>", "".join(reports), re.DOTALL):
+    print(*reason.split())

@@ -1,15 +1,16 @@
 # shellcheck shell=bash
 # Chooses and runs the stages of `./bootstrap.sh test`. Read by bootstrap.sh, which provides configure, build, quietly, say and fail.
 #
-# A stage is a function `stage_NAME` in tests/stages/. It prints what it does and calls `count`, `check` or `skip` as often as it
-# likes. A stage that ends with an error without having counted a failure, or that counts nothing, is one failure.
+# A stage is a function `stage_NAME` in tests/stages/. It prints what it does and calls `count`, `check`, `omit` or `skip` as
+# often as it likes. A stage that ends with an error without having counted a failure, or that counts nothing, is one failure.
 
 readonly default_stages=(checks unit smoke)
-readonly all_stages=(checks unit smoke tidy released dashboard e2e cluster suites models install package source fuzz asan tsan)
+readonly all_stages=(checks unit smoke tidy separate released dashboard e2e cluster suites upgrades models install package source fuzz
+  asan_system asan tsan)
 # These use the normal build.
-readonly built_stages=(unit smoke tidy released dashboard system models install)
+readonly built_stages=(unit smoke tidy released dashboard system upgrades models install asan_system)
 # CI selects work by what changed since these last passed.
-readonly recorded_stages=(tidy system models install package source fuzz asan tsan)
+readonly recorded_stages=(tidy separate system upgrades models install package source fuzz asan_system asan tsan)
 
 # Python leaves no __pycache__ in the tree, where a new folder would make Meson configure again.
 export PYTHONDONTWRITEBYTECODE=1
@@ -28,14 +29,23 @@ export PYTHONDONTWRITEBYTECODE=1
 . tests/stages/dashboard.sh
 # shellcheck source=tests/stages/system.sh
 . tests/stages/system.sh
+# shellcheck source=tests/stages/upgrades.sh
+. tests/stages/upgrades.sh
 
 # count PASSED FAILED
 count() { echo "$1 $2" >>"$counts"; }
 
-# skip [REASON]: the stage leaves something out. That is no failure, but no pass of the stage is recorded.
+# omit skipped|deferred COUNT REASON: lists tests in the summary that did not run. The stage can still be recorded as passed.
+omit() { add_omission "$summary" "$step" "$@"; }
+
+# incomplete: no pass of the stage is recorded, although nothing failed.
+incomplete() { echo '0 0 incomplete' >>"$counts"; }
+
+# skip REASON: the stage cannot do a part of its work.
 skip() {
-  [[ -z ${1:-} ]] || echo "skipped: $1"
-  echo '0 0 skipped' >>"$counts"
+  echo "skipped: $1"
+  omit skipped 1 "$1"
+  incomplete
 }
 
 # check TEXT COMMAND...: one thing that passes or fails.
@@ -62,6 +72,9 @@ wants() {
   done
   return 1
 }
+
+# Whether a chosen stage runs end-to-end tests, which need all of their clients.
+wants_clients() { wants e2e cluster upgrades asan_system; }
 
 # has_run STAGE: whether it is in the summary of this run.
 has_run() { grep -qs "^$1 " "$summary"; }
@@ -119,14 +132,14 @@ run_step() {
   status=$?
   set -e
   read -r passed failed < <(awk '{ p += $1; f += $2 } END { print p + 0, f + 0 }' "$counts")
-  if ((failed == 0)) && { ((status != 0)) || { ((passed == 0)) && [[ $1 != build ]] && ! was_skipped; }; }; then failed=1; fi
+  if ((failed == 0)) && { ((status != 0)) || { ((passed == 0)) && [[ $1 != build ]] && ! is_incomplete; }; }; then failed=1; fi
 }
 
-was_skipped() { grep -q skipped "$counts"; }
+is_incomplete() { grep -q incomplete "$counts"; }
 
 # record_pass STEP COMMIT: COMMIT is what the tree was when the run began, and empty if it was not clean.
 record_pass() {
-  [[ -n $2 ]] && is_among "$1" "${recorded_stages[@]}" && ! was_skipped || return 0
+  [[ -n $2 ]] && is_among "$1" "${recorded_stages[@]}" && ! is_incomplete || return 0
   [[ $1 != system ]] || { wants dashboard && wants e2e && wants cluster && wants suites; } || return 0
   plan record "$1" "$2" || say "The pass of $1 could not be recorded"
 }

@@ -3,7 +3,7 @@
 
 usage: plan.py show [OPTIONS]         the plan, if every stage takes its estimated time
        plan.py next [OPTIONS]         the stage to run now; nothing if there is none
-       plan.py deferred [OPTIONS]     the stages that are due and were not run
+       plan.py omitted [OPTIONS]      `deferred STAGE REASON` for a due stage that was not run, `skipped` for the others
        plan.py changed STAGE          the paths that changed since the stage last passed
        plan.py programs SANITIZER     the unit test programs that it has to run; nothing for all of them
        plan.py turn STAGE             a number that changes when a pass of the stage is recorded, and only then
@@ -53,12 +53,19 @@ class Stage(NamedTuple):
     paths: tuple[str, ...] = ()  # any change to a path that starts with one of these makes it due
     code: tuple[str, ...] = ()  # so does a change to the code of the C++ files there
     programs: tuple[str, ...] = ()  # of a sanitizer, which is due when the code or the tests of one of their layers have changed
+    schemas: bool = False  # a change to one of the product's schemas makes it due
+    is_urgent: bool = False  # when it is due, it runs first, and the next stage may still end at the limit
 
 
 BUILD_FILES = ("meson.build", "meson_options.txt", "subprojects/")
+# The code that writes the store, or what nodes send to each other.
+FORMATS = ("persist/", "mailbox/message/", "mailbox/kafka/", "access/access_registry", "access/group_record", "access/recovery_record",
+           "broker/workflows/run_history", "cluster/", "gateway/kafka/peer", "gateway/mqtt/peer_", "gateway/mqtt/records",
+           "management/peers/")
 STAGES = (
+    Stage("upgrades", 12, code=FORMATS, schemas=True, is_urgent=True, paths=("tests/stages/upgrades.sh", "tests/e2e/older_release.py")),
     Stage("models", 4, code=("base/", "mailbox/", "tests/mailbox/")),
-    Stage("install", 14, code=("posthorn/", "examples/"),
+    Stage("install", 18, code=("posthorn/", "examples/"),
           paths=(*BUILD_FILES, "cmake/", "posthorn/meson.build", "deploy/meson.build", "deploy/install_headers.py",
                  "deploy/moved_headers.txt", "deploy/posthorn.service.in", "docs/actors.md", "tests/install/")),
     Stage("fuzz", 22, paths=("tests/fuzz/",),
@@ -68,9 +75,11 @@ STAGES = (
           paths=("bootstrap.sh", "debian/", "deploy/Containerfile", "deploy/meson.build", "deploy/package.sh", "deploy/posthorn.spec",
                  "deploy/posthorn.service.in", "deploy/posthorn.toml", "deploy/roots.sh", "deploy/split_debug.py",
                  "tests/install/packages.py")),
-    Stage("source", 32,
+    Stage("source", 20,
           paths=(*BUILD_FILES, "CMakeLists.txt", "cmake/", "deploy/posthorn.wrap", "tests/install/from_source.sh",
                  "tests/install/outside/")),
+    Stage("asan_system", 20, paths=("tests/runner/sanitized.py", "tests/e2e/sanitizer.py"),
+          code=("base/", "mailbox/", "access/", "persist/", "actors/", "net/", "broker/", "cluster/", "gateway/", "management/", "node/")),
     Stage("tsan", 42, paths=("tests/tsan.supp",), programs=("persist", "actors", "cluster", "gateway")),
     Stage("asan", 52, programs=tuple(PROGRAMS)),
 )
@@ -105,6 +114,8 @@ def programs_for(stage: Stage, path: str) -> set[str]:
 def state_of(stage: Stage, age: int, paths: Collection[str], code: Collection[str]) -> State:
     """`paths` are all changed paths, and `code` the C++ files whose code has changed."""
     by_path = {path for path in paths if path.startswith(stage.paths) and (path in code or not path.endswith(SUFFIXES))}
+    if stage.schemas:
+        by_path |= {path for path in paths if path.endswith(".capnp") and not path.startswith(("tests/", "examples/", "bench/"))}
     by_code = {path for path in code if path.startswith(stage.code) or programs_for(stage, path)}
     programs = {program for path in by_code for program in programs_for(stage, path)}
     return State(stage, age, tuple(sorted(by_path | by_code)), () if by_path else tuple(sorted(programs)))
@@ -128,11 +139,13 @@ def next_stage(states: Sequence[State], done: Collection[str], elapsed: int, war
     target = TARGET_WARM if warm else TARGET_COLD
     had_sanitizer = any(state.stage.programs for state in states if state.stage.name in done)
     had_other = any(not state.stage.programs for state in states if state.stage.name in done)
+    is_first = all(state.stage.is_urgent for state in states if state.stage.name in done)
     waiting = [state for state in states if state.stage.name not in done and not (state.stage.programs and had_sanitizer)]
-    due = [state for state in waiting if state.reasons and elapsed + state.minutes() <= (target if done else LIMIT)]
+    due = [state for state in waiting if state.reasons and elapsed + state.minutes() <= (LIMIT if is_first else target)]
     rotating = [state for state in waiting if not (state.reasons or state.stage.programs or had_other)
                 and elapsed + state.minutes() <= target]
-    return max(due or rotating, key=lambda state: state.age) if due or rotating else None
+    candidates = [state for state in due if state.stage.is_urgent] or due or rotating
+    return max(candidates, key=lambda state: state.age) if candidates else None
 
 
 def plan(states: Sequence[State], done: Collection[str], elapsed: int, warm: bool) -> list[State]:
@@ -142,12 +155,18 @@ def plan(states: Sequence[State], done: Collection[str], elapsed: int, warm: boo
 
 def describe(verdict: str, state: State) -> str:
     programs = f" (programs: {' '.join(state.programs)})" if state.programs else ""
-    return f"{verdict:9}{state.stage.name:8}{state.minutes():3} min  {state.why()}{programs}"
+    return f"{verdict:9}{state.stage.name:12}{state.minutes():3} min  {state.why()}{programs}"
+
+
+def omission(state: State) -> str:
+    if state.reasons:
+        return f"deferred {state.stage.name} the stage is due, but does not fit into this run; {state.why()}"
+    return f"skipped {state.stage.name} the stage is not due; {state.why()}"
 
 
 def self_test() -> int:
     # The cases test the rules, so they have estimates of their own.
-    minutes = {"models": 4, "install": 10, "fuzz": 12, "package": 14, "source": 16, "tsan": 30, "asan": 32}
+    minutes = {"upgrades": 8, "asan_system": 20, "models": 4, "install": 10, "fuzz": 12, "package": 14, "source": 16, "tsan": 30, "asan": 32}
     named = {stage.name: stage._replace(minutes=minutes[stage.name]) for stage in STAGES}
 
     def due(paths: Sequence[str], code: Sequence[str] = ()) -> dict[str, tuple[str, ...]]:
@@ -164,6 +183,12 @@ def self_test() -> int:
         ("a comment in C++", due(["mailbox/queue/a.cpp", "tests/fuzz/a_fuzz.cpp"]), {}),
         ("packaging", due(["debian/control"]), {"package": ()}),
         ("code without threads", due([], ["cli/a.cpp"]), {"asan": ("node",)}),
+        ("a message between nodes", due(["cluster/queues/traffic.capnp"]), {"upgrades": ()}),
+        ("the schema of an example", due(["examples/bank/bank.capnp"]), {}),
+        ("the store's format", "upgrades" in due([], ["persist/tables/store_tables.hpp"]), True),
+        ("the members' protocol", "upgrades" in due([], ["cluster/consensus/peer_message.hpp"]), True),
+        ("code of the node", "asan_system" in due([], ["gateway/stomp/session.cpp"]), True),
+        ("upgrades run first, and displace nothing", chosen(TARGET_COLD - 5, upgrades=1, package=5), ["upgrades", "package"]),
         ("a test with threads", due([], ["tests/cluster/a_test.cpp"]), {"tsan": ("cluster",), "asan": ("cluster", "simulator")}),
         ("suppressions select all programs", due(["tests/tsan.supp"], ["broker/a.cpp"])["tsan"], ()),
         ("the longest overdue first", chosen(20, fuzz=1, package=5, install=3), ["package", "install", "fuzz"]),
@@ -206,7 +231,7 @@ def self_test() -> int:
 def main() -> int:
     parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter, usage=argparse.SUPPRESS)
     parser.add_argument("command", nargs="?", default="show",
-                        choices=("show", "next", "deferred", "changed", "programs", "turn", "clean", "record"))
+                        choices=("show", "next", "omitted", "changed", "programs", "turn", "clean", "record"))
     parser.add_argument("stage", nargs="?")
     parser.add_argument("commit", nargs="?")
     parser.add_argument("--elapsed", type=int)
@@ -238,9 +263,8 @@ def main() -> int:
         lines = [program for state in states for program in state.programs]
     elif options.command == "next":
         lines = [state.stage.name for state in plan(states_of(repository, records), options.done, elapsed, options.warm)[:1]]
-    elif options.command == "deferred":
-        lines = [describe("deferred", state) for state in states_of(repository, records)
-                 if state.reasons and state.stage.name not in options.done]
+    elif options.command == "omitted":
+        lines = [omission(state) for state in states_of(repository, records) if state.stage.name not in options.done]
     else:
         states = states_of(repository, records)
         chosen = plan(states, options.done, elapsed, options.warm)

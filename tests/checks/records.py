@@ -10,7 +10,7 @@ from typing import NamedTuple
 from history import Repository, cache_directory
 
 FILE = ".ci/passed"
-RECORD = re.compile(r"^\+?([a-z0-9]+) +([0-9a-f]{7,40})$", re.MULTILINE)
+RECORD = re.compile(r"^\+?([a-z0-9_]+) +([0-9a-f]{7,40})$", re.MULTILINE)
 CACHED_RECORDS_MAX = 200
 
 

@@ -23,7 +23,7 @@ import shlex
 import subprocess
 import sys
 import tempfile
-from collections.abc import Callable, Iterable
+from collections.abc import Callable, Collection, Iterable
 from typing import NamedTuple
 
 from code_changes import SUFFIXES, changed_code
@@ -115,7 +115,7 @@ def select(repository: Repository, since: str, unlinted: set[str]) -> Selection:
     return {path: changed_lines(old, texts[path]) if path in unlinted else None for path, old in changed.items()}
 
 
-def readers(selected: Iterable[str], texts: dict[str, str], compiled: dict[str, Command]) -> dict[str, str]:
+def readers(selected: Iterable[str], texts: dict[str, str], compiled: Collection[str]) -> dict[str, str]:
     """Maps each file to the source through which it is read: itself, the source of its name, or the nearest that includes it."""
     included_by: dict[str, set[str]] = {}
     for path, text in texts.items():
@@ -125,12 +125,12 @@ def readers(selected: Iterable[str], texts: dict[str, str], compiled: dict[str, 
     found = {}
     for path in selected:
         level, seen = {path}, {path}
-        while level and not level & compiled.keys():
+        while level and level.isdisjoint(compiled):
             level = {includer for each in level for includer in included_by.get(each, ())} - seen
             seen |= level
         if level:
             own = path.removesuffix(".hpp") + ".cpp"
-            found[path] = own if own in level and own in compiled else min(level & compiled.keys())
+            found[path] = own if own in level and own in compiled else min(level.intersection(compiled))
     return found
 
 

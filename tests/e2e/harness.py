@@ -245,8 +245,12 @@ class context:
         """The node of a test that only talks to it: the same at each call, and with --peer the other broker."""
         return self.suite.shared_node()
 
-    def rounds(self, default):
-        return self.suite.options.rounds or default
+    @property
+    def is_short(self):
+        return self.suite.options.short
+
+    def rounds(self, default, short=None):
+        return self.suite.options.rounds or (self.is_short and short) or default
 
     def posthorn(self, *arguments, timeout=60, environment=None):
         return subprocess.run([self.suite.posthorn, *arguments], capture_output=True, text=True, timeout=timeout,

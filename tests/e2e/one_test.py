@@ -2,6 +2,7 @@
 import fcntl
 import os
 import shutil
+import signal
 import subprocess
 import tempfile
 import threading
@@ -10,9 +11,13 @@ import traceback
 
 import cluster_harness
 import harness
+import older_release
 import pairs
+import sanitizer
 import trios
-from subjects import HERE
+from subjects import HERE, MODULES
+
+WITH_DEFAULT_HASH = {"administration", "logins", "network", "differential"}  # Folders and modules whose tests depend on how passwords are hashed.
 
 
 class suite:
@@ -80,7 +85,7 @@ class suite:
 
 def _outcome(t, function):
     try:
-        function(t)
+        function(t, **older_release.arguments_for(function, t.suite.options.older_node))
         shared = t.suite.shared
         if shared and shared.exited():
             raise AssertionError(f"the test has left its node dead ({shared.process.returncode})")
@@ -94,12 +99,34 @@ def _outcome(t, function):
     return "pass", ""
 
 
+def _final_reports(t):
+    """An orderly stop runs the destructors and the check for leaks, which the usual kill would leave out."""
+    running = [each.process for each in (*t.nodes, t.suite.shared) if each and each.process and not each.exited()]
+    for process in running:
+        process.send_signal(signal.SIGCONT)
+        process.terminate()
+    for process in running:
+        try:
+            process.wait(60)
+        except subprocess.TimeoutExpired:
+            return f"a node did not end within 60 s of SIGTERM\n{sanitizer.reports(t.directory)}"
+    return sanitizer.reports(t.directory)
+
+
 def run(options, name, function):
-    """Returns 'pass', 'FAIL' or 'skip', and the CPU seconds that were used in namespaces."""
+    """Returns 'pass', 'FAIL' or 'skip', the reason of a skip, and the CPU seconds that were used in namespaces."""
     t = harness.context(suite(options), name.rpartition(":")[2])
+    module = MODULES[t.name.partition(".")[0]]
+    if options.short and WITH_DEFAULT_HASH.isdisjoint((module.stem, module.parent.name)):
+        # Argon2 takes a quarter of the CPU time of a typical test.
+        harness.node.layers["POSTHORN_ACCESS_PASSWORD_HASH"] = "sha256"
+    if options.sanitized:
+        os.environ.update(sanitizer.environment(t.directory))
     try:
         since = time.monotonic()
         outcome, problem = _outcome(t, function)
+        if options.sanitized and (found := _final_reports(t)):
+            outcome, problem = "FAIL", problem + found
         print(f"{outcome}  {name}  {time.monotonic() - since:.2f} s" + f"  ({problem})" * (outcome == "skip"))
         for note in t.notes:
             print(f"      {note}")
@@ -109,7 +136,7 @@ def run(options, name, function):
                 if tail := each.log_tail():
                     print(f"--- last lines of {each.log_path}\n{tail.rstrip()}\n---")
             print(f"      replay: tests/run.py {name} --seed {options.seed}, with the other options of this run")
-        return outcome, t.unreaped_cpu
+        return outcome, problem if outcome == "skip" else "", t.unreaped_cpu
     finally:
         t.close()  # The test's own cleanups still talk to the shared node.
         t.suite.close()

@@ -21,7 +21,7 @@ import time
 
 BLOCK = re.compile(r"^```(\w+)(?: (\S+))?\n(.*?)^```$", re.MULTILINE | re.DOTALL)
 END_OF_OUTPUT = "\x1e"
-TIME_LIMIT = 600
+TIME_LIMIT = int(os.environ.get("FOLLOW_SECONDS", "600"))
 
 
 def script_of(text: str) -> tuple[str, list[list[str]]]:

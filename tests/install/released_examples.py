@@ -1,12 +1,14 @@
 #!/usr/bin/env python3
-"""Compiles the examples of the release 113004a, unchanged, against an installed library, and runs each of them.
+"""Compiles the examples of a release, unchanged, against an installed library, and runs each of them.
 
-usage: released_examples.py PREFIX FLAG...    the flags are those of `pkg-config --cflags --libs posthorn`
+usage: released_examples.py COMMIT PREFIX FLAG...    the flags are those of `pkg-config --cflags --libs posthorn`
 
 The examples come from the git history. They are compiled without optimization, and share one precompiled header.
 """
+import base64
 import concurrent.futures
 import contextlib
+import json
 import os
 import re
 import shutil
@@ -15,9 +17,9 @@ import subprocess
 import sys
 import tempfile
 import threading
+import urllib.request
 from pathlib import Path
 
-RELEASE = "113004a"
 ROOT = Path(__file__).resolve().parents[2]
 DEADLINE = 120  # seconds for one program
 PYTHON_WITH_PIKA = "/usr/bin/python3"  # bootstrap.sh installs Debian's python3-pika
@@ -130,7 +132,29 @@ def run_teller_against_three_branches():
         expect(r"^sum \d+ sent (\d+) received \1$", run("bin/teller", *amqp, "--accounts", 9, "--transfers", 20, "--check"))
 
 
-RUNS = {
+def call_actor(address, path, body):
+    request = urllib.request.Request(f"http://{address}/actors/{path}?wait=60", json.dumps(body).encode(), {
+        "Authorization": "Basic " + base64.b64encode(b"guest:guest").decode(), "Content-Type": "application/json"})
+    with urllib.request.urlopen(request, timeout=DEADLINE) as response:
+        return response.status
+
+
+def run_booking():
+    amqp, http = (address.split(":")[1] for address in free_addresses(2))
+    with background("bin/booking", "booking", amqp, http) as read_until:
+        read_until("^bookings are open")
+        with background(PYTHON_WITH_PIKA, "examples/booking/pay.py", amqp):
+            expect("^seat A7 is booked", run("node", "examples/booking/book.js", 1, "A7", 995, http))
+
+
+def run_payments():
+    kafka, http = free_addresses(2)
+    with background("bin/payments", "payments", kafka.split(":")[1], http.split(":")[1]) as read_until:
+        read_until("^accounts are open")
+        assert call_actor(http, "account/anna/Payment", {}) in (200, 202, 204), "the account takes no payment"
+
+
+RUNS_OF_113004A = {
     "bank": run_bank,
     "chat": lambda: as_its_readme_says("chat", "--data", "chat"),
     "console": run_console,
@@ -140,23 +164,24 @@ RUNS = {
     "steady telemetry": run_steady_against_telemetry,
     "teller": run_teller_against_three_branches,
 }
+RUNS = {"113004a": RUNS_OF_113004A, "45b50b7f": {**RUNS_OF_113004A, "booking": run_booking, "payments": run_payments}}
 
 
 def main():
-    prefix, *flags = sys.argv[1:]
+    release, prefix, *flags = sys.argv[1:]
     os.environ["LD_LIBRARY_PATH"] = str(next(Path(prefix).resolve().rglob("libposthorn.so")).parent)
     failures = []
     with tempfile.TemporaryDirectory(prefix="posthorn-examples.") as work:
         os.chdir(work)
-        if subprocess.run(["git", "-C", ROOT, "archive", "-o", f"{work}/examples.tar", RELEASE, "examples"], check=False).returncode:
-            sys.exit(f"the examples of {RELEASE} come from the git history: run this in a complete clone")
-        run("tar", "xf", "examples.tar")
+        if subprocess.run(["git", "-C", ROOT, "archive", "-o", f"{work}/examples.tar", release, "examples"], check=False).returncode:
+            sys.exit(f"the examples of {release} come from the git history: run this in a complete clone")
+        run("tar", "xf", "examples.tar", "--exclude=examples/demo")  # The demo needs headers that are not installed.
         built = build(flags)
-        assert built == sorted(" ".join(RUNS).split()), f"not every example is both built and run: {built}"
-        for name, run_example in RUNS.items():
+        assert built == sorted(" ".join(RUNS[release]).split()), f"not every example is both built and run: {built}"
+        for name, run_example in RUNS[release].items():
             try:
                 run_example()
-            except (AssertionError, subprocess.SubprocessError) as failure:
+            except (AssertionError, OSError, subprocess.SubprocessError) as failure:
                 failures.append(f"{name}: {failure}")
     sys.exit("\n".join(failures) or None)
 

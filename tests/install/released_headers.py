@@ -3,7 +3,7 @@
 
 usage: released_headers.py INCLUDEDIR/posthorn | --self-test
 
-released_headers.txt lists the paths of 5f52802 and 113004a. To fix a missing one, add a line to deploy/moved_headers.txt.
+released_headers.txt lists the paths of 5f52802, 113004a and 45b50b7f. To fix a missing one, add a line to deploy/moved_headers.txt.
 """
 import re
 import sys

@@ -1,16 +1,19 @@
 #!/usr/bin/env python3
-"""An operator's script from the time of the release 5f52802: it uses each command and each HTTP route of that release.
+"""An operator's script from the time of a release, 5f52802 or 45b50b7f: it uses the commands and HTTP routes of that release.
 
-usage: released_script.py PREFIX              every answer has to hold what released_answers.json has of it
-       released_script.py PREFIX --record     writes that file anew; PREFIX has the programs of 5f52802
-       released_script.py --self-test         a lost field, another type and another status have to be found
+usage: released_script.py COMMIT PREFIX            every answer has to hold what answers_of_COMMIT.json has of it
+       released_script.py COMMIT PREFIX --record   writes that file anew; PREFIX has the programs of that commit
+       released_script.py --self-test              a lost field, another type and another status have to be found
 
-Of an answer, the exit code or status is kept, and the names and types of all fields of its JSON. A later release may add to them.
+From 45b50b7f on, the script also asks for the help of each command, reads each route that can be read, and tries each other route as a
+user without rights. Of an answer, the exit code or status is kept, and the names and types of all fields of its JSON,
+or the options in its help. A later release may add to them.
 """
 import base64
 import http.client
 import json
 import os
+import re
 import socket
 import subprocess
 import sys
@@ -18,7 +21,10 @@ import tempfile
 import time
 import urllib.parse
 
-ANSWERS = os.path.join(os.path.dirname(os.path.abspath(__file__)), "released_answers.json")
+import released_surface
+
+HERE = os.path.dirname(os.path.abspath(__file__))
+RECORDINGS = 3  # Some fields depend on timing, so --record keeps only those of all its runs.
 DELAYING = {"exchanges": [{"name": "later", "vhost": "/", "type": "x-delayed-message", "durable": True, "auto_delete": False,
                            "internal": False, "arguments": {"x-delayed-type": "direct"}}]}
 GRANT = {"configure": ".*", "write": ".*", "read": ".*"}
@@ -87,6 +93,10 @@ def fields_of(value, path=""):
 def kept_of(status, text):
     if text.startswith("# "):
         found = {line.split()[2] for line in text.splitlines() if line.startswith("# TYPE ")}
+    elif "\nUsage: " in text or text.startswith("posthornd: "):
+        found = set(re.findall(r"(?<![\w-])--[a-z][a-z0-9-]*", text))
+        # A command that is gone prints the help of its parent, whose usage has one word less.
+        found.update(f"words:{len(usage.split())}" for usage in re.findall(r"^Usage: ([a-z -]+)", text, re.MULTILINE))
     else:
         found = set()
         while text.startswith(("{", "[")):  # Some commands print several values.
@@ -96,13 +106,13 @@ def kept_of(status, text):
     return " ".join([str(status), *sorted(each.replace(" ", "") for each in found)])
 
 
-def request(port, method, path, body=None):
+def request(port, method, path, body=None, login="guest:guest"):
     client = http.client.HTTPConnection("127.0.0.1", port, timeout=30)
     try:
         client.request(method, path, None if body is None else json.dumps(body),
-                       {"Authorization": "Basic " + base64.b64encode(b"guest:guest").decode(), "Content-Type": "application/json"})
+                       {"Authorization": "Basic " + base64.b64encode(login.encode()).decode(), "Content-Type": "application/json"})
         answer = client.getresponse()
-        return answer.status, answer.read().decode()
+        return answer.status, answer.read().decode(errors="replace")
     finally:
         client.close()
 
@@ -124,26 +134,31 @@ def free_ports():
         return one.getsockname()[1], other.getsockname()[1]
 
 
-def answers_of(prefix, folder):
+def answers_of(prefix, folder, further):
     amqp, port = free_ports()
     given = {"amqp": f"amqp://guest:guest@127.0.0.1:{amqp}", "folder": folder}
 
     def answer_to(step):
         if isinstance(step, tuple):
-            return f"{step[0]} {urllib.parse.unquote(step[1])}", kept_of(*request(port, *step))
+            user = "".join(f" as {login}" for login in step[3:])
+            return f"{step[0]} {urllib.parse.unquote(step[1])}{user}", kept_of(*request(port, *step))
         done = subprocess.run([f"{prefix}/bin/posthorn", "--url", f"http://127.0.0.1:{port}", "--json",
                                *(word.format(**given) for word in step.split())], capture_output=True, text=True, timeout=60, check=False)
         return step, kept_of(done.returncode, done.stdout)
 
     answers = {}
     with subprocess.Popen([f"{prefix}/bin/posthornd", "--data-dir", f"{folder}/data", "--amqp", f"127.0.0.1:{amqp}", "--http",
-                           f"127.0.0.1:{port}", "--log-level", "error"], stdout=subprocess.DEVNULL, stderr=subprocess.DEVNULL) as node:
+                           f"127.0.0.1:{port}", "--log-level", "error", *(["--node-name", "mq"] if further else [])],
+                          stdout=subprocess.DEVNULL, stderr=subprocess.DEVNULL) as node:
         try:
-            for step in WHILE_IT_RUNS:
+            for step in WHILE_IT_RUNS + further:
                 wait_healthy(port, node)  # Some steps end an actor.
                 answers.update([answer_to(step)])
         finally:
             node.terminate()
+    if further:
+        done = subprocess.run([f"{prefix}/bin/posthornd", "--help-all"], capture_output=True, text=True, timeout=60, check=False)
+        answers["posthornd --help-all"] = kept_of(done.returncode, done.stdout)
     answers["posthornd after SIGTERM"] = str(node.returncode)
     answers.update((f"afterwards: {name}", kept) for name, kept in map(answer_to, AFTERWARDS))
     return answers
@@ -158,6 +173,12 @@ def differences(released, present):
             yield f"{step}: lacks {', '.join(lost)}"
 
 
+def common_to(runs):
+    """The status of the first run, and the fields that all runs have."""
+    return {step: " ".join(word for at, word in enumerate(kept.split()) if not at or all(word in each[step].split() for each in runs))
+            for step, kept in runs[0].items()}
+
+
 def main(arguments):
     if arguments == ["--self-test"]:
         released = {"step": kept_of(200, '[{"name": "a", "count": 1}]')}
@@ -165,18 +186,25 @@ def main(arguments):
             (200, '[{"name": "b", "count": 2, "more": true}]'), (200, '[{"name": "a"}]'), (200, '[{"name": "a", "count": "1"}]'),
             (404, '[{"name": "a", "count": 1}]'))]
         return found != [0, 1, 1, 1]
-    if not arguments or arguments[1:] not in ([], ["--record"]):
+    if len(arguments) < 2 or arguments[2:] not in ([], ["--record"]):
         sys.exit(__doc__)
-    with tempfile.TemporaryDirectory(prefix="posthorn-released-") as folder:
-        present = answers_of(arguments[0], folder)
-    if arguments[1:]:
-        with open(ANSWERS, "w", encoding="utf-8") as out:
-            print(json.dumps(present, indent=1), file=out)
+    commit, prefix = arguments[:2]
+    file = os.path.join(HERE, f"answers_of_{commit}.json")
+
+    def play(commands):
+        further = [] if commit == "5f52802" else [*released_surface.requests(commit), *commands]
+        with tempfile.TemporaryDirectory(prefix="posthorn-released-") as folder:
+            return answers_of(prefix, folder, further)
+
+    if arguments[2:]:
+        answers = common_to([play(list(released_surface.help_commands(prefix))) for _ in range(RECORDINGS)])
+        with open(file, "w", encoding="utf-8") as out:
+            print(json.dumps(answers, indent=1), file=out)
         return 0
-    with open(ANSWERS, encoding="utf-8") as kept:
+    with open(file, encoding="utf-8") as kept:
         released = json.load(kept)
-    found = list(differences(released, present))
-    print(*found, f"{len(released) - len(found)} of {len(released)} answers hold all that they held at 5f52802", sep="\n")
+    found = list(differences(released, play([step for step in released if step.endswith("--help")])))
+    print(*found, f"{len(released) - len(found)} of {len(released)} answers hold all that they held at {commit}", sep="\n")
     return bool(found)
 
 

@@ -10,11 +10,13 @@ import tempfile
 
 import ports
 from one_test import suite
-from runner import TESTS
+from runner import TESTS, long_forms
 from runner.job import report
+from runner.options import changed_paths
 
 DASHBOARD = TESTS.parent / "dashboard"
 PR_SET_CHILD_SUBREAPER = 36
+LONG_FORM = "long form"  # dashboard/tests/browser/form.ts skips a test with this reason.
 
 
 def files() -> list[str]:
@@ -22,10 +24,12 @@ def files() -> list[str]:
 
 
 def _environment(options: argparse.Namespace) -> dict[str, str]:
+    is_short = options.short and not long_forms.has_dashboard_changed(changed_paths(options))
     shop = {"POSTHORN_SHOP": os.path.abspath(options.shop)} if options.shop else {}
     demo = {"POSTHORN_DEMO": os.path.abspath(os.path.join(options.examples, "demo", "demo_node"))} if options.examples else {}
     modules = {"SUITE_NODE_MODULES": os.path.abspath(options.node_modules)} if options.node_modules else {}
     return {**os.environ, **shop, **demo, **modules, "POSTHORN_PREFIX": os.path.abspath(options.prefix),
+            "POSTHORN_TEST_FORM": "short" if is_short else "long",
             "POSTHORN_LOADER": suite(options).loader(), "POSTHORN_TEST_PORT": str(ports.port_range(128).start)}
 
 
@@ -49,20 +53,23 @@ def run_file(options: argparse.Namespace, file: str) -> report:
     name = f"browser.{file}"
     if int(subprocess.check_output(["node", "--version"], text=True)[1:].split(".")[0]) < 20:
         print(f"skip  {name}  (needs Node.js 20 or newer)")
-        return report({name: "skip"})
+        return report({name: "skip"}, reasons={name: "needs Node.js 20 or newer"})
     if not (DASHBOARD / "node_modules" / "playwright-core").exists():
         print(f"FAIL  {name}  playwright-core is missing: run `npm ci` in {DASHBOARD}")
         return report({name: "FAIL"})
     with tempfile.NamedTemporaryFile("r", encoding="utf-8", prefix="posthorn-browser-") as results:
         done = _run_node(options, file, pathlib.Path(results.name))
         tests = [json.loads(line) for line in results]
-    outcomes = {}
+    outcomes, reasons = {}, {}
     for each in tests:
-        outcomes[f"{name} > {each['id']}"] = each["outcome"]
-        print(f"{each['outcome']}  {name} > {each['id']}  {each['seconds']:.2f} s")
+        test = f"{name} > {each['id']}"
+        outcomes[test] = each["outcome"]
+        if each["outcome"] == "skip":
+            outcomes[test], reasons[test] = ("deferred", long_forms.REASON) if each["detail"] == LONG_FORM else ("skip", each["detail"])
+        print(f"{outcomes[test]}  {test}  {each['seconds']:.2f} s")
     if done.returncode or not tests:
         if "FAIL" not in outcomes.values():
             outcomes[name] = "FAIL"
             print(f"FAIL  {name}  node ended with {done.returncode} after {len(tests)} tests")
         print(done.stdout)
-    return report(outcomes)
+    return report(outcomes, reasons=reasons)

@@ -5,10 +5,11 @@ from collections.abc import Callable
 
 @dataclasses.dataclass
 class report:
-    """What a job returns. An outcome is `pass`, `FAIL`, `skip` or `known` (a listed failure of a suite)."""
+    """What a job returns. An outcome is `pass`, `FAIL`, `skip`, `deferred` or `known` (a listed failure of a suite)."""
 
     outcomes: dict[str, str]
     unreaped_cpu: float = 0.0  # CPU seconds of processes that the job cannot wait for.
+    reasons: dict[str, str] = dataclasses.field(default_factory=dict)  # Why each test was skipped or deferred.
 
 
 @dataclasses.dataclass(frozen=True, eq=False)

@@ -13,7 +13,7 @@ from collections.abc import Sequence
 
 import pairs
 import trios
-from runner import budget, catalog, needs, options as command_line, pool, rotation, times
+from runner import budget, catalog, needs, options as command_line, pool, times
 
 DEBIAN_PYTHON = "/usr/bin/python3"
 
@@ -24,15 +24,17 @@ def _use_debian_python() -> None:
         os.execv(DEBIAN_PYTHON, [DEBIAN_PYTHON, *sys.argv])
 
 
-def _run(options: argparse.Namespace, names: Sequence[str]) -> list[pool.result]:
+def _run(options: argparse.Namespace, names: Sequence[str], deferred: dict[str, str]) -> list[pool.result]:
+    """Adds the jobs that do not fit into the budget to `deferred`."""
     results, table = [], times.read_table()
     signal.signal(signal.SIGTERM, signal.default_int_handler)
     with tempfile.TemporaryDirectory(prefix="posthorn-run-", ignore_cleanup_errors=True) as directory:
         jobs = [catalog.job_named(name, argparse.Namespace(**vars(options), directory=directory), table) for name in names]
         if options.budget is not None:
-            for deferred in budget.deferred(jobs, options.budget, len(os.sched_getaffinity(0)), options.seed):
-                jobs.remove(deferred)
-                print(f"deferred  {deferred.name}", flush=True)
+            for late in budget.deferred(jobs, options.budget, len(os.sched_getaffinity(0)), options.seed):
+                jobs.remove(late)
+                deferred[late.name] = "no time was left; run ./bootstrap.sh test system"
+                print(f"deferred  {late.name}", flush=True)
         if options.jobs > 1:
             jobs.sort(key=needs.rank)
         gc.freeze()  # Otherwise the collector of each forked job copies every page of this process.
@@ -45,30 +47,41 @@ def _run(options: argparse.Namespace, names: Sequence[str]) -> list[pool.result]
     return results
 
 
-def _summarize(options: argparse.Namespace, chosen: int, results: Sequence[pool.result], wall: float) -> int:
+def omissions(results: Sequence[pool.result], deferred: dict[str, str]) -> collections.Counter[tuple[str, str]]:
+    """Counts the tests that proved nothing, by `skipped` or `deferred` and their reason."""
+    found = collections.Counter(("deferred", reason) for reason in deferred.values())
+    for each in results:
+        for name, outcome in each.outcomes.items():
+            if outcome == "known":
+                found["skipped", "known to fail, for the reasons in tests/suites/exceptions"] += 1
+            elif outcome in ("skip", "deferred"):
+                reason = " ".join(each.reasons.get(name, "").split()) or "no reason given"
+                found["skipped" if outcome == "skip" else outcome, reason] += 1
+    return found
+
+
+def _summarize(options: argparse.Namespace, results: Sequence[pool.result], deferred: dict[str, str], wall: float) -> int:
     counts = collections.Counter(outcome for each in results for outcome in each.outcomes.values())
     print(f"{len(results)} jobs in {wall:.0f} s, with {sum(each.cpu for each in results):.0f} s of CPU time")
-    if len(results) < chosen:
-        print(f"{chosen - len(results)} jobs were deferred, because they do not fit into {options.budget:.0f} s")
     for name in (name for each in results for name, outcome in each.outcomes.items() if outcome == "FAIL"):
         print(f"failed: {name}")
     if failed := [each.name for each in results if each.outcome == "FAIL"]:
         print(f"to run them again: {command_line.rerun_command(options, failed)}")
-    print(f"{counts['skip']} skipped" + (f", {counts['known']} known to fail" if counts["known"] else ""))
+    for (kind, reason), count in sorted(omissions(results, deferred).items()):
+        print(f"{count} {kind}: {reason}")
     print(f"{counts['pass']} passed, {counts['FAIL']} failed")
     return 1 if counts["FAIL"] or not counts["pass"] else 0
 
 
-def main(kinds: Sequence[str] = catalog.KINDS, **defaults: object) -> int:
+def main(kinds: Sequence[str] = catalog.DEFAULT_KINDS, **defaults: object) -> int:
     _use_debian_python()
     options = command_line.parse(kinds, **defaults)
-    resting = rotation.resting(options.changed.read_text(encoding="utf-8").splitlines(), options.turn) if options.changed else {}
     try:
         if options.update_times:
             table = times.update_table(options.update_times, catalog.all_names())
             print(f"{times.TABLE} has {len(table)} jobs")
             return 0
-        names = catalog.choose(options, [prefix for each in resting.values() for prefix in each.tests])
+        names, deferred = catalog.choose(options)
     except catalog.unknown_name as error:
         print(error, file=sys.stderr)
         return 2
@@ -76,13 +89,11 @@ def main(kinds: Sequence[str] = catalog.KINDS, **defaults: object) -> int:
         print("\n".join(names))
         return 0
     print(f"seed {options.seed}, turn {options.turn}, {len(names)} jobs", flush=True)
-    if resting:
-        print(f"left out, because their inputs are unchanged and it is not their turn: {', '.join(resting)}", flush=True)
     if options.across or options.replicated:
         (pairs if options.across else trios).prove(os.path.join(os.path.abspath(options.prefix), "bin", "posthornd"))
     since = time.monotonic()
     try:
-        return _summarize(options, len(names), _run(options, names), time.monotonic() - since)
+        return _summarize(options, _run(options, names, deferred), deferred, time.monotonic() - since)
     except KeyboardInterrupt:
         print("interrupted", file=sys.stderr)
         return 130

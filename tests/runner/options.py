@@ -21,6 +21,7 @@ def _add_programs(add) -> None:
         help="a RabbitMQ 4 on loopback for the tests of links (default: $POSTHORN_RABBITMQ, or the run starts one)")
     add("--faulty-node", metavar="PATH", help="posthornd built with fault injection")
     add("--older-node", metavar="PATH", help="the posthornd of an earlier release, for rolling upgrades")
+    add("--sanitized", action="store_true", help="the nodes were built with AddressSanitizer: only the share in sanitized.py runs")
     add("--examples", metavar="DIR", help="where the examples were built")
     add("--stored-actors", metavar="PATH", help="the program built from tests/stores/actors.cpp")
     add("--shop", metavar="PATH", help="dashboard_shop, for the browser tests")
@@ -50,10 +51,11 @@ def _add_form(add) -> None:
     add("--replicated", action="store_true", help="the node is one of three, which replicate quorum queues and streams")
     add("--encrypted", action="store_true", help="give every node of the end-to-end tests a master key")
     add("--jitter", action="store_true", help="delay the threads of every node at random, which exposes races")
+    add("--short", action="store_true", help="as in CI: one real case of each kind. Permutations and large amounts are deferred")
     add("--rounds", type=int, default=0, metavar="N", help="rounds of the tests of crashes, power cuts and clusters")
     add("--disk-rounds", type=int, default=0, metavar="N", help="fill and empty small disks N times, on three file systems")
-    add("--fire-seconds", type=float, default=20, metavar="N", help="how long random actors are killed under load (20)")
-    add("--pressure-seconds", type=float, default=12, metavar="N", help="how long a hundred publishers flood the node (12)")
+    add("--fire-seconds", type=float, metavar="N", help="how long random actors are killed under load (20; 5 with --short)")
+    add("--pressure-seconds", type=float, metavar="N", help="how long a hundred publishers flood the node (12; 6 with --short)")
     add("--messages", type=int, metavar="N", help="messages of the memory test (5,000,000)")
     add("--failure", action="append", default=[], metavar="KIND", help="only these kinds of failure in cluster_rounds")
     add("--exceptions", default=str(TESTS / "suites" / "exceptions"), metavar="FILE", help="the tests of suites that are known to fail")
@@ -61,7 +63,7 @@ def _add_form(add) -> None:
 
 def _parser() -> argparse.ArgumentParser:
     parser = argparse.ArgumentParser(description="Runs tests against an installed Posthorn. See tests/runner/README.md.")
-    parser.add_argument("what", nargs="*", metavar="KIND|NAME", help="smoke, e2e, cluster, suites, browser (default: all), or names")
+    parser.add_argument("what", nargs="*", metavar="KIND|NAME", help="smoke, e2e, cluster, suites, browser (default: these), upgrades, or names")
     _add_programs(parser.add_argument_group("programs").add_argument)
     _add_selection(parser.add_argument_group("which tests run").add_argument)
     _add_form(parser.add_argument_group("how they run").add_argument)
@@ -98,6 +100,10 @@ def parse(kinds: Sequence[str], **defaults: object) -> argparse.Namespace:
     if options.changed and not options.changed.is_file():
         parser.error(f"there is no file {options.changed}")
     return options
+
+
+def changed_paths(options: argparse.Namespace) -> list[str]:
+    return options.changed.read_text(encoding="utf-8").splitlines() if options.changed else []
 
 
 def time_limit(options: argparse.Namespace) -> float:

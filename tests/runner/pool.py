@@ -30,6 +30,7 @@ class result:
     output: str
     wall: float
     cpu: float
+    reasons: dict[str, str]
 
     @property
     def outcome(self) -> str:
@@ -100,7 +101,7 @@ class _process:
             except ValueError:
                 told = report({name: "FAIL"})
                 output += f"FAIL  {name}  {wall:.2f} s: its process ended without a result ({os.waitstatus_to_exitcode(status)})\n"
-        return result(name, told.outcomes, output, wall, usage.ru_utime + usage.ru_stime + told.unreaped_cpu)
+        return result(name, told.outcomes, output, wall, usage.ru_utime + usage.ru_stime + told.unreaped_cpu, told.reasons)
 
 
 def _stop_all(running: list[_process]) -> None:

@@ -23,6 +23,9 @@ GROUPS = {
     "clients in other languages": group(3, ("client_languages.", "cluster_several_addresses."),
                                         r"^gateway/amqp|tls|client_languages|several_addresses|interop/programs/|^examples/failover/"
                                         r"|^tests/suites/node/package"),
+    "Celery and amqplib's examples": group(2, ("celery_workers", "amqplib_programs"), r"^gateway/amqp091/|^tests/suites/"),
+    "C++ guides": group(3, ("manual.the_first_workflow", "manual.the_quick_start_for_cpp"),
+                        r"^docs/(quickstart-cpp|workflows)\.md|^posthorn/|new_service|/manual\.py|^deploy/"),
     "btrfs": group(2, ("cluster_log.the_log_goes_on_in_its_files_on_a_full_btrfs",), r"^(cluster|persist)/.*log|cluster_log|/disk\.py"),
     "Prometheus": group(0, ("monitoring.each_panel", "monitoring.the_rules"), r"monitoring|metric"),
     "shells and manual pages": group(1, ("operating.zsh_", "operating.fish_", "operating.manual_pages"),

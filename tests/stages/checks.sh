@@ -29,6 +29,8 @@ stage_checks() {
   check 'old files are recognized after a move' python3 tests/checks/history.py --self-test
   check 'changes to code are told from other changes' python3 tests/checks/code_changes.py --self-test
   check 'CI chooses its stages by the rules' python3 tests/checks/plan.py --self-test
+  check 'changed files choose the sources to compile alone' python3 tests/checks/separate.py --self-test
+  check 'the check of optimized copies can fail' python3 tests/checks/hot_symbols.py --self-test
   check 'no failure of a stage is lost' tests/stages/self_test.sh
   check 'pages and comments name files that exist' python3 tests/checks/paths.py
   check 'the check of named files can fail' python3 tests/checks/paths.py --self-test
@@ -50,9 +52,26 @@ stage_tidy() {
   build "$build_dir" "${generated[@]}"
   python3 tests/checks/tidy.py "$build_dir" || status=$?
   if ((status == 77)); then
-    skip
+    skip 'this needs clang-tidy 14, a build by clang++ and the git history'
   else
     check 'clang-tidy finds nothing in new and changed C++' test "$status" = 0
     check 'clang-tidy can fail' python3 tests/checks/tidy.py --self-test
   fi
+}
+
+# Sets up build-dev with the command in docs/building.md. With --changed, it compiles only the changed sources, and links nothing.
+stage_separate() {
+  local command all listed
+  local -a objects
+  command=$(grep -m 1 'meson setup build-dev' docs/building.md)
+  [[ -f build-dev/build.ninja ]] || quietly bash -c "$command"
+  build build-dev build.ninja
+  all=$(python3 tests/checks/separate.py targets build-dev)
+  listed=$all
+  if only_changed; then listed=$(python3 tests/checks/separate.py targets build-dev --changed); fi
+  mapfile -t objects < <(grep . <<<"$listed")
+  omit skipped $(($(wc -l <<<"$all") - ${#objects[@]})) 'sources that have not changed'
+  only_changed || objects+=(all)
+  ((${#objects[@]} > 0)) || objects=(build.ninja)
+  check 'each source compiles on its own' build build-dev -k 0 "${objects[@]}"
 }

@@ -13,7 +13,7 @@ in_dashboard() { (cd dashboard && "$@"); }
 is_beyond_a_budget() { ! dashboard/bundle.py --folder "$1" --within 1 1 2>/dev/null; }
 
 stage_dashboard() {
-  local status=0 passed failed
+  local status=0 passed failed reason
   dashboard_tools
   dashboard_scratch=$(mktemp -d "${TMPDIR:-/tmp}/posthorn-dashboard.XXXXXX")
   trap 'rm -rf "$dashboard_scratch"' EXIT
@@ -25,5 +25,6 @@ stage_dashboard() {
   passed=$(sed -n 's/^# pass //p' "$dashboard_scratch/log")
   failed=$(sed -n 's/^# fail //p' "$dashboard_scratch/log")
   count "${passed:-0}" "${failed:-0}"
+  while read -r reason; do omit skipped 1 "$reason"; done < <(sed -n 's/^ *ok .* # SKIP *//p' "$dashboard_scratch/log")
   return "$status"
 }

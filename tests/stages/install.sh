@@ -15,8 +15,11 @@ install_tree() {
 }
 
 stage_released() {
+  local release
   install_tree
-  check 'commands and routes answer as at the release 5f52802' tests/install/released_script.py "$installed"
+  for release in 5f52802 45b50b7f; do
+    check "commands and routes answer as at the release $release" tests/install/released_script.py "$release" "$installed"
+  done
   check 'the check of these answers can fail' tests/install/released_script.py --self-test
 }
 
@@ -26,11 +29,15 @@ stage_install() {
   check 'projects with their own schemas build with CMake and Meson, and run' tests/install/outside.sh "$installed"
 }
 
-# Each of the two ways compiles the whole library, so they take turns.
+# Each of the two ways compiles the whole library, so with --changed they take turns.
 stage_source() {
   local turn ways=(meson cmake)
   turn=$(plan turn source)
-  check 'a project that includes this tree builds and runs' tests/install/from_source.sh "${ways[turn % 2]}"
+  if only_changed; then
+    omit deferred 1 "the project with ${ways[(turn + 1) % 2]}; ./bootstrap.sh test source builds both"
+    ways=("${ways[turn % 2]}")
+  fi
+  check 'a project that includes this tree builds and runs' tests/install/from_source.sh "${ways[@]}"
 }
 
 # Builds the packages twice, the first time with a lower version, and tries them on a system without compilers.

@@ -18,7 +18,7 @@ run_with() {
     eval "$0"
     choose_stages "$@"
     run_stages' "$@") || status=$?
-  echo "$(awk '{ printf "%s ", $NF == "s" ? $1 : $0 }' <<<"$output")exit $status"
+  echo "$(awk '{ printf "%s ", $NF == "s" ? $1 : $0 }' <<<"$output" | sed 's/0 skipped, 0 deferred //; s/  */ /g')exit $status"
 }
 
 wrong=0
@@ -36,7 +36,10 @@ expect 'recorded:system build dashboard system 2 passed, 0 failed exit 0' : --ch
 expect 'build system 1 passed, 0 failed exit 0' : e2e cluster
 expect 'recorded:asan asan 1 passed, 0 failed exit 0' : asan
 expect 'asan 1 passed, 0 failed exit 0' 'plan() { [[ $1 == clean ]] || echo recorded; }' asan
-expect 'asan 1 passed, 0 failed exit 0' 'stage_asan() { count 1 0; skip; }' asan
+expect 'skipped: no tool asan skipped 1 asan: no tool 1 skipped, 0 deferred 1 passed, 0 failed exit 0' \
+  'stage_asan() { count 1 0; skip no\ tool; }' asan
+expect 'recorded:asan asan deferred 5 asan: long forms 0 skipped, 5 deferred 1 passed, 0 failed exit 0' \
+  'stage_asan() { count 1 0; omit deferred 2 long\ forms; omit skipped 0 none; omit deferred 3 long\ forms; }' asan
 expect 'recorded:tsan asan tsan 3 passed, 1 failed exit 1' 'stage_asan() { count 2 1; }' tsan asan
 expect 'asan 1 passed, 1 failed exit 1' 'stage_asan() { count 1 0; false; count 1 0; }' asan
 expect 'asan 0 passed, 1 failed exit 1' 'stage_asan() { count 0 0; }' asan

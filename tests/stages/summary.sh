@@ -1,20 +1,43 @@
 # shellcheck shell=bash
-# The summary of a test run: a file with a line `STAGE PASSED FAILED SECONDS` for each stage. Read by tests/stages.sh and .ci/run.
+# The summary of a test run. Read by tests/stages.sh and .ci/run.
+#
+# It is a file with a line `STAGE PASSED FAILED SECONDS` for each stage, and a line `- STAGE skipped|deferred COUNT REASON` for tests
+# that did not run. A skipped test cannot run here, or need not. A deferred test is left to a longer run.
 
 # add_to_summary FILE STAGE PASSED FAILED SECONDS
 add_to_summary() { echo "${*:2}" >>"$1"; }
 
-failures_in() { awk '{ failed += $3 } END { print failed + 0 }' "$1"; }
+# add_omission FILE STAGE skipped|deferred COUNT REASON
+add_omission() { (($4 == 0)) || echo "- $2 $3 $4 ${5:-no reason given}" >>"$1"; }
+
+failures_in() { awk '$1 != "-" { failed += $3 } END { print failed + 0 }' "$1"; }
 
 # print_summary FILE: ends with the line `N passed, N failed`, and fails if a test failed or none passed.
 print_summary() {
   awk '
+    $1 == "-" {
+      reason = $0
+      sub(/^- [^ ]+ [^ ]+ [^ ]+ /, "", reason)
+      key = $3 SUBSEP $2 ": " reason
+      if (!(key in omitted)) keys[++reasons] = key
+      omitted[key] += $4; in_stage[$2, $3] += $4; all[$3] += $4
+      next
+    }
     !($1 in seconds) { names[++stages] = $1 }
-    { passed[$1] += $2; failed[$1] += $3; seconds[$1] += $4; all_passed += $2; all_failed += $3 }
+    { passed[$1] += $2; failed[$1] += $3; seconds[$1] += $4; all["passed"] += $2; all["failed"] += $3 }
+    function print_reasons(kind,    i, parts) {
+      for (i = 1; i <= reasons; i++) {
+        split(keys[i], parts, SUBSEP)
+        if (parts[1] == kind) printf "%-8s %5d  %s\n", kind, omitted[keys[i]], parts[2]
+      }
+    }
     END {
       for (i = 1; i <= stages; i++)
-        printf "%-10s %6d passed %4d failed %6d s\n", names[i], passed[names[i]], failed[names[i]], seconds[names[i]]
-      printf "%d passed, %d failed\n", all_passed, all_failed
-      exit (all_failed > 0 || all_passed == 0)
+        printf "%-11s %6d passed %4d failed %4d skipped %4d deferred %6d s\n", names[i], passed[names[i]], failed[names[i]],
+          in_stage[names[i], "skipped"], in_stage[names[i], "deferred"], seconds[names[i]]
+      print_reasons("skipped")
+      print_reasons("deferred")
+      printf "%d skipped, %d deferred\n%d passed, %d failed\n", all["skipped"], all["deferred"], all["passed"], all["failed"]
+      exit (all["failed"] > 0 || all["passed"] == 0)
     }' "$1"
 }

@@ -21,16 +21,20 @@ scheduler() {
   "$python" tests/run.py "$@"
 }
 
-# schedule ARGUMENT...: runs the scheduler against the tree of install_tree, and counts what its last line says.
+# schedule ARGUMENT...: runs the scheduler against the tree of install_tree, and counts what its last lines say. The arguments
+# override the programs of the normal build.
 schedule() {
-  local tests=$build_dir/tests log=${install_root:?}/scheduler.log status=0 passed failed
-  scheduler "$@" --prefix "${installed:?}" --times "${POSTHORN_TEST_TIMES:-$build_dir/test-times.tsv}" \
+  local tests=$build_dir/tests log=${install_root:?}/scheduler.log status=0 passed failed kind number reason
+  scheduler --prefix "${installed:?}" --times "${POSTHORN_TEST_TIMES:-$build_dir/test-times.tsv}" \
     --examples "$build_dir/examples" --faulty-node "$build_dir/node/faulty_node" --loader "$tests/e2e/loader" \
     --stored-actors "$tests/stores/stored_actors" --clockshift "$tests/clockshift/clockshift.so" \
-    --powercut "$tests/powercut/powercut.so" --powercut-selftest "$tests/powercut/powercut_selftest" 2>&1 | tee "$log" || status=$?
+    --powercut "$tests/powercut/powercut.so" --powercut-selftest "$tests/powercut/powercut_selftest" "$@" 2>&1 | tee "$log" || status=$?
   read -r passed failed < <(sed -n 's/^\([0-9]*\) passed, \([0-9]*\) failed.*/\1 \2/p' "$log" | tail -n 1) || return 1
   count "$passed" "$failed"
-  if grep -q '^deferred ' "$log"; then skip 'the deferred jobs; run ./bootstrap.sh test system'; fi
+  while read -r number kind reason; do
+    omit "${kind%:}" "$number" "$reason"
+    if [[ $reason == 'no time was left'* ]]; then incomplete; fi
+  done < <(grep -aE '^[0-9]+ (skipped|deferred): ' "$log")
   return "$status"
 }
 
@@ -68,8 +72,18 @@ stage_system() {
   if only_changed; then
     plan changed system >"$install_root/changed"
     turn=$(plan turn system)
-    options+=(--changed "$install_root/changed" --turn "$turn")
+    options+=(--short --changed "$install_root/changed" --turn "$turn")
   fi
   if [[ -n ${TEST_DEADLINE:-} ]]; then options+=("--budget=$((TEST_DEADLINE - EPOCHSECONDS))"); fi
   if ((${#kinds[@]} > 0)); then schedule "${kinds[@]}" "${options[@]}"; fi
+}
+
+# The command line stays that of the normal build. The times of these slow nodes must not reach the table.
+stage_asan_system() {
+  local dir=$build_dir-asan
+  configure_sanitizer "$dir" address
+  build "$dir" node/posthornd node/faulty_node tests/ledger_node/ledger_node tests/theatre_node/theatre_node
+  install_tree
+  cp --remove-destination "$dir/node/posthornd" "$installed/bin/"
+  schedule e2e cluster --sanitized --short --faulty-node "$dir/node/faulty_node" --times /dev/null
 }

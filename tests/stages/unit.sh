@@ -2,12 +2,13 @@
 # The normal build, and the stages that run unit tests, with and without sanitizers. Read by tests/stages.sh.
 
 : "${build_dir:?}"  # from bootstrap.sh
-# Without optimization they compile in half the time. The model tests of mailbox/ are optimized anyway.
-readonly sanitizer_options=(-Doptimization=0 -Dwerror=false -Db_lundef=false)
+
+# configure_sanitizer DIR SANITIZER: without optimization it compiles in half the time. mailbox/ is optimized anyway, for its models.
+configure_sanitizer() { configure "$1" "-Dsanitize=$2" -Doptimization=0 -Dquick=true -Dwerror=false -Db_lundef=false; }
 
 # The build that `run` uses, with the tests that `run` leaves out.
 stage_build() {
-  configure "$build_dir" -Dtests=true
+  configure "$build_dir" -Dtests=true -Dquick=true
   if ! python3 -c 'import json, sys
 sys.exit(not any(o["name"] == "tests" and o["value"] for o in json.load(open(sys.argv[1]))))' \
     "$build_dir/meson-info/intro-buildoptions.json"; then
@@ -18,7 +19,7 @@ sys.exit(not any(o["name"] == "tests" and o["value"] for o in json.load(open(sys
 
 # catch2 DIR SUITE [TEST...]: runs unit tests that are built, and counts their test cases.
 catch2() {
-  local dir=$1 suite=$2 status=0 passed failed
+  local dir=$1 suite=$2 status=0 passed failed reason
   shift 2
   local -a wrapper=()
   # ThreadSanitizer does not start where the kernel randomizes too many bits of an address.
@@ -27,13 +28,24 @@ catch2() {
   fi
   rm -f "$dir"/meson-logs/*.catch2.xml
   "${wrapper[@]}" meson test -C "$dir" --no-rebuild --print-errorlogs --timeout-multiplier 3 --suite "posthorn:$suite" "$@" || status=$?
-  read -r passed failed < <(python3 tests/catch2_counts.py "$dir"/meson-logs/*.catch2.xml)
-  count "$passed" "$failed"
+  {
+    read -r passed failed
+    count "$passed" "$failed"
+    while read -r reason; do omit skipped 1 "$reason"; done
+  } < <(python3 tests/catch2_counts.py "$dir"/meson-logs/*.catch2.xml)
   return "$status"
 }
 
 stage_unit() {
-  catch2 "$build_dir" unit
+  local status=0
+  python3 tests/checks/hot_symbols.py "$build_dir" || status=$?
+  if ((status == 77)); then
+    omit skipped 1 'only a quick build mixes optimized and unoptimized code'
+  else
+    check 'the node uses the optimized copy of each shared function' test "$status" = 0
+  fi
+  # Half of the programs mostly wait, so twice as many as there are CPU cores run at a time.
+  MESON_TESTTHREADS=$((2 * $(nproc))) catch2 "$build_dir" unit
   grep -a '^simulator:\|^whole nodes:' "$build_dir/meson-logs/testlog.txt" || true
 }
 
@@ -47,7 +59,7 @@ sanitize() {
   local stage=$1 sanitizer=$2 suite=$3 dir=$build_dir-$1 changed='' listed name target
   shift 3
   local -a programs tests=() targets=()
-  configure "$dir" "-Dsanitize=$sanitizer" "${sanitizer_options[@]}"
+  configure_sanitizer "$dir" "$sanitizer"
   if only_changed; then changed=$(plan programs "$stage"); fi
   read -ra programs <<<"${changed//$'\n'/ }"
   if ((${#programs[@]} > 0)); then
@@ -57,6 +69,8 @@ sanitize() {
       tests+=("$name")
       targets+=("$target")
     done <<<"$listed"
+    listed=$(python3 tests/stages/unit_programs.py "$dir" "$suite")
+    omit skipped $(($(wc -l <<<"$listed") - ${#tests[@]})) 'test programs whose layers have not changed'
     if is_among actors "${programs[@]}"; then targets+=("$@"); fi
   else
     targets=("${suite}_tests" "$@")

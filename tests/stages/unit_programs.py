@@ -1,7 +1,7 @@
 #!/usr/bin/env python3
 """Prints `TEST TARGET` for each of Meson's tests in a suite that runs one of the programs, such as `mailbox` for mailbox_test.
 
-usage: unit_programs.py BUILD_DIR SUITE PROGRAM...
+usage: unit_programs.py BUILD_DIR SUITE [PROGRAM...]     without programs, all tests of the suite
 """
 import json
 import os
@@ -12,8 +12,9 @@ import sys
 def main() -> int:
     build_dir, suite, *programs = sys.argv[1:]
     tests = json.loads(pathlib.Path(build_dir, "meson-info", "intro-tests.json").read_text(encoding="utf-8"))
-    for program in programs:
-        found = [test for test in tests if f"posthorn:{suite}" in test["suite"] and os.path.basename(test["cmd"][0]) == f"{program}_test"]
+    tests = [test for test in tests if f"posthorn:{suite}" in test["suite"]]
+    for program in programs or [""]:
+        found = [test for test in tests if not program or os.path.basename(test["cmd"][0]) == f"{program}_test"]
         if not found:
             print(f"the suite {suite} has no {program}_test: tests/checks/plan.py and tests/meson.build disagree", file=sys.stderr)
             return 1

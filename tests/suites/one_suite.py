@@ -37,7 +37,7 @@ class tally:
 
     def __init__(self, options, exceptions, mode):
         self.options, self.exceptions, self.mode = options, exceptions, mode
-        self.outcomes, self.seen = {}, set()
+        self.outcomes, self.reasons, self.seen = {}, {}, set()
         self.lock = threading.Lock()
 
     def wanted(self, name):
@@ -56,6 +56,8 @@ class tally:
             elif reason and outcome == "pass":
                 outcome, detail = "FAIL", "it passes: take it out of the file of exceptions"
             self.outcomes[self.mode + name] = outcome
+            if outcome == "skip":
+                self.reasons[self.mode + name] = detail or f"the suite {name.partition('.')[0]} skips it"
             brief = f"  ({detail})" if outcome in ("skip", "known") else ""
             print(f"{outcome}  {self.mode}{name}  {seconds:.2f} s{brief}", flush=True)
             if outcome == "FAIL":
@@ -148,7 +150,7 @@ class bench:
 
 
 def run(options, job):
-    """Maps each test of the suite to its outcome. `job` is the suite's name, perhaps after `across:` or `replicated:`."""
+    """Returns the outcome of each test, and the reasons of skips. `job` is the suite's name, perhaps after `across:` or `replicated:`."""
     suite = job.rpartition(":")[2]
     known = {} if options.peer else read_exceptions(options.exceptions)
     for name in known:
@@ -164,4 +166,4 @@ def run(options, job):
         if name.startswith(suite + ".") and not (options.filter or options.skip):
             del known[name]
             running.report(name, "FAIL", 0, "it is in the file of exceptions, and there is no such test")
-    return running.outcomes
+    return running.outcomes, running.reasons

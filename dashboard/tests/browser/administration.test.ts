@@ -3,6 +3,7 @@
 import assert from 'node:assert/strict';
 import { readFile } from 'node:fs/promises';
 import { after, afterEach, before, test } from 'node:test';
+import { longTest } from './form';
 import { closeBrowser, closePages, look, TestNode, until, visit } from './node';
 
 let node: TestNode;
@@ -50,7 +51,7 @@ test('[13] the preview of a policy names exactly the queues that change when it 
   await check('Delete it', ['mail', 'orders.eu']);
 });
 
-test('Access says whether a user may write to a name, by which pattern, and sets its limits', async () => {
+longTest('Access says whether a user may write to a name, by which pattern, and sets its limits', async () => {
   await node.ask('PUT', 'users/anna', { password: 'anna', tags: [] });
   await node.ask('PUT', 'permissions/%2F/anna', { configure: '', write: '^orders', read: '.*' });
   const { page } = await look(node, '/access?user=anna');
@@ -64,7 +65,7 @@ test('Access says whether a user may write to a name, by which pattern, and sets
   await page.getByRole('row', { name: /anna.*3 connections/ }).waitFor();
 });
 
-test('a drill is a problem with its remedy, and its events are shown and saved', async () => {
+longTest('a drill is a problem with its remedy, and its events are shown and saved', async () => {
   const { page } = await look(node, '/events');
   await page.getByRole('button', { name: 'Drill…' }).click();
   await page.getByRole('button', { name: 'Start the drill' }).click();
@@ -89,7 +90,7 @@ test('a drill is a problem with its remedy, and its events are shown and saved',
   await page.getByText('No events in this period').waitFor();
 });
 
-test('an order in the palette asks as its button does', async () => {
+longTest('an order in the palette asks as its button does', async () => {
   const { page } = await look(node, '/');
   for (const [order, question] of [
     ['empty mail', /Empty mail/],
@@ -107,7 +108,7 @@ test('an order in the palette asks as its button does', async () => {
   assert.equal((await node.ask<{ restarts: number }>('GET', 'actors/show?path=/journal')).restarts, 0);
 });
 
-test('an import says before what the file holds', async () => {
+longTest('an import says before what the file holds', async () => {
   const { page } = await look(node, '/policies?do=import');
   const buffer = Buffer.from(JSON.stringify({ queues: [{ name: 'imported', vhost: '/', durable: true }] }));
   await page.getByLabel('File').setInputFiles({ name: 'some.json', mimeType: 'application/json', buffer });

@@ -4,6 +4,7 @@ import assert from 'node:assert/strict';
 import { after, afterEach, before, describe, test } from 'node:test';
 import type { Page } from 'playwright-core';
 import { checkFitness, markup } from './fitness';
+import { longTest } from './form';
 import { hold } from './holder';
 import { closeBrowser, closePages, demoProgram, TestNode, until, visit } from './node';
 import { card, panel, see } from './picture';
@@ -102,7 +103,7 @@ describe('supervision of a cluster', withDemo, () => {
     await assert.rejects(node(1).ask('POST', 'actors/kill?path=/journal&node=mq9'), /404.*there is no node 'mq9'/);
   });
 
-  test('kill and restart reach the node of the actor, and the replay has its failure', async () => {
+  longTest('kill and restart reach the node of the actor, and the replay has its failure', async () => {
     const page = await see(node(1), actorPage('mq3:/actors/reminders'));
     await panel(page).getByRole('button', { name: 'Kill' }).click();
     await page.getByText('reminders was killed and has restarted').waitFor();
@@ -133,7 +134,7 @@ describe('supervision of a cluster', withDemo, () => {
     await panel(page).locator('.path').getByText(`on ${where}`).waitFor();
   });
 
-  test('a consumer on another node is in the tree, with the name of its connection as text', async t => {
+  longTest('a consumer on another node is in the tree, with the name of its connection as text', async t => {
     await node(2).declare('mail');
     await node(2).publish('mail', ['a', 'b', 'c']);
     const holder = await hold(node(2).amqpPort, markup, 'mail', 2);
@@ -150,7 +151,7 @@ describe('supervision of a cluster', withDemo, () => {
     await panel(page).getByText('It no longer exists').waitFor();
   });
 
-  test('a killed node keeps its last picture, greyed, until it is back', async () => {
+  longTest('a killed node keeps its last picture, greyed, until it is back', async () => {
     await node(3).declare('last-words', { 'x-queue-type': 'classic' });
     await node(3).publish('last-words', ['a']);
     const page = await see(node(1), '/supervision?at=/vhosts/%252F/queues');

@@ -3,6 +3,7 @@
 import assert from 'node:assert/strict';
 import { after, afterEach, test } from 'node:test';
 import { checkFitness, markup } from './fitness';
+import { longTest } from './form';
 import { closeBrowser, closePages, look, TestNode, until, visit } from './node';
 
 afterEach(closePages);
@@ -48,7 +49,7 @@ test('a node of three goes down, is named with its queues, and is forgotten', as
   await closePages();
 });
 
-test('a replicated queue shows its leader and replicas, and the page Cluster its group', async t => {
+longTest('a replicated queue shows its leader and replicas, and the page Cluster its group', async t => {
   const nodes = await TestNode.startCluster(3);
   t.after(() => Promise.all(nodes.map(one => one.end())));
   const [mq1, mq2, mq3] = nodes as [TestNode, TestNode, TestNode];
@@ -76,7 +77,7 @@ test('a replicated queue shows its leader and replicas, and the page Cluster its
   await closePages();
 });
 
-test('an administrator moves a lead, drains and resumes a node, and rebalances; a monitor only looks', async t => {
+longTest('an administrator moves a lead, drains and resumes a node, and rebalances; a monitor only looks', async t => {
   const nodes = await TestNode.startCluster(3, index => ['--cluster-zone', index === 2 ? 'west' : 'east']);
   t.after(() => Promise.all(nodes.map(one => one.end())));
   const [mq1, , mq3] = nodes as [TestNode, TestNode, TestNode];
@@ -134,7 +135,7 @@ test('an administrator moves a lead, drains and resumes a node, and rebalances; 
   await closePages();
 });
 
-test('a standby shows its lag apart from the members, and counts for no majority', async t => {
+longTest('a standby shows its lag apart from the members, and counts for no majority', async t => {
   const [mq1] = (await TestNode.startCluster(1)) as [TestNode];
   t.after(() => mq1.end());
   const far = await mq1.startStandby('far1');

@@ -8,6 +8,7 @@ import { after, afterEach, before, describe, test } from 'node:test';
 import { promisify } from 'node:util';
 import type { TraceAnswer } from '../../live/trace';
 import { checkFitness, markup } from './fitness';
+import { longTest } from './form';
 import { closeBrowser, closePages, look, until } from './node';
 import { Shop, shopProgram } from './shop';
 
@@ -171,7 +172,7 @@ describe('durable actors', { skip: !shopProgram && 'POSTHORN_SHOP does not say w
     );
   });
 
-  test('the panel of Supervision starts a trace, and an actor that fails shows why on both pages', async () => {
+  longTest('the panel of Supervision starts a trace, and an actor that fails shows why on both pages', async () => {
     const { page } = await look(shop, '/supervision?actor=/actors/order/2');
     await page.getByRole('button', { name: 'Trace' }).click();
     await page.getByText('0 messages to order/2').waitFor();
@@ -187,17 +188,20 @@ describe('durable actors', { skip: !shopProgram && 'POSTHORN_SHOP does not say w
     await page.getByRole('region', { name: 'Mailbox' }).getByText('{"amount":-5}').waitFor();
   });
 
-  test('who only watches sees the figures of actors, but neither their insides nor an order nor the trace', async () => {
-    const { page } = await look(shop, '/actors?actor=order/1', { user: 'watcher', password: 'watch' });
-    await page.getByRole('row', { name: 'order/1' }).waitFor();
-    await page.getByText('you need the permission to read').waitFor();
-    assert.equal(await page.getByRole('button', { name: /Send|Ask|New message|Trace|Restart|Kill/ }).count(), 0);
-    assert.equal(await page.getByRole('link', { name: 'Trace' }).count(), 0);
-    await page.goto(`${shop.address}/trace`);
-    await page.getByText('Trace needs the tag administrator').waitFor();
-  });
+  longTest(
+    'who only watches sees the figures of actors, but neither their insides nor an order nor the trace',
+    async () => {
+      const { page } = await look(shop, '/actors?actor=order/1', { user: 'watcher', password: 'watch' });
+      await page.getByRole('row', { name: 'order/1' }).waitFor();
+      await page.getByText('you need the permission to read').waitFor();
+      assert.equal(await page.getByRole('button', { name: /Send|Ask|New message|Trace|Restart|Kill/ }).count(), 0);
+      assert.equal(await page.getByRole('link', { name: 'Trace' }).count(), 0);
+      await page.goto(`${shop.address}/trace`);
+      await page.getByText('Trace needs the tag administrator').waitFor();
+    },
+  );
 
-  test('after a restart of the node, looking at an actor shows its state and does not wake it', async () => {
+  longTest('after a restart of the node, looking at an actor shows its state and does not wake it', async () => {
     await shop.ask('POST', 'actors/ask', { name: 'cart/dora', type: 'Put', body: { pieces: 42 } });
     await shop.stop();
     await shop.run();
@@ -208,7 +212,7 @@ describe('durable actors', { skip: !shopProgram && 'POSTHORN_SHOP does not say w
     assert.equal((await shop.ask<{ awake: boolean }>('GET', 'actors/inside?name=cart/dora')).awake, false);
   });
 
-  test('one actor, or all with a prefix, are forgotten after their name is typed', async () => {
+  longTest('one actor, or all with a prefix, are forgotten after their name is typed', async () => {
     for (const id of ['old1', 'old2', 'old3']) await posthorn('actors', 'send', `order/${id}`, 'Charge');
     const { page } = await look(shop, '/actors?name=order%2Fold&actor=order%2Fold1');
     const sheet = page.getByRole('dialog');

@@ -4,6 +4,7 @@ import assert from 'node:assert/strict';
 import { readFile } from 'node:fs/promises';
 import { after, afterEach, before, test } from 'node:test';
 import type { Page } from 'playwright-core';
+import { longTest } from './form';
 import { closeBrowser, closePages, loaded, look, pagesInMenu, TestNode, visit } from './node';
 
 const queue = 'a-queue-with-a-name-that-is-much-longer-than-the-screen-of-a-phone-is-wide';
@@ -52,7 +53,7 @@ async function tabTo(page: Page, selector: string, key = 'Tab'): Promise<void> {
 }
 
 for (const theme of ['dark', 'light'] as const) {
-  test(`[20] axe finds nothing, ${theme}`, async () => {
+  (theme === 'dark' ? test : longTest)(`[20] axe finds nothing, ${theme}`, async () => {
     const { page } = await look(node, '/', { theme });
     await page.evaluate(`${await readFile(process.env.AXE ?? 'node_modules/axe-core/axe.min.js', 'utf8')}; undefined`);
     const found: string[] = [];
@@ -70,7 +71,7 @@ for (const theme of ['dark', 'light'] as const) {
   });
 }
 
-test('[20] every page is reached and gone through by keys alone, and the focus is always seen', async () => {
+longTest('[20] every page is reached and gone through by keys alone, and the focus is always seen', async () => {
   const { page } = await look(node, '/');
   for (const path of await pagesInMenu(page)) {
     await tabTo(page, `.menu a[href="${path}"]`);
@@ -106,7 +107,7 @@ test('[20] a queue is found, opened and left by keys, and the focus comes back w
   await page.getByText('was restarted and is running').waitFor();
 });
 
-test('[21] at 390 px no page scrolls sideways, and an actor is restarted by touch', async () => {
+longTest('[21] at 390 px no page scrolls sideways, and an actor is restarted by touch', async () => {
   const { page } = await look(node, '/', { width: 390 });
   await onEveryPage(page, async path => {
     const width = await page.evaluate(() =>

@@ -4,6 +4,7 @@ import assert from 'node:assert/strict';
 import { after, afterEach, before, test } from 'node:test';
 import type { Page } from 'playwright-core';
 import { checkFitness, markup } from './fitness';
+import { longTest } from './form';
 import { hold } from './holder';
 import { closeBrowser, closePages, demoProgram, look, startDemoTraffic, TestNode, until } from './node';
 
@@ -66,7 +67,7 @@ test('the map shows a backlog on another node beside its group, and a click open
   await page.waitForURL(/\/queues\/%2F\/tenant\.2\.jobs/);
 });
 
-test('the list has the measured rates of clients, exchanges, actors and activities', async t => {
+longTest('the list has the measured rates of clients, exchanges, actors and activities', async t => {
   const holder = await hold(on(2).amqpPort, `${markup} reader`, markup, 60_000);
   t.after(() => holder.end());
   const { page } = await look(on(0), '/flow');
@@ -101,7 +102,7 @@ test('the route is for one node on request, and rejects what it does not know', 
   await assert.rejects(on(0).ask('GET', 'flow?step=group'), /400/);
 });
 
-test('a node that is killed is named, and the map goes on without it', async () => {
+longTest('a node that is killed is named, and the map goes on without it', async () => {
   const { page } = await look(on(0), '/flow', { width: 390 });
   await entryOf(page, 'tenant.2.jobs').waitFor();
   await on(2).stop('SIGKILL');

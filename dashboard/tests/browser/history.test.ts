@@ -4,6 +4,7 @@ import assert from 'node:assert/strict';
 import { after, afterEach, before, test } from 'node:test';
 import type { Page } from 'playwright-core';
 import { checkFitness, markup } from './fitness';
+import { longTest } from './form';
 import { closeBrowser, closePages, demoProgram, guest, look, TestNode, until, visit } from './node';
 
 type Metric = 'in' | 'out' | 'depth' | 'p99_us' | 'cpu_percent';
@@ -90,7 +91,7 @@ test('wrong requests get a reason, and a user sees only the history of its own v
   assert.equal(await status('of=node&name=mq1'), 401);
 });
 
-test('the Cluster page shows the load of each node, and what each group contains', async () => {
+longTest('the Cluster page shows the load of each node, and what each group contains', async () => {
   const inGroup = () => mq1.ask<{ total: number }>('GET', `cluster/groups/${group}/queues`);
   for (let number = 0; (await inGroup()).total < 4; number++)
     await mq1.declare(`orders.${number}`, { 'x-queue-type': 'quorum' });
@@ -118,7 +119,7 @@ test('the Cluster page shows the load of each node, and what each group contains
   await page.getByRole('heading', { name: markup }).waitFor();
 });
 
-test('a queue has a sparkline and charts for three ranges, which say when a node is missing', async () => {
+longTest('a queue has a sparkline and charts for three ranges, which say when a node is missing', async () => {
   const { page } = await look(mq1, '/queues');
   await page
     .getByRole('row', { name: markup })

@@ -4,6 +4,7 @@ import assert from 'node:assert/strict';
 import { after, afterEach, before, test } from 'node:test';
 import type { Page } from 'playwright-core';
 import { checkFitness, markup } from './fitness';
+import { longTest } from './form';
 import { closeBrowser, closePages, look, TestNode, until, visit } from './node';
 
 const password = 'hunter2@/:';
@@ -64,28 +65,31 @@ test('a shovel from the form moves messages, shows in the map, and can be restar
   await until(async () => (await here.ask<unknown[]>('GET', 'shovels')).length === 0);
 });
 
-test('an upstream with a wrong password shows its error, but not the password; a bad policy leaves nothing', async () => {
-  const { page } = await look(here, '/links?do=upstream', { theme: 'light', provokes: /status of 400/ });
-  await fill(page, 'Name', 'paris');
-  await fill(page, 'URI', farUri('hunter3'));
-  await fill(page, 'Whose names match', '(');
-  await press(page, 'Create');
-  await page.locator('.sheet-body > .fault[role=alert]').waitFor();
-  assert.deepEqual(await here.ask('GET', 'parameters/federation-upstream'), []);
+longTest(
+  'an upstream with a wrong password shows its error, but not the password; a bad policy leaves nothing',
+  async () => {
+    const { page } = await look(here, '/links?do=upstream', { theme: 'light', provokes: /status of 400/ });
+    await fill(page, 'Name', 'paris');
+    await fill(page, 'URI', farUri('hunter3'));
+    await fill(page, 'Whose names match', '(');
+    await press(page, 'Create');
+    await page.locator('.sheet-body > .fault[role=alert]').waitFor();
+    assert.deepEqual(await here.ask('GET', 'parameters/federation-upstream'), []);
 
-  await here.ask('PUT', 'exchanges/%2F/events', { type: 'topic' });
-  await fill(page, 'Whose names match', '^events$');
-  await press(page, 'Create');
-  const reason = /ACCESS_REFUSED/;
-  await rowOf(page, 'paris').getByText(reason).waitFor();
-  assert.doesNotMatch(await page.content(), /hunter/);
-  await visit(page, '/flow');
-  await page.locator('.flow-map .link-down', { hasText: 'Upstream paris' }).getByText(reason).waitFor();
-  await checkFitness(page);
-  await visit(page, '/');
-  await page.getByRole('link', { name: 'See the links' }).click();
-  await rowOf(page, 'paris').click();
-  await press(page, 'Delete the upstream…');
-  await press(page, 'Delete it');
-  await page.getByText('No link yet').waitFor();
-});
+    await here.ask('PUT', 'exchanges/%2F/events', { type: 'topic' });
+    await fill(page, 'Whose names match', '^events$');
+    await press(page, 'Create');
+    const reason = /ACCESS_REFUSED/;
+    await rowOf(page, 'paris').getByText(reason).waitFor();
+    assert.doesNotMatch(await page.content(), /hunter/);
+    await visit(page, '/flow');
+    await page.locator('.flow-map .link-down', { hasText: 'Upstream paris' }).getByText(reason).waitFor();
+    await checkFitness(page);
+    await visit(page, '/');
+    await page.getByRole('link', { name: 'See the links' }).click();
+    await rowOf(page, 'paris').click();
+    await press(page, 'Delete the upstream…');
+    await press(page, 'Delete it');
+    await page.getByText('No link yet').waitFor();
+  },
+);

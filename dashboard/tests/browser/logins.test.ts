@@ -12,6 +12,7 @@ import { createInterface } from 'node:readline';
 import { after, afterEach, type TestContext, test } from 'node:test';
 import type { Page } from 'playwright-core';
 import { checkFitness } from './fitness';
+import { longTest } from './form';
 import { closeBrowser, closePages, look, lookFromOutside, signIn, TestNode, until, visit } from './node';
 
 const modules = process.env.SUITE_NODE_MODULES;
@@ -49,50 +50,54 @@ async function signOut(page: Page): Promise<void> {
 
 const failure = (page: Page, text: string) => page.getByRole('alert').filter({ hasText: text });
 
-test('1: single sign-on returns to the page, renews an expired token, and says why it fails', {
-  skip: !modules,
-}, async t => {
-  const provider = startServer(t, process.execPath, 'logins/oidc_provider.cjs');
-  const node = await TestNode.start(undefined, [
-    ...['--auth-backends', 'internal,oauth2', '--oauth2-resource-server-id', 'posthorn'],
-    ...['--oauth2-issuer', await provider(), '--oauth2-timeout', '2 min', '--http-oauth-client-id', 'dashboard'],
-  ]);
-  t.after(() => node.end());
-  await node.declare('orders');
-  // The provider is at 127.0.0.1, so the browser treats it as another site.
-  const address = `http://localhost:${node.httpPort}`;
-  const path = '/queues/%2F/orders';
-  const { page } = await lookFromOutside({ address }, path, { provokes: /status of 401|WebSocket connection/ });
-  await signOnAs(page, 'nobody');
-  await failure(page, 'has no management tag').waitFor();
-  await checkFitness(page);
-  await signOnAs(page, 'admin');
-  await page
-    .getByRole('button', { name: /^Publish/ })
-    .first()
-    .waitFor();
-  assert.equal(page.url(), address + path);
-  assert.equal(await page.evaluate(() => document.cookie), '');
+longTest(
+  '1: single sign-on returns to the page, renews an expired token, and says why it fails',
+  {
+    skip: !modules,
+  },
+  async t => {
+    const provider = startServer(t, process.execPath, 'logins/oidc_provider.cjs');
+    const node = await TestNode.start(undefined, [
+      ...['--auth-backends', 'internal,oauth2', '--oauth2-resource-server-id', 'posthorn'],
+      ...['--oauth2-issuer', await provider(), '--oauth2-timeout', '2 min', '--http-oauth-client-id', 'dashboard'],
+    ]);
+    t.after(() => node.end());
+    await node.declare('orders');
+    // The provider is at 127.0.0.1, so the browser treats it as another site.
+    const address = `http://localhost:${node.httpPort}`;
+    const path = '/queues/%2F/orders';
+    const { page } = await lookFromOutside({ address }, path, { provokes: /status of 401|WebSocket connection/ });
+    await signOnAs(page, 'nobody');
+    await failure(page, 'has no management tag').waitFor();
+    await checkFitness(page);
+    await signOnAs(page, 'admin');
+    await page
+      .getByRole('button', { name: /^Publish/ })
+      .first()
+      .waitFor();
+    assert.equal(page.url(), address + path);
+    assert.equal(await page.evaluate(() => document.cookie), '');
 
-  // On a slow machine, a token may expire before the page has loaded.
-  for (const lifetime of [4, 12, 36]) {
-    await provider({ lifetime });
-    await page.goto(`${address}/api/oauth/login?return=${encodeURIComponent(path)}`);
-    await provider({ lifetime: 3600 });
-    const shown = await page.waitForFunction(() => document.querySelector('.shell, .sign-in')?.classList[0]);
-    if ((await shown.jsonValue()) === 'shell') break;
-  }
-  const endOfSession = () => page.evaluate(async () => (await (await fetch('/api/session?optional')).json()).ends_at);
-  await until(async () => (await endOfSession()) > Date.now() + 600_000);
-  await page.getByRole('heading', { name: 'orders' }).waitFor();
+    // On a slow machine, a token may expire before the page has loaded.
+    for (const lifetime of [4, 12, 36]) {
+      await provider({ lifetime });
+      await page.goto(`${address}/api/oauth/login?return=${encodeURIComponent(path)}`);
+      await provider({ lifetime: 3600 });
+      const shown = await page.waitForFunction(() => document.querySelector('.shell, .sign-in')?.classList[0]);
+      if ((await shown.jsonValue()) === 'shell') break;
+    }
+    const endOfSession = () => page.evaluate(async () => (await (await fetch('/api/session?optional')).json()).ends_at);
+    await until(async () => (await endOfSession()) > Date.now() + 600_000);
+    await page.getByRole('heading', { name: 'orders' }).waitFor();
 
-  await signOut(page);
-  await provider({ fault: { status: 503, body: '' } });
-  await page.getByRole('button', { name: 'Use single sign-on' }).click();
-  await failure(page, 'not available').waitFor();
-  await signIn(page);
-  await page.close();
-});
+    await signOut(page);
+    await provider({ fault: { status: 503, body: '' } });
+    await page.getByRole('button', { name: 'Use single sign-on' }).click();
+    await failure(page, 'not available').waitFor();
+    await signIn(page);
+    await page.close();
+  },
+);
 
 const slapdScript = `
 import atexit, json, sys, types, subjects, slapd

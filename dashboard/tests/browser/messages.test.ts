@@ -3,6 +3,7 @@
 import assert from 'node:assert/strict';
 import { after, afterEach, before, describe, test } from 'node:test';
 import type { Page } from 'playwright-core';
+import { longTest } from './form';
 import { closeBrowser, closePages, look, nodeIsAway, TestNode, until } from './node';
 import { card, withShop } from './picture';
 import { emptyAndUndo, loadMillion } from './scenarios';
@@ -35,7 +36,7 @@ async function letDie(queue: string, into: string, bodies: string[]): Promise<vo
   await take(queue, 'reject_requeue_false');
 }
 
-test('[8] looking at 1,000 messages changes neither their order nor a mark nor a count', async () => {
+longTest('[8] looking at 1,000 messages changes neither their order nor a mark nor a count', async () => {
   await node.declare('looked-at');
   const bodies = Array.from({ length: 1000 }, (_, index) => `{"number": ${index}}`);
   await node.publish('looked-at', bodies);
@@ -108,7 +109,7 @@ test('[9] filtered, changed, tried and sent back, with the node killed in the mi
   assert.deepEqual(await bodiesOf('dead'), some(',"currency":"USD"'));
 });
 
-test('[10] a million messages are emptied, and come back in order; or are erased at once', async () => {
+longTest('[10] a million messages are emptied, and come back in order; or are erased at once', async () => {
   await node.ask('DELETE', 'bin');
   await loadMillion(node, 'fill');
   const { page } = await look(node, '/queues/%2F/million');
@@ -126,33 +127,36 @@ test('[10] a million messages are emptied, and come back in order; or are erased
   await page.getByText('The trash is empty').waitFor();
 });
 
-test('[11] a move without a target cannot be started, and Enter does nothing until the button has the focus', async () => {
-  await node.declare('dear');
-  await node.publish('dear', ['a', 'b', 'c']);
-  const { page } = await look(node, '/queues/%2F/dear');
-  const orders: string[] = [];
-  page.on('request', request => request.url().includes('wait_ms') && orders.push(request.url()));
-  const sheet = page.getByRole('dialog');
-  await button(page, 'Move…').click();
-  await sheet.getByText('Choose where they go').waitFor();
-  assert.equal(await sheet.getByRole('button', { name: /^Move/ }).count(), 0);
-  await sheet.locator('input[list]').fill('nowhere');
-  await sheet.getByText("nothing has the name 'nowhere'").waitFor();
-  assert.ok(await button(page, 'Move 0 messages').isDisabled());
-  await page.keyboard.press('Enter');
-  await button(page, 'Cancel').click();
+longTest(
+  '[11] a move without a target cannot be started, and Enter does nothing until the button has the focus',
+  async () => {
+    await node.declare('dear');
+    await node.publish('dear', ['a', 'b', 'c']);
+    const { page } = await look(node, '/queues/%2F/dear');
+    const orders: string[] = [];
+    page.on('request', request => request.url().includes('wait_ms') && orders.push(request.url()));
+    const sheet = page.getByRole('dialog');
+    await button(page, 'Move…').click();
+    await sheet.getByText('Choose where they go').waitFor();
+    assert.equal(await sheet.getByRole('button', { name: /^Move/ }).count(), 0);
+    await sheet.locator('input[list]').fill('nowhere');
+    await sheet.getByText("nothing has the name 'nowhere'").waitFor();
+    assert.ok(await button(page, 'Move 0 messages').isDisabled());
+    await page.keyboard.press('Enter');
+    await button(page, 'Cancel').click();
 
-  await button(page, 'Empty…').click();
-  await button(page, 'Empty 3 messages').waitFor();
-  assert.ok(await button(page, 'Cancel').evaluate(it => it === document.activeElement));
-  await page.getByLabel('Erase at once').check();
-  await sheet.getByRole('textbox').fill('dear');
-  for (const key of ['Enter', 'Tab', 'Tab']) await page.keyboard.press(key);
-  assert.deepEqual([await countOf('dear'), orders], [3, []]);
-  await page.keyboard.press('Enter');
-  await page.getByText('3 messages of dear erased').waitFor();
-  assert.deepEqual([await countOf('dear'), orders.length], [0, 1]);
-});
+    await button(page, 'Empty…').click();
+    await button(page, 'Empty 3 messages').waitFor();
+    assert.ok(await button(page, 'Cancel').evaluate(it => it === document.activeElement));
+    await page.getByLabel('Erase at once').check();
+    await sheet.getByRole('textbox').fill('dear');
+    for (const key of ['Enter', 'Tab', 'Tab']) await page.keyboard.press(key);
+    assert.deepEqual([await countOf('dear'), orders], [3, []]);
+    await page.keyboard.press('Enter');
+    await page.getByText('3 messages of dear erased').waitFor();
+    assert.deepEqual([await countOf('dear'), orders.length], [0, 1]);
+  },
+);
 
 test('a message is published and taken; the queue is deleted, and comes back from the trash', async () => {
   await node.declare('busy');
@@ -178,7 +182,7 @@ test('a message is published and taken; the queue is deleted, and comes back fro
   assert.deepEqual(await bodiesOf('busy'), ['second']);
 });
 
-test('buttons follow permissions as the node reads their patterns', async () => {
+longTest('buttons follow permissions as the node reads their patterns', async () => {
   await node.ask('PUT', 'users/anna', { password: 'secret', tags: 'management' });
   await node.ask('PUT', 'permissions/%2F/anna', { configure: '(?i)^HERS', write: '', read: '^[[:alpha:]]+$' });
   for (const queue of ['hers', 'theirs']) {
@@ -203,7 +207,7 @@ describe('messages on which actors fail', withShop, () => {
         995 + amount,
     );
 
-  test('[21] are parked, mended and sent back by touch at 390 px', async () => {
+  longTest('[21] are parked, mended and sent back by touch at 390 px', async () => {
     const { page } = await look(shop, '/supervision', { width: 390 });
     for (const order of [1, 2, 3]) await shop.charge(order, -order);
     await card(page, /3 order actors/).tap();
@@ -221,7 +225,7 @@ describe('messages on which actors fail', withShop, () => {
     for (const order of [1, 2, 3]) await hasPaid(order, 5);
   });
 
-  test('are edited and sent again from the panel', async () => {
+  longTest('are edited and sent again from the panel', async () => {
     const { page } = await look(shop, '/supervision?actor=/actors/order/7');
     await shop.charge(7, -70);
     await button(page, 'Edit, send again…').click();

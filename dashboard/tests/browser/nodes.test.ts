@@ -5,6 +5,7 @@ import { after, afterEach, before, test } from 'node:test';
 import { isDeepStrictEqual } from 'node:util';
 import type { Page } from 'playwright-core';
 import { checkFitness, markup } from './fitness';
+import { longTest } from './form';
 import { type Holder, hold } from './holder';
 import { closeBrowser, closePages, look, TestNode, until, visit } from './node';
 
@@ -67,7 +68,7 @@ test('the overview adds up all nodes without the messages of streams, and a chos
   assert.equal(await page.getByLabel('Show nodes').inputValue(), 'mq2');
 });
 
-test('the tables are live without HTTP, cover all nodes or one, and show zeros and names', async () => {
+longTest('the tables are live without HTTP, cover all nodes or one, and show zeros and names', async () => {
   const { page } = await look(mq1, '/nowhere', { width: 1440 });
   const polled: string[] = [];
   page.on(
@@ -111,7 +112,7 @@ test('the tables are live without HTTP, cover all nodes or one, and show zeros a
   await page.getByRole('heading', { name: 'Retained messages' }).waitFor();
 });
 
-test('a trace starts on all nodes, and goes on at the node that owns the queue', async t => {
+longTest('a trace starts on all nodes, and goes on at the node that owns the queue', async t => {
   await mq3.declare('traced');
   await mq3.ask('POST', 'trace', { queue: 'other' });
   await assert.rejects(mq1.ask('POST', 'trace?node=*', {}), /409.*still running on 'mq3'/);
@@ -153,7 +154,7 @@ test('the API merges events and health only when a request names nodes', async (
   assert.equal(await waiting('mq2'), 0);
 });
 
-test('a node is killed while the pages are open: its events and its queued messages stay', async () => {
+longTest('a node is killed while the pages are open: its events and its queued messages stay', async () => {
   const overview = (await look(mq1, '/')).page;
   const { page } = await look(mq1, '/events?name=node+started');
   const starts = (node: string) => page.getByRole('row', { name: `${node} node started` });

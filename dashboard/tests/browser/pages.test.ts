@@ -3,6 +3,7 @@
 import assert from 'node:assert/strict';
 import { createServer } from 'node:http';
 import { after, afterEach, before, test } from 'node:test';
+import { longTest } from './form';
 import {
   closeBrowser,
   closePages,
@@ -96,46 +97,49 @@ test('[14] a name that is markup is its characters on every page, in the palette
   assert.equal(await page.locator('img').count(), 0);
 });
 
-test('[15] a monitoring user presses every control, and none is refused; a forbidden page names its tag', async () => {
-  await node.ask('PUT', 'users/watcher', { password: 'watch', tags: ['monitoring'] });
-  await node.ask('PUT', 'permissions/%2F/watcher', { configure: '', write: '', read: '^watched$' });
-  for (const queue of ['watched', 'secret']) {
-    await node.declare(queue);
-    await node.publish(queue, ['one']);
-  }
-  // A refusal is an error on the console, which fails the test.
-  const { page, context } = await look(node, '/', { user: 'watcher', password: 'watch' });
-  await context.grantPermissions(['clipboard-write']);
-  const inner = [
-    '/queues/%2F/watched',
-    '/queues/%2F/secret',
-    '/exchanges/%2F/amq.topic',
-    '/supervision?actor=/vhosts/%252F/queues/secret',
-  ];
-  const controls = page.locator('main :is(button:enabled, a.button, [data-at="0"]):visible');
-  let pressed = 0;
-  for (const path of [...(await pagesInMenu(page)), ...inner]) {
-    for (let index = 0; ; index++) {
-      await visit(page, path);
-      await loaded(page);
-      const isThere = await controls.evaluateAll((all, at) => {
-        (all[at] as HTMLElement | undefined)?.click();
-        return at < all.length;
-      }, index);
-      if (!isThere) break;
-      pressed++;
-      await loaded(page);
-      await page.evaluate(() => {
-        document.querySelector<HTMLElement>('dialog[open] .go:enabled')?.click();
-        document.querySelector<HTMLDialogElement>('dialog[open]')?.close();
-      });
+longTest(
+  '[15] a monitoring user presses every control, and none is refused; a forbidden page names its tag',
+  async () => {
+    await node.ask('PUT', 'users/watcher', { password: 'watch', tags: ['monitoring'] });
+    await node.ask('PUT', 'permissions/%2F/watcher', { configure: '', write: '', read: '^watched$' });
+    for (const queue of ['watched', 'secret']) {
+      await node.declare(queue);
+      await node.publish(queue, ['one']);
     }
-  }
-  assert.ok(pressed > 50, `only ${pressed} controls were pressed`);
-  await page.goto(`${node.address}/access`);
-  await page.getByText('Access needs the tag administrator').waitFor();
-  assert.equal(await page.getByRole('link', { name: 'Access' }).count(), 0);
-});
+    // A refusal is an error on the console, which fails the test.
+    const { page, context } = await look(node, '/', { user: 'watcher', password: 'watch' });
+    await context.grantPermissions(['clipboard-write']);
+    const inner = [
+      '/queues/%2F/watched',
+      '/queues/%2F/secret',
+      '/exchanges/%2F/amq.topic',
+      '/supervision?actor=/vhosts/%252F/queues/secret',
+    ];
+    const controls = page.locator('main :is(button:enabled, a.button, [data-at="0"]):visible');
+    let pressed = 0;
+    for (const path of [...(await pagesInMenu(page)), ...inner]) {
+      for (let index = 0; ; index++) {
+        await visit(page, path);
+        await loaded(page);
+        const isThere = await controls.evaluateAll((all, at) => {
+          (all[at] as HTMLElement | undefined)?.click();
+          return at < all.length;
+        }, index);
+        if (!isThere) break;
+        pressed++;
+        await loaded(page);
+        await page.evaluate(() => {
+          document.querySelector<HTMLElement>('dialog[open] .go:enabled')?.click();
+          document.querySelector<HTMLDialogElement>('dialog[open]')?.close();
+        });
+      }
+    }
+    assert.ok(pressed > 50, `only ${pressed} controls were pressed`);
+    await page.goto(`${node.address}/access`);
+    await page.getByText('Access needs the tag administrator').waitFor();
+    assert.equal(await page.getByRole('link', { name: 'Access' }).count(), 0);
+  },
+);
 
 test('[16] the page of another site changes nothing, and its WebSocket does not open', async t => {
   // A browser sends the cookie along from another port of the same machine, so that only the node can refuse.
@@ -199,7 +203,7 @@ test('[17] the node goes and comes back: grey data with its time, then why and w
   await banner.filter({ hasText: 'Why: the previous run ended without a clean shutdown' }).waitFor();
 });
 
-test('[23] each page says why it is empty, and what to do next', async t => {
+longTest('[23] each page says why it is empty, and what to do next', async t => {
   const fresh = await TestNode.start();
   t.after(() => fresh.end());
   const { page } = await look(fresh, '/', { provokes: /status of 404.*nowhere/ });
@@ -227,7 +231,7 @@ test('[23] each page says why it is empty, and what to do next', async t => {
   }
 });
 
-test('[23] each page has its frame and grey lines while it loads, and says what fails since when', async () => {
+longTest('[23] each page has its frame and grey lines while it loads, and says what fails since when', async () => {
   const { page } = await look(node, '/nowhere', { provokes: /status of 503/ });
   const reason = 'the disk is full';
   let fail = () => {};
@@ -267,7 +271,7 @@ test('[23] each page has its frame and grey lines while it loads, and says what 
   assert.equal(await table.evaluate(it => getComputedStyle(it).opacity), '0.55');
 });
 
-test('[23] a forbidden page is not in the menu, and says which tag it needs', async () => {
+longTest('[23] a forbidden page is not in the menu, and says which tag it needs', async () => {
   await node.ask('PUT', 'users/clerk', { password: 'clerk', tags: ['management'] });
   const all = await pagesInMenu((await look(node, '/')).page);
   const { page } = await look(node, '/', { user: 'clerk', password: 'clerk' });

@@ -4,6 +4,7 @@ import assert from 'node:assert/strict';
 import { execFile } from 'node:child_process';
 import { after, afterEach, describe, type TestContext, test } from 'node:test';
 import { promisify } from 'node:util';
+import { longTest } from './form';
 import { closeBrowser, closePages, installed, until, visit } from './node';
 import { card, drawn, markSize, panel, see, withShop } from './picture';
 import { failOrder } from './scenarios';
@@ -48,7 +49,7 @@ describe('a failure', withShop, () => {
     assert.ok(problem!.since <= seenAt, 'the problem is as old as the first failure');
   });
 
-  test('[3] of 37 actors for one reason is one card that says 37', async t => {
+  longTest('[3] of 37 actors for one reason is one card that says 37', async t => {
     const shop = await aShop(t);
     const page = await see(shop);
     for (let order = 100; order < 137; order++) await shop.charge(order, -order);
@@ -56,7 +57,7 @@ describe('a failure', withShop, () => {
     assert.equal(await card(page, '').count(), 1);
   });
 
-  test('[22] with reduced motion, it has an outline instead of a ring, and nothing moves', async t => {
+  longTest('[22] with reduced motion, it has an outline instead of a ring, and nothing moves', async t => {
     for (const isCalm of [true, false]) {
       await closePages();
       const shop = await aShop(t);
@@ -90,7 +91,7 @@ describe('a failure', withShop, () => {
     }
   });
 
-  test('nothing is drawn while nothing changes', async t => {
+  longTest('nothing is drawn while nothing changes', async t => {
     const shop = await aShop(t);
     const page = await see(shop, '/supervision?at=/user');
     await until(async () => {
@@ -102,34 +103,37 @@ describe('a failure', withShop, () => {
 });
 
 describe('orders', withShop, () => {
-  test('[5] restarts left fall with each kill and grow back; one failure beyond 0 marks the supervisor above', async t => {
-    const shop = await aShop(t, 3);
-    const page = await see(shop, '/supervision?actor=/user/workers');
-    const left = (count: number) =>
-      page.waitForFunction(
-        text => document.querySelector('aside.actor')?.textContent?.includes(text),
-        `${count} of 5 in 10 s`,
-      );
-    await left(5);
-    for (const rest of [4, 3, 2]) {
+  longTest(
+    '[5] restarts left fall with each kill and grow back; one failure beyond 0 marks the supervisor above',
+    async t => {
+      const shop = await aShop(t, 3);
+      const page = await see(shop, '/supervision?actor=/user/workers');
+      const left = (count: number) =>
+        page.waitForFunction(
+          text => document.querySelector('aside.actor')?.textContent?.includes(text),
+          `${count} of 5 in 10 s`,
+        );
+      await left(5);
+      for (const rest of [4, 3, 2]) {
+        await killWorkers(shop);
+        await left(rest);
+      }
+      await card(page, 'workers: 2 restarts left').waitFor();
+      await page.getByRole('link', { name: 'workers is running out of restarts' }).waitFor();
+      await left(5);
+      await killWorkers(shop, [4, 3, 2, 1, 0]);
+      assert.equal((await show(shop, '/user/workers')).last_failure, null);
       await killWorkers(shop);
-      await left(rest);
-    }
-    await card(page, 'workers: 2 restarts left').waitFor();
-    await page.getByRole('link', { name: 'workers is running out of restarts' }).waitFor();
-    await left(5);
-    await killWorkers(shop, [4, 3, 2, 1, 0]);
-    assert.equal((await show(shop, '/user/workers')).last_failure, null);
-    await killWorkers(shop);
-    await card(page, 'workers has failed permanently').waitFor();
-    await visit(page, '/supervision');
-    // The outline of /user stands in the first column of boxes.
-    await page.waitForFunction(() => {
-      const canvas = document.querySelector<HTMLCanvasElement>('.picture canvas')!;
-      const { data } = canvas.getContext('2d')!.getImageData(0, 0, 20, canvas.height);
-      return data.some((red, at) => at % 4 === 0 && red > 240 && Math.abs(data[at + 1]! - 0x7a) < 10);
-    });
-  });
+      await card(page, 'workers has failed permanently').waitFor();
+      await visit(page, '/supervision');
+      // The outline of /user stands in the first column of boxes.
+      await page.waitForFunction(() => {
+        const canvas = document.querySelector<HTMLCanvasElement>('.picture canvas')!;
+        const { data } = canvas.getContext('2d')!.getImageData(0, 0, 20, canvas.height);
+        return data.some((red, at) => at % 4 === 0 && red > 240 && Math.abs(data[at + 1]! - 0x7a) < 10);
+      });
+    },
+  );
 
   test('[7] a queue that is killed under load is taken over, nobody notices, and the page says so', async t => {
     const shop = await aShop(t, 3);
@@ -165,7 +169,7 @@ describe('orders', withShop, () => {
     assert.ok(report.total.consumed > delivered);
   });
 
-  test('a supervisor asks first, and Enter alone does nothing', async t => {
+  longTest('a supervisor asks first, and Enter alone does nothing', async t => {
     const shop = await aShop(t);
     const page = await see(shop, '/supervision?actor=/amqp');
     await panel(page).getByRole('button', { name: 'Kill…' }).click();
@@ -177,49 +181,52 @@ describe('orders', withShop, () => {
 });
 
 describe('the past', withShop, () => {
-  test('[6] dragged to before the last start, the time line shows who was down; actions are off, L is live', async t => {
-    const shop = await aShop(t, 50);
-    await killWorkers(shop, [4, 3, 2, 1, 0]);
-    await killWorkers(shop);
-    const downAt = await until(
-      async () =>
-        (await shop.ask<{ code: string; since: number }[]>('GET', 'problems')).find(one => one.code === 'given_up')
-          ?.since,
-    );
-    // The group stays down for two seconds, so that a hand can hit that time.
-    await until(async () => Date.now() > downAt + 2000);
-    const then = downAt + 1000;
-    await shop.stop();
-    await shop.run();
-    const page = await see(shop);
-    await page.locator('.past').getByRole('button', { name: 'All' }).click();
-    await page.getByText('Nothing has failed').waitFor({ state: 'hidden' });
-    assert.equal(await card(page, 'failed permanently').count(), 0);
-    const line = page.getByRole('slider');
-    const box = (await line.boundingBox())!;
-    await page.mouse.move(box.x + box.width - 2, box.y + 30);
-    await page.mouse.down();
-    // The line grows while time passes, so that the hand corrects itself.
-    await until(async () => {
-      const [from, to] = await line.evaluate(it => [Number(it.ariaValueMin), Number(it.ariaValueMax)] as const);
-      await page.mouse.move(box.x + (box.width * (then - from)) / (to - from), box.y + 30, { steps: 2 });
-      return Math.abs(Number(await line.getAttribute('aria-valuenow')) - then) < 400;
-    });
-    await page.mouse.up();
-    await page.getByText('not live').waitFor();
-    await card(page, 'workers/mailer has failed permanently').click();
-    await panel(page).getByText('Activity').waitFor();
-    const orders = panel(page).getByRole('button', { name: /Kill|Restart|Park/ });
-    assert.equal(await orders.count(), 0);
-    await page.keyboard.press('l');
-    await orders.first().waitFor();
-    assert.equal(await card(page, 'failed permanently').count(), 0);
-    assert.equal(new URL(page.url()).searchParams.get('time'), null);
-  });
+  longTest(
+    '[6] dragged to before the last start, the time line shows who was down; actions are off, L is live',
+    async t => {
+      const shop = await aShop(t, 50);
+      await killWorkers(shop, [4, 3, 2, 1, 0]);
+      await killWorkers(shop);
+      const downAt = await until(
+        async () =>
+          (await shop.ask<{ code: string; since: number }[]>('GET', 'problems')).find(one => one.code === 'given_up')
+            ?.since,
+      );
+      // The group stays down for two seconds, so that a hand can hit that time.
+      await until(async () => Date.now() > downAt + 2000);
+      const then = downAt + 1000;
+      await shop.stop();
+      await shop.run();
+      const page = await see(shop);
+      await page.locator('.past').getByRole('button', { name: 'All' }).click();
+      await page.getByText('Nothing has failed').waitFor({ state: 'hidden' });
+      assert.equal(await card(page, 'failed permanently').count(), 0);
+      const line = page.getByRole('slider');
+      const box = (await line.boundingBox())!;
+      await page.mouse.move(box.x + box.width - 2, box.y + 30);
+      await page.mouse.down();
+      // The line grows while time passes, so that the hand corrects itself.
+      await until(async () => {
+        const [from, to] = await line.evaluate(it => [Number(it.ariaValueMin), Number(it.ariaValueMax)] as const);
+        await page.mouse.move(box.x + (box.width * (then - from)) / (to - from), box.y + 30, { steps: 2 });
+        return Math.abs(Number(await line.getAttribute('aria-valuenow')) - then) < 400;
+      });
+      await page.mouse.up();
+      await page.getByText('not live').waitFor();
+      await card(page, 'workers/mailer has failed permanently').click();
+      await panel(page).getByText('Activity').waitFor();
+      const orders = panel(page).getByRole('button', { name: /Kill|Restart|Park/ });
+      assert.equal(await orders.count(), 0);
+      await page.keyboard.press('l');
+      await orders.first().waitFor();
+      assert.equal(await card(page, 'failed permanently').count(), 0);
+      assert.equal(new URL(page.url()).searchParams.get('time'), null);
+    },
+  );
 });
 
 describe('the list', withShop, () => {
-  test('has the same actors, by keyboard alone', async t => {
+  longTest('has the same actors, by keyboard alone', async t => {
     const shop = await aShop(t);
     const page = await see(shop);
     await page.getByRole('button', { name: 'List' }).click();

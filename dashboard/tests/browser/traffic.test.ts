@@ -4,6 +4,7 @@ import assert from 'node:assert/strict';
 import { after, afterEach, before, test } from 'node:test';
 import { isDeepStrictEqual } from 'node:util';
 import { checkFitness, markup } from './fitness';
+import { longTest } from './form';
 import { hold } from './holder';
 import { closeBrowser, closePages, look, TestNode, until } from './node';
 
@@ -56,86 +57,92 @@ const tries: [exchange: string, key: string, headers: string, reaches: string[] 
   ['picky', 'green', '', ['rest']],
 ];
 
-test('[12] the routing picture names the queues that a real publish then reaches, for each type of exchange', async () => {
-  const queues = ['a', 'b', 'rest'];
-  for (const name of queues) await node.declare(name);
-  for (const [name, type, a, b, args = {}] of exchanges) {
-    await node.ask('PUT', `exchanges/%2F/${name}`, { type, durable: true, arguments: args });
-    for (const [queue, by] of Object.entries({ a, b }))
-      await node.ask(
-        'POST',
-        `bindings/%2F/e/${name}/q/${queue}`,
-        typeof by === 'string' ? { routing_key: by } : { routing_key: '', arguments: by },
-      );
-  }
-  await node.ask('POST', 'bindings/%2F/e/amq.fanout/q/rest', { routing_key: '' });
-  await node.ask('POST', 'bindings/%2F/e/direct/e/topic', { routing_key: 'shop.eu' });
+longTest(
+  '[12] the routing picture names the queues that a real publish then reaches, for each type of exchange',
+  async () => {
+    const queues = ['a', 'b', 'rest'];
+    for (const name of queues) await node.declare(name);
+    for (const [name, type, a, b, args = {}] of exchanges) {
+      await node.ask('PUT', `exchanges/%2F/${name}`, { type, durable: true, arguments: args });
+      for (const [queue, by] of Object.entries({ a, b }))
+        await node.ask(
+          'POST',
+          `bindings/%2F/e/${name}/q/${queue}`,
+          typeof by === 'string' ? { routing_key: by } : { routing_key: '', arguments: by },
+        );
+    }
+    await node.ask('POST', 'bindings/%2F/e/amq.fanout/q/rest', { routing_key: '' });
+    await node.ask('POST', 'bindings/%2F/e/direct/e/topic', { routing_key: 'shop.eu' });
 
-  const { page } = await look(node, '/exchanges');
-  const picture = page.locator('.route[aria-busy="false"]');
-  for (const [exchange, key, headers, reaches] of tries) {
-    const what = `${exchange}, ${key}, ${headers}`;
-    await page.getByLabel('Where would a message go from').selectOption({ label: exchange });
-    await page.getByLabel('With the key').fill(key);
-    await page.getByLabel('And the headers').fill(headers);
-    const words = await picture.innerText();
-    const named = await picture.getByRole('link').allInnerTexts();
-    await Promise.all([
-      page.waitForResponse(/publish$/),
-      page.getByRole('button', { name: 'Publish this one' }).press('Enter'),
-    ]);
-    const reached: string[] = [];
+    const { page } = await look(node, '/exchanges');
+    const picture = page.locator('.route[aria-busy="false"]');
+    for (const [exchange, key, headers, reaches] of tries) {
+      const what = `${exchange}, ${key}, ${headers}`;
+      await page.getByLabel('Where would a message go from').selectOption({ label: exchange });
+      await page.getByLabel('With the key').fill(key);
+      await page.getByLabel('And the headers').fill(headers);
+      const words = await picture.innerText();
+      const named = await picture.getByRole('link').allInnerTexts();
+      await Promise.all([
+        page.waitForResponse(/publish$/),
+        page.getByRole('button', { name: 'Publish this one' }).press('Enter'),
+      ]);
+      const reached: string[] = [];
+      await until(async () => {
+        for (const queue of queues) {
+          const got = await node.ask<unknown[]>('POST', `queues/%2F/${queue}/get`, {
+            count: 9,
+            ackmode: 'ack_requeue_false',
+            encoding: 'auto',
+          });
+          reached.push(...got.map(() => queue));
+        }
+        return reached.length >= (reaches === 1 ? 1 : reaches.length);
+      });
+      assert.deepEqual(reaches === 1 ? reached.length : reached.sort(), reaches, what);
+      const isByChance = exchange === 'random' || exchange === 'local';
+      assert.deepEqual(named.sort(), isByChance ? ['a', 'b'] : reached, what);
+      assert.equal(words.includes('one of them, at random'), isByChance, what);
+      assert.equal(words.includes('No queue matches: it is dropped'), reached.length === 0, what);
+      assert.equal(words.includes('as the alternate exchange'), reached.includes('rest'), what);
+    }
+  },
+);
+
+longTest(
+  'an exchange whose messages nobody wants stands first, and unbinding and deleting say their numbers',
+  async () => {
+    await node.declare(markup);
+    await node.ask('PUT', 'exchanges/%2F/void', { type: 'direct', durable: true });
+    for (const routing_key of ['one', 'two'])
+      await node.ask('POST', `bindings/%2F/e/void/q/${encodeURIComponent(markup)}`, { routing_key });
+    // The page may poll the exchange while it is being deleted.
+    const { page } = await look(node, '/exchanges', { provokes: /status of 404.*\/void$/ });
+    await page.mouse.move(0, 0);
     await until(async () => {
-      for (const queue of queues) {
-        const got = await node.ask<unknown[]>('POST', `queues/%2F/${queue}/get`, {
-          count: 9,
-          ackmode: 'ack_requeue_false',
-          encoding: 'auto',
-        });
-        reached.push(...got.map(() => queue));
-      }
-      return reached.length >= (reaches === 1 ? 1 : reaches.length);
+      await node.ask('POST', 'exchanges/%2F/void/publish', {
+        properties: {},
+        routing_key: 'three',
+        payload: '',
+        payload_encoding: 'string',
+      });
+      const cells = await page.getByRole('row').nth(1).getByRole('gridcell').allInnerTexts();
+      return cells[0] === 'void' && cells.at(-2) === '2' && Number(cells.at(-1)) > 0;
     });
-    assert.deepEqual(reaches === 1 ? reached.length : reached.sort(), reaches, what);
-    const isByChance = exchange === 'random' || exchange === 'local';
-    assert.deepEqual(named.sort(), isByChance ? ['a', 'b'] : reached, what);
-    assert.equal(words.includes('one of them, at random'), isByChance, what);
-    assert.equal(words.includes('No queue matches: it is dropped'), reached.length === 0, what);
-    assert.equal(words.includes('as the alternate exchange'), reached.includes('rest'), what);
-  }
-});
-
-test('an exchange whose messages nobody wants stands first, and unbinding and deleting say their numbers', async () => {
-  await node.declare(markup);
-  await node.ask('PUT', 'exchanges/%2F/void', { type: 'direct', durable: true });
-  for (const routing_key of ['one', 'two'])
-    await node.ask('POST', `bindings/%2F/e/void/q/${encodeURIComponent(markup)}`, { routing_key });
-  // The page may poll the exchange while it is being deleted.
-  const { page } = await look(node, '/exchanges', { provokes: /status of 404.*\/void$/ });
-  await page.mouse.move(0, 0);
-  await until(async () => {
-    await node.ask('POST', 'exchanges/%2F/void/publish', {
-      properties: {},
-      routing_key: 'three',
-      payload: '',
-      payload_encoding: 'string',
-    });
-    const cells = await page.getByRole('row').nth(1).getByRole('gridcell').allInnerTexts();
-    return cells[0] === 'void' && cells.at(-2) === '2' && Number(cells.at(-1)) > 0;
-  });
-  await page.getByRole('link', { name: 'void' }).click();
-  await page.getByRole('heading', { name: 'void' }).waitFor();
-  await page.getByLabel('With the key').fill('one');
-  await page.locator('.route').getByRole('link', { name: markup }).waitFor();
-  await checkFitness(page);
-  await page.getByRole('button', { name: 'Unbind…' }).first().click();
-  await page.getByRole('button', { name: 'Unbind 1 of 2' }).click();
-  await page.getByText('No queue matches').waitFor();
-  await page.getByRole('button', { name: 'Delete…' }).click();
-  await page.getByRole('button', { name: 'Delete it with 1 binding' }).click();
-  await page.getByText('void is deleted').waitFor();
-  await assert.rejects(node.ask('GET', 'exchanges/%2F/void'), /404/);
-});
+    await page.getByRole('link', { name: 'void' }).click();
+    await page.getByRole('heading', { name: 'void' }).waitFor();
+    await page.getByLabel('With the key').fill('one');
+    await page.locator('.route').getByRole('link', { name: markup }).waitFor();
+    await checkFitness(page);
+    await page.getByRole('button', { name: 'Unbind…' }).first().click();
+    await page.getByRole('button', { name: 'Unbind 1 of 2' }).click();
+    await page.getByText('No queue matches').waitFor();
+    await page.getByRole('button', { name: 'Delete…' }).click();
+    await page.getByRole('button', { name: 'Delete it with 1 binding' }).click();
+    await page.getByText('void is deleted').waitFor();
+    await assert.rejects(node.ask('GET', 'exchanges/%2F/void'), /404/);
+  },
+);
 
 test('a stream shows the lag of each reader in messages and time, and is read from an offset or a time', async t => {
   await node.declare('audit', { 'x-queue-type': 'stream' });
@@ -172,7 +179,7 @@ test('a stream shows the lag of each reader in messages and time, and is read fr
   await shows('late 4', markup, 'by hand');
 });
 
-test('a connection says what it waits for, and is closed with a reason that its client reads', async t => {
+longTest('a connection says what it waits for, and is closed with a reason that its client reads', async t => {
   await node.declare('work');
   await node.declare('nothing');
   await node.publish('work', ['one', 'two']);

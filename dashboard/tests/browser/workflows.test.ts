@@ -7,6 +7,7 @@ import { promisify } from 'node:util';
 import type { Page } from 'playwright-core';
 import type { ActorPage, Count } from '../../live/durable';
 import { checkFitness, markup } from './fitness';
+import { longTest } from './form';
 import { closeBrowser, closePages, demoProgram, installed, look, nodeIsAway, TestNode, until, visit } from './node';
 
 interface Load {
@@ -102,34 +103,37 @@ describe('workflows and durable actors in a cluster', () => {
     await page.locator('.strip div', { hasText: 'retries of the run' }).getByText('1', { exact: true }).waitFor();
   });
 
-  test('actors of all nodes are listed and found by index, and shards show their leaders, load and size', async () => {
-    const { page } = await look(node, '/actors?sort=-name');
-    await page.getByRole('row', { name: 'show/opera' }).waitFor();
-    await page.getByRole('button', { name: /^customer/ }).click();
-    await page.getByText(`${customers} actors`, { exact: true }).waitFor();
-    await page.getByLabel('Value in the index').fill(markup);
-    await page.getByRole('button', { name: 'Find', exact: true }).click();
-    await page.getByText(`${customers / 3} actors`, { exact: true }).waitFor();
-    assert.equal(await page.getByRole('button', { name: 'Forget these…' }).count(), 0);
-    await checkFitness(page);
+  longTest(
+    'actors of all nodes are listed and found by index, and shards show their leaders, load and size',
+    async () => {
+      const { page } = await look(node, '/actors?sort=-name');
+      await page.getByRole('row', { name: 'show/opera' }).waitFor();
+      await page.getByRole('button', { name: /^customer/ }).click();
+      await page.getByText(`${customers} actors`, { exact: true }).waitFor();
+      await page.getByLabel('Value in the index').fill(markup);
+      await page.getByRole('button', { name: 'Find', exact: true }).click();
+      await page.getByText(`${customers / 3} actors`, { exact: true }).waitFor();
+      assert.equal(await page.getByRole('button', { name: 'Forget these…' }).count(), 0);
+      await checkFitness(page);
 
-    await page.getByRole('tab', { name: 'shards' }).click();
-    const shards = page.getByRole('table', { name: 'Shards' });
-    await until(async () => {
-      const all = await node.ask<ActorPage>('GET', 'actors/list');
-      await Promise.all([0, 1, 2].map(n => send(`customer/c${n}`, 'Credit', { points: 1 })));
-      const sum = async (column: number) =>
-        (await shards.locator(`td:nth-child(${column})`).allInnerTexts()).reduce((to, one) => to + Number(one), 0);
-      return (await sum(4)) === all.actors.length && (await sum(5)) > 0;
-    });
-    await checkFitness(page);
-    await page.getByRole('tab', { name: 'history' }).click();
-    await page.getByRole('heading', { name: 'Messages per second' }).waitFor();
+      await page.getByRole('tab', { name: 'shards' }).click();
+      const shards = page.getByRole('table', { name: 'Shards' });
+      await until(async () => {
+        const all = await node.ask<ActorPage>('GET', 'actors/list');
+        await Promise.all([0, 1, 2].map(n => send(`customer/c${n}`, 'Credit', { points: 1 })));
+        const sum = async (column: number) =>
+          (await shards.locator(`td:nth-child(${column})`).allInnerTexts()).reduce((to, one) => to + Number(one), 0);
+        return (await sum(4)) === all.actors.length && (await sum(5)) > 0;
+      });
+      await checkFitness(page);
+      await page.getByRole('tab', { name: 'history' }).click();
+      await page.getByRole('heading', { name: 'Messages per second' }).waitFor();
 
-    const words = ['--url', node.address, 'actors', 'shards', 'tickets', '--load'];
-    const { stdout } = await promisify(execFile)(installed('posthorn'), words);
-    assert.match(stdout, /TURNS\/S +ACTORS\n(.*\n)*tickets +\d+ +mq\d +\d+ +\d+\n/);
-  });
+      const words = ['--url', node.address, 'actors', 'shards', 'tickets', '--load'];
+      const { stdout } = await promisify(execFile)(installed('posthorn'), words);
+      assert.match(stdout, /TURNS\/S +ACTORS\n(.*\n)*tickets +\d+ +mq\d +\d+ +\d+\n/);
+    },
+  );
 
   test('a list is paged across nodes, and invalid requests say what is wrong', async () => {
     await until(async () => {
@@ -158,7 +162,7 @@ describe('workflows and durable actors in a cluster', () => {
     await page.locator('.why').getByText('cannot credit -5 points').waitFor();
   });
 
-  test('the switch shows one node’s actors, and the list stays whole after that node is killed', async () => {
+  longTest('the switch shows one node’s actors, and the list stays whole after that node is killed', async () => {
     const { page } = await look(node, '/actors?name=customer/', { provokes: nodeIsAway });
     await page.getByLabel('Show nodes').selectOption('mq3');
     await until(async () => {

@@ -5,7 +5,7 @@ import urllib.request
 from cluster_commands import says
 from cluster_harness import cluster
 from cluster_verbs import shell, typed
-from harness import equal, poll, require, skip
+from harness import equal, poll, require
 from management import door
 from protocol_management import device, message_for
 
@@ -196,12 +196,15 @@ def test_every_member_lists_and_restarts_the_links_of_the_cluster(t):
     require("move" in done.stdout and group[0].name in done.stderr, done)
 
 
-def test_a_member_of_an_older_release_has_no_links(t):
-    if not t.suite.options.older_node:
-        raise skip("it needs --older-node")
-    group = cluster(t, 2, start=False)
-    group[1].binary = t.suite.options.older_node
+def test_links_are_listed_beside_a_member_of_an_older_release(t, older):
+    new, old = group = cluster(t, 2, start=False)
+    old.binary = older.program
     group.start()
-    done = group[0].posthorn("links", "--json")
+    done = new.posthorn("links", "--json")
     equal((done.stdout, done.stderr), ("[]\n", ""))
-    group[0].api("DELETE", "shovels/vhost/%2F/missing/restart", status=404)
+    new.api("DELETE", "shovels/vhost/%2F/missing/restart", status=404)
+    if not older.is_before("0.3.0"):
+        shovel = {"src-uri": "amqp://", "src-queue": "from", "dest-uri": "amqp://", "dest-queue": "to"}
+        old.api("PUT", "parameters/shovel/%2F/s", {"value": shovel}, 201)
+        for node in group:
+            poll(f"{node} lists the shovel", lambda node=node: [each["state"] for each in node.api("GET", "shovels")] == ["running"], 60)

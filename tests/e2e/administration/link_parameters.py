@@ -5,7 +5,8 @@ import pathlib
 import rabbitmq_peer
 from amqp_raw import typed
 from cluster_harness import cluster
-from harness import closes, equal, poll, require, skip
+from harness import closes, equal, poll, require
+from older_release import upgrade
 
 SHOVEL = {"src-uri": "amqp://", "src-queue": "from", "dest-uri": "amqp://", "dest-queue": "to"}
 POLICY = {"pattern": "^federated$", "apply-to": "queues", "priority": 0, "definition": {"federation-upstream-set": "all"}}
@@ -74,13 +75,8 @@ def test_a_new_cluster_activates_the_links_of_its_definitions(t):
     equal(activity(group[1]), (True, True))
 
 
-def test_links_of_an_older_release_stay_inactive_until_they_are_set_again(t):
-    """[link 10]"""
-    if not t.suite.options.older_node:
-        raise skip("needs --older-node")
-    one, _, three = group = cluster(t, down_after=2, start=False)
-    three.binary = t.suite.options.older_node
-    group.start()
+def upgrade_with_inactive_links(t, group):
+    one, _, three = group
     too_early = "is not available until all members of the cluster are upgraded"
     equal(ask(one, "PUT", PATH, {"value": SHOVEL}, 400)["reason"], f"shovel {too_early}")
     equal(ask(one, "PUT", "policies/%2F/p", POLICY, 400)["reason"], f"federation {too_early}")
@@ -89,14 +85,25 @@ def test_links_of_an_older_release_stay_inactive_until_they_are_set_again(t):
     equal(["upgraded" in each for each in ask(one, "POST", "definitions?report=true", FILE)["warnings"]], [True, True])
     equal(activity(one), (False, False))
     ask(three, "POST", "definitions", {**FILE, "vhosts": [{"name": "/", "description": "The older node rewrites the record."}]})
-    three.terminate(WITHIN)
-    three.binary = t.suite.posthornd
-    group.start()
+    upgrade(t, group, three)
     probe = {"parameters": [{"vhost": "/", "component": "federation-upstream-set", "name": "none", "value": []}]}
     poll("links are enabled", lambda: not ask(three, "POST", "definitions?report=true", probe)["warnings"], WITHIN)
     equal([activity(each) for each in group], [(False, False)] * 3)
     require("federation by policy 'p' is inactive" in log_of(three), "the log names it")
     ask(three, "POST", "definitions", ask(three, "GET", "definitions"))
+
+
+def test_links_stay_active_or_inactive_through_an_upgrade(t, older):
+    """[link 10]"""
+    _, _, three = group = cluster(t, down_after=2, start=False)
+    three.binary = older.program
+    group.start()
+    if older.is_before("0.3.0"):
+        upgrade_with_inactive_links(t, group)
+    else:
+        equal(ask(three, "POST", "definitions?report=true", FILE)["warnings"], [])
+        equal(activity(three), (True, True))
+        upgrade(t, group, three)
     poll("the links are active", lambda: [activity(each) for each in group] == [(True, True)] * 3, WITHIN)
 
 

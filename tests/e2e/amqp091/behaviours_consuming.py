@@ -4,7 +4,6 @@
 | --- | --- |
 | 37 | protocol.server_named_consumers_and_queues_8_37; the limit: here |
 | 39 | protocol.cancel_keeps_what_is_unacknowledged_39 |
-| 40 | a queue that goes: protocol.consumer_cancel_is_told_when_the_queue_goes_40; the client's answer: here |
 | 42 | protocol: get_counts_and_empty_42, got_messages_do_not_count_in_prefetch_42 |
 | 44 | limits of channels: deliveries.… |
 | 45 | closes.not_implemented_23_44_45; in order, and recover-async: here |

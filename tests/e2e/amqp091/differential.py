@@ -33,8 +33,8 @@ def own_node(t):
 
 def test_random_sequences_are_answered_as_by_rabbitmq(t):
     node = own_node(t)
-    lines = run(t, node, "check", *([] if node.home is node else ["--replicated"]))
-    require(int(lines[-1].split()[0]) >= SEQUENCES_MIN, f"too few sequences were compared: {lines[-1]}")
+    lines = run(t, node, "check", *([] if node.home is node else ["--replicated"]), *(["--sequences", "250"] if t.is_short else []))
+    require(int(lines[-1].split()[0]) >= (200 if t.is_short else SEQUENCES_MIN), f"too few sequences were compared: {lines[-1]}")
 
 
 def test_random_sequences_with_policies_are_answered_as_by_rabbitmq(t):
@@ -42,8 +42,8 @@ def test_random_sequences_with_policies_are_answered_as_by_rabbitmq(t):
     if "policies" not in subprocess.run([t.suite.posthorn, "--help"], capture_output=True, text=True, check=False).stdout:
         raise skip("posthorn has no command `policies`")
     ctl = " ".join(map(shlex.quote, (sys.executable, os.path.join(HERE, "ctl.py"), t.suite.posthorn)))
-    lines = run(t, node, "check", "--policies", "--ctl", ctl + " {}")
-    require(int(lines[-1].split()[0]) >= 200, f"too few sequences were compared: {lines[-1]}")
+    lines = run(t, node, "check", "--policies", "--ctl", ctl + " {}", *(["--sequences", "40"] if t.is_short else []))
+    require(int(lines[-1].split()[0]) >= (40 if t.is_short else 200), f"too few sequences were compared: {lines[-1]}")
 
 
 def test_the_comparison_can_fail(t):

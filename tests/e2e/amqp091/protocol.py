@@ -334,22 +334,6 @@ def test_nack_reject_requeue(t):
         equal(channel.get(queue).name, "basic.get-empty")
 
 
-def test_recover_45(t):
-    with t.shared_node().connect() as connection:
-        channel = connection.channel()
-        queue = channel.queue(exclusive=True).queue
-        for n in range(3):
-            channel.publish("", queue, b"%d" % n)
-        for _ in range(3):
-            channel.get(queue)
-        channel.call("basic.recover", requeue=True)
-        equal(channel.count(queue)[0], 3)
-        got = [channel.get(queue) for _ in range(3)]
-        equal([(each.body, each.redelivered) for each in got], [(b"0", True), (b"1", True), (b"2", True)])
-        channel.send("basic.recover-async", requeue=True)
-        equal(channel.count(queue)[0], 3)
-
-
 def test_qos_limits_and_ack_opens_the_window(t):
     with t.shared_node().connect() as connection:
         channel, other = connection.channel(), connection.channel(2)
@@ -366,21 +350,6 @@ def test_qos_limits_and_ack_opens_the_window(t):
         equal(other.count(queue)[0], 5)
         channel.send("basic.nack", delivery_tag=0, multiple=True, requeue=False)
         equal(bodies(channel.deliveries(3)), [b"5", b"6", b"7"])
-
-
-def test_qos_is_per_new_consumer_44(t):
-    with t.shared_node().connect() as connection:
-        channel, watcher = connection.channel(), connection.channel(2)
-        one, two = channel.queue(exclusive=True).queue, channel.queue(exclusive=True).queue
-        for queue in (one, two):
-            for n in range(5):
-                channel.publish("", queue, b"%d" % n)
-        channel.call("basic.qos", prefetch_count=1)
-        channel.consume(one)
-        channel.call("basic.qos", prefetch_count=2)
-        channel.consume(two)
-        channel.deliveries(3)
-        equal((watcher.count(one)[0], watcher.count(two)[0]), (4, 3))
 
 
 def test_cancel_keeps_what_is_unacknowledged_39(t):
@@ -412,22 +381,6 @@ def test_server_named_consumers_and_queues_8_37(t):
         channel.publish(exchange, queue, b"by name")
         equal(channel.deliveries(1)[0].routing_key, queue)
         channel.call("exchange.delete", exchange=exchange)
-
-
-def test_consumer_cancel_is_told_when_the_queue_goes_40(t):
-    with t.shared_node().connect() as connection:
-        channel, other = connection.channel(), connection.channel(2)
-        queue = other.queue(t.unique("gone"), durable=True).queue
-        tag = channel.consume(queue)
-        other.call("queue.delete", queue=queue)
-        equal(channel.wait("basic.cancel").consumer_tag, tag)
-    with t.shared_node().connect(capabilities={}) as connection:
-        channel, other = connection.channel(), connection.channel(2)
-        queue = other.queue(t.unique("gone"), durable=True).queue
-        channel.consume(queue)
-        other.call("queue.delete", queue=queue)
-        channel.queue("", exclusive=True)
-        require(not any(each.name == "basic.cancel" for each in connection.inbox[1]), "an unasked basic.cancel")
 
 
 def test_unacknowledged_go_back_in_order_when_a_connection_is_lost_51(t):

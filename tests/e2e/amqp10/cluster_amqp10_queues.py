@@ -3,7 +3,8 @@ import replicas
 from amqp10_queues import SETTLED, UNSETTLED, available, fill, from_first, in_an_hour, modify_in_transaction, numbered
 from amqp10_raw import bodies, connect, ends, ready
 from cluster_harness import cluster
-from harness import equal, poll, skip
+from harness import equal, poll
+from older_release import upgrade
 
 FULL = {"x-max-length": 0, "x-overflow": "reject-publish"}
 
@@ -85,24 +86,28 @@ def test_credit_drains_and_modifications_survive_a_failover(t):
     equal({got.body: got.annotations["x-opt-when"] for got in again}, {b"1": "before", b"3": "meanwhile"})
 
 
-def test_amqp10_waits_until_all_members_are_upgraded(t):
-    if not t.suite.options.older_node:
-        raise skip("needs --older-node")
+def test_amqp10_through_an_upgrade(t, older):
     one, _, three = group = cluster(t, down_after=2, start=False)
-    three.binary = t.suite.options.older_node
+    three.binary = older.program
     group.start()
-    with ends("close", text="upgraded"):
-        connect(one.port).session()
     queue = replicated(group, "q")
-    refused = one.api("POST", "bindings/%2F/e/amq.direct/q/q", {"arguments": {"x-selector": "AMQP(p.subject = 'a')"}}, 400)
-    equal("upgraded" in refused["reason"], True, refused)
+    binding = ("POST", "bindings/%2F/e/amq.direct/q/q", {"arguments": {"x-selector": "AMQP(p.subject = 'a')"}})
+    if older.is_before("0.3.0"):
+        with ends("close", text="upgraded"):
+            connect(one.port).session()
+        refused = one.api(*binding, 400)
+        equal("upgraded" in refused["reason"], True, refused)
+    else:
+        one.api(*binding, 201)
+        other = replicated(group, "other")
+        with one.connect() as connection:
+            connection.channel().publish("", "other", b"mixed")
+        equal(connect(ready(three).port).session().receiver(other, credit=1).one().body, b"mixed")
     with three.connect() as connection:
         channel = connection.channel()
         channel.consume("q")
         channel.publish("", "q", b"requeued")
         channel.deliveries(1)
-    three.terminate(60)
-    three.binary = t.suite.posthornd
-    group.start()
+    upgrade(t, group, three)
     got = connect(ready(three).port).session().receiver(queue, credit=1).one()
     equal((got.body, got.header.delivery_count), (b"requeued", 1))

@@ -181,7 +181,7 @@ def one_round(t, made, *options):
 
 def test_kill_9_under_transfers(t):
     made = open_bank(t)
-    for number in range(1, t.rounds(10) + 1):
+    for number in range(1, t.rounds(10, short=4) + 1):
         # Half of the rounds with actors that die as well, a third with accounts that fall asleep at once.
         options = ["--kill-every", t.random.choice([2, 5, 20])] if t.random.random() < 0.5 else []
         options += ["--idle-after", 5] if t.random.random() < 0.34 else []

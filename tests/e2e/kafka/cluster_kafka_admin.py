@@ -1,10 +1,11 @@
 """Topics in the metadata of a cluster."""
 from cluster_harness import cluster
-from harness import equal, poll, require, skip
+from harness import equal, poll, require
 from kafka_admin import SET, alter, grow, settings_of, topics_of
 from kafka_login import SCRAM, add_user, scram
 from kafka_stage import stage, three_nodes
 from kafka_topology import TYPE, refusals
+from older_release import upgrade
 
 WITHIN = 60
 
@@ -39,13 +40,10 @@ def test_every_node_follows_the_changes_of_a_topic(t):
     s.cluster.start()
 
 
-def test_topics_wait_until_all_members_are_upgraded(t):
-    if not t.suite.options.older_node:
-        raise skip("needs --older-node")
-    one, _, three = group = cluster(t, down_after=2, start=False, listeners=["kafka"], environment=SCRAM)
+def upgrade_from_a_release_without_topics(t, group):
+    one, _, three = group
     ports, environment = three.ports, three.environment
-    three.binary, three.ports = t.suite.options.older_node, {}
-    three.environment = {name: value for name, value in environment.items() if name not in SCRAM}
+    three.ports, three.environment = {}, {name: value for name, value in environment.items() if name not in SCRAM}
     group.start()
     s = stage(t, group)
     refusals(one)(406, "a Kafka topic is not available until all members of the cluster are upgraded", "exchange", "t", TYPE, durable=True)
@@ -57,12 +55,26 @@ def test_topics_wait_until_all_members_are_upgraded(t):
     one.api("POST", "exchanges/%2F/amq.default/publish", {"routing_key": "q", "payload": "m", "payload_encoding": "string", "properties": {}})
     poll("all nodes agree on the id of the next queue", lambda: three.api("GET", "queues/%2F/q")["messages"] == 1, WITHIN)
     one.api("GET", "exchanges/%2F/t", status=404)
-    three.terminate(WITHIN)
-    three.binary, three.ports, three.environment = t.suite.posthornd, ports, environment
-    group.start()
+    three.ports, three.environment = ports, environment
+    upgrade(t, group, three)
 
     def is_created():
         three.api("POST", "definitions?report=true", {"exchanges": exchanges})
         return any(each["name"] == "t" for each in three.api("GET", "exchanges"))
     poll("topics are enabled", is_created, WITHIN)
     equal((s.produce("t", [b"a"]), scram(s.connect(three), "anna").prove()), (0, 0))
+
+
+def test_topics_through_an_upgrade(t, older):
+    _, _, three = group = cluster(t, down_after=2, start=False, listeners=["kafka"], environment=SCRAM)
+    three.binary = older.program
+    if older.is_before("0.3.0"):
+        upgrade_from_a_release_without_topics(t, group)
+        return
+    group.start()
+    s = stage(t, group)
+    add_user(s)
+    three.api("PUT", "exchanges/%2F/t", {"type": TYPE, "durable": True}, 201)
+    equal((s.produce("t", [b"a"]), scram(s.connect(three), "anna").prove()), (0, 0))
+    upgrade(t, group, three)
+    equal((s.produce("t", [b"b"]), scram(s.connect(three), "anna").prove()), (1, 0))

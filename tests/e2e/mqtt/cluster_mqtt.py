@@ -15,6 +15,7 @@ from harness import equal, poll, require, skip
 from mqtt_exactly_once import run_through
 from mqtt_raw import connect_frame, subscribe_frame, will_of
 from mqtt_stage import scenarios_of, stage
+from older_release import upgrade
 from replicas import wait_whole
 
 
@@ -199,17 +200,21 @@ def test_a_reconnect_storm_writes_no_cluster_metadata(t):
     require(count != 10_000 or seconds < 10, "the storm took more than 10 s")
 
 
-def test_mqtt_waits_until_all_members_are_upgraded(t):
-    if not t.suite.options.older_node:
-        raise skip("needs --older-node")
+def test_mqtt_through_an_upgrade(t, older):
     one, _, three = group = cluster(t, down_after=2, start=False)
-    three.binary = t.suite.options.older_node
+    three.binary = older.program
     group.start()
     s = stage(t, group.nodes)
-    equal(s.raw(5, one).connect("early"), 0x88, "server unavailable")
-    three.terminate(60)
-    three.binary = t.suite.posthornd
-    group.start()
+    if older.is_before("0.3.0"):
+        equal(s.raw(5, one).connect("early"), 0x88, "server unavailable")
+    else:
+        for source, target in ((one, three), (three, one)):
+            reader = s.persistent(node=target).subscribe(f"from/{source}", 1)
+            s.connect(node=source).publish(f"from/{source}", "mixed", 1, retain=True)
+            equal(reader.take().payload, b"mixed")
+    upgrade(t, group, three)
     reader = s.persistent(node=three).subscribe("news", 1)
     s.connect(node=one).publish("news", "first", 1)
     equal(reader.take().payload, b"first")
+    if not older.is_before("0.3.0"):
+        equal(reader.subscribe(f"from/{three}", 1).take().payload, b"mixed", "the message that the older node has retained")

@@ -829,7 +829,7 @@ def burn(t, node, seconds, record=False):
 
 
 def test_random_actors_die_under_load(t):
-    seconds = t.suite.options.fire_seconds
+    seconds = t.suite.options.fire_seconds or (5 if t.is_short else 20)
     node = t.node()
     fire, kills = burn(t, node, seconds)
     require(kills > seconds / EVERY / 2, f"only {kills} kills in {seconds} s")

@@ -167,7 +167,7 @@ def press(t, seconds):
 
 
 def test_others_are_answered_while_a_hundred_publish(t):
-    press(t, t.suite.options.pressure_seconds)
+    press(t, t.suite.options.pressure_seconds or (6 if t.is_short else 12))
 
 
 def test_transient_messages_are_bounded_too(t):

@@ -6,7 +6,7 @@ import subprocess
 import sys
 
 from harness import equal, poll, require
-from runner import admission, budget, catalog, needs, pool, rotation, times
+from runner import admission, budget, catalog, long_forms, main, needs, pool, rotation, times
 from runner.job import job, report
 
 
@@ -105,6 +105,19 @@ def test_a_budget_defers_only_the_expensive_jobs_that_do_not_fit(_t):
     equal({each for seed in range(50) for each in budget.deferred(cheap + expensive, 59, 2, seed)}, set(expensive))
     chain = [job("chained", None, 20, 0.5, frozenset({"browser"})) for _ in range(4)]
     equal(len(budget.deferred(chain, 60, 64, 0)), 1)
+
+
+def test_a_short_run_defers_a_long_form_unless_its_module_has_changed(_t):
+    name = "streams.memory_of_a_stream"
+    equal([long_forms.is_deferred(name, 30, changed) for changed in ([], ["docs/streams.py"], ["tests/e2e/queues/streams.py"])],
+          [True, True, False])
+    equal([long_forms.is_deferred(each, cpu, []) for each, cpu in (("a.b", 30), ("across:a.b", 30), ("across:a.b", 1))], [False, True, False])
+
+
+def test_what_did_not_run_is_counted_by_its_reason(_t):
+    told = report({"a": "skip", "b": "skip", "c": "deferred", "d": "pass", "e": "known"}, reasons={"a": "no\nroot", "b": "no root", "c": "long"})
+    found = main.omissions(list(pool.run_jobs([made("job", run=lambda: told)], 2, 600)), {"f": "long"})
+    equal((found["skipped", "no root"], found["deferred", "long"], found.total()), (2, 2, 5))
 
 
 def test_the_lists_of_the_runner_name_tests_that_exist(t):

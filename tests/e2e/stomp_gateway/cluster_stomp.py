@@ -1,7 +1,8 @@
 """STOMP on three nodes."""
 import replicas
 from cluster_harness import cluster
-from harness import equal, skip
+from harness import equal
+from older_release import upgrade
 from stomp_clients import bodies, client, drain, fails, ready
 
 
@@ -31,16 +32,17 @@ def test_clients_of_other_nodes_see_a_failover_as_a_pause(t):
     equal(listener.one().body, b"across nodes")
 
 
-def test_stomp_waits_until_all_members_are_upgraded(t):
-    if not t.suite.options.older_node:
-        raise skip("needs --older-node")
+def test_stomp_through_an_upgrade(t, older):
     one, _, three = group = cluster(t, down_after=2, start=False)
-    three.binary = t.suite.options.older_node
+    three.binary = older.program
     group.start()
-    with fails("upgraded"):
-        client(one.port)
-    three.terminate(60)
-    three.binary = t.suite.posthornd
-    group.start()
+    if older.is_before("0.3.0"):
+        with fails("upgraded"):
+            client(one.port)
+    else:
+        for source, target in ((one, three), (three, one)):
+            client(ready(source).port).send(f"/queue/{source}", "mixed")
+            equal(client(ready(target).port).subscribe(f"/queue/{source}").one().body, b"mixed")
+    upgrade(t, group, three)
     client(ready(one).port).send("/queue/q", "first")
     equal(client(ready(three).port).subscribe("/queue/q").one().body, b"first")

@@ -9,7 +9,7 @@ import load
 from harness import equal, poll, require
 
 
-def one_round(t, node, book, number, consume=True, empty=None, at_confirm=None, lasts=(0.1, 1.2), **options):
+def one_round(t, node, book, number, consume=True, empty=None, at_confirm=None, lasts=(0.1, 1.2), damage_log=False, **options):
     """Load, kill after a time within `lasts` (seconds) or at a confirm, restart, check. Returns the seconds that the restart took."""
     chance = random.Random(t.random.random())
     due = threading.Event()
@@ -38,7 +38,7 @@ def one_round(t, node, book, number, consume=True, empty=None, at_confirm=None, 
     node.kill()
     waits = probe.finish(killed_at)
     running.finish()
-    if number % 10 == 0:
+    if damage_log or number % 10 == 0:
         book.logged += load.damaged_logs(t, node, os.path.join(t.directory, "damaged"))
     took = node.start()
     load.check_all(book, node, killed_at, running.order_seen(), chance.random() < 0.6 if empty is None else empty, waits)
@@ -49,8 +49,8 @@ def test_kill_9_under_load(t):
     node, book, restarts = t.node(), load.crash_rules(), []
     with node.connect() as connection:
         load.declare(connection)
-    for number in load.judged_rounds(book, t.rounds(20)):
-        restarts.append(one_round(t, node, book, number))
+    for number in load.judged_rounds(book, t.rounds(20, short=8)):
+        restarts.append(one_round(t, node, book, number, damage_log=number >= 4 and not book.logged))
         require(not book.problems, f"round {number}: " + "\n".join(book.problems[:20]))
     load.check_all(book, node, time.monotonic(), empty=True)
     require(not book.problems, "\n".join(book.problems[:20]))

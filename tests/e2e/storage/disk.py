@@ -174,9 +174,9 @@ def fill_and_empty(t, kind, megabytes, size, rounds):
 def test_filled_and_emptied_again_and_again(t):
     rounds = t.suite.options.disk_rounds
     disks = (("map", 40), ("tmpfs", 48), ("ext4", 60), ("btrfs", 200)) if rounds else (("map", 40), ("ext4", 40))
-    for kind, megabytes in disks:
-        for size in (1024, 100_000):
-            fill_and_empty(t, kind, megabytes, size, rounds or 2)
+    cases = [(kind, megabytes, size) for kind, megabytes in disks for size in (1024, 100_000)]
+    for case in cases[-1:] if t.is_short and not rounds else cases:
+        fill_and_empty(t, *case, rounds or 2)
 
 
 def test_what_was_acknowledged_on_a_full_disk_stays_gone(t):

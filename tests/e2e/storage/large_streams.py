@@ -4,7 +4,7 @@ import time
 from cluster_catch_up import bodies
 from cluster_damage import damage_body, stop
 from cluster_standby import STREAM
-from harness import equal, poll, require, skip
+from harness import equal, poll, require
 from unread import LATER, api, confirming, fill
 
 SIZE = 24  # In MiB.
@@ -46,11 +46,9 @@ def test_damage_is_not_read_by_a_start_and_later_stops_only_its_stream(t):
     stop(node)
 
 
-def test_the_stream_of_an_older_release_is_read_only_once(t):
-    if not t.suite.options.older_node:
-        raise skip("it needs --older-node")
+def test_the_stream_of_an_older_release_is_read_only_once(t, older):
     node = t.node(start=False, options=LATER)
-    node.binary = t.suite.options.older_node
+    node.binary = older.program
     node.start()
     fill_and_stop(node, SIZE)
     node.binary = t.suite.posthornd

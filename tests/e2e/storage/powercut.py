@@ -128,12 +128,18 @@ def prepared(t, **arguments):
 def test_power_cuts_under_load(t):
     node, book = prepared(t), load.crash_rules()
     reports = []
+
+    def has_lost_a_page():
+        return any(each.split()[3] != "0" for each in reports)
+
     for number in load.judged_rounds(book, t.rounds(20)):
         reports.append(cut_round(t, node, book, number))
         require(not book.problems, f"round {number}, {reports[-1]}: " + "\n".join(book.problems[:20]))
+        if t.is_short and number >= t.rounds(6) and has_lost_a_page():
+            break
     t.note(f"{len(reports)} cuts, {book.confirmed_count()} confirmed, {book.repeated} rounds repeated since the disk stood "
            f"still; the last: {reports[-1]}")
-    require(any(each.split()[3] != "0" for each in reports), "no cut lost a page: the layer did not see the store's writes")
+    require(has_lost_a_page(), "no cut lost a page: the layer did not see the store's writes")
     require(book.confirmed_count() > 50 * len(reports), "too little load to prove anything")
 
 

@@ -2,6 +2,7 @@
 import glob
 import json
 import os
+import re
 import subprocess
 import sys
 import tarfile
@@ -9,6 +10,7 @@ import tarfile
 from harness import equal, require, skip
 from subjects import ROOT
 
+RELEASED_FORMATS = {"5f52802": "5", "113004a": "10", "45b50b7f": "17"}
 STORES = os.path.join(ROOT, "tests", "stores")
 sys.path.append(STORES)
 import amqp10_content  # noqa: E402
@@ -19,8 +21,8 @@ import sample_keys  # noqa: E402
 import topics_content  # noqa: E402
 
 
-def each_store(t, kind="format"):
-    found = sorted(glob.glob(os.path.join(STORES, f"{kind}-*.tar.gz")))
+def each_store(t, kind="format", formats="*"):
+    found = sorted(glob.glob(os.path.join(STORES, f"{kind}-{formats}.tar.gz")))
     require(found, "there are no stores")
     for path in found:
         name = os.path.basename(path).split(".")[0]
@@ -29,6 +31,20 @@ def each_store(t, kind="format"):
         with tarfile.open(path) as packed:
             packed.extractall(directory)
         yield name, directory
+
+
+def each_store_for_a_cluster(t):
+    """A short run takes only the formats of the releases."""
+    for formats in RELEASED_FORMATS.values() if t.is_short else ["*"]:
+        yield from each_store(t, formats=formats)
+
+
+def test_each_release_has_a_store_and_is_in_the_manual(_t):
+    with open(os.path.join(ROOT, "docs", "upgrading.md"), encoding="utf-8") as page:
+        listed = re.findall(r"^\| [\d.]+ \| `(\w+)` \|.*\| (\d+) \|$", page.read(), re.MULTILINE)
+    equal(dict(listed), RELEASED_FORMATS)
+    for number in RELEASED_FORMATS.values():
+        require(os.path.exists(os.path.join(STORES, f"format-{number}.tar.gz")), f"format {number} has no store")
 
 
 def test_a_node_finds_all_that_older_ones_have_stored(t):

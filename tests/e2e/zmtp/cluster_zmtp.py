@@ -1,7 +1,8 @@
 """ZeroMQ on three nodes."""
 import replicas
 from cluster_harness import cluster
-from harness import equal, poll, skip
+from harness import equal, poll
+from older_release import upgrade
 from zmtp_peers import WITHIN, pyzmq, wait_prefixes, wait_queue
 
 
@@ -36,15 +37,20 @@ def test_peers_of_other_nodes_see_a_failover_as_a_pause(t):
         wait_queue(group[1], queue, messages=0)
 
 
-def test_peers_wait_until_all_members_are_upgraded(t):
-    if not t.suite.options.older_node:
-        raise skip("needs --older-node")
+def test_peers_through_an_upgrade(t, older):
     one, _, three = group = cluster(t, start=False, listeners=["zmtp"])
-    three.binary, three.ports = t.suite.options.older_node, {}
+    three.binary, three.ports = older.program, {}
     group.start()
     sender = pyzmq(t).open("REQ", one.ports["zmtp"], queue="q", confirm="true").send(b"patient")
-    poll("the log says why", lambda: any("ZeroMQ" in line and "upgraded" in line for line in one.log().splitlines()), WITHIN)
-    three.terminate(60)
-    three.binary = t.suite.posthornd
-    group.start()
+    if older.is_before("0.3.0"):
+        poll("the log says why", lambda: any("ZeroMQ" in line and "upgraded" in line for line in one.log().splitlines()), WITHIN)
+    else:
+        equal(sender.receive(), [b"OK"])
+        with three.connect() as connection:
+            channel = connection.channel()
+            channel.consume("q")
+            equal(channel.deliveries(1, WITHIN)[0].body, b"patient")
+    upgrade(t, group, three)
+    if not older.is_before("0.3.0"):
+        sender.send(b"later")
     equal(sender.receive(), [b"OK"])

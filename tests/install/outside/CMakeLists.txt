@@ -1,14 +1,8 @@
-# How a project that is built with CMake uses Posthorn: an installed one, or with -DPOSTHORN_REPOSITORY=… one that is built with it.
+# How a project that is built with CMake uses Posthorn, when that is installed.
 cmake_minimum_required(VERSION 3.18)
 project(tally CXX)
 
-if(POSTHORN_REPOSITORY)
-  include(FetchContent)
-  FetchContent_Declare(posthorn GIT_REPOSITORY "${POSTHORN_REPOSITORY}" GIT_TAG HEAD)
-  FetchContent_MakeAvailable(posthorn)
-else()
-  find_package(posthorn 0.1 CONFIG REQUIRED)
-endif()
+find_package(posthorn 0.1 CONFIG REQUIRED)
 
 add_executable(tally tally.cpp)
 target_link_libraries(tally PRIVATE posthorn::posthorn)

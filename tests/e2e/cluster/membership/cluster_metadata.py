@@ -4,7 +4,7 @@ import urllib.request
 from behaviours_stage import asker, bodies, confirming, got, open_channel, outcome, publish
 from cluster_harness import cluster
 from cluster_schema import agree, names, send
-from harness import closes, equal, poll, require, skip
+from harness import closes, equal, poll, require
 
 QUORUM = {"x-queue-type": "quorum"}
 
@@ -119,12 +119,12 @@ def test_a_node_that_is_cut_off_closes_these_queues_and_cancels_their_consumers(
     equal(bodies(got(channel, "transient")), [b"new"])
 
 
-def test_the_new_rules_begin_when_all_members_are_upgraded(t):
-    older = t.suite.options.older_node
-    if not older:
-        raise skip("needs --older-node")
+OLDEST_MEMBER = "0.3.0"  # An upgraded cluster refuses nodes of earlier releases.
+
+
+def test_the_new_rules_begin_when_all_members_are_upgraded(t, older):
     mq1, mq2, mq3 = group = cluster(t, down_after=2, start=False)
-    mq3.binary = older
+    mq3.binary = older.program
     group.start()
 
     def outlives_a_restart(exchange):
@@ -134,16 +134,23 @@ def test_the_new_rules_begin_when_all_members_are_upgraded(t):
         agree(group)
         return exchange in names(mq3, "exchanges")
 
-    require(not outlives_a_restart("before"), "the old rule holds while an older member applies it")
+    equal(outlives_a_restart("before"), not older.is_before("0.3.0"), "the rule of the older member holds")
     open_channel(t, mq2).queue("orders", durable=True, arguments=QUORUM)
     send(open_channel(t, mq3), "", b"mixed", "orders")
     mq3.binary = t.suite.posthornd
     mq3.restart()
     group.wait_formed()
     require(outlives_a_restart("after"), "the new rule holds")
+    if older.is_before(OLDEST_MEMBER):
+        require_refusals(t, group, older)
+    equal(bodies(got(open_channel(t, mq3), "orders")), [b"mixed"])
+
+
+def require_refusals(t, group, older):
+    mq3 = group[2]
 
     def is_refused(node, words):
-        node.binary = older
+        node.binary = older.program
         node.spawn()
         poll(f"{node} ends", node.exited, 30)
         # A release with an older store format stops at the store, before it meets the cluster.
@@ -163,4 +170,3 @@ def test_the_new_rules_begin_when_all_members_are_upgraded(t):
     is_refused(mq3, "upgrade this node")
     mq3.binary = t.suite.posthornd
     group.start()
-    equal(bodies(got(open_channel(t, mq3), "orders")), [b"mixed"])

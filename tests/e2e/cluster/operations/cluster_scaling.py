@@ -2,7 +2,6 @@
 import collections
 import contextlib
 import hashlib
-import subprocess
 import time
 
 from behaviours_stage import confirming
@@ -103,7 +102,7 @@ def restart_in_turn(t, group, binary):
             load.go_on([each for each in group if each is not node])
             if node.binary != binary:
                 node.binary = binary
-                node.options += SOON
+                node.options += [] if SOON[0] in node.options else SOON
             node.start(WITHIN)
             poll(f"{node} is ready", lambda node=node: node.http_get(READY)[0] == 200, WITHIN)
             wait_whole(group)
@@ -114,15 +113,14 @@ def restart_in_turn(t, group, binary):
     note_load(t, load)
 
 
-def test_a_rolling_restart_or_upgrade(t):
-    older = t.suite.options.older_node
-    group = formed(t, options=[] if older else SOON, start=False)
+def test_a_rolling_restart_or_upgrade(t, older=None):
+    # Replicas are spread, and can be chosen by hand, since 0.3.0.
+    is_too_old = older and older.is_before("0.3.0")
+    group = formed(t, options=[] if is_too_old else SOON, start=False)
     for node in group if older else ():
-        node.binary = older
+        node.binary = older.program
     group.start()
     declare_all(group)
-    # Replicas can be chosen by hand since the version that spreads them.
-    is_too_old = older and b"spread" not in subprocess.run([older, "--help-all"], capture_output=True, check=False).stdout
     for node in restart_in_turn(t, group, t.suite.posthornd):
         if is_too_old and node is group[0]:
             answer = node.api("DELETE", "queues/quorum/%2F/kept/replicas/delete", {"node": "mq1"}, 409)

@@ -1,6 +1,4 @@
 """A cluster of an earlier release is upgraded and then encrypted, node by node, under the loads of crowd.py and turn_ledger.py."""
-import os
-
 import turn_ledger
 from actor_encryption import found_in, key_options
 from behaviours_stage import bodies, confirming
@@ -8,15 +6,8 @@ from cluster_care import READY, formed
 from cluster_scaling import away, is_not_critical, leads_may_move, note_load
 from cluster_turns import audit, runner_of
 from crowd import crowd, declare_all
-from harness import equal, poll, skip
+from harness import equal, poll
 from replicas import WITHIN, wait_whole
-
-
-def older_ledger_node(t):
-    program = os.path.abspath(os.path.join(t.suite.options.older_node or "", "../../tests/ledger_node/ledger_node"))
-    if not t.suite.options.older_node or not os.path.exists(program):
-        raise skip("needs --older-node in a build directory that also has the program ledger_node")
-    return program
 
 
 def fill_classic_queues(group, body):
@@ -29,10 +20,10 @@ def fill_classic_queues(group, body):
             channel.confirm(timeout=WITHIN)
 
 
-def test_queues_streams_and_actors_lose_nothing(t):
-    older, group = older_ledger_node(t), formed(t, start=False)
+def test_queues_streams_and_actors_lose_nothing(t, older):
+    group = formed(t, start=False)
     for node in group:
-        node.binary = older
+        node.binary = older.ledger_node()
     group.start()
     declare_all(group)
     for kind in ("first", "second"):

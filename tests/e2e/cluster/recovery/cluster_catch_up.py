@@ -4,7 +4,7 @@ import time
 from cluster_damage import REFILLED, refills, stop, verified, wait_sound
 from cluster_harness import cluster
 from cluster_standby import STREAM, metric, send
-from harness import equal, poll, require, skip
+from harness import equal, poll, require
 from replicas import WITHIN, declare, lead_from, transfer
 
 MIB = 2**20
@@ -89,35 +89,36 @@ def test_the_next_leader_continues_a_copy_while_the_stream_grows(t):
     require(received_mib(away) < MISSED + 2 * SLACK, f"{away} received {received_mib(away):.1f} MiB")
 
 
-def mixed_cluster(t, older):
-    if not t.suite.options.older_node:
-        raise skip("it needs --older-node")
+def mixed_cluster(t, older, indexes):
     group = cluster(t, 3, STAY, start=False)
-    for index in older:
-        group[index].binary = t.suite.options.older_node
+    for index in indexes:
+        group[index].binary = older.program
     group.start()
     return group
 
 
-def copy_between_releases(t, older):
-    group = mixed_cluster(t, older)
+def copy_between_releases(t, older, indexes):
+    group = mixed_cluster(t, older, indexes)
     size = leave_behind(t, group)
-    group[2].start(WITHIN)
-    poll("the follower gets the whole stream", lambda: received_mib(group[2]) > size, 3 * WITHIN, 0.2)
+    if older.is_before("0.3.0"):
+        group[2].start(WITHIN)
+        poll("the follower gets the whole stream", lambda: received_mib(group[2]) > size, 3 * WITHIN, 0.2)
+    else:
+        catch_up(t, group[2], MISSED + SLACK)
     wait_sound(group)
     require_stream(group, group[2], size)
 
 
-def test_an_older_leader_replaces_what_a_follower_has_kept(t):
-    copy_between_releases(t, older=(0, 1))
+def test_a_follower_catches_up_with_an_older_leader(t, older):
+    copy_between_releases(t, older, (0, 1))
 
 
-def test_an_older_follower_gets_a_full_copy(t):
-    copy_between_releases(t, older=(2,))
+def test_an_older_follower_catches_up(t, older):
+    copy_between_releases(t, older, (2,))
 
 
-def test_a_follower_that_returns_upgraded_keeps_its_stream(t):
-    group = mixed_cluster(t, older=(2,))
+def test_a_follower_that_returns_upgraded_keeps_its_stream(t, older):
+    group = mixed_cluster(t, older, (2,))
     size = leave_behind(t, group)
     group[2].binary = t.suite.posthornd
     catch_up(t, group[2], MISSED + SLACK)

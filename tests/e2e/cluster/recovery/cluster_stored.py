@@ -6,7 +6,7 @@ from behaviours_stage import bodies, got, open_channel, publish
 from cluster_harness import cluster
 from flow import declare
 from harness import equal
-from stored import content, each_store
+from stored import content, each_store, each_store_for_a_cluster
 
 
 def around(t, name, directory, at=0):
@@ -17,7 +17,7 @@ def around(t, name, directory, at=0):
 
 
 def test_an_old_store_starts_alone_and_then_founds_a_cluster(t):
-    for name, directory in each_store(t):
+    for name, directory in each_store_for_a_cluster(t):
         group, first = around(t, name, directory)
         first.is_clustered = False
         first.start()

@@ -7,6 +7,7 @@ from cluster_harness import cluster
 from cluster_recover import five_with, recover, wait_in_step
 from flow import declare
 from harness import equal, poll, require, skip
+from older_release import upgrade
 from replicas import QUORUM, WITHIN, transfer, wait_whole
 
 AN_HOUR = {"x-delay": 3_600_000}
@@ -209,20 +210,19 @@ def test_the_exchanges_of_a_node_that_was_alone_get_replicas(t):
     check_exchanges(t, alone_with(t, copy))
 
 
-def test_exchanges_get_replicas_when_the_last_node_is_upgraded(t):
-    """The exchanges' home is upgraded first, so it hands over a cache that only its memory has."""
-    if not t.suite.options.older_node:
-        raise skip("needs --older-node")
+def test_exchanges_have_replicas_when_the_last_node_is_upgraded(t, older):
+    """The exchanges' home is upgraded first. Before 0.3.0, it hands over a cache that only its memory has."""
     first, second, third = group = cluster(t, down_after=2, start=False, environment=NO_SPREAD)
-    second.binary = third.binary = t.suite.options.older_node
+    second.binary = third.binary = older.program
     group.start()
-    fill_exchanges(open_channel(t, first), "memory")
+    fill_exchanges(open_channel(t, first), "memory" if older.is_before("0.3.0") else "disk")
     for node in (second, third):
         wait_whole(group)
-        first.api("POST", "cluster/transfer", {"queue": "once", "to": first.name}, 404)
-        node.terminate(WITHIN)
-        node.binary = t.suite.posthornd
-        group.start()
+        if older.is_before("0.3.0"):
+            first.api("POST", "cluster/transfer", {"queue": "once", "to": first.name}, 404)
+        else:
+            transfer("once", node)
+        upgrade(t, group, node)
     wait_adopted(group)
     first.wipe()
     check_exchanges(t, second)

@@ -3,7 +3,8 @@ from amqp_raw import closed
 from behaviours_stage import confirming, open_channel
 from cluster_exchanges import NO_SPREAD
 from cluster_harness import cluster
-from harness import closes, equal, poll, require, skip
+from harness import closes, equal, poll, require
+from older_release import upgrade
 from replicas import WITHIN, lead_from, transfer, wait_whole
 from selection import AN_HOUR, client, counted, fill
 
@@ -62,27 +63,31 @@ def test_selectors_browsers_and_the_scheduler_outlive_their_leader(t):
     equal(browser.browse("quorum"), [0, 1, 2, 4, 6, 8])
 
 
-def test_the_features_wait_until_all_members_are_upgraded(t):
-    if not t.suite.options.older_node:
-        raise skip("needs --older-node")
-    one, _, three = group = cluster(t, down_after=2, start=False)
-    three.binary = t.suite.options.older_node
-    group.start()
-    fill(one, "q", [0])
-    for node in (three, one):
-        open_channel(t, node).bind("q", "amq.topic", "old", **ODD)
+def require_refusals(t, node):
     for feature, use in (("x-selector", lambda channel: channel.consume("q", arguments=ODD)),
                          ("x-selector", lambda channel: channel.bind("q", "amq.topic", "new", **ODD)),
                          ("x-browse", lambda channel: channel.consume("q", no_ack=True, arguments={"x-browse": True})),
                          ("scheduled delivery", lambda channel: (channel.publish("", "q", b"1", headers={"x-scheduled-delay": 1}), channel.confirm()))):
         with closes(406, f"PRECONDITION_FAILED - {feature} is not available until all members of the cluster are upgraded"):
-            use(confirming(open_channel(t, one)))
-    three.terminate(WITHIN)
-    three.binary = t.suite.posthornd
+            use(confirming(open_channel(t, node)))
+
+
+def test_selectors_and_browsers_through_an_upgrade(t, older):
+    one, _, three = group = cluster(t, down_after=2, start=False)
+    three.binary = older.program
     group.start()
+    fill(one, "q", [0])
+    if not older.is_before("0.3.0"):
+        wait_supported(group, "q")
+        equal(client(t, three).browse("q"), [0])
+    for node in (three, one):
+        open_channel(t, node).bind("q", "amq.topic", "old", **ODD)
+    if older.is_before("0.3.0"):
+        require_refusals(t, one)
+    upgrade(t, group, three)
     wait_supported(group, "q")
     user = client(t, three)
     user.channel.queue_bind("q", "amq.topic", "new", arguments=ODD)
     for key, number in (("old", 2), ("new", 3), ("new", 4)):
         user.send("amq.topic", key, number)
-    equal(user.browse("q"), [0, 2, 3], "the old binding still ignores its argument")
+    equal(user.browse("q"), [0, 2, 3] if older.is_before("0.3.0") else [0, 3], "a binding ignores a selector if its release did")

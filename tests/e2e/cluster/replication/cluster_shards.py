@@ -3,11 +3,12 @@ import collections
 import itertools
 import re
 
+import older_release
 from cluster_backup import back_up, found_with, restore
 from cluster_harness import cluster
 from cluster_standby import add_standbys, start_following, wait_followed
 from cluster_turns import audit, confirming
-from harness import equal, poll, require, skip
+from harness import equal, poll, require
 from replicas import WITHIN, wait_whole
 from turn_ledger import ledger_node, load, tell
 
@@ -308,19 +309,26 @@ def test_a_promoted_standby_runs_all_shards(t):
     equal({ask(far, name) for name in names}, {1})
 
 
-def test_shards_wait_until_all_members_are_upgraded(t):
-    if not t.suite.options.older_node:
-        raise skip("no --older-node given")
-    mq1, mq2, mq3 = group = service_nodes(t)
-    program = mq1.binary
-    mq1.binary, mq2.binary, mq3.binary = t.suite.posthornd, t.suite.posthornd, t.suite.options.older_node
+def require_no_shards_beside(t, group, older):
+    mq1, mq2, mq3 = group
+    mq1.binary, mq2.binary, mq3.binary = t.suite.posthornd, t.suite.posthornd, older.program
     group.start()
     mq1.terminate()
-    mq1.binary = program
+    mq1.binary = ledger_node(t)
     mq1.spawn()
     require(mq1.process.wait(WITHIN) != 0, "shards were created beside an older node")
     require("upgrade all members of the cluster" in mq1.log(), "no reason")
-    mq3.terminate()
-    mq3.binary = program
-    group.start()
-    equal({ask(mq2, name) for name in create(t, mq2, 10)}, {1})
+
+
+def test_shards_through_an_upgrade(t, older):
+    _, mq2, mq3 = group = service_nodes(t)
+    names = []
+    if older.is_before("0.3.0"):
+        require_no_shards_beside(t, group, older)
+    else:
+        mq3.binary = older.ledger_node()
+        group.start()
+        names = create(t, mq3, 20)
+        equal({ask(mq2, name) for name in names}, {1})
+    older_release.upgrade(t, group, mq3, ledger_node(t))
+    equal({ask(mq2, name) for name in names or create(t, mq2, 10)}, {1})

@@ -11,7 +11,8 @@ from cluster_shards import NO_SPREAD, ask, create, service_nodes, steadily, wait
 from cluster_standby import add_standbys, start_following, wait_followed
 from cluster_turns import audit
 from disk import metric, mount, take_all_space
-from harness import equal, poll, require, skip
+from harness import equal, poll, require
+from older_release import upgrade
 from replicas import WITHIN, wait_whole
 from turn_ledger import load
 
@@ -258,18 +259,22 @@ def test_actors_are_recovered_from_one_replica(t):
     equal({ask(lost[0], name) for name in names[:3] + names[-3:]}, {2})
 
 
-def test_splits_and_forgetting_wait_until_all_members_are_upgraded(t):
-    if not t.suite.options.older_node:
-        raise skip("no --older-node given")
+def test_splits_and_forgetting_through_an_upgrade(t, older):
     mq1, _, mq3 = group = service_nodes(t, shards=0)
-    program, mq3.binary = mq3.binary, t.suite.options.older_node
+    is_supported = not older.is_before("0.3.0")
+    mq3.binary = older.ledger_node() if is_supported else older.program
     group.start()
     names = create(t, mq1, 10)
-    for command in (("reshard", "first", "--shards", "2"), ("forget", names[0])):
-        require("all members" in mq1.posthorn("actors", *command).stderr, f"{command} works beside an older node")
-    mq3.terminate()
-    mq3.binary = program
-    group.start()
-    plan(mq1, "first", 2)
-    wait_split(mq1, "first", 2)
+    if is_supported:
+        plan(mq1, "first", 2)
+        wait_split(mq1, "first", 2)
+        equal(mq1.posthorn("actors", "forget", names.pop()).returncode, 0)
+        equal({ask(mq3, name) for name in names}, {1})
+    else:
+        for command in (("reshard", "first", "--shards", "2"), ("forget", names[0])):
+            require("all members" in mq1.posthorn("actors", *command).stderr, f"{command} works beside an older node")
+    upgrade(t, group, mq3, mq1.binary)
+    shards = 4 if is_supported else 2
+    plan(mq1, "first", shards)
+    wait_split(mq1, "first", shards)
     equal({ask(mq3, name) for name in names}, {1})

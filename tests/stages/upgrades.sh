@@ -1,0 +1,40 @@
+# shellcheck shell=bash
+# The stage that runs nodes of earlier releases beside this tree's. Read by tests/stages.sh.
+
+# The releases that can form a cluster, the latest first.
+readonly cluster_releases=(45b50b7f 113004a)
+readonly release_programs=(node/posthornd tests/ledger_node/ledger_node)
+
+# build_release COMMIT DIR: leaves the programs of that commit in DIR. They are built without optimization, in half the time.
+build_release() {
+  local commit=$1 target=$2 tree=${install_root:?}/$1
+  say "Building the release $commit; it is kept in $target"
+  mkdir "$tree"
+  git archive "$commit" | tar -x -C "$tree"
+  cp -r subprojects/packagecache "$tree/subprojects/"
+  (cd "$tree" && configure build -Dunity=on -Dunity_size=30 -Doptimization=0 -Ddebug=false -Dwerror=false -Ddashboard=disabled)
+  build "$tree/build" "${release_programs[@]}"
+  # The rename makes sure that an interrupted run leaves no half-copied release.
+  rm -rf "$target" "$target.new"
+  mkdir -p "$target.new"
+  (cd "$tree/build" && cp --parents "${release_programs[@]}" "$target.new")
+  mv "$target.new" "$target"
+  rm -rf "$tree"
+}
+
+stage_upgrades() {
+  local commit cached status=0
+  install_tree
+  for commit in "${cluster_releases[@]}"; do
+    cached=${XDG_CACHE_HOME:-$HOME/.cache}/posthorn/releases/$commit
+    if only_changed && [[ $commit != "${cluster_releases[0]}" ]]; then
+      omit deferred "$(scheduler upgrades --list | wc -l)" "upgrades from $commit; ./bootstrap.sh test upgrades runs them"
+      continue
+    fi
+    # This also rebuilds a release whose libraries are gone after an upgrade of the system.
+    "$cached/node/posthornd" --version &>/dev/null || build_release "$commit" "$cached"
+    say "Upgrades from $commit"
+    schedule upgrades --older-node "$cached/node/posthornd" || status=$?
+  done
+  return "$status"
+}
