@@ -63,7 +63,7 @@ FORMATS = ("persist/", "mailbox/message/", "mailbox/kafka/", "access/access_regi
            "broker/workflows/run_history", "cluster/", "gateway/kafka/peer", "gateway/mqtt/peer_", "gateway/mqtt/records",
            "management/peers/")
 STAGES = (
-    Stage("upgrades", 12, code=FORMATS, schemas=True, is_urgent=True, paths=("tests/stages/upgrades.sh", "tests/e2e/older_release.py")),
+    Stage("upgrades", 14, code=FORMATS, schemas=True, is_urgent=True, paths=("tests/stages/upgrades.sh", "tests/e2e/older_release.py")),
     Stage("models", 4, code=("base/", "mailbox/", "tests/mailbox/")),
     Stage("install", 18, code=("posthorn/", "examples/"),
           paths=(*BUILD_FILES, "cmake/", "posthorn/meson.build", "deploy/meson.build", "deploy/install_headers.py",
@@ -78,7 +78,7 @@ STAGES = (
     Stage("source", 20,
           paths=(*BUILD_FILES, "CMakeLists.txt", "cmake/", "deploy/posthorn.wrap", "tests/install/from_source.sh",
                  "tests/install/outside/")),
-    Stage("asan_system", 20, paths=("tests/runner/sanitized.py", "tests/e2e/sanitizer.py"),
+    Stage("asan_system", 24, paths=("tests/runner/sanitized.py", "tests/e2e/sanitizer.py"),
           code=("base/", "mailbox/", "access/", "persist/", "actors/", "net/", "broker/", "cluster/", "gateway/", "management/", "node/")),
     Stage("tsan", 42, paths=("tests/tsan.supp",), programs=("persist", "actors", "cluster", "gateway")),
     Stage("asan", 52, programs=tuple(PROGRAMS)),

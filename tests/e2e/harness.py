@@ -259,12 +259,15 @@ class context:
     def on_exit(self, action):
         self.cleanups.append(action)
 
+    def clean_up(self):
+        while self.cleanups:
+            try:
+                self.cleanups.pop()()
+            except OSError:
+                traceback.print_exc()
+
     def close(self):
         for each in self.nodes:
             each.stop()
-        for action in reversed(self.cleanups):
-            try:
-                action()
-            except OSError:
-                traceback.print_exc()
+        self.clean_up()
         shutil.rmtree(self.directory, ignore_errors=True)

@@ -99,18 +99,27 @@ def _outcome(t, function):
     return "pass", ""
 
 
-def _final_reports(t):
+def _stop_in_order(nodes):
     """An orderly stop runs the destructors and the check for leaks, which the usual kill would leave out."""
-    running = [each.process for each in (*t.nodes, t.suite.shared) if each and each.process and not each.exited()]
+    running = [each.process for each in nodes if each and each.process and not each.exited()]
     for process in running:
         process.send_signal(signal.SIGCONT)
         process.terminate()
     for process in running:
-        try:
-            process.wait(60)
-        except subprocess.TimeoutExpired:
-            return f"a node did not end within 60 s of SIGTERM\n{sanitizer.reports(t.directory)}"
-    return sanitizer.reports(t.directory)
+        process.wait(60)
+
+
+def _sanitized_outcome(t, function):
+    os.environ.update(sanitizer.environment(t.directory))
+    outcome, problem = _outcome(t, function)
+    try:
+        _stop_in_order(t.nodes)
+        t.clean_up()  # It may still talk to the shared node.
+        _stop_in_order([t.suite.shared])
+    except subprocess.TimeoutExpired as error:
+        outcome, problem = "FAIL", f"{problem}after SIGTERM: {error}\n"
+    found = sanitizer.reports(t.directory)
+    return ("FAIL", problem + found) if found else (outcome, problem)
 
 
 def run(options, name, function):
@@ -120,13 +129,9 @@ def run(options, name, function):
     if options.short and WITH_DEFAULT_HASH.isdisjoint((module.stem, module.parent.name)):
         # Argon2 takes a quarter of the CPU time of a typical test.
         harness.node.layers["POSTHORN_ACCESS_PASSWORD_HASH"] = "sha256"
-    if options.sanitized:
-        os.environ.update(sanitizer.environment(t.directory))
     try:
         since = time.monotonic()
-        outcome, problem = _outcome(t, function)
-        if options.sanitized and (found := _final_reports(t)):
-            outcome, problem = "FAIL", problem + found
+        outcome, problem = (_sanitized_outcome if options.sanitized else _outcome)(t, function)
         print(f"{outcome}  {name}  {time.monotonic() - since:.2f} s" + f"  ({problem})" * (outcome == "skip"))
         for note in t.notes:
             print(f"      {note}")

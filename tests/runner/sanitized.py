@@ -14,7 +14,7 @@ PREFIXES = (
     "connection_exceptions.", "exceptions.a_", "stored.a_node_finds_stored", "stored.stored_",
     "cluster_claims.holders_", "cluster_claims.a_session_that_ends", "cluster_groups.figures_", "cluster_groups.nodes_leave",
     "cluster_three.a_transaction", "cluster_three.direct_replies", "cluster_schema.a_node_that_was_down",
-    "cluster_outbox.dead_letters_wait_for_a_node", "cluster_outages.the_home_is_killed", "cluster_stomp.", "cluster_kafka_log.a_new_leader",
+    "cluster_outages.the_home_is_killed", "cluster_stomp.", "cluster_kafka_log.a_new_leader",
     "cluster_amqp10_subscriptions.", "cluster_mqtt.sessions_and_retained", "cluster_turns.leases_are", "cluster_turns.reminders_histories",
     "cluster_workflows.a_later_reply", "cluster_workflows.sigterm_", "cluster_forgetting.any_node", "cluster_applications.every_node")
 

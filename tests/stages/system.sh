@@ -85,5 +85,7 @@ stage_asan_system() {
   build "$dir" node/posthornd node/faulty_node tests/ledger_node/ledger_node tests/theatre_node/theatre_node
   install_tree
   cp --remove-destination "$dir/node/posthornd" "$installed/bin/"
-  schedule e2e cluster --sanitized --short --faulty-node "$dir/node/faulty_node" --times /dev/null
+  node_modules
+  schedule e2e cluster --sanitized --short --faulty-node "$dir/node/faulty_node" --node-modules "$build_dir/suites/node_modules" \
+    --times /dev/null
 }
