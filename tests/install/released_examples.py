@@ -132,11 +132,11 @@ def run_teller_against_three_branches():
         expect(r"^sum \d+ sent (\d+) received \1$", run("bin/teller", *amqp, "--accounts", 9, "--transfers", 20, "--check"))
 
 
-def call_actor(address, path, body):
-    request = urllib.request.Request(f"http://{address}/actors/{path}?wait=60", json.dumps(body).encode(), {
-        "Authorization": "Basic " + base64.b64encode(b"guest:guest").decode(), "Content-Type": "application/json"})
+def ask(address, method, path, body=None):
+    headers = {"Authorization": "Basic " + base64.b64encode(b"guest:guest").decode(), "Content-Type": "application/json"}
+    request = urllib.request.Request(f"http://{address}{path}", body and json.dumps(body).encode(), headers, method=method)
     with urllib.request.urlopen(request, timeout=DEADLINE) as response:
-        return response.status
+        return response.read().decode()
 
 
 def run_booking():
@@ -151,7 +151,9 @@ def run_payments():
     kafka, http = free_addresses(2)
     with background("bin/payments", "payments", kafka.split(":")[1], http.split(":")[1]) as read_until:
         read_until("^accounts are open")
-        assert call_actor(http, "account/anna/Payment", {}) in (200, 202, 204), "the account takes no payment"
+        ask(http, "PUT", "/api/exchanges/%2F/balances", {"type": "fanout", "durable": True})
+        ask(http, "POST", "/actors/account/anna/Payment?wait=20", {"cents": 5})
+        expect('"balance":"5"', ask(http, "GET", "/api/actors/state?name=account/anna"))
 
 
 RUNS_OF_113004A = {
