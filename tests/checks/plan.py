@@ -75,7 +75,7 @@ STAGES = (
           paths=("bootstrap.sh", "debian/", "deploy/Containerfile", "deploy/meson.build", "deploy/package.sh", "deploy/posthorn.spec",
                  "deploy/posthorn.service.in", "deploy/posthorn.toml", "deploy/roots.sh", "deploy/split_debug.py",
                  "tests/install/packages.py")),
-    Stage("source", 20,
+    Stage("source", 30,
           paths=(*BUILD_FILES, "CMakeLists.txt", "cmake/", "deploy/posthorn.wrap", "tests/install/from_source.sh",
                  "tests/install/outside/")),
     Stage("asan_system", 24, paths=("tests/runner/sanitized.py", "tests/e2e/sanitizer.py"),
