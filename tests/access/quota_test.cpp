@@ -1,4 +1,5 @@
 #include "access/quota.hpp"
+#include "tests/mailbox/printed_result.hpp"
 
 #include <boost/json/parse.hpp>
 #include <boost/json/serialize.hpp>

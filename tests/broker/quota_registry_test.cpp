@@ -1,4 +1,5 @@
 #include "broker/quota_registry.hpp"
+#include "tests/mailbox/printed_result.hpp"
 
 #include <catch2/catch_test_macros.hpp>
 

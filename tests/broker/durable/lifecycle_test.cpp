@@ -4,6 +4,7 @@
 #include "broker/broker.hpp"
 #include "mailbox/message/field_table.hpp"
 #include "posthorn/testing.hpp"
+#include "tests/mailbox/printed_result.hpp"
 
 #include <catch2/catch_test_macros.hpp>
 #include <catch2/generators/catch_generators.hpp>
