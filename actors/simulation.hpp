@@ -8,6 +8,7 @@
 #pragma once
 
 #include "actors/node_clock.hpp"
+#include "base/random.hpp"
 
 #include <chrono>
 #include <cstdint>
@@ -83,6 +84,10 @@ public:
   [[nodiscard]] std::uint64_t fingerprint() const noexcept { return fingerprint_; }
 
   [[nodiscard]] std::uint64_t choose(std::uint64_t below);
+  // Returns a number that does not repeat. It does not change the order in which actors run.
+  [[nodiscard]] std::uint64_t next_id() noexcept {
+    return next_random(ids_) ^ static_cast<std::uint64_t>(now());
+  }
   [[nodiscard]] std::uint64_t seed() const noexcept { return seed_; }
 
 private:
@@ -94,6 +99,7 @@ private:
 
   const std::uint64_t seed_;
   std::uint64_t state_;  // of the generator
+  std::uint64_t ids_ = ~seed_;
   const std::int64_t start_at_;
   std::chrono::nanoseconds now_;  // since 1970, while there is no system
   std::int64_t wall_ahead_ = 0;   // milliseconds

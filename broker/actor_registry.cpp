@@ -10,6 +10,7 @@
 #include "broker/durable/history.hpp"
 #include "broker/durable/internal_actors.hpp"
 #include "broker/durable/json_bodies.hpp"
+#include "broker/durable/key_epochs.hpp"
 #include "broker/durable/kind_sweeps.hpp"
 #include "broker/durable/known_types.hpp"
 #include "broker/durable/reminders.hpp"
@@ -43,8 +44,9 @@ state_write removal_of(std::string path, mailbox_id mailbox) {
 
 // The first handler gets `first`. One that replaces it after a failure gets the state that the store has by then.
 handler_maker handler_maker_for(std::shared_ptr<const actor_kind> kind, const kind_stats& figures,
-                                actor_state first, std::shared_ptr<activity_threads> threads) {
-  return [kind = std::move(kind), figures, threads = std::move(threads),
+                                actor_state first, std::shared_ptr<activity_threads> threads,
+                                std::shared_ptr<const key_epochs> epochs) {
+  return [kind = std::move(kind), figures, threads = std::move(threads), epochs = std::move(epochs),
           unused = std::make_shared<actor_state>(std::move(first))](queue_port& port) mutable {
     auto& node = port.origin->node;
     actor_state state;
@@ -57,7 +59,8 @@ handler_maker handler_maker_for(std::shared_ptr<const actor_kind> kind, const ki
     } else if (*stored && (*stored)->mailbox == port.id) {
       state = std::move(**stored);
     }
-    return make_durable_actor(node, port, kind, figures, port.origin->name, std::move(state), threads);
+    return make_durable_actor(node, port, kind, figures, port.origin->name, std::move(state), threads,
+                              epochs);
   };
 }
 
@@ -180,14 +183,45 @@ result<void> actor_registry::add(std::vector<std::shared_ptr<const actor_kind>> 
     tell = on_kinds_added_;
   }
   if (tell) tell();
+  // These queues now count which of their letters need attention.
+  for (const auto& port : dead_letter_queues()) {
+    const auto queue = port->is_proxy() ? port->led.load() : port;
+    if (queue && queue->ready != 0) queue->post(arrived{});
+  }
   if (!homes_) store_shard_rules(node_, std::move(rules));
   reminders_->post(leads_changed{});
   return {};
 }
 
+// The caller holds the lock. Returns null for the node's own kinds, which need no idempotency keys.
+std::shared_ptr<const key_epochs> actor_registry::epochs_for(const actor_kind& kind, journal* lead) {
+  if (is_internal_actor(kind.name + '/')) return nullptr;
+  auto& known = lead != nullptr ? leads_.at(lead->group()).epochs : own_epochs_;
+  if (known && (!known->all.empty() || !node_.members_support_sagas())) return known;
+  if (lead != nullptr) {
+    // Actors that woke before the cluster was upgraded keep the old keys until they sleep.
+    constexpr std::uint64_t headroom = std::uint64_t{1} << 40U;
+    sequence reserved{};
+    for (auto one = awake_.begin(); known && one != awake_.end(); ++one) {
+      if (one->second->group == lead->group())
+        reserved = std::max(reserved, {one->second->last_sequence + headroom});
+    }
+    return known = begin_key_epoch(node_, *lead, reserved);
+  }
+  sequence_range waiting{sequence_end, {}};
+  for (const auto& [id, path] : with_messages_) {
+    const auto& stored = mailboxes_[id];
+    waiting = {std::min(waiting.first, stored.first), std::max(waiting.last, stored.last)};
+  }
+  return known = begin_key_epoch(node_, waiting);
+}
+
 // Under the lock: those that have messages in the store.
 void actor_registry::wake_all(const kind_entry& of) {
-  if (!homes_) sweeps_->begin(of.kind, nullptr);
+  if (!homes_) {
+    epochs_for(*of.kind, nullptr);
+    sweeps_->begin(of.kind, nullptr);
+  }
   const auto prefix = path_of(of.kind->name) + "/";
   for (auto m = with_messages_.begin(); m != with_messages_.end();) {
     if (!m->second.starts_with(prefix)) {
@@ -224,13 +258,15 @@ std::shared_ptr<queue_port> actor_registry::wake(const kind_entry& of, const std
                          : node_context::next_id<mailbox_id>(node_.last_mailbox);
     if (!of.kind->queries.empty()) state.life = actor_life::unborn;
   }
+  const auto epochs = epochs_for(*of.kind, lead.get());
+  if (epochs) recovered.used = std::max(recovered.used, epochs->used());
   recovered.used = std::max(recovered.used, state.used);
   auto figures = of.figures;
   if (lead) figures.count_turns_in(group_turns_[lead->group()]);
   auto port = add_actor(node_, *of.members,
                         {state.mailbox, name, path, of.rules, of.kind->supervision, true,
                          of.kind->may_wait ? runs::waiting_handlers : runs::handlers, lead, is_new},
-                        recovered, handler_maker_for(of.kind, figures, state, of.threads));
+                        recovered, handler_maker_for(of.kind, figures, state, of.threads, epochs));
   port->elsewhere = lead ? way_within(lead, name) : way_to(node_, name);
   if (is_new) {
     // Before any message for it can be written, the store knows whose mailbox this is. If the actor fell asleep before that,

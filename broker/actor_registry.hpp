@@ -32,6 +32,7 @@ class actor_owners;
 class crash_log;
 class failed_attempts;
 class kind_sweeps;
+struct key_epochs;
 struct reminder_port;
 
 // An actor's mailbox as an exchange is bound to it. Its port leads to the actor whether it sleeps or not.
@@ -173,11 +174,13 @@ private:
     std::shared_ptr<journal> writes;
     mailbox_id last_mailbox{};    // the next new actor gets the id behind it; 0: it is not read yet
     std::size_t woken_kinds = 0;  // this many kinds existed when its actors with messages were woken
+    std::shared_ptr<const key_epochs> epochs{};  // null until it is needed
   };
   [[nodiscard]] std::shared_ptr<queue_port> find_in(const journal* lead, std::string_view name);
   [[nodiscard]] std::function<bool(queue_message&)> way_within(const std::shared_ptr<journal>& lead,
                                                                const std::string& name);
   [[nodiscard]] mailbox_id& last_mailbox_in(group_id group);
+  std::shared_ptr<const key_epochs> epochs_for(const actor_kind& kind, journal* lead);
   void remove(const queue_port& port);
   void wake_actors_of(const std::shared_ptr<journal>& lead);
   [[nodiscard]] const kind_entry* kind_of(std::string_view name) const;
@@ -202,6 +205,7 @@ private:
   std::map<mailbox_id, std::string> with_messages_;
   std::map<mailbox_id, recovered_mailbox> mailboxes_;
   std::map<group_id, lead_entry> leads_;
+  std::shared_ptr<const key_epochs> own_epochs_;  // those of a standalone node
   std::map<group_id, kind_stats::turn_counter> group_turns_;
   std::function<void()> on_kinds_added_;
 

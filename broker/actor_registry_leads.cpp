@@ -58,7 +58,10 @@ void actor_registry::wake_actors_of(const std::shared_ptr<journal>& lead) {
   const auto kind_count = kinds_.size();
   if (entry() == nullptr || entry()->woken_kinds == kind_count) return;
   for (const auto& kind : node_.access->snapshot()->kinds_of(lead->group())) {
-    if (const auto own = kinds_.find(kind); own != kinds_.end()) sweeps_->begin(own->second.kind, lead);
+    const auto own = kinds_.find(kind);
+    if (own == kinds_.end()) continue;
+    epochs_for(*own->second.kind, lead.get());
+    sweeps_->begin(own->second.kind, lead);
   }
   held.unlock();
   const auto all = node_.store.replicas().mailboxes_of(lead->group());

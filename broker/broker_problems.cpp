@@ -14,6 +14,7 @@
 #include "broker/queues/working_port.hpp"
 #include "broker/quota_registry.hpp"
 #include "broker/vhost_keys.hpp"
+#include "broker/workflows/run_problems.hpp"
 #include "persist/lmdb/lock_file.hpp"
 #include "persist/replicas/replica_writer.hpp"
 
@@ -148,9 +149,10 @@ std::vector<problem> broker::actor_problems() const {
     for (auto& one : threads->overdue()) out.push_back(std::move(one));
   }
   for (auto& one : find_poison_problems(node, *node.actors->crashes())) out.push_back(std::move(one));
+  workflows::find_failed_compensations(node, out);
   for (const auto& port : node.actors->dead_letter_queues()) {
     const working_port queue{*port};
-    const auto count = queue->ready.load(std::memory_order_relaxed);
+    const auto count = std::min(queue->ready.load(), queue->unhandled_max.load());
     if (count == 0 || queue->is_proxy()) continue;
     out.push_back({problem_kind::dead_letters, queue->origin->name,
                    "durable actors have dead-lettered messages that need attention", 0, count, "/"});

@@ -15,11 +15,12 @@ struct fault_plan {
   std::chrono::milliseconds commit_delay{0};  // a delay before each commit
   // A delay before a queue counts the messages that other actors or earlier leader terms have stored.
   std::chrono::milliseconds count_delay{0};
-  bool slow_start = false;   // each step of reading the store takes 100 ms longer
-  bool split_turn = false;   // state and acknowledgement in one transaction, what was sent in the next
-  std::string crash_at{};    // one of `fault_points`: the process ends there
-  unsigned crash_on = 1;     // crash when the point is reached for the nth time, counted from 1
-  std::string in_cluster{};  // the name of a defect of replication: docs/testing.md
+  bool slow_start = false;     // each step of reading the store takes 100 ms longer
+  bool split_turn = false;     // state and acknowledgement in one transaction, what was sent in the next
+  std::string crash_at{};      // one of `fault_points`: the process ends there
+  unsigned crash_on = 1;       // crash when the point is reached for the nth time, counted from 1
+  std::string in_cluster{};    // the name of a defect of replication: docs/testing.md
+  std::string in_workflows{};  // the same for workflows
 
   void delay_count() const {
     if (count_delay.count() != 0) [[unlikely]]

@@ -44,6 +44,8 @@ public:
   // Calls `then` on any thread, once it is certain that no other node has committed anything since this call
   // began. It is never called if the lead ends first.
   virtual void when_leading(std::function<void()> then) { then(); }
+  // Returns true if no other node can be the leader at this moment.
+  [[nodiscard]] virtual bool has_lease() const { return true; }
   // How much the next batch of a mailbox may hold, so that nobody waits long for another's.
   [[nodiscard]] virtual batch_limits batch_max() const noexcept = 0;
   // Whether a consumer may have a message before it is durable. Where another node may take over and never hear of the

@@ -38,6 +38,8 @@ broker = static_library('broker',
   'queues/shared_limits.cpp', 'queues/stateful_exchange.cpp', 'queues/stream.cpp', 'queues/succession.cpp',
   'queues/target_capacity.cpp', 'queues/trash.cpp', 'queues/unread_queues.cpp', 'queues/vhost.cpp',
   'queues/waiting_letters.cpp', 'queues/when_read.cpp', 'workflows/execution.cpp', 'workflows/run_history.cpp',
+  'workflows/run_ending.cpp', 'workflows/run_steps.cpp', 'durable/durable_actor_calls.cpp', 'durable/key_epochs.cpp',
+  'queues/recalled_requests.cpp', 'queues/unhandled_letters.cpp',
   'workflows/run_turn.cpp', 'workflows/waits.cpp', 'workflows/worker_calls.cpp', 'workflows/workflow_handlers.cpp',
   workflow_capnp[1],
   override_options: hot_code, cpp_pch: caf_pch, kwargs: broker_settings)
@@ -48,7 +50,8 @@ broker_cold = static_library('broker_cold',
   'auth/jwks_cache.cpp', 'auth/ldap_backend.cpp', 'auth/ldap_connection.cpp', 'auth/ldap_login.cpp', 'auth/ldap_rules.cpp',
   'auth/oauth_backend.cpp', 'auth/oauth_provider.cpp', 'auth/signing_key.cpp', 'auth/socket_watchdog.cpp',
   'auth/token_scopes.cpp', 'durable/poison_problems.cpp', 'queues/mailbox_repairs.cpp', 'queues/topology_proposer.cpp',
-  'queues/vhost_start.cpp', 'queues/vhost_topics.cpp', 'workflows/run_report.cpp', workflow_capnp[1],
+  'queues/vhost_start.cpp', 'queues/vhost_topics.cpp', 'workflows/retry_plan.cpp', 'workflows/run_problems.cpp',
+  'workflows/run_report.cpp', workflow_capnp[1],
   override_options: cold_code, cpp_pch: small_pch['caf'], kwargs: broker_settings)
 broker_dep = declare_dependency(link_with: [broker, broker_cold, lease_schema], sources: lease_capnp[1], include_directories: root_inc,
   dependencies: [access_dep, actors_dep, net_dep, capnp_json_dep])

@@ -7,6 +7,11 @@
 
 namespace posthorn {
 
+bool node_context::members_support_sagas() const noexcept {
+  constexpr std::uint16_t sagas_protocol = 12;
+  return schema == nullptr || schema->protocol() >= sagas_protocol;
+}
+
 bool node_context::members_support_amqp10() const noexcept {
   constexpr std::uint16_t amqp10_protocol = 10;
   return schema == nullptr || schema->protocol() >= amqp10_protocol;

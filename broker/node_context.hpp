@@ -170,6 +170,8 @@ struct node_context {
   [[nodiscard]] bool members_support_topics() const noexcept;
   // The same for AMQP 1.0 and ZMTP.
   [[nodiscard]] bool members_support_amqp10() const noexcept;
+  // The same for confirmed cancellations, unique idempotency keys, and the history entries of store format 18.
+  [[nodiscard]] bool members_support_sagas() const noexcept;
   // The reason to give a client that asks for one of these, such as "MQTT", too early.
   [[nodiscard]] static refusal needs_upgrade(std::string_view feature);
 

@@ -45,6 +45,7 @@ std::string_view to_string(problem_kind what) noexcept {
     case problem_kind::certificate: return "certificate";
     case problem_kind::poison_message: return "poison_message";
     case problem_kind::workflow_stopped: return "workflow_stopped";
+    case problem_kind::compensation_failed: return "compensation_failed";
     case problem_kind::link: return "link";
     case problem_kind::partition: return "partition";
     case problem_kind::auth_backend: return "auth_backend";
@@ -102,6 +103,9 @@ std::string remedy_of(const problem& which) {
     case problem_kind::poison_message: return "fix the handler, then send the dead letter back or delete it";
     case problem_kind::workflow_stopped:
       return "start a program whose code fits this run, or end it with `posthorn workflows cancel`";
+    case problem_kind::compensation_failed:
+      return "fix the cause and use `posthorn workflows retry`, or undo the step by hand and use `posthorn "
+             "workflows skip`";
     case problem_kind::journal: return "free some disk space before you stop the node";
     case problem_kind::restarts_low: return "posthorn actors tree " + path;
     case problem_kind::nobody_takes: return "start a consumer for this queue";

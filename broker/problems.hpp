@@ -23,42 +23,59 @@ namespace posthorn {
 
 // The worst first.
 enum class problem_kind : std::uint8_t {
-  journal,           // the store cannot even keep acknowledgements
-  memory,            // the memory alarm blocks publishers
-  disk,              // the disk alarm blocks publishers
-  quota,             // a quota blocks the publishers of some virtual hosts
-  damaged,           // a queue has stopped, because the store has lost one of its messages
-  replica_damaged,   // this node's replica of a group is damaged, and not refilled yet
-  given_up,          // an actor is not started again
-  unable,            // a durable actor cannot read its state, and its messages wait
-  restarts_low,      // a supervisor has less than half of its restarts left
-  handler_stuck,     // a handler runs longer than it may
-  failing,           // turns of a durable actor fail, and are tried again
-  unknown_type,      // messages wait for a program that knows their type
-  nobody_takes,      // messages wait for a minute without a consumer
-  stuck,             // consumers are at their prefetch limit, and none has acked or rejected for a minute
-  filling,           // a queue is full within an hour at its present rate
-  growing,           // the backlog of a queue has grown for a minute, because its consumers are too slow
-  outbox,            // messages wait in an outbox, because their receiver is full or unreachable
-  dead_letters,      // dead letters of queues or durable actors wait for inspection
-  certificate,       // the node's certificate expires within 14 days
-  poison_message,    // a message was dead-lettered because its handler crashed the node
-  workflow_stopped,  // the code of a workflow has thrown, or does not match the history of a run
-  link,              // a shovel or a federation link is down or blocked
-  partition,         // a partition of a Kafka topic is damaged, or one of its feeds has stopped
-  auth_backend,      // an OAuth 2 provider or an LDAP server cannot be used
-  encryption,        // the node has a master key, but its cluster does not encrypt yet
+  journal,              // the store cannot even keep acknowledgements
+  memory,               // the memory alarm blocks publishers
+  disk,                 // the disk alarm blocks publishers
+  quota,                // a quota blocks the publishers of some virtual hosts
+  damaged,              // a queue has stopped, because the store has lost one of its messages
+  replica_damaged,      // this node's replica of a group is damaged, and not refilled yet
+  given_up,             // an actor is not started again
+  unable,               // a durable actor cannot read its state, and its messages wait
+  restarts_low,         // a supervisor has less than half of its restarts left
+  handler_stuck,        // a handler runs longer than it may
+  failing,              // turns of a durable actor fail, and are tried again
+  unknown_type,         // messages wait for a program that knows their type
+  nobody_takes,         // messages wait for a minute without a consumer
+  stuck,                // consumers are at their prefetch limit, and none has acked or rejected for a minute
+  filling,              // a queue is full within an hour at its present rate
+  growing,              // the backlog of a queue has grown for a minute, because its consumers are too slow
+  outbox,               // messages wait in an outbox, because their receiver is full or unreachable
+  dead_letters,         // dead letters of queues or durable actors wait for inspection
+  certificate,          // the node's certificate expires within 14 days
+  poison_message,       // a message was dead-lettered because its handler crashed the node
+  workflow_stopped,     // the code of a workflow has thrown, or does not match the history of a run
+  link,                 // a shovel or a federation link is down or blocked
+  partition,            // a partition of a Kafka topic is damaged, or one of its feeds has stopped
+  auth_backend,         // an OAuth 2 provider or an LDAP server cannot be used
+  encryption,           // the node has a master key, but its cluster does not encrypt yet
+  compensation_failed,  // a run has ended, and one of its compensations was given up
 };
-inline constexpr std::array all_problem_kinds{
-    problem_kind::journal,       problem_kind::memory,         problem_kind::disk,
-    problem_kind::quota,         problem_kind::damaged,        problem_kind::replica_damaged,
-    problem_kind::given_up,      problem_kind::unable,         problem_kind::restarts_low,
-    problem_kind::handler_stuck, problem_kind::failing,        problem_kind::unknown_type,
-    problem_kind::nobody_takes,  problem_kind::stuck,          problem_kind::filling,
-    problem_kind::growing,       problem_kind::outbox,         problem_kind::dead_letters,
-    problem_kind::certificate,   problem_kind::poison_message, problem_kind::workflow_stopped,
-    problem_kind::link,          problem_kind::partition,      problem_kind::auth_backend,
-    problem_kind::encryption};
+inline constexpr std::array all_problem_kinds{problem_kind::journal,
+                                              problem_kind::memory,
+                                              problem_kind::disk,
+                                              problem_kind::quota,
+                                              problem_kind::damaged,
+                                              problem_kind::replica_damaged,
+                                              problem_kind::given_up,
+                                              problem_kind::unable,
+                                              problem_kind::restarts_low,
+                                              problem_kind::handler_stuck,
+                                              problem_kind::failing,
+                                              problem_kind::unknown_type,
+                                              problem_kind::nobody_takes,
+                                              problem_kind::stuck,
+                                              problem_kind::filling,
+                                              problem_kind::growing,
+                                              problem_kind::outbox,
+                                              problem_kind::dead_letters,
+                                              problem_kind::certificate,
+                                              problem_kind::poison_message,
+                                              problem_kind::workflow_stopped,
+                                              problem_kind::link,
+                                              problem_kind::partition,
+                                              problem_kind::auth_backend,
+                                              problem_kind::encryption,
+                                              problem_kind::compensation_failed};
 // Returns the enumerator's name, such as "given_up".
 [[nodiscard]] std::string_view to_string(problem_kind) noexcept;
 

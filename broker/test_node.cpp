@@ -392,7 +392,8 @@ std::optional<actor_state> raw_test_node::stored(std::string_view name) {
   if (!broker_) must_run();
   auto read = broker_->context().store.read_state(actor_registry::path_of(name));
   if (!read) throw test_failure{read.error().text};
-  return std::move(*read);
+  if (!*read) return std::nullopt;
+  return with_all_events(broker_->context(), std::move(**read));
 }
 
 }  // namespace posthorn

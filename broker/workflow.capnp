@@ -14,6 +14,7 @@ struct Run {  # The state of a run's actor.
     completed @3;
     failed @4;
     cancelled @5;
+    terminated @6;
   }
   state @0 :State;
   nonce @1 :UInt64;  # Part of the correlation ids of its steps. It changes with each start, retry and continuation.
@@ -36,6 +37,17 @@ struct Run {  # The state of a run's actor.
   signalCount @15 :UInt32;  # Those in the map "signals".
   lastSignal @16 :UInt64;
   undoCount @17 :UInt32;  # Compensations in the map "undo" that have not started.
+  unsentCount @18 :UInt32;   # Steps in the map "unsent", whose receiver is missing or full.
+  closingCount @19 :UInt32;  # Withdrawn calls and children in the map "closing", which may still be running.
+  hasFailedCompensation @20 :Bool;
+  warning @21 :Text;  # Names the failed compensations and the unknown outcomes of a run that has ended.
+
+  restart @22 :UInt8;    # run_restart: what follows the compensations.
+  nextInput @23 :Value;  # The input for that restart, if the parent has given one.
+  parent @24 :Text;      # The run that started it, or "-". Empty before store format 18.
+  undoneAt @25 :Int64;   # When it or an ancestor was last compensated and started again.
+  parentUndoneAt @26 :Int64;  # The latest such time that its parent has sent.
+  retriedAt @27 :Int64;       # When an operator last retried it.
 }
 
 struct Value {  # A flat message, or bytes without a type.
@@ -55,6 +67,11 @@ struct Entry {
   value @8 :Data;  # The input of a start, or the result of an end.
   name @9 :Text;
   text @10 :Text;  # The routing key of a start, or the reason of an end.
+  callId @11 :UInt64;  # Random; it makes the idempotency key of a call or a compensation. 0: none.
+  receiver @12 :Text;  # The queue of the activity that got a call.
+  isRefusal @13 :Bool;
+  isClosing @14 :Bool;
+  resumesLosers @15 :Bool;
 }
 
 struct WorkerCall {  # An entry of the map "calls".
@@ -63,5 +80,7 @@ struct WorkerCall {  # An entry of the map "calls".
   idempotencyKey @2 :Text;
   attempts @3 :UInt32;  # Those that have failed.
   deadline @4 :Int64;   # 0: none.
-  waitsForRetry @5 :Bool;
+  waitsForRetry @5 :Bool;  # No attempt is open.
+  isCancelled @6 :Bool;
+  isRecalled @7 :Bool;  # The queue has no attempt of the cancelled call left.
 }

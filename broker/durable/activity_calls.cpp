@@ -1,7 +1,10 @@
 #include "broker/durable/activity_calls.hpp"
 
+#include "broker/durable/actor_entries.hpp"
 #include "broker/durable/crash_log.hpp"
+#include "broker/durable/turn.hpp"
 #include "broker/node_context.hpp"
+#include "mailbox/message/outbox_ids.hpp"
 #include "mailbox/message/properties.hpp"
 
 #include <boost/asio/post.hpp>
@@ -14,15 +17,32 @@ namespace posthorn {
 
 namespace {
 
-constexpr std::size_t cancelled_calls_max = 1024;
 constexpr std::chrono::milliseconds call_time_max = std::chrono::years{100};
 
-std::string caller_and_correlation(const envelope& message) {
-  return std::string{reply_to_of(message.properties()).value_or("")}.append(1, ' ').append(
-      correlation_id_of(message.properties()).value_or(""));
+// The value of such an entry is the sequence of the cancellation.
+std::string cancellation_key(std::string_view call = {}) {
+  return (actor_entry::map_tag + std::string{"cancelled"} + '\0').append(call);
 }
 
 }  // namespace
+
+std::string name_of_call(const envelope& message) {
+  return std::to_string(lasting_hash(correlation_id_of(message.properties()).value_or(""))) + '.' +
+         std::to_string(lasting_hash(reply_to_of(message.properties()).value_or("")));
+}
+
+std::int64_t end_of_wait(std::int64_t cancelled_at, std::chrono::milliseconds time_limit) {
+  return cancelled_at + (time_limit.count() > 0 ? time_limit : call_time_max).count();
+}
+
+std::int64_t announce_time_limit(raw_turn& turn, const requests::options& cancellation) {
+  const auto deadline = end_of_wait(cancellation.cancelled_at, turn.context().kind.activity.time_limit);
+  if (deadline == cancellation.deadline) return deadline;
+  const auto run = turn.caller();
+  const field_table headers{{std::string{requests::deadline_header}, field_value::of_long(deadline)}};
+  turn.post_status(run.to, requests::pending_type, {.correlation = run.correlation, .headers = &headers});
+  return deadline;
+}
 
 activity_threads::activity_threads(node_context& node, activity_work work, std::shared_ptr<crash_log> crashes)
     : node_{node},
@@ -60,9 +80,19 @@ void activity_threads::stop() {
   watcher_ = {};
 }
 
+// The lease may have ended while the call waited for a thread. Returns false if the call must not start.
+bool activity_threads::await_lease(const journal& writes, const running_call& call) {
+  while (!writes.is_over() && !node_.stopping && !call.is_decided) {
+    if (writes.has_lease()) return true;
+    std::this_thread::sleep_for(std::chrono::milliseconds{10});
+    if (const std::lock_guard guard{mutex_}; is_stopping_) break;
+  }
+  return false;
+}
+
 void activity_threads::run(const std::shared_ptr<running_call>& call) {
   const auto queue = call->queue.lock();
-  if (!queue || queue->origin->journal.is_over() || node_.stopping) return;
+  if (!queue || !await_lease(queue->origin->journal, *call)) return;
   started_call started{call, queue->path, node_.now(), clock::now()};
   const auto begun = started.begun;
   if (work_.timeout.count() > 0) started.stop_at = begun + std::min(work_.timeout, call_time_max);
@@ -136,6 +166,12 @@ void activity_threads::watch(const std::stop_token& until) {
   }
 }
 
+bool activity_threads::is_running(const std::string& call) const {
+  const std::lock_guard guard{mutex_};
+  return std::ranges::any_of(
+      started_, [&](const auto& one) { return name_of_call(*one.first->request.message) == call; });
+}
+
 std::vector<problem> activity_threads::overdue() const {
   std::vector<problem> out;
   const std::lock_guard guard{mutex_};
@@ -172,22 +208,55 @@ std::chrono::nanoseconds queue_calls::erase(sequence at) {
 }
 
 bool queue_calls::cancel(const envelope& order) {
-  auto name = caller_and_correlation(order);
+  auto name = name_of_call(order);
   bool was_running = false;
   for (const auto& [at, call] : calls_) {
-    if (caller_and_correlation(*call->request.message) != name) continue;
+    if (name_of_call(*call->request.message) != name) continue;
     threads_->abandon(*call);
     was_running = true;
   }
-  if (is_cancelled(order)) return was_running;
-  if (cancelled_.size() == cancelled_calls_max) cancelled_.pop_front();
-  cancelled_.push_back(std::move(name));
+  cancelled_.insert(std::move(name));
   return was_running;
 }
 
+void queue_calls::record_cancellation(const delivery& order, const mailbox& box) {
+  const auto key = cancellation_key(name_of_call(*order.message));
+  // The mailbox may never become empty. A call is older than its cancellation, so records before the oldest message
+  // are stale. Keys are hashes, and so each sweep begins at another one.
+  constexpr std::size_t sweep_interval = 64;
+  if (++recorded_count_ % sweep_interval == 0) {
+    const auto oldest = box.oldest();
+    for (const auto& from : {std::string{}, key}) {
+      for (auto& one : entries_.page(cancellation_key(), from, 2 * sweep_interval)) {
+        expects(one.value.size() == sizeof(std::uint64_t), "a cancellation is stored as its sequence");
+        if (big_endian::load<std::uint64_t>(one.value.data()) < oldest.value)
+          entries_.set(std::move(one.key), std::nullopt);
+      }
+    }
+  }
+  std::string at;
+  big_endian::append(at, order.at.value);
+  const auto bytes = std::as_bytes(std::span{at});
+  entries_.set(key, actor_entries::value{bytes.begin(), bytes.end()});
+  has_records_ = true;
+}
+
+bool queue_calls::erase_cancellations() {
+  if (!has_records()) return false;
+  entries_.erase_prefix(cancellation_key());
+  has_records_ = false;
+  return true;
+}
+
+bool queue_calls::has_records() const {
+  if (!has_records_) has_records_ = !entries_.page(cancellation_key(), {}, 1).empty();
+  return *has_records_;
+}
+
 bool queue_calls::is_cancelled(const envelope& request) const {
-  return !cancelled_.empty() &&
-         std::ranges::find(cancelled_, caller_and_correlation(request)) != cancelled_.end();
+  if (cancelled_.empty() && !has_records()) return false;
+  const auto name = name_of_call(request);
+  return cancelled_.contains(name) || entries_.get(cancellation_key(name));
 }
 
 }  // namespace posthorn

@@ -6,9 +6,13 @@
 //
 // A call that times out or is abandoned ends at once for its queue. Its thread is asked to stop, and whatever it
 // returns later is ignored.
+//
+// A cancellation overtakes the waiting calls by its priority. Its turn stores it in the actor's map "cancelled", and
+// the call is dropped when it reaches the front of the mailbox.
 #pragma once
 
 #include "broker/durable/actor_kind.hpp"
+#include "broker/durable/requests.hpp"
 #include "broker/problems.hpp"
 #include "broker/queues/queue_port.hpp"
 
@@ -17,11 +21,12 @@
 #include <atomic>
 #include <chrono>
 #include <condition_variable>
-#include <deque>
 #include <exception>
 #include <map>
 #include <memory>
 #include <mutex>
+#include <optional>
+#include <set>
 #include <stop_token>
 #include <string>
 #include <thread>
@@ -29,7 +34,15 @@
 
 namespace posthorn {
 
+class actor_entries;
 class crash_log;
+
+// Returns a short name for a call or its cancellation, made from the sender and the correlation id.
+[[nodiscard]] std::string name_of_call(const envelope& message);
+// Returns when a run stops waiting for a call that it has cancelled.
+[[nodiscard]] std::int64_t end_of_wait(std::int64_t cancelled_at, std::chrono::milliseconds time_limit);
+// Returns the same in the turn of a cancellation. Tells the run, if its program knows another time limit or none.
+std::int64_t announce_time_limit(raw_turn& turn, const requests::options& cancellation);
 
 struct running_call {
   // fixed before the call starts
@@ -61,6 +74,8 @@ public:
   void abandon(running_call& call);
   // Asks the running calls to stop, waits for them, and starts no others.
   void stop();
+  // Returns true if a thread is inside an attempt of this call, even one that has timed out or was abandoned.
+  [[nodiscard]] bool is_running(const std::string& call) const;
   // Lists the calls that have exceeded the time limit.
   [[nodiscard]] std::vector<problem> overdue() const;
 
@@ -76,6 +91,7 @@ private:
   void run(const std::shared_ptr<running_call>& call);
   void end(running_call& call, activity_work::reply reply, std::exception_ptr failure,
            clock::time_point begun) const;
+  [[nodiscard]] bool await_lease(const journal& writes, const running_call& call);
   void watch(const std::stop_token& until);
 
   node_context& node_;
@@ -95,7 +111,8 @@ private:
 class queue_calls {
 public:
   // `threads` is null on a test node, whose calls run inside their turns.
-  explicit queue_calls(std::shared_ptr<activity_threads> threads) : threads_{std::move(threads)} {}
+  queue_calls(std::shared_ptr<activity_threads> threads, actor_entries& entries)
+      : threads_{std::move(threads)}, entries_{entries} {}
   ~queue_calls();
   queue_calls(const queue_calls&) = delete;
   queue_calls& operator=(const queue_calls&) = delete;
@@ -108,13 +125,28 @@ public:
   std::chrono::nanoseconds erase(sequence at);
   // Abandons the call with the sender and correlation id of this message. Returns true if it was running.
   bool cancel(const envelope& order);
-  // Returns true if a recent `cancel` named this request.
+  // Keeps the cancellation beyond `on_cancel_taken`, as part of its turn.
+  void record_cancellation(const delivery& order, const mailbox& box);
+  void on_cancel_taken(const envelope& order) { cancelled_.erase(name_of_call(order)); }
+  // Call it when no call waits. Returns false if none were recorded.
+  bool erase_cancellations();
   [[nodiscard]] bool is_cancelled(const envelope& request) const;
+  [[nodiscard]] bool is_running(const envelope& request) const {
+    return threads_ && threads_->is_running(name_of_call(request));
+  }
+
+  // True while the journal will wake the queue when it has its lease again.
+  const std::shared_ptr<std::atomic<bool>> awaits_lease = std::make_shared<std::atomic<bool>>(false);
 
 private:
+  [[nodiscard]] bool has_records() const;
+
   const std::shared_ptr<activity_threads> threads_;
+  actor_entries& entries_;
   std::map<sequence, std::shared_ptr<running_call>> calls_;
-  std::deque<std::string> cancelled_;
+  std::set<std::string> cancelled_;          // by cancellations that wait for their turn
+  mutable std::optional<bool> has_records_;  // nullopt until the store was read
+  std::size_t recorded_count_ = 0;
 };
 
 }  // namespace posthorn

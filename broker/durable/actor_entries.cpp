@@ -46,24 +46,31 @@ std::optional<actor_entries::value> actor_entries::get(const std::string& key) c
 
 std::vector<actor_entry> actor_entries::page(const std::string& prefix, const std::string& from,
                                              std::size_t count_max) const {
-  // The newest change of a key comes first, and `emplace` keeps it.
-  std::map<std::string, std::optional<value>> merged;
-  bool is_erased = false;
-  for (const auto* layer : {&turn_, &open_, &under_way_}) {
-    for (auto at = layer->values.lower_bound(std::max(prefix, from));
-         at != layer->values.end() && at->first.starts_with(prefix); ++at)
-      merged.emplace(*at);
-    is_erased = layer->erases(prefix);
-    if (is_erased) break;
-  }
-  // Each change may hide one stored entry.
-  if (!is_erased) {
-    for (auto& one : stored(prefix, from, std::min(count_max, SIZE_MAX - merged.size()) + merged.size()))
-      merged.emplace(std::move(one.key), std::move(one.value));
-  }
   std::vector<actor_entry> out;
-  for (auto& [key, one] : merged) {
-    if (one && out.size() < count_max) out.push_back({key, std::move(*one)});
+  // Each round merges a window of every layer, so a page costs what it returns and the erasures that it passes.
+  auto window = count_max;
+  for (std::optional next{std::max(prefix, from)}; next && out.size() < count_max;
+       window = std::max(window, 2 * window)) {
+    const auto first = *std::exchange(next, std::nullopt);
+    const auto cut_at = [&next](const std::string& key) { next = next ? std::min(*next, key) : key; };
+    // The newest change of a key comes first, and `emplace` keeps it.
+    std::map<std::string, std::optional<value>> merged;
+    bool is_erased = false;
+    for (const auto* layer : {&turn_, &open_, &under_way_}) {
+      auto at = layer->values.lower_bound(first);
+      const auto has_more = [&] { return at != layer->values.end() && at->first.starts_with(prefix); };
+      for (std::size_t count = 0; count < window && has_more(); ++count) merged.emplace(*at++);
+      if (has_more()) cut_at(at->first);
+      is_erased = layer->erases(prefix);
+      if (is_erased) break;
+    }
+    // The entry after the window tells where the next round begins.
+    auto read = is_erased ? std::vector<actor_entry>{} : stored(prefix, first, std::max(window, window + 1));
+    if (read.size() > window) cut_at(read.back().key);
+    for (auto& one : read) merged.emplace(std::move(one.key), std::move(one.value));
+    for (auto& [key, one] : merged) {
+      if (one && out.size() < count_max && (!next || key < *next)) out.push_back({key, std::move(*one)});
+    }
   }
   return out;
 }

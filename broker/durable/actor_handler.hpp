@@ -1,4 +1,5 @@
-// The handler of a durable actor's mailbox. Three files implement it: durable_actor.cpp runs turns and queries,
+// The handler of a durable actor's mailbox. Four files implement it: durable_actor.cpp runs turns and queries,
+// durable_actor_calls.cpp starts and cancels the calls of an activity,
 // durable_actor_requests.cpp decides which requests need a turn and how they end, and durable_actor_orders.cpp
 // forgets the actor and follows the node's orders.
 //
@@ -29,14 +30,18 @@ class actor_handler final : public message_handler {
 public:
   actor_handler(node_context& node, queue_port& port, std::shared_ptr<const actor_kind> kind,
                 kind_stats figures, std::string name, actor_state state,
-                std::shared_ptr<activity_threads> threads);
+                std::shared_ptr<activity_threads> threads,
+                std::shared_ptr<const key_epochs> epochs = nullptr);
 
   result<void> begin() override;
-  [[nodiscard]] bool prepares() const override { return calls_ && calls_->has_threads(); }
+  [[nodiscard]] bool prepares() const override { return calls_ != nullptr; }
+  [[nodiscard]] bool has_independent_messages() const override { return kind_->is_activity(); }
   bool prepare(const delivery& message) override;
   answer take(const delivery& message, outgoing& sent, const occasion& when) override;
   answer take_death(const dead_letter& dead, outgoing& sent, const occasion& when) override;
   void save(outgoing& to, sequence used) override;
+  [[nodiscard]] letter_fate mark_letter(dead_letter& dead) const override;
+  void complete_batch(outgoing& to, sequence used) override;
   void on_batch_taken() override { entries_.on_batch_taken(); }
   void on_batch_written() override { entries_.on_batch_written(); }
   [[nodiscard]] bool is_query(const envelope& message) const override;
@@ -71,7 +76,6 @@ private:
   // Returns true if the turn changed the state of an event-sourced actor otherwise than by events. Throws.
   bool run_handler(const request& asked, const actor_kind::handler& handle, raw_turn& turn, turn_span& span);
   answer commit(const request& asked, raw_turn& turn, bool has_changed_directly);
-  void end_call(sequence at, raw_turn& turn, turn_span& span);
   void derive(raw_turn& turn);
   [[nodiscard]] raw_turn::parts parts_for(const topology& where, const delivery& message, outgoing& sent,
                                           const occasion& when);
@@ -93,6 +97,12 @@ private:
   // Runs `send` as a turn that leaves the state alone.
   answer only_send(request& asked, const std::function<void(raw_turn&)>& send);
   void record_reply(const request& asked, std::string_view key, recorded_reply record);
+
+  // --- durable_actor_calls.cpp ---
+  void end_call(sequence at, raw_turn& turn, turn_span& span);
+  void cancel_call(const request& asked, raw_turn& turn);
+  void after_call(const request& asked, answer& out);
+  [[nodiscard]] bool has_lease();
   [[nodiscard]] bool is_abandoned(const request& asked) const;
 
   // --- durable_actor_orders.cpp ---
@@ -113,6 +123,7 @@ private:
   std::unique_ptr<queue_calls> calls_;  // null unless this is the queue of an activity
   kind_stats figures_;
   std::string name_;
+  std::shared_ptr<const key_epochs> epochs_;
 
   actor_state state_;      // last_event is what the store will have with the state that was saved last
   known_senders senders_;  // these two are written among the state's questions
@@ -125,6 +136,7 @@ private:
   bool is_indexed_ = false;       // a turn has compared its index values since it woke
   bool was_asked_ = false;        // it has had more than orders since it woke
   bool is_listed_ = exists();     // the state that was saved last shows a living actor
+  bool has_given_key_ = false;    // since `used` was saved
   bool recovered_ = false;
   bool changed_ = false;
   bool to_be_written_ = false;  // the state itself, whatever the journal has

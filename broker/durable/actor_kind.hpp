@@ -152,8 +152,10 @@ struct actor_kind {
   bool is_workflow = false;
   // The rules of the queue, named like the kind, from which external workers take its calls.
   std::optional<mailbox_rules> worker_queue{};
-  std::string workflow_input{};  // the name of the struct that starts a run
+  std::string workflow_input{};         // the name of the struct that starts a run
+  bool drops_handled_failures = false;  // a failed step of a workflow leaves no dead letter
 
+  [[nodiscard]] bool is_activity() const noexcept { return activity.run || worker_queue; }
   [[nodiscard]] bool is_query(std::string_view type) const;
   // The rules of its actors' mailboxes: those above, with the retries and the dead letters that follow from the rest.
   [[nodiscard]] mailbox_rules mailbox() const;

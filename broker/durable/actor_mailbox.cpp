@@ -82,14 +82,28 @@ private:
     }
     if (turns_.has_failed()) noted_.give_all_back(box_);
     dispatch(now);  // dead letters, and messages for the next turns
+    take_urgent(now);
     hold_back_noted();
     share_.watch(fx().deliveries, arrivals_, now);
     turns_.keep(fx());
-    for (auto& d : fx().dead_letters) {
-      if (!dead_letters_.send(d, *rules_, next_, fx(), now)) continue;
-      turns_.tell_of_death(d, *rules_);
-      turns_.reply_to_dead(d, fx(), next_, now);
+    for (auto& d : fx().dead_letters) give_up(d, now);
+  }
+
+  void take_urgent(std::int64_t now) {
+    while (turns_.fetch_urgent(fx(), now) || fx().load) {
+      if (fx().load) load();
     }
+  }
+
+  void give_up(dead_letter& dead, std::int64_t now) {
+    using fate = message_handler::letter_fate;
+    if (!dead.message) dead.message = std::move(writer_.load({{dead.at, dead.at}, 1, 0}).front().message);
+    const auto how = turns_.handler().mark_letter(dead);
+    if (how != fate::dropped && !dead_letters_.send(dead, *rules_, next_, fx(), now)) return;
+    if (how == fate::dropped && dead.waits) box_.on_dead_letter_routed(dead.at, fx());
+    if (const auto* figures = turns_.handler().figures()) figures->on_death(dead.why);
+    if (how == fate::unhandled) turns_.tell_of_death(dead, *rules_);
+    turns_.reply_to_dead(dead, fx(), next_, now);
   }
 
   void end_run(std::int64_t now) override {
@@ -130,6 +144,7 @@ private:
   }
 
   outgoing take_outgoing(journal_batch&) override {
+    turns_.handler().complete_batch(next_, {port_.last_sequence.load(std::memory_order_relaxed)});
     turns_.on_batch_taken();
     ++batches_taken_;
     if (!next_.writes.timers.empty())

@@ -44,18 +44,21 @@ private:
 
 actor_handler::actor_handler(node_context& node, queue_port& port, std::shared_ptr<const actor_kind> kind,
                              kind_stats figures, std::string name, actor_state state,
-                             std::shared_ptr<activity_threads> threads)
+                             std::shared_ptr<activity_threads> threads,
+                             std::shared_ptr<const key_epochs> epochs)
     : node_{node},
       port_{port},
       crashes_{node.actors->crashes()},
       kind_{std::move(kind)},
-      calls_{kind_->activity.run ? std::make_unique<queue_calls>(std::move(threads)) : nullptr},
       figures_{figures},
       name_{std::move(name)},
+      epochs_{std::move(epochs)},
       state_{std::move(state)},
       senders_{state_.questions},
       callers_{state_.questions},
-      last_event_{state_.last_event} {}
+      last_event_{state_.last_event} {
+  if (kind_->activity.run) calls_ = std::make_unique<queue_calls>(std::move(threads), entries_);
+}
 
 result<void> actor_handler::begin() {
   if (state_.schema_version > kind_->schema_version && state_.life == actor_life::living) {
@@ -83,41 +86,13 @@ result<void> actor_handler::begin() {
   return {};
 }
 
-bool actor_handler::prepare(const delivery& message) {
-  if (const auto* const call = calls_->find(message.at)) return call->has_ended;
-  const auto& envelope = *message.message;
-  const auto type = text_property(envelope.properties(), property::type).value_or("");
-  if (type == requests::cancel_type) {
-    if (calls_->cancel(envelope)) port_.post(arrived{});
-    return true;
-  }
-  const auto options = requests::options::of(envelope.properties());
-  auto name = name_of_type(type);
-  // The turn rejects, drops or keeps such a message, and needs no call for that.
-  if (kind_->find_handler(type) == nullptr || calls_->is_cancelled(envelope) ||
-      (!options.key.empty() && options.key.size() <= requests::key_size_max && replies_.find(options.key)) ||
-      crashes_->find_poison(
-          {nullptr, port_.described, name, envelope, message.at, crashes_->find_key(node_.store.keys())},
-          message.attempts))
-    return true;
-  auto call = std::make_shared<running_call>();
-  call->queue = port_.weak_from_this();
-  call->request = message;
-  call->type = std::move(name);
-  call->idempotency_key = idempotency_key_of(state_.path, state_.mailbox, message.at);
-  call->format = body_format_of(envelope);
-  call->deadline = options.deadline;
-  calls_->start(std::move(call));
-  return false;
-}
-
 message_handler::answer actor_handler::take(const delivery& message, outgoing& sent, const occasion& when) {
   entries_.discard_turn();
   if (const auto order = order_text::in(*message.message)) return take_order(*order, message, sent, when);
   was_asked_ = true;
   request asked{message, sent, when};
   auto out = take_numbered(asked);
-  if (calls_) out.prepared_for = calls_->erase(message.at);
+  if (calls_) after_call(asked, out);
   return out;
 }
 
@@ -142,7 +117,8 @@ message_handler::answer actor_handler::run_turn(request& asked, const actor_kind
                                      *message.message,
                                      message.at,
                                      crashes_->find_key(node_.store.keys())};
-  const auto ended = [&span, &turn](answer out) {
+  const auto ended = [this, &span, &turn](answer out) {
+    has_given_key_ = has_given_key_ || turn.has_given_key();
     if (!out.why.empty()) span.failed(out.why);
     if ((out.what == verdict::failed || out.what == verdict::rejected) && turn.reply_to())
       turn.note_failed_attempt(turn.correlation_id().value_or(""), turn.attempts() + 1, out.why);
@@ -180,7 +156,9 @@ message_handler::answer actor_handler::run_turn(request& asked, const actor_kind
 
 bool actor_handler::run_handler(const request& asked, const actor_kind::handler& handle, raw_turn& turn,
                                 turn_span& span) {
-  if (prepares()) {
+  if (calls_ && asked.type == requests::cancel_type) {
+    cancel_call(asked, turn);
+  } else if (calls_ && calls_->has_threads()) {
     end_call(asked.message.at, turn, span);
   } else {
     handle(turn, asked.message.message->body(), turn.format());
@@ -251,6 +229,7 @@ message_handler::answer actor_handler::commit(const request& asked, raw_turn& tu
 void actor_handler::save(outgoing& to, sequence used) {
   if (!std::exchange(changed_, false)) return;
   state_.used = used;
+  has_given_key_ = false;
   if (!wants_snapshot()) {
     auto& uses = to.writes.uses;
     if (uses.empty() || uses.back().path != state_.path) uses.push_back({state_.path, state_.mailbox, {}});
@@ -271,6 +250,13 @@ void actor_handler::save(outgoing& to, sequence used) {
   states.back().now = state_;
   senders_.append_to(states.back().now.questions);
   callers_.append_to(states.back().now.questions);
+}
+
+// A turn that is rejected saves no state. The next message must not get its sequence and its key after the actor has slept.
+void actor_handler::complete_batch(outgoing& to, sequence used) {
+  if (!std::exchange(has_given_key_, false) || used <= state_.used) return;
+  state_.used = used;
+  to.writes.uses.push_back({state_.path, state_.mailbox, used});
 }
 
 bool actor_handler::is_query(const envelope& message) const {
@@ -315,7 +301,7 @@ void actor_handler::answer_query(const envelope_ptr& query, outgoing& sent, std:
 }
 
 std::size_t actor_handler::turns_at_once() const {
-  // A cancellation has to reach the queue while all threads are busy.
+  // Each thread finds its next call waiting.
   if (calls_) return 2 * std::size_t{kind_->activity.threads};
   // Who waits for the end of a turn that takes long is not to wait for the next one, too.
   return kind_->may_wait ? 1 : 256;
@@ -344,7 +330,8 @@ raw_turn::parts actor_handler::parts_for(const topology& where, const delivery& 
           .entries = &entries_,
           .exists = exists(),
           .callers = &callers_,
-          .memory = &memory_};
+          .memory = &memory_,
+          .epochs = epochs_.get()};
 }
 
 // Throws `turn_error`.
@@ -356,14 +343,6 @@ void actor_handler::derive(raw_turn& turn) {
   if ((has_changed || !is_indexed_) && supports_orders(node_))
     update_indexes(*kind_, next ? *next : state_.state, entries_);
   if (has_changed) publish_change(*kind_, *next, turn);
-}
-
-void actor_handler::end_call(sequence at, raw_turn& turn, turn_span& span) {
-  auto* const call = calls_->find(at);
-  if (call == nullptr) throw turn_error{"the call was not started, because it had crashed a node before"};
-  span.began_earlier(call->took);
-  if (call->failure) std::rethrow_exception(std::exchange(call->failure, nullptr));
-  call->reply(turn);
 }
 
 bool actor_handler::wants_snapshot() const {
@@ -398,9 +377,10 @@ std::optional<trace_context> actor_handler::trace_of(const delivery& message) co
 std::unique_ptr<message_handler> make_durable_actor(node_context& node, queue_port& port,
                                                     std::shared_ptr<const actor_kind> kind,
                                                     kind_stats figures, std::string name, actor_state state,
-                                                    std::shared_ptr<activity_threads> threads) {
+                                                    std::shared_ptr<activity_threads> threads,
+                                                    std::shared_ptr<const key_epochs> epochs) {
   return std::make_unique<actor_handler>(node, port, std::move(kind), figures, std::move(name),
-                                         std::move(state), std::move(threads));
+                                         std::move(state), std::move(threads), std::move(epochs));
 }
 
 }  // namespace posthorn

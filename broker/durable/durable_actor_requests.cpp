@@ -6,6 +6,7 @@
 #include "broker/queues/salvaged_state.hpp"
 #include "broker/queues/vhost.hpp"
 #include "mailbox/message/properties.hpp"
+#include "mailbox/message/with_header.hpp"
 
 #include <algorithm>
 #include <exception>
@@ -124,14 +125,8 @@ message_handler::answer actor_handler::take_new(request& asked) {
         std::ranges::find(state_.questions, asked.correlation) == state_.questions.end())
       return without_effect();
   }
-  if (calls_ && asked.type == requests::cancel_type && !prepares()) calls_->cancel(*asked.message.message);
-  if (calls_ && (asked.type == requests::cancel_type || is_abandoned(asked))) return without_effect();
+  if (calls_ && asked.type != requests::cancel_type && is_abandoned(asked)) return without_effect();
   return handle == nullptr ? without_handler(asked) : run_turn(asked, *handle);
-}
-
-bool actor_handler::is_abandoned(const request& asked) const {
-  return (asked.options.deadline != 0 && asked.options.deadline <= node_.clock.date_of(asked.when.now)) ||
-         calls_->is_cancelled(*asked.message.message);
 }
 
 message_handler::answer actor_handler::without_handler(request& asked) {
@@ -149,6 +144,18 @@ message_handler::answer actor_handler::without_handler(request& asked) {
                 (name == asked.type ? "" : " (" + std::string{asked.type} + ")"));
 }
 
+message_handler::letter_fate actor_handler::mark_letter(dead_letter& dead) const {
+  const auto properties = dead.message->properties();
+  const auto run = reply_to_of(properties).value_or("");
+  // An actor that cannot start tells no run, and an older member would not list a failed compensation.
+  if (!requests::is_step(run, correlation_id_of(properties).value_or("")) || !recovered_ ||
+      !node_.members_support_sagas())
+    return letter_fate::unhandled;
+  if (kind_->drops_handled_failures) return letter_fate::dropped;
+  dead.message = with_header(dead.message, handled_header, field_value::of_string(run));
+  return letter_fate::handled;
+}
+
 message_handler::answer actor_handler::take_death(const dead_letter& dead, outgoing& sent,
                                                   const occasion& when) {
   delivery message;
@@ -161,7 +168,11 @@ message_handler::answer actor_handler::take_death(const dead_letter& dead, outgo
   const auto why =
       dead.text.empty() ? "the message was dead-lettered: " + std::string{to_string(dead.why)} : dead.text;
   asked.options.key = key;
-  const auto out = only_send(asked, [&why](raw_turn& turn) { turn.reply_error(why); });
+  const bool is_refused =
+      dead.why == death_reason::rejected && !(calls_ && calls_->is_running(*dead.message));
+  const auto out = only_send(asked, [&](raw_turn& turn) {
+    is_refused ? turn.reply_refusal(turn.caller(), why, raw_turn::reply_way::now) : turn.reply_error(why);
+  });
   if (out.what != verdict::done) {
     cancel_reservations(sent);
     node_.log(node_context::severity::warning,

@@ -1,6 +1,7 @@
 #include "broker/durable/history.hpp"
 
 #include "broker/actor_registry.hpp"
+#include "broker/durable/actor_owners.hpp"
 #include "broker/node_context.hpp"
 
 #include <capnp/message.h>
@@ -73,8 +74,17 @@ result<std::uint64_t> last_event_of(const node_context& node, std::string_view n
   return known;
 }
 
-actor_state with_later_events(const node_context& node, const actor_kind& kind, actor_state stored) {
-  constexpr std::size_t applied_max = 10'000, at_once = 100;
+actor_state with_all_events(const node_context& node, actor_state stored) {
+  if (stored.path.empty() || stored.life != actor_life::living) return stored;
+  const auto kind = node.actors->find_kind(kind_in_name(actor_registry::name_of(stored.path)));
+  if (!kind || !kind->journal.on()) return stored;
+  auto current = with_later_events(node, *kind, stored, SIZE_MAX);
+  return current.last_event == stored.last_event ? stored : current;
+}
+
+actor_state with_later_events(const node_context& node, const actor_kind& kind, actor_state stored,
+                              std::size_t applied_max) {
+  constexpr std::size_t at_once = 100;
   const bool is_current =
       stored.schema_version == kind.schema_version &&
       (stored.type == 0 || stored.type == kind.state_type || kind.former_state_types.contains(stored.type));

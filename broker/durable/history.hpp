@@ -38,7 +38,9 @@ struct history_event {
 // Applies the events that came since the state was written, for somebody who looks at it: up to 10,000 of them, and none if the
 // kind would have to migrate it or cannot apply one. `last_event` of the answer says how far it has come.
 [[nodiscard]] actor_state with_later_events(const node_context& node, const actor_kind& kind,
-                                            actor_state stored);
+                                            actor_state stored, std::size_t applied_max = 10'000);
+// The same with all events, if this program has the actor's kind.
+[[nodiscard]] actor_state with_all_events(const node_context& node, actor_state stored);
 
 // As the store has it. `type` as in `history_event`.
 [[nodiscard]] std::vector<std::byte> encode_event(std::string_view type, std::span<const std::byte> body);

@@ -31,8 +31,14 @@ kind_stats::kind_stats(caf::actor_system& system, const std::string& kind, bool 
     auto* runs = registry.counter_family("posthorn", "workflow-runs", {"kind", "event"},
                                          "Runs of workflows that started or ended.", "1", true);
     auto counter = runs_.begin();
-    for (const std::string event : {"started", "completed", "failed", "cancelled"})
+    for (const std::string event : {"started", "completed", "failed", "cancelled", "terminated"})
       *counter++ = runs->get_or_add({{"kind", kind}, {"event", event}});
+    auto* incidents = registry.counter_family(
+        "posthorn", "workflow-incidents", {"kind", "incident"},
+        "Compensations, steps and signals of runs that did not end as planned.", "1", true);
+    for (const std::string what :
+         {"compensation_failed", "compensation_skipped", "unknown_outcome", "unread_signal"})
+      *counter++ = incidents->get_or_add({{"kind", kind}, {"incident", what}});
   }
   auto* queries = registry.counter_family("posthorn", "actor-queries", {"kind", "outcome"},
                                           "Queries that durable actors served without a write.", "1", true);

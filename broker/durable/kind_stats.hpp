@@ -21,7 +21,18 @@
 namespace posthorn {
 
 // The events of a workflow's run that the metrics count.
-enum class run_event : std::uint8_t { started, completed, failed, cancelled };
+enum class run_event : std::uint8_t {
+  started,
+  completed,
+  failed,
+  cancelled,
+  terminated,
+  // These are incidents.
+  compensation_failed,
+  compensation_skipped,
+  unknown_outcome,
+  unread_signal
+};
 
 class kind_stats {
 public:
@@ -67,7 +78,7 @@ private:
   caf::telemetry::int_counter* forgotten_;
   caf::telemetry::int_counter* dropped_replies_;
   caf::telemetry::int_counter* repeated_requests_;
-  std::array<caf::telemetry::int_counter*, 4> runs_{};     // by run_event
+  std::array<caf::telemetry::int_counter*, 9> runs_{};     // by run_event
   std::array<caf::telemetry::int_counter*, 2> queries_{};  // answered, and failed
   std::array<caf::telemetry::int_counter*, 4> deaths_{};   // by death_reason
 };

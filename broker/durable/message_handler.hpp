@@ -32,6 +32,7 @@ struct occasion {
   bool others_wait = false;    // the mailbox has further messages, or a volatile timer is set
   // Turns that run in a row share this snapshot, since taking one writes to memory that all threads use. May be null.
   std::shared_ptr<const topology>* where = nullptr;
+  const mailbox* box = nullptr;  // null unless the message is in it
 };
 
 class message_handler {
@@ -61,16 +62,23 @@ public:
   virtual result<void> begin() = 0;
   // Returns true if each message needs `prepare` before its turn. Turns then run in any order.
   [[nodiscard]] virtual bool prepares() const { return false; }
+  // Returns true if a message that fails must not delay the others.
+  [[nodiscard]] virtual bool has_independent_messages() const { return false; }
   // Starts the work that precedes the message's turn, unless it has started already. Returns true if it has ended.
   virtual bool prepare(const delivery&) { return true; }
   // One turn. `sent` is empty, and counts only when the answer is `done` or `stashed`.
   virtual answer take(const delivery& message, outgoing& sent, const occasion& when) = 0;
+  enum class letter_fate : std::uint8_t { unhandled, handled, dropped };
+  // Decides about a message that is about to be dead-lettered, and marks it if a workflow handles its failure.
+  [[nodiscard]] virtual letter_fate mark_letter(dead_letter&) const { return letter_fate::unhandled; }
   // Like a turn, for a message that has just been dead-lettered. It cannot fail.
   virtual answer take_death(const dead_letter&, outgoing&, const occasion&) {
     return {.why = {}, .changed = false};
   }
   // Puts what the turns have changed since the last call into `to`. `used`: the last sequence that its mailbox ever used.
   virtual void save(outgoing& to, sequence used) = 0;
+  // Is called for each batch, also after turns that failed.
+  virtual void complete_batch(outgoing&, sequence /*used*/) {}
   // Everything saved so far is in a batch; and that batch is readable in the store.
   virtual void on_batch_taken() {}
   virtual void on_batch_written() {}

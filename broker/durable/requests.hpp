@@ -24,6 +24,16 @@ inline constexpr std::string_view optional_header = "x-optional";
 inline constexpr std::string_view deferred_header = "x-deferred-reply";
 // The call of an activity is abandoned at this time, in milliseconds since 1970.
 inline constexpr std::string_view deadline_header = "x-deadline";
+// The receiver derives its `idempotency_key()` from this text and the body.
+inline constexpr std::string_view call_id_header = "x-call-id";
+// The error of a step has this header (true) if the receiver has refused the request, and no attempt is running.
+inline constexpr std::string_view refused_header = "x-refused";
+// The cancellation of a call has these two times if it wants a confirmation, and `deadline_header` for how long it waits.
+inline constexpr std::string_view started_header = "x-started-at", cancelled_header = "x-cancelled-at";
+// The start of a child has the time at which its parent was last compensated, and says whether the step is retried.
+inline constexpr std::string_view undone_header = "x-undone-at", retried_header = "x-retried";
+// Cancellations have this priority, and so overtake the calls of an activity.
+inline constexpr std::uint8_t urgent_priority = 255;
 
 inline constexpr std::string_view done_type = "posthorn.done";
 // The key was used before, with another message.
@@ -35,11 +45,19 @@ inline constexpr std::string_view pending_type = "posthorn.pending", unknown_typ
 
 // Cancels the run of a workflow, or the call of an activity that has the same sender and correlation id.
 inline constexpr std::string_view cancel_type = "posthorn.cancel";
+// Confirms that no attempt of a cancelled call is running or will start. Before it, `pending_type` may set another deadline.
+inline constexpr std::string_view withdrawn_type = "posthorn.withdrawn";
 inline constexpr std::string_view retry_type = "posthorn.retry";
+// Skips a compensation, or stops waiting for withdrawn steps: {"step": NUMBER}, or {} for the current one.
+inline constexpr std::string_view skip_type = "posthorn.skip";
+// Ends a run without its compensations: {"reason": TEXT}.
+inline constexpr std::string_view terminate_type = "posthorn.terminate";
 // A query for the steps of a run: {"after": NUMBER, "count": NUMBER}.
 inline constexpr std::string_view steps_type = "posthorn.steps";
 // Workflow kinds have an index of this name, with the state of each run.
 inline constexpr std::string_view run_state_index = "state";
+// Runs with a failed compensation have this value in a second index. In the first, they are failed or cancelled.
+inline constexpr std::string_view run_problem_index = "problem", compensation_failed = "compensation_failed";
 
 // A kind's handler of this type gets all messages whose correlation id belongs to one of the actor's steps.
 inline constexpr std::string_view step_reply_type = "posthorn.reply";
@@ -55,11 +73,19 @@ inline constexpr std::string_view step_prefix = "posthorn.step.", key_prefix = "
 [[nodiscard]] std::string_view rest_of(std::string_view correlation, std::string_view actor,
                                        std::string_view prefix);
 
+// Returns true if a request with this sender and correlation id is a step of that sender.
+[[nodiscard]] inline bool is_step(std::string_view sender, std::string_view correlation) {
+  return !rest_of(correlation, sender, step_prefix).empty();
+}
+
 // The headers above, as one message has them.
 struct options {
   bool replies_always = false, is_optional = false, is_deferred = false;
   std::string key{};
   std::int64_t deadline = 0;  // 0: none
+  std::string call_id{};
+  bool is_refused = false, is_retried = false;
+  std::int64_t started_at = 0, cancelled_at = 0, undone_at = 0;
 
   [[nodiscard]] static options of(std::span<const std::byte> properties);
 };

@@ -4,6 +4,7 @@
 #include "broker/actor_registry.hpp"
 #include "broker/durable/forget_timer.hpp"
 #include "broker/durable/internal_actors.hpp"
+#include "broker/durable/key_epochs.hpp"
 #include "broker/durable/known_types.hpp"
 #include "broker/durable/message_handler.hpp"
 #include "broker/durable/message_tree.hpp"
@@ -89,12 +90,14 @@ bool is_stored_actor(const node_context& node, std::string_view name) {
 std::int64_t raw_turn::now() const noexcept { return p_.node.clock.date_of(p_.when.now); }
 
 std::string raw_turn::idempotency_key() const {
-  if (!p_.when.timer.empty()) {
-    return p_.path + "#" + std::to_string(p_.mailbox.value) + ".timer." + std::to_string(p_.number) + "." +
-           std::to_string(p_.when.timer_due) + "." + std::string{p_.when.timer};
-  }
-  return idempotency_key_of(p_.path, p_.mailbox, p_.message.at);
+  if (!own_key_.empty()) return own_key_;
+  // Queries and the messages of volatile timers are in no mailbox, and have only one attempt.
+  if (p_.message.at == sequence{}) return own_key_ = random_key(p_.node);
+  return own_key_ = p_.epochs != nullptr ? p_.epochs->key_of(p_.path, p_.mailbox, p_.message)
+                                         : idempotency_key_of(p_.path, p_.mailbox, p_.message.at);
 }
+
+bool raw_turn::supports_sagas() const { return p_.node.members_support_sagas(); }
 
 std::string idempotency_key_of(const std::string& path, mailbox_id mailbox, sequence at) {
   return path + "#" + std::to_string(mailbox.value) + "." + std::to_string(at.value);
@@ -132,6 +135,7 @@ envelope_ptr raw_turn::make(std::string_view exchange, std::string_view key, con
   properties.type = m.type;
   if (!with.correlation.empty()) properties.correlation_id = std::string{with.correlation};
   if (with.with_reply_to) properties.reply_to = p_.name;
+  if (with.is_urgent) properties.priority = requests::urgent_priority;
   if (!with.message_id.empty()) properties.message_id = std::string{with.message_id};
   if (with.expiration.count() != 0) properties.expiration = std::to_string(with.expiration.count());
   auto headers = with.headers != nullptr ? *with.headers : field_table{};
@@ -209,6 +213,21 @@ void raw_turn::post_raw(std::string_view to, const typed_message& m, const extra
   if (const auto known = must_exist ? p_.node.actors->check_type(to, m.type) : result<void>{}; !known)
     throw turn_error{known.error().text};
   deliver(message, must_exist, to);
+}
+
+void raw_turn::post_status(std::string_view to, std::string_view type, const extras& with) {
+  constexpr std::string_view body = "{}";
+  post_raw(to, {std::string{type}, std::as_bytes(std::span{body}), body_format::json}, with,
+           /*must_exist=*/false);
+}
+
+void raw_turn::start_raw(std::string_view activity, const typed_message& m, std::string_view correlation) {
+  field_table headers;
+  if (supports_sagas())
+    headers.add(std::string{requests::call_id_header},
+                field_value::of_string(p_.name + '#' + std::to_string(random_id(p_.node))));
+  post_raw(address_of_activity(activity), m,
+           {.correlation = correlation, .with_reply_to = true, .headers = &headers});
 }
 
 bool raw_turn::is_actor(std::string_view name) const {

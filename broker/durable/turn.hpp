@@ -33,6 +33,7 @@ class field_table;
 class journal;
 class known_callers;
 class topology;
+struct key_epochs;
 struct node_context;
 struct occasion;
 struct outgoing;
@@ -77,7 +78,7 @@ inline constexpr std::string_view error_reply_type = "posthorn.error";
 [[nodiscard]] std::string error_in(const envelope& reply);
 // The correlation ids of this actor's questions begin with this.
 [[nodiscard]] std::string question_prefix(mailbox_id asker);
-// Returns the idempotency key of a message in an actor's mailbox.
+// Returns the position of a message in an actor's mailbox, which was its idempotency key up to version 0.3.
 [[nodiscard]] std::string idempotency_key_of(const std::string& path, mailbox_id mailbox, sequence at);
 // Returns the format that the message's content type declares.
 [[nodiscard]] body_format body_format_of(const envelope& message);
@@ -106,6 +107,7 @@ public:
     const known_callers* callers = nullptr;
     std::string_view key{};                   // the idempotency key of the request
     std::shared_ptr<void>* memory = nullptr;  // see `raw_turn::memory`
+    const key_epochs* epochs = nullptr;
   };
   struct event {
     std::string type;
@@ -120,6 +122,7 @@ public:
     const field_table* headers = nullptr;
     std::string_view message_id{};
     std::chrono::milliseconds expiration{0};  // 0: never
+    bool is_urgent = false;
   };
   enum class reply_way : std::uint8_t {
     now,       // to the request of this turn
@@ -147,6 +150,10 @@ public:
   void send_raw(std::string_view to, const typed_message& m, std::string_view correlation = {});
   // The same with other properties. Unless the receiver `must_exist`, a missing or full one is not an error.
   void post_raw(std::string_view to, const typed_message& m, const extras& with, bool must_exist = true);
+  // Sends one of the types in broker/durable/requests.hpp, with an empty object as its body. The receiver need not exist.
+  void post_status(std::string_view to, std::string_view type, const extras& with);
+  // Starts a call of an activity.
+  void start_raw(std::string_view activity, const typed_message& m, std::string_view correlation);
   // Returns the address to which this actor sends the calls of an activity.
   [[nodiscard]] std::string address_of_activity(std::string_view activity) const;
   // Returns true if a message to this name reaches a durable actor, and not a queue or a router.
@@ -170,6 +177,8 @@ public:
   // Replies with one of the types in broker/durable/requests.hpp, whose body is an empty object.
   void reply_status(const reply_address& caller, std::string_view type, reply_way way);
   void reply_error(const reply_address& caller, std::string_view why, reply_way way);
+  // Like `reply_error`, but tells the step of a workflow that its request has had no effect.
+  void reply_refusal(const reply_address& caller, std::string_view why, reply_way way);
   // A question in JSON is answered in JSON.
   [[nodiscard]] body_format format() const;
 
@@ -213,6 +222,8 @@ public:
 
   // Returns false while some member of the cluster is too old to store maps.
   [[nodiscard]] bool supports_maps() const;
+  // See `node_context::members_support_sagas`.
+  [[nodiscard]] bool supports_sagas() const;
   // The values of maps are flat Cap'n Proto messages.
   struct map_entry {
     std::string key;
@@ -229,7 +240,7 @@ public:
 
   // Lasts while the actor is awake, and is not stored. A failed turn may have changed it.
   [[nodiscard]] std::shared_ptr<void>& memory() const noexcept { return *p_.memory; }
-  // The messages that wait because their turn threw `run_stopped` come again.
+  // The messages that wait because their turn threw, also `run_stopped`, come again at once.
   void retry_stopped() noexcept { retries_stopped_ = true; }
   // Tells operators that the request of a workflow's step has failed `count` times. It is not part of the turn.
   void note_failed_attempt(std::string_view correlation, std::uint32_t count, std::string_view why) const;
@@ -257,6 +268,7 @@ public:
   // The outcome of the turn.
   [[nodiscard]] const std::optional<std::string>& rejected() const noexcept { return rejected_; }
   [[nodiscard]] const envelope_ptr& first_reply() const noexcept { return first_reply_; }
+  [[nodiscard]] bool has_given_key() const noexcept { return !own_key_.empty(); }
   [[nodiscard]] bool defers() const noexcept { return defers_; }
   [[nodiscard]] bool remembers_caller() const noexcept { return remembers_caller_; }
   // The clients that got their one reply by `send`.
@@ -286,6 +298,7 @@ private:
                     std::chrono::milliseconds period);
 
   parts p_;
+  mutable std::string own_key_;  // empty until the handler asks for it
   std::optional<std::vector<std::byte>> new_state_;
   std::optional<std::string> rejected_;
   std::vector<timer_change> timers_;

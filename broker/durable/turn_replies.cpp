@@ -104,6 +104,15 @@ void raw_turn::reply_error(const reply_address& caller, std::string_view why, re
   reply_raw(caller, {std::string{error_reply_type}, std::as_bytes(std::span{text}), body_format::json}, way);
 }
 
+void raw_turn::reply_refusal(const reply_address& caller, std::string_view why, reply_way way) {
+  if (!p_.key.empty() || !requests::is_step(caller.to, caller.correlation))
+    return reply_error(caller, why, way);
+  const auto text = boost::json::serialize(boost::json::string_view{why.data(), why.size()});
+  const field_table headers{{std::string{requests::refused_header}, field_value::of_bool(true)}};
+  post_raw(caller.to, {std::string{error_reply_type}, std::as_bytes(std::span{text}), body_format::json},
+           {.correlation = caller.correlation, .headers = &headers}, /*must_exist=*/false);
+}
+
 void raw_turn::note_failed_attempt(std::string_view correlation, std::uint32_t count,
                                    std::string_view why) const {
   p_.node.actors->step_failures().note(correlation, count, why, now());

@@ -88,6 +88,14 @@ void turn_runner::keep(effects& from) {
   from.deliveries.clear();
 }
 
+bool turn_runner::fetch_urgent(effects& fx, std::int64_t now) {
+  constexpr std::size_t urgent_max = 256;
+  return handler_->prepares() && box_.has_urgent() &&
+         fx.deliveries.size() + to_take_.size() + preparing_.size() <
+             handler_->turns_at_once() + urgent_max &&
+         box_.fetch(own_, /*acknowledges=*/true, fx, now);
+}
+
 void turn_runner::keep_prepared(effects& from) {
   for (auto& d : from.deliveries) preparing_.push_back(std::move(d));
   if (unable_ || node_.now() < from_) return;
@@ -205,7 +213,7 @@ bool turn_runner::take_message(effects& fx, outgoing& to, turn_buffers& buffers,
   const sequence_range which[] = {{message.at, message.at}};
   const bool others_wait =
       box_.ready_count() + box_.held_count() + box_.delayed_count() > 1 || !timers_.empty();
-  auto answer = run(message, sent, {now, stashed_, &timers_, {}, 0, others_wait, &buffers.where});
+  auto answer = run(message, sent, {now, stashed_, &timers_, {}, 0, others_wait, &buffers.where, &box_});
   const bool counts =
       answer.what == message_handler::verdict::done || answer.what == message_handler::verdict::stashed;
   if (!counts || !answer.changed) sent = {};
@@ -286,7 +294,9 @@ void turn_runner::carry_out(outgoing&& sent, message_handler::answer& answer, ou
     port_.turns.clear_timers();
   }
   if ((answer.unstash || answer.is_forgotten) && stashed_ != 0) give_back_all(fx);
-  if (answer.retries_unknown) give_back_unknown(fx);
+  if (!answer.retries_unknown) return;
+  give_back_unknown(fx);
+  box_.end_delays();
 }
 
 void turn_runner::give_back_all(effects& fx) {
@@ -318,7 +328,7 @@ void turn_runner::wait_after_failure(std::int64_t now, std::uint32_t attempts) {
     auto random = static_cast<std::uint64_t>(now) + attempts;
     delay = std::chrono::duration_cast<std::chrono::milliseconds>(
         with_jitter(pause_after(attempts, pause_.maximum), pause_.jitter, next_random(random)));
-  } else if (attempts == 0 && failures_in_row_++ != 0) {
+  } else if (attempts == 0 && !handler_->has_independent_messages() && failures_in_row_++ != 0) {
     delay = pause_after(failures_in_row_ - 2, slowest_trial);
   }
   from_ = now + delay.count();
@@ -339,7 +349,6 @@ void turn_runner::reply_to_dead(const dead_letter& dead, effects& fx, outgoing& 
 }
 
 void turn_runner::tell_of_death(const dead_letter& dead, const mailbox_rules& rules) {
-  if (const auto* figures = handler_->figures()) figures->on_death(dead.why);
   const auto left_out = node_.deaths.take(node_.now());
   if (!left_out) return;
   const auto type = dead.message ? text_property(dead.message->properties(), property::type)

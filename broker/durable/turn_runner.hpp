@@ -7,8 +7,10 @@
 //
 // Messages are taken one at a time and in order. When one fails, the actor ends with the failure as its reason, and its
 // successor starts at once. The message stands aside, longer each time, and those behind it go on; if the kind wants a strict
-// order, they wait. While one after the other fails, they are tried slowly, for it may be that nothing works just now. A
-// successor knows nothing of timers that are not durable, nor of messages that were set aside: these come again.
+// order, they wait. While one after the other fails, they are tried slowly, for it may be that nothing works just now. The
+// calls of an activity are exempt from that.
+//
+// A successor knows nothing of timers that are not durable, nor of messages that were set aside: these come again.
 //
 // Ownership   the actor's mailbox owns it; box, port and node outlive it.
 // Threads     the actor's.
@@ -46,6 +48,9 @@ public:
 
   // The deliveries in `from` wait for their turns.
   void keep(effects& from);
+  // Takes one cancellation out of the mailbox, even if calls fill the prefetch. Returns false if there is none, or if
+  // `fx.load` asks for it first.
+  bool fetch_urgent(effects& fx, std::int64_t now);
   // Runs the turns that may run at `now` (milliseconds since 1970), and puts what is to be written into `to`. False: no turn
   // may run yet.
   bool take(effects& fx, outgoing& to, std::int64_t now);

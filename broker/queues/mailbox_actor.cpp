@@ -4,6 +4,7 @@
 #include "broker/queues/batch_encryption.hpp"
 #include "broker/queues/channel_limit.hpp"
 #include "broker/queues/link_parcels.hpp"
+#include "broker/queues/recalled_requests.hpp"
 #include "broker/queues/removed_queue.hpp"
 #include "mailbox/queue/batch_annotations.hpp"
 #include "mailbox/queue/reserved_parcels.hpp"
@@ -121,6 +122,8 @@ void mailbox_actor::handle(arrived& message) {
   port_.figures().add(queue_event::published, message.stored.size() + message.unstored.size());
   port_.take_reserved(message.stored);
   box_.arrive(message.stored);
+  if (recalls_ && !message.stored.empty()) [[unlikely]]
+    recalls_->rewind_to(message.stored.front().at);
   node_.reached("arrived");
   fault_site("mailbox.arrived", port_.described);
   node_.faults.delay_count();
@@ -226,6 +229,7 @@ void mailbox_actor::handle(journal_lead_lost&) {
 void mailbox_actor::forget_everything() {
   records_.reset();
   parcels_.reset();
+  recalls_.reset();
   box_ = mailbox{false, {}};
   noted_.clear();
   limits_.take_room();  // nobody is left to have some
@@ -293,6 +297,8 @@ void mailbox_actor::write() {
   if (parcels_) [[unlikely]] {
     if (const auto record = parcels_->take_record()) write_parcels(port_, *record, with);
   }
+  if (recalls_) [[unlikely]]
+    recalls_->add_record(with);
   if (with.empty() && needs_no_answer(batch)) return writer_.write_unawaited(std::move(batch));
   writer_.write(std::move(batch), std::move(with));
 }
@@ -398,6 +404,8 @@ void mailbox_actor::load() {
 }
 
 void mailbox_actor::dispatch(std::int64_t now) {
+  if (recalls_) [[unlikely]]
+    recalls_->remove_recalled(fx());
   limits_.take_room();
   if (box_.has_selectors()) [[unlikely]]
     return dispatch_with_selectors(now);

@@ -36,6 +36,7 @@ namespace posthorn {
 // After a handler was left in the middle, on its thread: the next one starts with nothing left over.
 void drop_unfinished_effects();
 
+class recalled_requests;
 class reserved_parcels;
 
 class mailbox_actor : public salvageable_logic {
@@ -156,10 +157,11 @@ protected:
   std::int64_t last_used_;  // milliseconds since 1970
   arrival_times arrivals_;
   head_timestamp head_timestamp_;
-  std::unique_ptr<mailbox_repairs> repairs_;   // null until an operator gives an order
-  std::unique_ptr<leader_records> records_;    // null: the mailbox is not replicated
-  std::unique_ptr<reserved_parcels> parcels_;  // null until a link consumes from the queue
-  bool is_linger_armed_ = false;               // a `linger_tick` will come
+  std::unique_ptr<mailbox_repairs> repairs_;    // null until an operator gives an order
+  std::unique_ptr<leader_records> records_;     // null: the mailbox is not replicated
+  std::unique_ptr<reserved_parcels> parcels_;   // null until a link consumes from the queue
+  std::unique_ptr<recalled_requests> recalls_;  // null unless workers of an activity consume from the queue
+  bool is_linger_armed_ = false;                // a `linger_tick` will come
   bool removed_ = false;
 
 private:

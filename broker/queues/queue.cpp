@@ -10,8 +10,10 @@
 #include "broker/queues/leader_requests.hpp"
 #include "broker/queues/link_parcels.hpp"
 #include "broker/queues/mailbox_actor.hpp"
+#include "broker/queues/recalled_requests.hpp"
 #include "broker/queues/share_queues.hpp"
 #include "broker/queues/succession.hpp"
+#include "broker/queues/unhandled_letters.hpp"
 #include "broker/queues/vhost.hpp"
 #include "mailbox/queue/browser.hpp"
 #include "mailbox/queue/reserved_parcels.hpp"
@@ -33,6 +35,9 @@ class queue_actor final : public mailbox_actor {
 public:
   queue_actor(queue_port& port, const recovered_mailbox& recovered)
       : mailbox_actor{port, recovered}, stored_parcels_{read_stored_parcels(port, recovered)} {
+    if (recalled_requests::applies_to(port))
+      recalls_ = std::make_unique<recalled_requests>(
+          recalled_requests::parts{port, box_, reader(), next_, letters_});
     if (!records_) return;
     requests_ = std::make_unique<leader_requests>(port);
     had_consumer_ = records_->had_consumer();
@@ -106,6 +111,8 @@ private:
   }
 
   void take_effects(std::int64_t now) override {
+    if (has_dead_suffix_) [[unlikely]]
+      count_unhandled(now);
     limits_.give_room_back();
     if (rules_->single_active) [[unlikely]]
       peers_.report_active(self_, box_.active_consumer().value_or(consumer_id{}));
@@ -139,6 +146,20 @@ private:
     port_.is_brief.store(
         hands_out_little && !will_encrypt && !box_.may_load() && browsers_.empty() && !parcels_,
         std::memory_order_relaxed);
+  }
+
+  void count_unhandled(std::int64_t now) {
+    if (!unhandled_) {
+      const auto kind = std::string_view{origin_.name}.substr(0, origin_.name.rfind('.'));
+      if (!node_.actors || !node_.actors->find_kind(kind)) return;
+      unhandled_ = std::make_unique<unhandled_letters>();
+    }
+    arm_expiry(now, unhandled_->update(box_, reader(), now));
+    port_.unhandled_max = unhandled_->count();
+  }
+  void handle(arrived& message) {
+    if (unhandled_) unhandled_->on_arrived(message.stored);
+    mailbox_actor::handle(message);
   }
 
   void export_deliveries() {
@@ -716,7 +737,9 @@ private:
   }
 
   std::vector<recorded_parcel> stored_parcels_;  // until the mailbox is open
-  std::unique_ptr<leader_requests> requests_;    // null: the queue is not replicated
+  const bool has_dead_suffix_ = origin_.name.ends_with(".dead");
+  std::unique_ptr<unhandled_letters> unhandled_;  // null unless it has the dead letters of a kind
+  std::unique_ptr<leader_requests> requests_;     // null: the queue is not replicated
   // A replicated queue with a delivery limit keeps this until its claims come.
   std::unique_ptr<recovered_mailbox> recovered_;
   std::optional<consumer_id> exclusive_consumer_;

@@ -210,6 +210,9 @@ struct queue_port final : mailbox_port, std::enable_shared_from_this<queue_port>
   // A new actor has this until `create_actor`, and may fall asleep without a trace until then.
   std::shared_ptr<outgoing> first_write;
 
+  // At most this many messages need attention. Only the dead-letter queue of a kind sets it: unhandled_letters.hpp.
+  std::atomic<std::uint64_t> unhandled_max{UINT64_MAX};
+
   // The store had nothing of this actor, so its first handler need not look for events.
   std::atomic<bool> is_new{false};
 

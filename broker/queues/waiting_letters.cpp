@@ -86,6 +86,7 @@ outgoing waiting_letters::take_some(outgoing& all, std::vector<sequence_range>& 
     if (!later.messages.stored.empty()) left.parcels.push_back(std::move(later));
   }
   taken.writes.unbinned = std::move(all.writes.unbinned);
+  taken.writes.records = std::move(all.writes.records);
   taken.passed = std::move(all.passed);
   taken.histories = std::move(all.histories);
   all = std::move(left);

@@ -5,6 +5,7 @@
 #include "broker/durable/known_types.hpp"
 #include "broker/durable/turn.hpp"
 
+#include <algorithm>
 #include <array>
 #include <charconv>
 
@@ -14,7 +15,8 @@ namespace {
 
 std::uint64_t input_type_of(const step_spec& spec) { return spec.input ? spec.input->type : 0; }
 
-// Such as "ask 'show/s7' with Hold for Held".
+}  // namespace
+
 std::string step_in_words(const step_spec& spec) {
   std::string out{to_string(spec.kind)};
   if (!spec.name.empty()) out += ' ' + in_quotes(spec.name);
@@ -24,7 +26,12 @@ std::string step_in_words(const step_spec& spec) {
   return out;
 }
 
-}  // namespace
+std::string_view to_string(step_end end) noexcept {
+  constexpr std::array<std::string_view, 7> names{"done",    "failed",  "timed_out", "withdrawn",
+                                                  "unknown", "skipped", "retried"};
+  const auto index = static_cast<std::size_t>(end);
+  return index < names.size() ? names[index] : "unknown";
+}
 
 std::string_view to_string(step_kind kind) noexcept {
   constexpr std::array<std::string_view, 11> names{"ask",    "call",       "child",     "sleep",
@@ -38,6 +45,7 @@ std::string_view to_string(step_kind kind) noexcept {
 execution::~execution() {
   is_running_ = false;
   ready_.clear();
+  unowned_.clear();
   root_.reset();
 }
 
@@ -45,7 +53,10 @@ void execution::replay(const body& code, std::vector<history_entry> history, std
   expects(!history.empty() && history.front().what == history_entry::event::begun,
           "a history starts with the input");
   history_ = std::move(history);
+  std::erase_if(history_, [](const auto& entry) { return entry.what == history_entry::event::late; });
   next_ = 1;
+  present_ = now;
+  resumes_losers_ = history_.front().resumes_losers;
   now_ = history_.front().at;
   root_ = code(*this, history_.front().spec.input);
   root_->is_awaited_ = true;
@@ -53,26 +64,26 @@ void execution::replay(const body& code, std::vector<history_entry> history, std
   run_ready();
   while (next_ < history_.size()) {
     const auto& entry = history_[next_];
-    if (root_->has_ended() || continuation_) {
+    const bool is_expected = entry.is_delivery() && open_.contains(entry.step);
+    if (!is_expected && (root_->has_ended() || continuation_)) {
       (void)ending();
       stop_at_next_entry("ends");
     }
-    if (entry.what != history_entry::event::ended || entry.outcome.end == step_end::withdrawn ||
-        !open_.contains(entry.step))
+    if (!is_expected)
       stop_at_next_entry(open_.empty() ? "waits" : "waits for " + step_in_words(open_.begin()->second->spec));
     ++next_;
     now_ = entry.at;
+    resumes_losers_ = entry.resumes_losers;
     end_step(entry.step, entry.outcome);
   }
   history_ = {};
   next_ = 0;
-  // The clock of the code must be the same in later replays, so only the entries get the present time.
-  for (auto& entry : new_entries_) entry.at = now;
 }
 
-void execution::deliver(std::uint32_t step, step_outcome outcome, std::int64_t now) {
-  now_ = now;
+void execution::deliver(std::uint32_t step, step_outcome outcome, std::int64_t now, bool resumes_losers) {
+  now_ = present_ = now;
   new_entries_.push_back({history_entry::event::ended, step, now, open_.at(step)->spec, outcome});
+  new_entries_.back().resumes_losers = resumes_losers_ = resumes_losers;
   end_step(step, std::move(outcome));
 }
 
@@ -86,10 +97,12 @@ void execution::end_step(std::uint32_t step, step_outcome outcome) {
 
 void execution::run_ready() {
   is_running_ = true;
-  while (!ready_.empty() && !continuation_) {
+  while (!ready_.empty() && !continuation_ && !root_->has_ended()) {
     const auto next = std::move(ready_.front());
     ready_.pop_front();
-    if (next.of->has_ended()) continue;
+    // A wait that was withdrawn and resumed may have tasks from before.
+    if (next.of->has_ended() || next.is_start == next.of->has_started_) continue;
+    next.of->has_started_ = true;
     next.is_start ? next.of->start(*this) : next.of->on_part_ended(*this);
     if (!stop_reason_.empty()) throw run_stopped{stop_reason_};
   }
@@ -109,7 +122,10 @@ std::optional<step_outcome> execution::ending() {
 }
 
 void execution::await(wait& waiter, const std::shared_ptr<wait>& part) {
+  resume(*part);
   if (part->has_ended()) return ready_.push_back({waiter.shared_from_this(), false});
+  // A loop may race the same step many times.
+  if (!part->waiters_.empty() && part->waiters_.back().expired()) part->waiters_.pop_back();
   part->waiters_.push_back(waiter.weak_from_this());
   if (std::exchange(part->is_awaited_, true)) return;
   part->depth_ = waiter.depth_ + 1;
@@ -123,19 +139,48 @@ void execution::end(wait& which) {
   for (const auto& weak : std::exchange(which.waiters_, {})) {
     if (auto waiter = weak.lock()) ready_.push_back({std::move(waiter), false});
   }
+  // Each caller owns the wait, too.
+  if (!unowned_.empty()) unowned_.erase(which.shared_from_this());
 }
 
 // The recursion is bounded by `depth_max`.
 void execution::withdraw(wait& which) {
   if (which.has_ended()) return;
+  const auto still_waits = [](const std::weak_ptr<wait>& weak) {
+    const auto waiter = weak.lock();
+    return waiter && !waiter->has_ended();
+  };
+  if (resumes_losers_ && std::ranges::any_of(which.waiters_, still_waits)) return;
+  which.is_withdrawn_ = true;
   which.outcome_ = {step_end::withdrawn, nullptr, "another step ended first"};
   end(which);
   if (which.is_awaited_) which.on_withdrawn(*this);
 }
 
+void execution::resume(wait& which) {
+  if (!resumes_losers_ || !std::exchange(which.is_withdrawn_, false)) return;
+  if (!which.has_started_ || which.resume(*this))
+    which.has_ended_ = which.is_awaited_ = which.has_started_ = false;
+  which.outcome_ = {};
+}
+
+void execution::keep_running(const std::shared_ptr<wait>& which) {
+  if (!which->has_ended()) unowned_.insert(which);
+}
+
 std::uint32_t execution::open(std::shared_ptr<step_wait> step) {
-  // A later change of the limit must not affect a step whose reminder is already set.
-  if (const auto* const recorded = start_step(step->spec)) step->spec.limit = recorded->spec.limit;
+  auto& spec = step->spec;
+  if (step->due_at_)
+    spec.limit = std::chrono::milliseconds{std::max<std::int64_t>(*step->due_at_ - present_, 1)};
+  const auto* const recorded = start_step(spec);
+  if (recorded != nullptr) {
+    // A later change of the limit must not affect a step whose reminder is already set.
+    spec.limit = recorded->spec.limit;
+    spec.receiver = recorded->spec.receiver;
+  }
+  spec.started_at = recorded != nullptr ? recorded->at : present_;
+  if (spec.kind == step_kind::sleep || spec.limit.count() > 0)
+    step->due_at_ = spec.started_at + spec.limit.count();
   open_.emplace(step_count_, std::move(step));
   return step_count_;
 }
@@ -143,7 +188,8 @@ std::uint32_t execution::open(std::shared_ptr<step_wait> step) {
 void execution::close(std::uint32_t step) {
   const auto which = std::move(open_.extract(step).mapped());
   if (next_ == history_.size())
-    return new_entries_.push_back({history_entry::event::ended, step, now_, which->spec, which->outcome()});
+    return new_entries_.push_back(
+        {history_entry::event::ended, step, present_, which->spec, which->outcome()});
   const auto& entry = history_[next_];
   if (entry.what != history_entry::event::ended || entry.outcome.end != step_end::withdrawn ||
       entry.step != step)
@@ -156,7 +202,7 @@ const history_entry* execution::start_step(const step_spec& spec) {
   if (step_count_ == steps_max)
     stop("it has " + std::to_string(steps_max) + " steps: use continue_as_new to bound its history");
   if (next_ == history_.size()) {
-    new_entries_.push_back({history_entry::event::started, ++step_count_, now_, spec});
+    new_entries_.push_back({history_entry::event::started, ++step_count_, present_, spec});
     return nullptr;
   }
   const auto& entry = history_[next_];

@@ -6,7 +6,7 @@
 // last entry, the code is live.
 //
 // Threads   the handler's.
-// Errors    `run_stopped`, after which the execution is useless.
+// Errors    `run_stopped`, after which only its new entries are of use.
 #pragma once
 
 #include "broker/workflows/waits.hpp"
@@ -16,10 +16,14 @@
 #include <map>
 #include <memory>
 #include <optional>
+#include <set>
 #include <string>
 #include <vector>
 
 namespace posthorn::workflows {
+
+// Such as "ask 'show/s7' with Hold for Held".
+[[nodiscard]] std::string step_in_words(const step_spec& spec);
 
 class execution {
 public:
@@ -38,7 +42,7 @@ public:
   // `now` is the time of the steps that the code starts behind the history.
   void replay(const body& code, std::vector<history_entry> history, std::int64_t now);
   // Ends an open step, and runs the code until it waits again.
-  void deliver(std::uint32_t step, step_outcome outcome, std::int64_t now);
+  void deliver(std::uint32_t step, step_outcome outcome, std::int64_t now, bool resumes_losers = true);
   [[nodiscard]] const std::map<std::uint32_t, std::shared_ptr<step_wait>>& open_steps() const noexcept {
     return open_;
   }
@@ -46,6 +50,10 @@ public:
   [[nodiscard]] value_ptr take_progress() { return std::exchange(progress_, nullptr); }
   // Returns how the outermost coroutine has ended, if it has.
   [[nodiscard]] std::optional<step_outcome> ending();
+  [[nodiscard]] bool has_ended() const noexcept { return root_ && root_->has_ended(); }
+  [[nodiscard]] bool has_stopped() const noexcept { return !stop_reason_.empty(); }
+  // After a replay that has stopped: the number of entries that the code has matched.
+  [[nodiscard]] std::size_t matched_count() const noexcept { return next_; }
   // The input of `continue_with`, or null.
   [[nodiscard]] const value_ptr& continuation() const noexcept { return continuation_; }
 
@@ -67,6 +75,9 @@ public:
   void await(wait& waiter, const std::shared_ptr<wait>& part);
   void end(wait& which);
   void withdraw(wait& which);
+  // Does nothing unless the wait was withdrawn.
+  void resume(wait& which);
+  void keep_running(const std::shared_ptr<wait>& which);
   std::uint32_t open(std::shared_ptr<step_wait> step);
   void close(std::uint32_t step);
   // The code may catch the exception, but the run stops all the same.
@@ -91,13 +102,15 @@ private:
   std::vector<history_entry> new_entries_;
   std::uint32_t step_count_ = 0;
   std::int64_t now_ = 0;
+  std::int64_t present_ = 0;  // the time of new entries; after a replay, it is later than `now_`
   std::map<std::string, std::uint32_t, std::less<>> versions_;
   value_ptr progress_, continuation_;
   std::string stop_reason_;
-  bool is_running_ = false, is_in_run_once_ = false;
+  bool is_running_ = false, is_in_run_once_ = false, resumes_losers_ = false;
   std::map<std::uint32_t, std::shared_ptr<step_wait>> open_;
   std::deque<task> ready_;
   std::shared_ptr<wait> root_;
+  std::set<std::shared_ptr<wait>> unowned_;  // the losers of races, which the code may have dropped
 };
 
 }  // namespace posthorn::workflows

@@ -1,5 +1,6 @@
 #include "broker/workflows/run_history.hpp"
 
+#include "base/time_span.hpp"
 #include "broker/durable/known_types.hpp"
 #include "broker/workflow.capnp.h"
 #include "broker/workflows/flat_records.hpp"
@@ -39,7 +40,7 @@ value_ptr read_value(const std::vector<std::byte>& flat) {
 }
 
 std::vector<std::byte> encode_entry(const history_entry& entry) {
-  const bool is_end = entry.what == history_entry::event::ended;
+  const bool is_end = entry.what >= history_entry::event::ended;
   const auto& carried = is_end ? entry.outcome.result : entry.spec.input;
   return flat_record<stored::Entry>(carried ? carried->body.size() : 0, [&](stored::Entry::Builder out) {
     out.setWhat(static_cast<std::uint8_t>(entry.what));
@@ -51,10 +52,15 @@ std::vector<std::byte> encode_entry(const history_entry& entry) {
     }
     if (const auto& text = is_end ? entry.outcome.reason : entry.spec.routing_key; !text.empty())
       out.setText(text);
+    out.setIsRefusal(entry.outcome.is_refusal);
+    out.setIsClosing(entry.is_closing);
+    out.setResumesLosers(entry.resumes_losers);
     if (is_end) return out.setEnd(static_cast<std::uint8_t>(entry.outcome.end));
     out.setKind(static_cast<std::uint8_t>(entry.spec.kind));
     out.setResultType(entry.spec.result_type);
     out.setLimit(entry.spec.limit.count());
+    out.setCallId(entry.spec.call_id);
+    if (!entry.spec.receiver.empty()) out.setReceiver(entry.spec.receiver);
     if (!entry.spec.name.empty()) out.setName(entry.spec.name);
   });
 }
@@ -68,25 +74,37 @@ void decode_entries(const std::vector<std::byte>& bytes, std::vector<history_ent
     entry.step = in.getStep();
     entry.at = in.getAt();
     auto carried = in.hasValue() ? value_from(in.getValueType(), in.getValue()) : nullptr;
-    if (entry.what == history_entry::event::ended) {
-      entry.outcome = {static_cast<step_end>(in.getEnd()), std::move(carried), text_string(in.getText())};
+    entry.is_closing = in.getIsClosing();
+    entry.resumes_losers = in.getResumesLosers();
+    if (entry.what >= history_entry::event::ended) {
+      entry.outcome = {static_cast<step_end>(in.getEnd()), std::move(carried), text_string(in.getText()),
+                       in.getIsRefusal()};
     } else {
       entry.spec = {static_cast<step_kind>(in.getKind()),
                     text_string(in.getName()),
                     std::move(carried),
                     in.getResultType(),
-                    std::chrono::milliseconds{in.getLimit()},
-                    text_string(in.getText())};
+                    time_span{std::chrono::milliseconds{in.getLimit()}}.value(),
+                    text_string(in.getText()),
+                    in.getCallId(),
+                    entry.at,
+                    text_string(in.getReceiver())};
     }
     words = kj::arrayPtr(reader.getEnd(), words.end());
   }
 }
 
+history_entry entry_in(const std::vector<std::byte>& map_value) {
+  std::vector<history_entry> entries;
+  decode_entries(read_value(map_value)->body, entries);
+  return std::move(entries.at(0));
+}
+
 }  // namespace
 
 std::string_view to_string(run_state state) noexcept {
-  constexpr std::array<std::string_view, 6> names{"none",      "running", "compensating",
-                                                  "completed", "failed",  "cancelled"};
+  constexpr std::array<std::string_view, 7> names{"none",   "running",   "compensating", "completed",
+                                                  "failed", "cancelled", "terminated"};
   const auto index = static_cast<std::size_t>(state);
   return index < names.size() ? names[index] : "unknown";
 }
@@ -95,6 +113,11 @@ std::string_view to_string(run_state state) noexcept {
 run_state state_in(std::span<const std::byte> stored_record) {
   if (stored_record.empty()) return run_state::none;
   return static_cast<run_state>(record_reader(stored_record).getRoot<stored::Run>().getState());
+}
+
+bool has_failed_compensation(std::span<const std::byte> stored_record) {
+  return !stored_record.empty() &&
+         record_reader(stored_record).getRoot<stored::Run>().getHasFailedCompensation();
 }
 
 run_record record_in(std::span<const std::byte> stored_record) {
@@ -120,10 +143,54 @@ run_record record_in(std::span<const std::byte> stored_record) {
   record.signal_count = in.getSignalCount();
   record.last_signal = in.getLastSignal();
   record.undo_count = in.getUndoCount();
+  record.unsent_count = in.getUnsentCount();
+  record.closing_count = in.getClosingCount();
+  record.has_failed_compensation = in.getHasFailedCompensation();
+  record.warning = text_string(in.getWarning());
+  record.restart = static_cast<run_restart>(in.getRestart());
+  if (in.hasNextInput())
+    record.next_input = value_from(in.getNextInput().getType(), in.getNextInput().getBody());
+  record.parent = text_string(in.getParent());
+  record.undone_at = in.getUndoneAt();
+  record.parent_undone_at = in.getParentUndoneAt();
+  record.retried_at = in.getRetriedAt();
   return record;
 }
 
-run_history::run_history(raw_turn& turn) : record{record_in(turn.state_bytes())}, turn_{turn} {}
+std::optional<history_entry> step_set::find(std::uint32_t step) const {
+  const auto found = empty() ? std::nullopt : turn_.map_get(map_, numbered_key(step));
+  return found ? std::optional{entry_in(*found)} : std::nullopt;
+}
+
+std::optional<history_entry> step_set::first_after(std::uint32_t step) const {
+  if (empty()) return std::nullopt;
+  const auto page = turn_.map_page(map_, numbered_key(step), 1);
+  return page.empty() ? std::nullopt : std::optional{entry_in(page.front().value)};
+}
+
+void step_set::add(const history_entry& entry) {
+  expects(entry.what == history_entry::event::started && !find(entry.step),
+          "a set has the start of a step once");
+  put_value(turn_, map_, numbered_key(entry.step), 0, encode_entry(entry));
+  ++count_;
+}
+
+bool step_set::erase(std::uint32_t step) {
+  if (!find(step)) return false;
+  turn_.map_erase(map_, numbered_key(step));
+  --count_;
+  return true;
+}
+
+void step_set::clear() {
+  if (std::exchange(count_, 0) != 0) turn_.map_clear(map_);
+}
+
+run_history::run_history(raw_turn& turn)
+    : record{record_in(turn.state_bytes())},
+      unsent{turn, "unsent", record.unsent_count},
+      closing{turn, "closing", record.closing_count},
+      turn_{turn} {}
 
 void run_history::save() {
   const auto set_value = [](stored::Value::Builder out, const value& from) {
@@ -150,6 +217,16 @@ void run_history::save() {
     out.setSignalCount(record.signal_count);
     out.setLastSignal(record.last_signal);
     out.setUndoCount(record.undo_count);
+    out.setUnsentCount(record.unsent_count);
+    out.setClosingCount(record.closing_count);
+    out.setHasFailedCompensation(record.has_failed_compensation);
+    if (!record.warning.empty()) out.setWarning(record.warning);
+    out.setRestart(static_cast<std::uint8_t>(record.restart));
+    if (record.next_input) set_value(out.initNextInput(), *record.next_input);
+    if (!record.parent.empty()) out.setParent(record.parent);
+    out.setUndoneAt(record.undone_at);
+    out.setParentUndoneAt(record.parent_undone_at);
+    out.setRetriedAt(record.retried_at);
   }));
 }
 
@@ -170,7 +247,8 @@ void run_history::append(const history_entry& entry) {
   const auto bytes = encode_entry(entry);
   record.history_size += bytes.size();
   // A run that is too large can still be cancelled.
-  if (record.history_size > size_max && record.state == run_state::running) {
+  if (record.history_size > size_max && record.state == run_state::running &&
+      entry.what != history_entry::event::late) {
     throw run_stopped{"the run '" + turn_.self() + "' has stopped: its history exceeds " +
                       std::to_string(size_max >> 20U) + " MiB: use continue_as_new, or smaller messages"};
   }
@@ -198,15 +276,24 @@ void run_history::keep_signal(const value& signal) {
 value_ptr run_history::take_signal(std::uint64_t type) {
   if (record.signal_count == 0) return nullptr;
   const auto prefix = numbered_key(type);
-  const auto first = turn_.map_page(signal_map, prefix, 1);
+  auto& last = taken_signals_.try_emplace(type, prefix).first->second;
+  const auto first = turn_.map_page(signal_map, last, 1);
   if (first.empty() || !first.front().key.starts_with(prefix)) return nullptr;
-  turn_.map_erase(signal_map, first.front().key);
+  last = first.front().key;
+  turn_.map_erase(signal_map, last);
   --record.signal_count;
   return read_value(first.front().value);
 }
 
-void run_history::clear_signals() {
-  if (std::exchange(record.signal_count, 0) != 0) turn_.map_clear(signal_map);
+std::vector<value_ptr> run_history::signals(std::size_t count_max) const {
+  std::vector<value_ptr> out;
+  if (record.signal_count == 0) return out;
+  for (const auto& one : turn_.map_page(signal_map, {}, count_max)) out.push_back(read_value(one.value));
+  return out;
+}
+
+void run_history::clear_undo() {
+  if (std::exchange(record.undo_count, 0) != 0) turn_.map_clear(undo_map);
 }
 
 void run_history::push_undo(const step_spec& spec) {
@@ -220,9 +307,7 @@ std::optional<step_spec> run_history::pop_undo() {
   const auto found = turn_.map_get(undo_map, key);
   if (!found) throw turn_error{"a compensation of '" + turn_.self() + "' is missing"};
   turn_.map_erase(undo_map, key);
-  std::vector<history_entry> entry;
-  decode_entries(read_value(*found)->body, entry);
-  return std::move(entry.at(0).spec);
+  return entry_in(*found).spec;
 }
 
 }  // namespace posthorn::workflows

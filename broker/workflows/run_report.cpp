@@ -5,11 +5,12 @@
 #include "base/readable_text.hpp"
 #include "broker/durable/json_bodies.hpp"
 #include "broker/durable/known_types.hpp"
+#include "broker/durable/requests.hpp"
 #include "broker/workflows/run_turn.hpp"
+#include "broker/workflows/step_states.hpp"
 
 #include <algorithm>
-#include <array>
-#include <map>
+#include <functional>
 
 namespace posthorn::workflows {
 
@@ -73,26 +74,30 @@ json::object shown_start(const history_entry& entry) {
   return out;
 }
 
-void add_end(json::object& step, const history_entry& entry) {
-  constexpr std::array<std::string_view, 4> states{"done", "failed", "timed_out", "withdrawn"};
-  step["state"] = states.at(static_cast<std::size_t>(entry.outcome.end));
-  step["ended_at"] = entry.at;
-  step["result"] = shown_value(entry.outcome.result);
-  step["failure"] = text_or_null(entry.outcome.reason);
+json::object shown_step(const step_state& step) {
+  auto out = shown_start(*step.start);
+  out["late_outcome"] = step.is_closing() ? json::value("pending") : json::value(nullptr);
+  for (const auto* const entry : {step.end, step.late}) {
+    if (entry == nullptr) continue;
+    const bool is_late = entry == step.late && step.end != nullptr;
+    out[is_late ? "late_outcome" : "state"] =
+        is_late && entry->outcome.end == step_end::withdrawn ? "ended" : to_string(entry->outcome.end);
+    if (!is_late) out["ended_at"] = entry->at;
+    if (entry->outcome.result) out["result"] = shown_value(entry->outcome.result);
+    if (entry->outcome.reason.empty()) continue;
+    const auto* const earlier = out["failure"].if_string();
+    out["failure"] = (earlier != nullptr ? std::string{*earlier} + "; " : "") + entry->outcome.reason;
+  }
+  return out;
 }
 
-// Returns the first steps that have not ended, whichever page they are on.
-json::array open_steps_of(const std::vector<history_entry>& entries) {
-  constexpr std::size_t count_max = 10;
-  std::map<std::uint32_t, const history_entry*> open;
-  for (const auto& entry : entries) {
-    if (entry.what == history_entry::event::ended) open.erase(entry.step);
-    if (entry.what == history_entry::event::started && has_outcome(entry.spec.kind))
-      open[entry.step] = &entry;
-  }
+// Returns the first steps that match, whichever page they are on.
+json::array first_steps(const std::vector<step_state>& steps, std::size_t count_max,
+                        const std::function<bool(const step_state&)>& matches) {
   json::array out;
-  for (auto one = open.begin(); one != open.end() && out.size() < count_max; ++one)
-    out.push_back(shown_start(*one->second));
+  for (const auto& step : steps) {
+    if (out.size() < count_max && matches(step)) out.push_back(shown_step(step));
+  }
   return out;
 }
 
@@ -102,6 +107,15 @@ std::string text_field(std::span<const std::byte> body, std::string_view name) {
   const auto fields = parsed_body(body);
   const auto* const field = fields.is_object() ? fields.get_object().if_contains(name) : nullptr;
   return field != nullptr && field->is_string() ? std::string{field->get_string()} : std::string{};
+}
+
+std::uint32_t step_field(std::span<const std::byte> body) {
+  const auto fields = parsed_body(body);
+  if (body.empty() || (fields.is_object() && fields.get_object().empty())) return 0;
+  const auto step = number_field(fields, "step", 0);
+  if (step == 0 || step > UINT32_MAX)
+    throw unreadable_message{R"(the body must be {} or such as {"step": 3})"};
+  return static_cast<std::uint32_t>(step);
 }
 
 std::string report_of_run(raw_turn& turn, std::span<const std::byte> query) {
@@ -114,26 +128,40 @@ std::string report_of_run(raw_turn& turn, std::span<const std::byte> query) {
   const auto after = std::min<std::uint64_t>(number_field(fields, "after", 0), run.step_count);
   const auto last = after + std::min<std::uint64_t>(number_field(fields, "count", 100), shown_steps_max);
   const auto entries = history.read();
-  json::array steps;
-  for (const auto& entry : entries) {
-    if (entry.step <= after || entry.step > last) continue;
-    if (entry.what == history_entry::event::started) {
-      steps.push_back(shown_start(entry));
-    } else {
-      add_end(steps.at(entry.step - after - 1).as_object(), entry);
+  const auto all = states_of(entries);
+  json::array steps, unread;
+  for (auto at = after; at < last && at < all.size(); ++at) {
+    auto step = shown_step(all[at]);
+    if (history.unsent.find(all[at].start->step)) {
+      step["state"] = "waiting";
+      step["ended_at"] = nullptr;
+      step["failure"] = "not sent yet: its receiver, or that of an earlier step, is missing or full";
     }
+    steps.push_back(std::move(step));
+  }
+  constexpr std::size_t listed_max = 100, awaited_max = 10;
+  if (run.state != run_state::running) {
+    for (const auto& signal : history.signals(listed_max)) unread.push_back(shown_value(signal));
   }
   json::object out;
   out["name"] = turn.self();
-  out["state"] = problem.empty() ? to_string(run.state) : "stopped";
-  out["problem"] = text_or_null(problem);
+  out["state"] = !problem.empty()              ? "stopped"
+                 : run.has_failed_compensation ? requests::compensation_failed
+                                               : to_string(run.state);
+  out["problem"] = text_or_null(problem.empty() ? run.warning : problem);
   out["started_at"] = time_or_null(run.started_at);
   out["ended_at"] = time_or_null(run.ended_at);
   out["retries"] = run.retries;
   out["execution"] = std::to_string(run.nonce);
   out["step_count"] = run.step_count;
   out["queued_signals"] = run.signal_count;
-  out["waits_for"] = open_steps_of(entries);
+  out["unread_signals"] = std::move(unread);
+  out["waits_for"] = first_steps(all, awaited_max, [&run](const step_state& step) {
+    return step.is_open() || (run.state == run_state::compensating && step.is_closing());
+  });
+  out["failed_compensations"] = first_steps(all, listed_max, &step_state::is_failed_compensation);
+  out["unknown_outcomes"] = first_steps(all, listed_max, &step_state::is_unknown);
+  out["late_successes"] = first_steps(all, listed_max, &step_state::is_late_success);
   out["input"] = shown_value(entries.empty() ? nullptr : entries.front().spec.input);
   out["result"] = shown_value(run.result);
   out["failure"] = text_or_null(run.failure);

@@ -3,7 +3,11 @@
 //
 //   none --start--> running --the code returns--> completed
 //                   running --the code fails, or cancel--> compensating --> failed or cancelled
-//                   failed --retry--> running
+//                   failed --retry--> compensating, for the compensations that have failed --> running
+//                   running or compensating --terminate--> terminated
+//
+// A compensating run first waits for its closing steps, and then for one compensation at a time, which is its last
+// step. run_turn.cpp implements the state `running`, and run_ending.cpp the others.
 //
 // The execution stays in the actor's memory between turns. It is taken out of there while a turn uses it, and
 // rebuilt from the history if it is missing or does not fit the record.
@@ -14,8 +18,10 @@
 
 #include "broker/workflows/execution.hpp"
 #include "broker/workflows/run_history.hpp"
+#include "broker/workflows/run_steps.hpp"
 
 #include <chrono>
+#include <functional>
 #include <memory>
 #include <string>
 
@@ -41,6 +47,9 @@ public:
   void on_reply();
   void on_cancel(const std::string& reason);
   void on_retry();
+  // 0 stands for whatever the run waits for, or its first failed compensation.
+  void on_skip(std::uint32_t step);
+  void on_terminate(const std::string& reason);
 
   // Returns why the run has stopped, or an empty text.
   [[nodiscard]] static std::string stop_reason(const raw_turn& turn);
@@ -48,27 +57,45 @@ public:
 private:
   struct kept_execution;
 
-  template <class Work>
-  void with_execution(const Work& work);
+  // Its step is 0. It starts the code after a continuation, and forgets a run that has ended.
+  static constexpr std::string_view run_reminder = "run";
+
+  // --- run_turn.cpp ---
+  // `is_new` says that this turn has begun or rewritten the history.
+  void with_execution(const std::function<void(execution&)>& work, bool is_new = false);
+  void record_before_stop(execution& code);
   void begin_history(value_ptr input);
   void advance(execution& code);
-  void carry_out(const history_entry& entry);
-  void start_step(std::uint32_t number, const step_spec& spec);
-  void end_step(std::uint32_t number, const step_spec& spec, step_end how);
+  void carry_out(execution& code, std::vector<history_entry> entries);
+  [[nodiscard]] bool add_caller();
+  void on_resend();
+  void on_late_reply(const history_entry& closing, bool is_overdue);
+  void forget_if_due();
   [[nodiscard]] step_outcome outcome_of_reply(const step_spec& spec) const;
-  void withdraw_open_steps(const std::vector<history_entry>& entries);
+  [[nodiscard]] bool has_defect(std::string_view name) const;
+
+  // --- run_ending.cpp ---
   void fail(const std::string& why);
   void compensate_next();
+  void end_compensation(step_outcome how);
+  void note_unresolved();
   void end(run_state how);
+  void tell_callers();
   void tell(const reply_address& caller, raw_turn::reply_way way);
-  void refuse(const std::string& why);
-  [[nodiscard]] std::string correlation_of(std::uint32_t step) const;
-  [[nodiscard]] std::string receiver_of(const step_spec& spec) const;
+  [[nodiscard]] run_restart restart_for_parent();
+  void retry(run_restart how);
+  [[nodiscard]] bool restart();
+  void leave_code();
+  // These two return true if they have refused the request.
+  [[nodiscard]] bool refuse_if_missing();
+  [[nodiscard]] bool refuse_if_mixed(const std::string& what);
+  void refuse(const std::string& why) { turn_.reply_error(why); }
 
   raw_turn& turn_;
   const workflow_definition& workflow_;
   run_history history_;
   run_record& run_ = history_.record;
+  run_steps steps_{turn_, history_};
 };
 
 }  // namespace posthorn::workflows

@@ -45,24 +45,51 @@ struct step_spec {
   std::uint64_t result_type = 0;       // 0: any reply
   std::chrono::milliseconds limit{0};  // the length of a sleep, or a timeout; 0: none
   std::string routing_key{};
+  // The run sets these three when it starts the step.
+  std::uint64_t call_id = 0;    // makes the idempotency key of a call or a compensation; 0: none
+  std::int64_t started_at = 0;  // the time of its `started` entry
+  std::string receiver{};       // the queue of the activity, which a split of its shard would change
 };
 
-enum class step_end : std::uint8_t { done = 0, failed = 1, timed_out = 2, withdrawn = 3 };
+enum class step_end : std::uint8_t {
+  done = 0,
+  failed = 1,
+  timed_out = 2,
+  withdrawn = 3,
+  // The code never sees these.
+  unknown = 4,
+  skipped = 5,
+  retried = 6,
+};
+[[nodiscard]] std::string_view to_string(step_end end) noexcept;
 
 struct step_outcome {
   step_end end = step_end::done;
   value_ptr result{};
   std::string reason{};
+  bool is_refusal = false;  // the receiver has refused the request, so that it has had no effect
 };
 
 struct history_entry {
-  enum class event : std::uint8_t { begun = 0, started = 1, ended = 2 };
+  // A `late` entry says what became of a step after it had ended for the code. Replays ignore it.
+  enum class event : std::uint8_t { begun = 0, started = 1, ended = 2, late = 3 };
 
   event what = event::begun;  // the first entry is `begun`, and its `spec.input` is the input of the run
   std::uint32_t step = 0;     // counted from 1
   std::int64_t at = 0;
   step_spec spec{};  // the store does not keep it for `ended`
   step_outcome outcome{};
+  bool is_closing = false;  // the ended step may still be running, and a `late` entry follows
+  // The code that this entry resumes can await the loser of an `any` again. In version 0.3, that wait ended at once.
+  bool resumes_losers = false;
+
+  // Returns true for an outcome that came from outside, and resumed the code.
+  [[nodiscard]] bool is_delivery() const noexcept {
+    return what == event::ended && outcome.end != step_end::withdrawn;
+  }
 };
+
+// The reason of a withdrawal that the run makes at its end, and not its code.
+inline constexpr std::string_view run_ended_reason = "the run has ended";
 
 }  // namespace posthorn::workflows

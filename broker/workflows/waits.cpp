@@ -17,7 +17,16 @@ void step_wait::start(execution& run) {
 }
 
 void step_wait::on_withdrawn(execution& run) {
-  if (number_ != 0) run.close(number_);
+  if (number_ != 0) run.close(std::exchange(number_, 0));
+}
+
+bool step_wait::resume(execution& run) {
+  if (spec.kind != step_kind::sleep && spec.kind != step_kind::signal) {
+    run.stop("its code awaits " + step_in_words(spec) +
+             ", which an `any` has withdrawn: use `race` to leave the losers running");
+  }
+  // A sleep that is overdue must win against signals that wait.
+  return spec.kind != step_kind::sleep || !due_at_ || run.now() < *due_at_;
 }
 
 std::size_t group_wait::first() const {
@@ -28,8 +37,10 @@ std::size_t group_wait::first() const {
 }
 
 void group_wait::start(execution& run) {
-  if (until_ == until::any && parts_.empty()) run.stop("`any` needs at least one step");
-  on_part_ended(run);
+  if (until_ != until::all && parts_.empty())
+    run.stop(std::string{until_ == until::any ? "`any`" : "`race`"} + " needs at least one step");
+  for (const auto& part : parts_) run.resume(*part);
+  if (until_ != until::race) on_part_ended(run);
   if (has_ended()) return;
   for (const auto& part : parts_) run.await(*this, part);
 }
@@ -44,7 +55,8 @@ void group_wait::on_part_ended(execution& run) {
   if (found == parts_.end()) return;
   first_ = static_cast<std::size_t>(found - parts_.begin());
   run.end(*this);
-  on_withdrawn(run);
+  if (until_ == until::any) return on_withdrawn(run);
+  for (const auto& part : parts_) run.keep_running(part);
 }
 
 void group_wait::on_withdrawn(execution& run) {
@@ -62,6 +74,10 @@ void flow_wait::on_part_ended(execution& run) {
   frame_.resume();
   if (frame_.done()) return run.end(*this);
   run.await(*this, awaited_);
+}
+
+bool flow_wait::resume(execution& run) {
+  run.stop("its code awaits a coroutine that an `any` has withdrawn: use `race` to leave the losers running");
 }
 
 void flow_wait::on_withdrawn(execution& run) {

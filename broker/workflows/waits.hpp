@@ -1,6 +1,7 @@
 // The things that a workflow's coroutines can wait for: a step, another coroutine, or a group of these.
 //
-// A wait starts when it is first awaited, and ends once. It never calls its waiters or its parts directly: the
+// A wait starts when it is first awaited, and ends once, unless it is withdrawn and awaited again. It
+// never calls its waiters or its parts directly: the
 // execution does that from a queue, so the order is the same in every replay, and the stack stays flat.
 //
 // Ownership   a wait owns its parts, and knows its waiters weakly.
@@ -46,6 +47,8 @@ protected:
   virtual void on_part_ended(execution&) {}
   // It is no longer wanted, and ends right after this call.
   virtual void on_withdrawn(execution& run) = 0;
+  // It was withdrawn after its start, and is awaited again. Returns true if it starts anew, or stops the run.
+  virtual bool resume(execution& run) = 0;
 
   step_outcome outcome_;
   std::exception_ptr thrown_;
@@ -53,26 +56,36 @@ protected:
 private:
   std::vector<std::weak_ptr<wait>> waiters_;
   unsigned depth_ = 0;
-  bool is_awaited_ = false, has_ended_ = false;
+  bool is_awaited_ = false, has_started_ = false, has_ended_ = false, is_withdrawn_ = false;
 };
 
 class step_wait final : public wait {
 public:
   explicit step_wait(step_spec what) : spec{std::move(what)} {}
 
+  // A withdrawn step then gets a new deadline when it is awaited again.
+  void set_limit(std::chrono::milliseconds time) noexcept {
+    spec.limit = time;
+    if (has_ended()) due_at_.reset();
+  }
+
   step_spec spec;
 
 private:
+  friend class execution;
+
+  bool resume(execution& run) override;
   void start(execution& run) override;
   void on_withdrawn(execution& run) override;
 
   std::uint32_t number_ = 0;  // 0 until it has started
+  std::optional<std::int64_t> due_at_;
 };
 
-// Ends with the first of its parts and withdraws the others, or ends with the last.
+// Ends with the first of its parts, or with the last. `any` then withdraws the others.
 class group_wait final : public wait {
 public:
-  enum class until : std::uint8_t { any, all };
+  enum class until : std::uint8_t { any, all, race };
 
   group_wait(until when, std::vector<std::shared_ptr<wait>> parts) : until_{when}, parts_{std::move(parts)} {}
 
@@ -83,6 +96,7 @@ private:
   void start(execution& run) override;
   void on_part_ended(execution& run) override;
   void on_withdrawn(execution& run) override;
+  bool resume(execution&) override { return true; }
 
   const until until_;
   const std::vector<std::shared_ptr<wait>> parts_;
@@ -108,6 +122,7 @@ private:
   void start(execution& run) override { on_part_ended(run); }
   void on_part_ended(execution& run) override;
   void on_withdrawn(execution& run) override;
+  bool resume(execution& run) override;
 
   const std::coroutine_handle<> frame_;
   std::shared_ptr<wait> awaited_;

@@ -1,13 +1,16 @@
 #include "broker/workflows/worker_calls.hpp"
 
 #include "base/readable_text.hpp"
+#include "broker/durable/activity_calls.hpp"
 #include "broker/durable/json_bodies.hpp"
 #include "broker/durable/known_types.hpp"
 #include "broker/durable/requests.hpp"
+#include "broker/queues/recalled_requests.hpp"
 #include "broker/workflow.capnp.h"
 #include "broker/workflows/flat_records.hpp"
 #include "mailbox/message/outbox_ids.hpp"
 #include "mailbox/message/properties.hpp"
+#include "mailbox/queue/dead_letter.hpp"
 
 #include <algorithm>
 #include <charconv>
@@ -32,7 +35,7 @@ struct worker_call {
   std::string caller, request, idempotency_key;
   std::uint32_t attempts = 0;
   std::int64_t deadline = 0;
-  bool waits_for_retry = false;
+  bool waits_for_retry = false, is_cancelled = false, is_recalled = false;
 };
 
 class worker_turn {
@@ -58,7 +61,15 @@ public:
 
   void on_cancel() {
     key_ = key_of_step(turn_.caller());
-    if (load()) erase();
+    if (!turn_.supports_sagas()) return load() ? erase() : void();
+    // The call has ended, but a worker may still hold an attempt that has timed out.
+    if (!load()) call_ = {turn_.caller().text(), {}, {}, 0, 0, /*waits_for_retry=*/true};
+    if (std::exchange(call_.is_cancelled, true)) return;
+    recall();
+    const auto times = requests::options::of(turn_.message().properties());
+    if (times.cancelled_at == 0) return erase();
+    call_.deadline = announce_time_limit(turn_, times);
+    on_reply_to_cancelled(requests::due_type, /*is_current=*/false);
   }
 
   void on_reply() {
@@ -69,6 +80,7 @@ public:
     const auto& reply = turn_.message();
     const auto type = text_property(reply.properties(), property::type).value_or("");
     const bool is_current = turn_.correlation_id() == correlation();
+    if (call_.is_cancelled) return on_reply_to_cancelled(type, is_current);
     if (type == requests::due_type) {
       if (!is_current) return;
       if (call_.waits_for_retry) return publish();
@@ -76,7 +88,7 @@ public:
     }
     if (type == error_reply_type) {
       note_failure(error_in(reply));
-      return give_up(error_in(reply));
+      return give_up(error_in(reply), /*is_refusal=*/call_.attempts == 0 || policy_.timeout.count() == 0);
     }
     std::string why = "a worker rejected the request, or it expired in the queue";
     try {
@@ -92,7 +104,7 @@ private:
   static constexpr std::size_t key_size_max = 32;
 
   static bool is_step_of(const reply_address& sender) {
-    return !requests::rest_of(sender.correlation, sender.to, requests::step_prefix).empty();
+    return requests::is_step(sender.to, sender.correlation);
   }
   static std::string key_of_step(const reply_address& sender) {
     return 's' + std::to_string(lasting_hash(sender.correlation));
@@ -103,6 +115,28 @@ private:
   }
   [[nodiscard]] typed_message request() const {
     return {struct_name(policy_.request), std::as_bytes(std::span{call_.request}), body_format::json};
+  }
+
+  void on_reply_to_cancelled(std::string_view type, bool is_current) {
+    if (type == requests::due_type) {
+      if (turn_.now() >= call_.deadline) return erase();
+      turn_.remind_step(key_, std::chrono::milliseconds{call_.deadline - turn_.now()}, correlation());
+    } else if (type == recalled_requests::removed_type || type == recalled_requests::absent_type) {
+      call_.is_recalled = true;
+      call_.waits_for_retry = call_.waits_for_retry || type == recalled_requests::removed_type;
+    } else {
+      try {
+        if (type != dropped_type && type != error_reply_type)
+          return succeed(flat_body(policy_.result, turn_.message().body(), body_format::json));
+      } catch (const unreadable_message& e) {
+        note_failure(e.what());
+      }
+      call_.waits_for_retry = call_.waits_for_retry || is_current;
+    }
+    if (!call_.is_recalled || !call_.waits_for_retry) return store();
+    if (const auto caller = reply_address::parse(call_.caller))
+      turn_.reply_status(*caller, requests::withdrawn_type, raw_turn::reply_way::deferred);
+    erase();
   }
 
   void publish() {
@@ -146,14 +180,25 @@ private:
   void succeed(const std::vector<std::byte>& result) {
     if (const auto caller = reply_address::parse(call_.caller))
       reply_in_format(turn_, *caller, policy_.result, result, raw_turn::reply_way::deferred);
+    // The result may be that of an earlier attempt. The next one must not start after the call was compensated.
+    if (!call_.is_cancelled && turn_.correlation_id() != correlation() && turn_.supports_sagas()) recall();
     erase();
   }
 
-  void give_up(const std::string& why) {
-    if (const auto caller = reply_address::parse(call_.caller))
-      turn_.reply_error(*caller, why, raw_turn::reply_way::deferred);
-    const field_table headers{{"x-last-death-text", field_value::of_string(why)}};
-    turn_.post_raw(policy_.dead_letter_queue, request(), {.headers = &headers}, /*must_exist=*/false);
+  void recall() {
+    turn_.post_status(policy_.queue, recalled_requests::recall_type,
+                      {.correlation = correlation(), .with_reply_to = true, .is_urgent = true});
+  }
+
+  void give_up(const std::string& why, bool is_refusal = false) {
+    const auto caller = reply_address::parse(call_.caller);
+    constexpr auto way = raw_turn::reply_way::deferred;
+    if (caller) is_refusal ? turn_.reply_refusal(*caller, why, way) : turn_.reply_error(*caller, why, way);
+    field_table headers{{"x-last-death-text", field_value::of_string(why)}};
+    const bool is_for_run = caller && is_step_of(*caller) && turn_.supports_sagas();
+    if (is_for_run) headers.set(handled_header, field_value::of_string(caller->to));
+    if (!is_for_run || !turn_.context().kind.drops_handled_failures)
+      turn_.post_raw(policy_.dead_letter_queue, request(), {.headers = &headers}, /*must_exist=*/false);
     erase();
   }
 
@@ -167,7 +212,9 @@ private:
              text_string(in.getIdempotencyKey()),
              in.getAttempts(),
              in.getDeadline(),
-             in.getWaitsForRetry()};
+             in.getWaitsForRetry(),
+             in.getIsCancelled(),
+             in.getIsRecalled()};
     return true;
   }
 
@@ -179,6 +226,8 @@ private:
       out.setAttempts(call_.attempts);
       out.setDeadline(call_.deadline);
       out.setWaitsForRetry(call_.waits_for_retry);
+      out.setIsCancelled(call_.is_cancelled);
+      out.setIsRecalled(call_.is_recalled);
     });
     turn_.map_put(calls_map, key_, {type_text(capnp::typeId<stored_workflow::WorkerCall>()), flat});
   }

@@ -5,6 +5,9 @@
 // failure, in its own format, however often a worker replies. The queue's dead letters go to the actor "NAME/0",
 // which reports each to the actor that published it.
 //
+// A cancellation recalls the attempts from the queue (broker/queues/recalled_requests.hpp). It is confirmed when the
+// queue has none left, and the last attempt was removed or has ended.
+//
 // Threads   the handlers'.
 #pragma once
 

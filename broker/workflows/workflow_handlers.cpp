@@ -23,9 +23,15 @@ void add_run_handlers(actor_kind& kind, const std::shared_ptr<const workflow_def
   add(requests::step_reply_type, [workflow](raw_turn& turn, bytes, body_format) {
     run_turn{turn, *workflow}.on_reply();
   });
+  static constexpr std::size_t reason_size_max = 1000;
   add(requests::cancel_type, [workflow](raw_turn& turn, bytes body, body_format) {
-    constexpr std::size_t reason_size_max = 1000;
     run_turn{turn, *workflow}.on_cancel(text_field(body, "reason").substr(0, reason_size_max));
+  });
+  add(requests::terminate_type, [workflow](raw_turn& turn, bytes body, body_format) {
+    run_turn{turn, *workflow}.on_terminate(text_field(body, "reason").substr(0, reason_size_max));
+  });
+  add(requests::skip_type, [workflow](raw_turn& turn, bytes body, body_format) {
+    run_turn{turn, *workflow}.on_skip(step_field(body));
   });
   add(requests::retry_type, [workflow](raw_turn& turn, bytes, body_format) {
     run_turn{turn, *workflow}.on_retry();
@@ -38,6 +44,10 @@ void add_run_handlers(actor_kind& kind, const std::shared_ptr<const workflow_def
   kind.indexes[std::string{requests::run_state_index}] = [](bytes record) -> std::optional<std::string> {
     const auto state = state_in(record);
     return state == run_state::none ? std::nullopt : std::optional{std::string{to_string(state)}};
+  };
+  kind.indexes[std::string{requests::run_problem_index}] = [](bytes record) {
+    return has_failed_compensation(record) ? std::optional{std::string{requests::compensation_failed}}
+                                           : std::nullopt;
   };
   kind.journal.same_state = [](bytes a, bytes b) { return std::ranges::equal(a, b); };
   kind.is_workflow = true;

@@ -17,7 +17,7 @@ namespace {
 
 namespace fs = std::filesystem;
 
-// NAME stands for the name of the service.
+// NAME stands for the name of the service, and SETUP for the command that configures its build.
 constexpr std::pair<std::string_view, std::string_view> files[] = {
     {"messages.capnp", R"(@0xf1d2c3b4a5968701;  # one of your own: capnp id
 
@@ -40,6 +40,7 @@ struct Counter { sum @0 :Int64; }
 inline auto counters() {
   return posthorn::durable<messages::Counter>("counter")
       .shards(12)  // spreads the counters over the nodes of a cluster
+      .drop_handled_failures()  // a rejected step of a workflow needs no dead letter: its run has the failure
       .on<messages::Add>([](posthorn::turn<messages::Counter>& turn, messages::Add::Reader add) {
         turn.state().setSum(turn.state().getSum() + add.getAmount());
       })
@@ -87,6 +88,8 @@ int main() {
 #include <posthorn/slim/testing.hpp>
 
 #include <iostream>
+#include <cstdlib>
+#include <sstream>
 
 int main() try {
   posthorn::test_node node;
@@ -103,6 +106,10 @@ int main() try {
 }
 )"},
     {"meson.build", R"(project('NAME', 'cpp', default_options: ['cpp_std=c++20', 'buildtype=debugoptimized'])
+compiler = meson.get_compiler('cpp')
+if compiler.get_id() == 'gcc' and compiler.version().version_compare('< 13')
+  message('g++ 12 miscompiles some workflows. Set up a new build directory with CXX=clang++.')
+endif
 posthorn = dependency('posthorn')
 capnp = generator(find_program('capnp'), output: ['@PLAINNAME@.c++', '@PLAINNAME@.h'],
   arguments: ['compile', '-oc++:@BUILD_DIR@', '--src-prefix=@CURRENT_SOURCE_DIR@', '@INPUT@'])
@@ -114,11 +121,21 @@ test('NAME', executable('NAME-test', 'test.cpp', messages, dependencies: posthor
 )"},
     {"README.md", R"(# NAME
 
-    meson setup build && ninja -C build test && ./build/NAME
+    SETUP && ninja -C build test && ./build/NAME
 
 `messages.capnp` has the messages and what an actor knows, `service.hpp` what it does.
 )"},
 };
+
+bool has_clang() {
+  const char* const path = std::getenv("PATH");
+  std::istringstream folders{path == nullptr ? "" : path};
+  std::error_code ignored;
+  for (std::string folder; std::getline(folders, folder, ':');) {
+    if (fs::is_regular_file(fs::path{folder} / "clang++", ignored)) return true;
+  }
+  return false;
+}
 
 std::string filled(std::string_view text, const std::string& name) {
   std::string out;
@@ -148,15 +165,22 @@ exit_code make_service(const command_context& context, const fs::path& place) {
   std::error_code failed;
   if (fs::exists(place, failed) && !fs::is_empty(place, failed))
     return wrong(printable(place.string()) + " is there already, and is not empty: name a new directory");
-  for (const auto& [file, text] : files) {
+  const std::string setup = has_clang() ? "CXX=clang++ meson setup build" : "meson setup build";
+  for (const auto& [file, pattern] : files) {
+    std::string text{pattern};
+    constexpr std::string_view mark = "SETUP";
+    if (const auto at = text.find(mark); at != std::string::npos) text.replace(at, mark.size(), setup);
     fs::create_directories((place / file).parent_path(), failed);
     std::ofstream out{place / file, std::ios::binary};
     out << filled(text, name);
     if (!out.flush()) return context.fail(refused("cannot write " + (place / file).string()));
   }
   context.out << "A service is in " << printable(place.string()) << ". It builds and runs like this:\n\n  cd "
-              << printable(place.string()) << "\n  meson setup build && ninja -C build test && ./build/"
-              << name << '\n';
+              << printable(place.string()) << "\n  " << setup << " && ninja -C build test && ./build/" << name
+              << '\n';
+  if (!has_clang())
+    context.out
+        << "\nInstall clang++ before you write workflows, if your compiler is g++ 12: it miscompiles some.\n";
   return exit_code::ok;
 }
 

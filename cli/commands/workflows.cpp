@@ -1,4 +1,4 @@
-// posthorn workflows: lists the runs of a workflow, shows their steps, and signals, cancels and retries them.
+// posthorn workflows: lists the runs of a workflow, shows their steps, and sends them signals and commands.
 #include "base/answer_field.hpp"
 #include "base/json_text.hpp"
 #include "cli/api_request.hpp"
@@ -15,7 +15,7 @@ namespace {
 
 struct run_options {
   std::string name, state, after, type, fields = "{}", reason;
-  std::uint64_t count = 100, after_step = 0;
+  std::uint64_t count = 100, after_step = 0, step = 0;
 };
 
 // The option's validator has checked that the name contains a '/'.
@@ -75,6 +75,9 @@ void print_run(const command_context& c, const boost::json::value& run) {
     if (!value.empty())
       c.out << label << std::string(label_width - label.size(), ' ') << printable(value) << '\n';
   }
+  for (const auto& signal : items_at(run, "unread_signals"))
+    c.out << "unread    " << printable(text_at(signal, "type") + ' ' + json_text(part(signal, "body")))
+          << '\n';
 }
 
 exit_code show_run(const command_context& c, const run_options& o) {
@@ -87,9 +90,10 @@ exit_code show_run(const command_context& c, const run_options& o) {
   text_table table{
       {{"STEP", right}, {"KIND"}, {"NAME"}, {"STATE"}, {"STARTED"}, {"TOOK", right}, {"RESULT"}}};
   for (const auto& step : items_at(*run, "steps")) {
-    const auto failure = text_at(step, "failure");
+    const auto failure = text_at(step, "failure"), late = text_at(step, "late_outcome");
     table.add_row({std::to_string(number_at(step, "number")), text_at(step, "kind"), text_at(step, "name"),
-                   text_at(step, "state"), moment_of_run(step, "started_at"), time_of_step(step),
+                   text_at(step, "state") + (late.empty() || late == "ended" ? "" : " (" + late + ")"),
+                   moment_of_run(step, "started_at"), time_of_step(step),
                    failure.empty() ? message_of_run(step, "result") : failure});
   }
   c.out << '\n' << table.to_string(c.screen);
@@ -111,6 +115,18 @@ exit_code cancel_run(const command_context& c, const run_options& o) {
   boost::json::object body;
   if (!o.reason.empty()) body["reason"] = o.reason;
   return order(c, "POST", path_of_run(o.name) + "/cancel", body, o.name + " is being cancelled");
+}
+
+exit_code terminate_run(const command_context& c, const run_options& o) {
+  boost::json::object body;
+  if (!o.reason.empty()) body["reason"] = o.reason;
+  return order(c, "POST", path_of_run(o.name) + "/terminate", body, o.name + " is terminated");
+}
+
+exit_code skip_step(const command_context& c, const run_options& o) {
+  boost::json::object body;
+  if (o.step != 0) body["step"] = o.step;
+  return order(c, "POST", path_of_run(o.name) + "/skip", body, o.name + " has skipped the step");
 }
 
 exit_code retry_run(const command_context& c, const run_options& o) {
@@ -146,8 +162,11 @@ void add_workflows(CLI::App& app, command_context& context) {
   listing->add_option("KIND", listed->name, "A workflow that `posthorn actors kinds` lists")
       ->required()
       ->option_text(" ");
-  listing->add_option("--state", listed->state, "running, compensating, completed, failed or cancelled")
-      ->check(CLI::IsMember({"running", "compensating", "completed", "failed", "cancelled"}))
+  listing
+      ->add_option("--state", listed->state,
+                   "running, compensating, completed, failed, cancelled, terminated or compensation_failed")
+      ->check(CLI::IsMember({"running", "compensating", "completed", "failed", "cancelled", "terminated",
+                             "compensation_failed"}))
       ->option_text("STATE");
   listing->add_option("--after", listed->after, "Continue the list after this run")->option_text("RUN");
   listing->add_option("--count", listed->count, "Maximum number of runs (100)")
@@ -171,7 +190,18 @@ void add_workflows(CLI::App& app, command_context& context) {
       add_run_verb(group, context, "cancel", "Cancel a run; its compensations run", cancel_run);
   cancelling->add_option("--reason", cancelled->reason, "Recorded in the run")->option_text("TEXT");
 
-  add_run_verb(group, context, "retry", "Continue a run that has failed or stopped", retry_run);
+  add_run_verb(group, context, "retry",
+               "Continue a run that has failed or stopped; failed compensations come first", retry_run);
+
+  const auto [skipping, skipped] =
+      add_run_verb(group, context, "skip", "Skip a compensation that waits or has failed", skip_step);
+  skipping->add_option("--step", skipped->step, "Its number (the one that holds up the run)")
+      ->check(CLI::Range(1U, UINT32_MAX))
+      ->option_text("N");
+
+  const auto [terminating, terminated] =
+      add_run_verb(group, context, "terminate", "End a run without its compensations", terminate_run);
+  terminating->add_option("--reason", terminated->reason, "Recorded in the run")->option_text("TEXT");
 }
 
 }  // namespace posthorn

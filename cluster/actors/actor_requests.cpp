@@ -2,6 +2,7 @@
 
 #include "broker/actor_registry.hpp"
 #include "broker/durable/forgetting.hpp"
+#include "broker/durable/history.hpp"
 
 #include <boost/asio/post.hpp>
 
@@ -30,7 +31,7 @@ result<actor_state> led_state(const node_context& node, std::string_view name) {
     return leads.error();
   auto found = node.store.read_state(actor_registry::path_of(name));
   if (!found) return found.error();
-  return std::move(*found).value_or(actor_state{});
+  return with_all_events(node, std::move(*found).value_or(actor_state{}));
 }
 
 result<std::vector<std::string>> led_names(const node_context& node, const actor_selection& which,

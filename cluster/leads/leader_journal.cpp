@@ -110,9 +110,13 @@ void leader_journal::when_leading(std::function<void()> then) {
   if (awaiting_lease_.size() == 1) with_.network.post([self = shared_from_this()] { self->check_lease(); });
 }
 
+bool leader_journal::has_lease() const { return !is_over_ && with_.network.now() < lease_end_.load(); }
+
 void leader_journal::check_lease() {
   std::unique_lock held{mutex_};
-  if (is_over_ || awaiting_lease_.empty() || with_.network.now() >= with_.groups.lease_end(group_)) return;
+  if (is_over_) return;
+  lease_end_ = with_.groups.lease_end(group_);
+  if (awaiting_lease_.empty() || !has_lease()) return;
   const auto ready = std::exchange(awaiting_lease_, {});
   held.unlock();
   for (const auto& then : ready) then();

@@ -29,6 +29,7 @@ public:
   [[nodiscard]] group_id group() const noexcept override { return group_; }
   void write(write_batch batch) override;
   void when_leading(std::function<void()> then) override;
+  [[nodiscard]] bool has_lease() const override;
   [[nodiscard]] batch_limits batch_max() const noexcept override { return {}; }
   [[nodiscard]] bool hands_out_unwritten() const noexcept override { return false; }
   [[nodiscard]] result<std::vector<loaded_message>> load(mailbox_id mailbox,
@@ -70,6 +71,7 @@ private:
   // Committed batches that are not yet readable in the store. They hold ports, which must be released when
   // the leadership ends, before the broker is destroyed.
   std::deque<std::vector<sent_batch>> unreadable_;
+  std::atomic<std::chrono::milliseconds> lease_end_{};  // a copy for other threads
 
   std::mutex mutex_;  // guards changes of the following
   std::deque<waiting_batch> waiting_;

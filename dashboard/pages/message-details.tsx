@@ -40,12 +40,14 @@ export function MessageFacts(props: Props & { mayMove: boolean }) {
     setWhole(await ask<Message>('GET', pathOf(props)));
     return '';
   };
+  const handledBy = message.properties?.headers?.['x-handled-by'];
   return (
     <>
       {message.death && (
         <div class="why">
           <b>{message.death.text ? printable(message.death.text) : deathWord(message.death.reason)}</b>
           <p>Dead-lettered from {shortened(message.death.queue, 60)}.</p>
+          {!!handledBy && <p>The run {shortened(`${handledBy}`, 60)} has handled this failure.</p>}
         </div>
       )}
       {message.state === 'held' && <Holder vhost={props.vhost} id={message.consumer_id} />}
@@ -60,7 +62,7 @@ export function MessageFacts(props: Props & { mayMove: boolean }) {
         <pre tabIndex={0}>{message.payload_bytes === 0 ? '(empty)' : printableText(body.text)}</pre>
         {body.cutAt > 0 && <p class="hint">These are the first {bytes(body.cutAt)}.</p>}
         <div class="acts">
-          {props.mayMove && message.state !== 'held' && (
+          {props.mayMove && message.state !== 'held' && !handledBy && (
             <EditAndSend {...props} way={message.death ? 'back' : 'again'} />
           )}
           {body.cutAt > 0 && !whole && message.payload_bytes <= wholeMax && <Act run={readWhole}>Show all</Act>}

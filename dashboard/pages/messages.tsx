@@ -122,11 +122,12 @@ function Reasons({ queue, filter }: { queue: QueueRow; filter: string }) {
           <em>{count(group.count)}</em>
           <span>
             from {shortened(group.queue, 40)}
+            {!!group.handled && `, ${count(group.handled)} handled by workflows`}
             {!census.complete && `, among the first ${count(census.read)}`}
           </span>
         </button>
       ))}
-      {mayMove(queue) && (
+      {mayMove(queue) && (!census.complete || census.groups.some(group => group.handled !== group.count)) && (
         <Open
           kind="go"
           run={() => openSheet(<MoveSheet vhost={queue.vhost} queue={queue.name} way="back" filter={filter} />)}

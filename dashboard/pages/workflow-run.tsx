@@ -30,6 +30,7 @@ interface Step extends Part {
   kind: string;
   name: string;
   due_at?: number | null;
+  late_outcome?: string | null;
 }
 
 /** A leader of an older version leaves out the optional fields. */
@@ -43,6 +44,8 @@ interface Run extends Part {
   step_count?: number;
   queued_signals?: number;
   waits_for?: Step[];
+  failed_compensations?: Step[];
+  unread_signals?: Value[];
 }
 
 interface Attempts {
@@ -57,10 +60,19 @@ const shapes: Record<string, Kind> = {
   stopped: 'bad',
   failed: 'bad',
   timed_out: 'bad',
+  compensation_failed: 'bad',
   compensating: 'trying',
   retrying: 'trying',
   completed: 'calm',
   done: 'calm',
+};
+
+const lateOutcomes: Record<string, string> = {
+  pending: 'It is being cancelled, and may still be running.',
+  done: 'It still succeeded.',
+  unknown: 'Its outcome is unknown.',
+  skipped: 'An operator has skipped it.',
+  retried: 'A later step has retried it.',
 };
 
 export function RunState({ state }: { state: string }) {
@@ -101,34 +113,53 @@ function Values({ of }: { of: Record<string, Value> }) {
 
 function Actions({ name, path, run }: { name: string; path: string; run: Run }) {
   const signal = run.waits_for?.find(step => step.kind === 'signal')?.name ?? '';
-  const cancel = async (fields: FormData) => {
-    await ask('POST', `${path}/cancel`, { reason: fields.get('reason') || null });
-    return `${shortened(name)} is being cancelled`;
-  };
+  const skippable = (run.state === 'compensating' ? run.waits_for : run.failed_compensations)?.[0];
   const retry = async () => {
     await ask('POST', `${path}/retry`, {});
     return `${shortened(name)} is being retried`;
   };
-  const askToCancel = () =>
+  const askToSkip = (step: Step) => {
+    const skip = async () => {
+      await ask('POST', `${path}/skip`, { step: step.number });
+      return `Step ${step.number} is skipped`;
+    };
     openSheet(
-      <Sheet title={`Cancel ${shortened(name)}`} verb="Cancel the run" isDangerous run={cancel}>
-        <p>Its open steps are withdrawn, and its compensations run. It cannot be retried.</p>
+      <Sheet title={`Skip step ${step.number}: ${titleOf(step)}`} verb="Skip the step" isDangerous run={skip}>
+        <p>The run goes on as if this step had ended. Check its effect, and undo by hand what is left.</p>
+      </Sheet>,
+    );
+  };
+  const askToEnd = (verb: string, done: string, effect: string) => {
+    const end = async (fields: FormData) => {
+      await ask('POST', `${path}/${verb.toLowerCase()}`, { reason: fields.get('reason') || null });
+      return `${shortened(name)} is ${done}`;
+    };
+    openSheet(
+      <Sheet title={`${verb} ${shortened(name)}`} verb={`${verb} the run`} isDangerous run={end}>
+        <p>Its open steps are withdrawn, and {effect}. It cannot be retried.</p>
         <label class="field">
           <span>Reason (optional)</span>
           <input name="reason" autocomplete="off" />
         </label>
       </Sheet>,
     );
+  };
   return (
     <div class="acts">
       {/failed|stopped/.test(run.state) && <Act run={retry}>Retry</Act>}
       {/running|stopped/.test(run.state) && (
         <>
           <Open run={() => openSheet(<ActorMessage to={name} signal={{ path, type: signal }} />)}>Signal…</Open>
-          <Open kind="no" run={askToCancel}>
+          <Open kind="no" run={() => askToEnd('Cancel', 'being cancelled', 'its compensations run')}>
             Cancel…
           </Open>
         </>
+      )}
+      {skippable && run.state !== 'terminated' && <Open run={() => askToSkip(skippable)}>Skip…</Open>}
+      {/running|stopped|compensat/.test(run.state) && (
+        <Open kind="no" run={() => askToEnd('Terminate', 'terminated', 'no further compensation runs')}>
+          Terminate…
+        </Open>
       )}
     </div>
   );
@@ -165,6 +196,7 @@ function Steps({ run, attempts }: { run: Run; attempts: Attempts[] }) {
                 </p>
               )}
               {step.failure && <p class={shapes[state] ? 'fault' : 'muted'}>{printable(step.failure)}</p>}
+              {lateOutcomes[step.late_outcome ?? ''] && <p>{lateOutcomes[step.late_outcome!]}</p>}
             </div>
           </li>
         );
@@ -209,11 +241,14 @@ export function WorkflowRun({ kind, id }: { kind: string; id: string }) {
         <Answer of={answer}>
           {run => (
             <>
-              {(run.problem ?? run.failure) && <p class="why">{printable(run.problem ?? run.failure!)}</p>}
+              {(run.problem ?? run.failure) && (
+                <p class="why">{printable([run.failure, run.problem].filter(Boolean).join('; '))}</p>
+              )}
               {run.waits_for?.map(step => (
                 <p key={step.number} class="waiting">
                   Waits for step {step.number}: <b>{titleOf(step)}</b>
                   {step.due_at &&
+                    !step.ended_at &&
                     `, ${step.kind === 'sleep' ? 'ends' : 'times out'} in ${duration(step.due_at - Date.now())}`}
                 </p>
               ))}
@@ -226,6 +261,9 @@ export function WorkflowRun({ kind, id }: { kind: string; id: string }) {
                 }}
               />
               <Values of={{ input: run.input, progress: run.progress, result: run.result }} />
+              {!!run.unread_signals?.length && (
+                <Values of={Object.fromEntries(run.unread_signals.map((one, n) => [`unread ${n + 1}`, one]))} />
+              )}
               <Steps run={run} attempts={attempts?.attempts ?? []} />
               <div class="acts">
                 {after > 0 && turnTo('Earlier steps', after - 100)}

@@ -23,6 +23,8 @@ interface Workflow {
 type Row = RunSummary & { name: string; node: string };
 
 const states = ['running', 'stopped', 'compensating', 'failed', 'cancelled', 'completed'];
+/** These have a tab only while there are such runs. */
+const rareStates = ['compensation_failed', 'terminated'];
 
 export function Workflows() {
   const [, kind, id] = names.value;
@@ -77,12 +79,14 @@ function Kinds({ wanted }: { wanted: string | undefined }) {
 
 function Runs({ workflow, summary }: { workflow: Workflow; summary: Polled<unknown> }) {
   const { query } = address.value;
-  const state = states.find(one => one === query.get('state'));
+  const tabs = [...states, ...rareStates.filter(one => workflow.runs[one]?.count || one === query.get('state'))];
+  const state = tabs.find(one => one === query.get('state'));
   const sort = query.get('sort') ?? '';
   const prefix = `${workflow.name}/${filterOf()}`;
   // The index of states has a stopped run as running, or not at all.
   const isStopped = state === 'stopped';
-  const page = useActors(isStopped ? null : prefix, state ? { index: 'state', value: state } : {});
+  const index = state === 'compensation_failed' ? 'problem' : 'state';
+  const page = useActors(isStopped ? null : prefix, state ? { index, value: state } : {});
   const stopped = workflow.stopped.map(one => ({ ...one, state: 'stopped', started_at: null, failure: one.reason }));
   const listed = page.value?.actors.flatMap(({ name, node, run }) => {
     const stop = stopped.find(one => one.name === name);
@@ -100,7 +104,7 @@ function Runs({ workflow, summary }: { workflow: Workflow; summary: Polled<unkno
     <>
       <div class="bar">
         <div class="parts states" role="tablist">
-          {[undefined, ...states].map(one => (
+          {[undefined, ...tabs].map(one => (
             <button
               key={one}
               type="button"
@@ -108,8 +112,12 @@ function Runs({ workflow, summary }: { workflow: Workflow; summary: Polled<unkno
               aria-selected={one === state}
               onClick={() => setQuery({ state: one ?? null, after: null })}
             >
-              {one ?? 'all'}{' '}
-              {one && <b class={one === 'stopped' && stopped[0] ? 'fault' : ''}>{atLeast(workflow.runs[one]!)}</b>}
+              {one?.replace('_', ' ') ?? 'all'}{' '}
+              {one && workflow.runs[one] && (
+                <b class={/stopped|_failed/.test(one) && workflow.runs[one].count ? 'fault' : ''}>
+                  {atLeast(workflow.runs[one]!)}
+                </b>
+              )}
             </button>
           ))}
         </div>
@@ -128,7 +136,12 @@ function Runs({ workflow, summary }: { workflow: Workflow; summary: Polled<unkno
             width: 'minmax(120px, 1.5fr)',
             cell: row => <a href={hrefOf(row)}>{shortened(row.name)}</a>,
           },
-          { title: 'State', sort: 'state', width: '110px', cell: row => <RunState state={row.state} /> },
+          {
+            title: 'State',
+            sort: 'state',
+            width: workflow.runs.compensation_failed?.count ? '160px' : '110px',
+            cell: row => <RunState state={row.state} />,
+          },
           ...withNode<Row>([
             {
               title: 'Started',
@@ -159,7 +172,7 @@ function Runs({ workflow, summary }: { workflow: Workflow; summary: Polled<unkno
           figure: <RunState state={row.state} />,
           detail: printable(row.failure ?? '') || took(row),
         })}
-        empty={<Empty title={`No ${state ?? ''} runs${filterOf() && ' with this prefix'}`} />}
+        empty={<Empty title={`No ${state?.replace('_', ' ') ?? ''} runs${filterOf() && ' with this prefix'}`} />}
       />
     </>
   );

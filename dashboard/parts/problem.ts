@@ -137,13 +137,16 @@ function tellOfNode(problem: Problem): ToldProblem {
       };
     case 'unknown_type':
       return { ...seen, title: `Messages are waiting for a program that handles their type`, detail };
+    case 'compensation_failed':
     case 'workflow_stopped': {
+      const isStopped = problem.code === 'workflow_stopped';
+      const [state, what] = isStopped ? ['stopped', 'stopped'] : [problem.code, 'a failed compensation'];
       const [, kind = '', ...id] = namesIn(path);
       return {
         ...seen,
-        href: many ? `${link('workflows', kind)}?state=stopped` : link('workflows', kind, id.join('/')),
+        href: many ? `${link('workflows', kind)}?state=${state}` : link('workflows', kind, id.join('/')),
         look: many ? 'See the runs' : 'See the run',
-        title: many ? `${alike(problem)} have stopped` : `The run ${actorName(path)} has stopped`,
+        title: many ? `${alike(problem)} have ${what}` : `The run ${actorName(path)} has ${what}`,
         detail,
       };
     }

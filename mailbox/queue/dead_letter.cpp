@@ -148,6 +148,11 @@ result<envelope_ptr> make_dead_letter(const envelope& message, const death& even
                                      .failures = event.failures}});
 }
 
+bool is_handled(const envelope& dead_letter) {
+  const auto headers = decode_table(headers_of(dead_letter.properties()));
+  return headers && headers->find(handled_header) != nullptr;
+}
+
 std::optional<std::string> last_queue_of(const envelope& dead_letter) {
   const auto headers = decode_table(headers_of(dead_letter.properties()));
   if (!dead_letter.dead_lettered() || !headers) return std::nullopt;

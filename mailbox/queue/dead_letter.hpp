@@ -63,6 +63,11 @@ struct death {
 // when the properties are not what their flags announce. Nothing can be dead-lettered then.
 [[nodiscard]] result<envelope_ptr> make_dead_letter(const envelope& message, const death& event);
 
+// A dead letter with this header was a step of a workflow, and its run was told of the failure. The value is the
+// name of that run. Such a letter needs no attention, and is not sent back.
+inline constexpr std::string_view handled_header = "x-handled-by";
+[[nodiscard]] bool is_handled(const envelope& dead_letter);
+
 // The queue that gave this message up last; none: it is no dead letter.
 [[nodiscard]] std::optional<std::string> last_queue_of(const envelope& dead_letter);
 // The message as it goes back there. Its history stays, and its failures count anew.

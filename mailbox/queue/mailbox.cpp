@@ -144,6 +144,14 @@ std::uint64_t mailbox::ready_count() const noexcept {
   return count;
 }
 
+bool mailbox::has_urgent() const noexcept {
+  if (!levels_) return false;
+  const auto top = book_->rules.quorum ? quorum_level_max : *book_->rules.priority_max;
+  if (!returned_.empty() && returned_.begin()->second.level == top) return true;
+  const auto first = levels_->lanes.begin();
+  return first != levels_->lanes.end() && first->first == top && can_give(first->second);
+}
+
 bool mailbox::has_unsent() const noexcept {
   if (unsent_.size() != elided_ || !erasures_.empty() || !spills_.empty()) return true;
   return book_ && (book_->moves || !book_->counts_changed.empty() || !book_->counts_gone.empty());

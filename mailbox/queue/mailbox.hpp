@@ -225,6 +225,9 @@ public:
   void on_dead_letter_routed(sequence at, effects& out);
   void on_dead_letter_unroutable(sequence at, std::int64_t now);
 
+  // Makes all messages ready that wait for their retry.
+  void end_delays();
+
   // Forgets all ready messages and those that stand aside for a time, and says how many they were.
   std::uint64_t purge(effects& out);
 
@@ -299,6 +302,10 @@ public:
   [[nodiscard]] std::optional<sequence> next_in_turn() const noexcept;
   // Returns that message, or null if there is none or it is only in the store.
   [[nodiscard]] const envelope* next_in_memory() const noexcept;
+  // Returns true if a message of the highest priority level can be delivered now.
+  [[nodiscard]] bool has_urgent() const noexcept;
+  // Returns a lower bound for the sequences of all messages, in any state.
+  [[nodiscard]] sequence oldest() const;
   [[nodiscard]] std::uint64_t held_count() const noexcept { return held_count_; }
   // The number of non-persistent messages that exist only in memory. It visits every entry.
   [[nodiscard]] std::uint64_t memory_only_count() const noexcept;

@@ -111,6 +111,16 @@ void mailbox::wake_parked(std::int64_t now, effects& out) {
   }
 }
 
+void mailbox::end_delays() {
+  if (delayed_count() == 0) return;
+  for (auto& [at, p] : book_->parked) {
+    if (p.dead) continue;
+    book_->wakes.erase({p.due, at});
+    p.due = 1;
+    book_->wakes.emplace(p.due, at);
+  }
+}
+
 void mailbox::tell_dead(const parked_entry& p, const envelope_ptr& message, effects& out) {
   dead_letter dead{p.e.at, message, p.why};
   if (p.e.counted) dead.failures = return_counts_.at(p.e.at).attempts;

@@ -55,6 +55,12 @@ message_page mailbox::look(sequence from, std::size_t count_max, const store_rea
   return page;
 }
 
+sequence mailbox::oldest() const {
+  const auto first = entries_from({}, 1);
+  const auto unread = unread_between({}, sequence_end);
+  return std::min(first.empty() ? next_ : first.front().at, unread ? unread->first : next_);
+}
+
 seen_message mailbox::seen_as(const entry& e, message_state state, consumer_id by) const {
   const auto failures = e.counted ? return_counts_.at(e.at).attempts : std::uint16_t{0};
   return {e.at, e.message, state, by, failures, e.redelivered, 0, e.expires_at};

@@ -262,6 +262,8 @@ void list_workflow_runs(const call& asked, const responder& answer);
 void show_workflow_run(const call& asked, const responder& answer);
 void signal_workflow_run(const call& asked, const responder& answer);
 void cancel_workflow_run(const call& asked, const responder& answer);
+void skip_workflow_step(const call& asked, const responder& answer);
+void terminate_workflow_run(const call& asked, const responder& answer);
 void retry_workflow_run(const call& asked, const responder& answer);
 
 // actor_lifecycle.cpp

@@ -181,7 +181,8 @@ void list_death_reasons(const call& asked, const responder& answer) {
                                         {"queue", text_of(each.queue)},
                                         {"text", text_of(each.text)},
                                         {"filter", text_of(each.filter)},
-                                        {"count", each.count}});
+                                        {"count", each.count},
+                                        {"handled", each.handled}});
         }
         return json_response(json::object{
             {"groups", std::move(groups)}, {"read", census->read}, {"complete", census->is_complete}});

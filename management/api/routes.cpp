@@ -204,6 +204,8 @@ constexpr route table[] = {
   {"GET",    "/api/workflows/{kind}/{id}/attempts", any_tag,              list_step_attempts},
   {"POST",   "/api/workflows/{kind}/{id}/signal",  any_tag,              signal_workflow_run, answered::actor_leader},
   {"POST",   "/api/workflows/{kind}/{id}/cancel",  any_tag,              cancel_workflow_run, answered::actor_leader},
+  {"POST",   "/api/workflows/{kind}/{id}/skip",    any_tag,              skip_workflow_step, answered::actor_leader},
+  {"POST",   "/api/workflows/{kind}/{id}/terminate",  any_tag,              terminate_workflow_run, answered::actor_leader},
   {"POST",   "/api/workflows/{kind}/{id}/retry",   any_tag,              retry_workflow_run,  answered::actor_leader},
 
   {"GET",    "/actors/openapi.json",               applications,         show_openapi,       answered::described},

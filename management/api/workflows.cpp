@@ -5,6 +5,8 @@
 //   POST /api/workflows/KIND/ID/signal   {"type": "Confirm", "body": {}}
 //   POST /api/workflows/KIND/ID/cancel   {"reason": "a duplicate"}
 //   POST /api/workflows/KIND/ID/retry
+//   POST /api/workflows/KIND/ID/skip        {"step": 7}
+//   POST /api/workflows/KIND/ID/terminate   {"reason": "undone by hand"}
 //
 // Showing a run requires the permission to read its name, and changing one to write to the default exchange.
 #include "base/answer_field.hpp"
@@ -27,8 +29,13 @@ namespace {
 
 // A run moves through these from left to right, unless it is retried. A list reads them in this order, so it
 // does not miss a run that changes its state meanwhile.
-constexpr std::array<std::string_view, 5> run_states{"running", "compensating", "completed", "failed",
-                                                     "cancelled"};
+constexpr std::array<std::string_view, 7> run_states{"running",
+                                                     "compensating",
+                                                     "completed",
+                                                     "failed",
+                                                     "cancelled",
+                                                     "terminated",
+                                                     requests::compensation_failed};
 constexpr std::size_t run_page_default = 100, run_page_max = 1000;
 // The command line waits five seconds for the response to a GET.
 constexpr std::chrono::seconds steps_wait{4};
@@ -71,13 +78,25 @@ void command_run(const call& asked, std::string_view type, const boost::json::ob
   request_to_run(asked, type, fields).ask(actor_request::wait_max, take, answer);
 }
 
+void end_run(const call& asked, std::string_view type, const responder& answer) {
+  if (auto no = refusal_to_change_run(asked)) return answer(std::move(*no));
+  auto given = given_values::in_body(asked.request);
+  const auto reason = given.text("reason").value_or("requested by the user " + in_quotes(asked.who->name));
+  if (const auto wrong = given.fault()) return answer(error_response(*wrong));
+  command_run(asked, type, {{"reason", reason}}, answer);
+}
+
 response page_of_runs(const actors_at_leaders& actors, actor_selection which, const std::string& only_state) {
   const auto count = which.count_max++;  // One more tells whether another page follows.
   std::map<std::string, std::string_view> states;
   for (const auto state : run_states) {
     if (!only_state.empty() && state != only_state) continue;
     which.value = state;
+    const bool is_problem = state == requests::compensation_failed;
+    which.index = is_problem ? requests::run_problem_index : requests::run_state_index;
     const auto names = actors.select(which);
+    // An older member lacks this index. Its runs are also in the other one.
+    if (!names && is_problem && only_state.empty()) continue;
     if (!names) return failure_at_leaders(names.error());
     for (const auto& name : *names) states[name] = state;
   }
@@ -98,13 +117,13 @@ void list_workflow_runs(const call& asked, const responder& answer) {
   const auto state = given.text("state").value_or("");
   actor_selection which;
   which.prefix = asked["kind"] + '/';
-  which.index = requests::run_state_index;
   which.after = given.text("after").value_or("");
   which.count_max = given.number("count", 1, run_page_max).value_or(run_page_default);
   if (const auto wrong = given.fault()) return answer(error_response(*wrong));
   if (!state.empty() && std::find(run_states.begin(), run_states.end(), state) == run_states.end())
-    return answer(
-        error_response(400, "'state' must be running, compensating, completed, failed or cancelled"));
+    return answer(error_response(400,
+                                 "'state' must be running, compensating, completed, failed, cancelled, "
+                                 "terminated or compensation_failed"));
   answer_by_errand(asked, answer, [actors = actors_at_leaders{asked}, which, state](repair_view&) {
     return page_of_runs(actors, which, state);
   });
@@ -159,11 +178,20 @@ void signal_workflow_run(const call& asked, const responder& answer) {
 }
 
 void cancel_workflow_run(const call& asked, const responder& answer) {
+  end_run(asked, requests::cancel_type, answer);
+}
+
+void terminate_workflow_run(const call& asked, const responder& answer) {
+  end_run(asked, requests::terminate_type, answer);
+}
+
+void skip_workflow_step(const call& asked, const responder& answer) {
   if (auto no = refusal_to_change_run(asked)) return answer(std::move(*no));
   auto given = given_values::in_body(asked.request);
-  const auto reason = given.text("reason").value_or("requested by the user " + in_quotes(asked.who->name));
+  boost::json::object fields;
+  if (const auto step = given.number("step", 1, UINT32_MAX)) fields["step"] = *step;
   if (const auto wrong = given.fault()) return answer(error_response(*wrong));
-  command_run(asked, requests::cancel_type, {{"reason", reason}}, answer);
+  command_run(asked, requests::skip_type, fields, answer);
 }
 
 void retry_workflow_run(const call& asked, const responder& answer) {

@@ -84,7 +84,9 @@ led_actor_counts::census led_actor_counts::count(const node_context& node, const
       return found->second;
   }
   actor_selection page{kind + '/', {}, page_size};
-  if (!state.empty()) page.index = requests::run_state_index;
+  if (!state.empty())
+    page.index =
+        state == requests::compensation_failed ? requests::run_problem_index : requests::run_state_index;
   page.value = state;
   const auto access = node.access->snapshot();
   out.all.is_exact = false;
@@ -135,7 +137,8 @@ std::vector<http::workflow_summary> led_actor_counts::of_workflows(const node_co
   });
   const auto stopped = node.problems.of(problem_kind::workflow_stopped);
   for (auto& workflow : out) {
-    for (const auto* state : {"running", "compensating", "completed", "failed", "cancelled"})
+    for (const auto* state :
+         {"running", "compensating", "completed", "failed", "cancelled", "terminated", "compensation_failed"})
       workflow.runs[state] = count(node, workflow.name, state).all;
     auto& stopped_count = workflow.runs["stopped"];
     stopped_count.is_exact = stopped.size() < problem_list::entries_max;

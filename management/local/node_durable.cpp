@@ -56,7 +56,9 @@ std::optional<http::run_summary> run_summary_of(const node_context& node, std::s
   const auto run = workflows::record_in(stored.state);
   if (run.state == workflows::run_state::none) return std::nullopt;
   const bool has_stopped = node.problems.has(problem_kind::workflow_stopped, stored.path);
-  return http::run_summary{has_stopped ? "stopped" : std::string{workflows::to_string(run.state)},
+  return http::run_summary{has_stopped                   ? "stopped"
+                           : run.has_failed_compensation ? "compensation_failed"
+                                                         : std::string{workflows::to_string(run.state)},
                            std::string{cut_between_characters(run.failure, failure_size_max)},
                            run.started_at,
                            run.ended_at,

@@ -3,6 +3,7 @@
 #include "broker/actor_registry.hpp"
 #include "mailbox/message/carbon_copies.hpp"
 #include "mailbox/message/properties.hpp"
+#include "mailbox/queue/dead_letter.hpp"
 #include "management/repair/moved_copy.hpp"
 
 #include <algorithm>
@@ -133,8 +134,10 @@ result<http::death_census> count_deaths_in(const queue_handle& queue) {
     for (const auto& seen : page) {
       if (!seen.message->dead_lettered()) continue;
       const auto group = group_of_death(summary_of(seen, node, 0), *node.actors);
-      if (groups.size() < death_groups_max || groups.contains(group.filter))
-        ++groups.try_emplace(group.filter, group).first->second.count;
+      if (groups.size() == death_groups_max && !groups.contains(group.filter)) continue;
+      auto& counted = groups.try_emplace(group.filter, group).first->second;
+      ++counted.count;
+      if (is_handled(*seen.message)) ++counted.handled;
     }
     return std::chrono::steady_clock::now() < until;
   });

@@ -106,6 +106,8 @@ private:
     auto original = seen.message;
     auto key = order_.routing_key.value_or(std::string{original->routing_key()});
     if (order_.kind == move_kind::send_back) {
+      if (is_handled(*original))
+        return refused("its workflow has handled the failure: retry the run instead");
       const auto died_in = last_queue_of(*original);
       if (!died_in || died_in->size() > envelope::name_size_max) return refused("it is not a dead letter");
       if (*died_in == source_.name) return refused("it was dead-lettered from this same queue");

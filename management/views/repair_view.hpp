@@ -106,7 +106,7 @@ struct move_status {
 struct death_group {
   std::string reason, queue, text;  // those of its first message; "order/*" stands for the actors of a kind
   std::string filter;               // a filter that selects its messages
-  std::uint64_t count = 0;
+  std::uint64_t count = 0, handled = 0;  // workflows have handled the latter
 };
 struct death_census {
   std::vector<death_group> groups;  // the largest first

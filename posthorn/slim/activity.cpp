@@ -13,6 +13,7 @@ actor_kind activity_kind(const actor_kind& from, activity_work work, capnp::Stru
   out.activity.time_limit = out.supervision.handler_limit;
   out.activity.reports_failures = true;
   if (out.activity.run) {
+    out.rules.priority_max = requests::urgent_priority;
     // The activity's queue takes these messages itself. The handler only lets senders know that it accepts them.
     out.handlers[std::string{requests::cancel_type}] = [](raw_turn&, std::span<const std::byte>,
                                                           body_format) {};

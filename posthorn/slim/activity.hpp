@@ -21,6 +21,7 @@
 
 #include "posthorn/standard.hpp"
 
+#include "base/time_span.hpp"
 #include "posthorn/slim/durable.hpp"
 #include "posthorn/slim/router.hpp"
 
@@ -93,7 +94,9 @@ public:
                       })
                   .may_wait(std::chrono::minutes{1})} {}
   // An activity without a callback, which needs `by_workers`.
-  explicit activity(std::string name) : name_{name}, kind_{std::move(name)} {}
+  explicit activity(std::string name) : name_{name}, kind_{std::move(name)} {
+    kind_.may_wait(std::chrono::minutes{1});
+  }
   // Copies instead of moving, so that a named activity stays usable after a setter has returned it.
   activity(const activity&) = default;
   // The same.
@@ -110,14 +113,15 @@ public:
     count_ = count == 0 ? 1 : count;
     return std::move(*this);
   }
-  // A call that takes longer is reported as a problem, together with its message. Default: one minute.
-  activity&& time_limit(std::chrono::milliseconds time) {
-    kind_.may_wait(time);
+  // A call that takes longer is reported as a problem, together with its message. A run waits this long for a call
+  // that it has cancelled. Default: one minute.
+  activity&& time_limit(time_span time) {
+    kind_.may_wait(time.value());
     return std::move(*this);
   }
   // An attempt that takes longer fails, and is asked to stop. For workers, the time in the queue counts. Default: none.
-  activity&& timeout(std::chrono::milliseconds time) {
-    timeout_ = time;
+  activity&& timeout(time_span time) {
+    timeout_ = time.value();
     return std::move(*this);
   }
   // Sets the number of attempts and the delays between them. Default: 101 attempts, which take 14 hours.
@@ -128,6 +132,11 @@ public:
   // How often a call may be repeated before it is dead-lettered, unless there is a `retry` policy. Default: 100.
   activity&& delivery_limit(std::uint32_t times) {
     kind_.delivery_limit(times);
+    return std::move(*this);
+  }
+  // As `durable::drop_handled_failures`.
+  activity&& drop_handled_failures(bool drops = true) {
+    kind_.drop_handled_failures(drops);
     return std::move(*this);
   }
   // Sets the retry delay after a failure, as for an actor kind, unless there is a `retry` policy.

@@ -278,6 +278,12 @@ public:
     kind_->rules.delivery_limit = times;
     return std::move(*this);
   }
+  // A request of a workflow that is rejected or given up leaves no dead letter: its run has the failure. Default: the
+  // dead letter stays, and is marked as handled.
+  durable&& drop_handled_failures(bool drops = true) {
+    kind_->drops_handled_failures = drops;
+    return std::move(*this);
+  }
   // The destination of messages that failed too often, expired or were rejected. Default: the durable queue
   // "KIND.dead".
   durable&& dead_letters_to(std::string exchange, std::string key) {

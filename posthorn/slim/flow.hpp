@@ -7,6 +7,7 @@
 
 #include "posthorn/standard.hpp"
 
+#include "base/time_span.hpp"
 #include "broker/workflows/flat_records.hpp"
 #include "broker/workflows/waits.hpp"
 #include "posthorn/slim/turn.hpp"
@@ -18,6 +19,16 @@
 #include <type_traits>
 #include <utility>
 #include <variant>
+
+// The compiler destroys these temporaries twice, or without having made them. They look like correct arguments to the
+// library. This is a note and not a warning, so that correct programs still compile with -Werror.
+#if defined(__GNUC__) && !defined(__clang__) && __GNUC__ < 13 && !defined(POSTHORN_NO_GCC12_NOTE)
+#pragma message(                                                                                                   \
+    "g++ 12 miscompiles a statement with co_await that contains a lambda which captures by value, a ?: operator, " \
+    "or a braced struct, if a value in it has a destructor, like std::string. The process then crashes. "          \
+    "Use clang++, or make the step first: `auto step = w.call(...); co_await step;`. "                             \
+    "-DPOSTHORN_NO_GCC12_NOTE hides this note.")
+#endif
 
 namespace posthorn {
 
@@ -162,7 +173,7 @@ public:
 
 }  // namespace detail
 
-// A step of a workflow. It starts when it is awaited, on its own or in `any` or `all`.
+// A step of a workflow. It starts when it is awaited, on its own or in `any`, `race` or `all`.
 template <class T>
 class [[nodiscard]] step {
 public:
@@ -170,8 +181,8 @@ public:
   explicit step(workflows::step_spec spec) : wait_{std::make_shared<workflows::step_wait>(std::move(spec))} {}
 
   // The step ends without a result after this time. A call or a child is then cancelled.
-  step within(std::chrono::milliseconds time) const {
-    wait_->spec.limit = std::max(time, std::chrono::milliseconds{1});
+  step within(time_span time) const {
+    wait_->set_limit(std::max(time.value(), std::chrono::milliseconds{1}));
     return *this;
   }
   // Returns what `co_await` gives: a `step_result<T>`. The step must have ended.

@@ -4,6 +4,7 @@
 #include "actors/supervisor.hpp"
 #include "broker/actor_registry.hpp"
 #include "broker/broker.hpp"
+#include "broker/durable/history.hpp"
 #include "broker/durable/patient_read.hpp"
 #include "broker/durable/requests.hpp"
 #include "broker/durable/router.hpp"
@@ -104,6 +105,14 @@ std::future<result<void>> node::cancel_run(std::string_view name) {
   return client_->send_raw(name, detail::run_order(requests::cancel_type));
 }
 
+std::future<result<void>> node::terminate_run(std::string_view name) {
+  return client_->send_raw(name, detail::run_order(requests::terminate_type));
+}
+
+std::future<result<void>> node::skip_compensation(std::string_view name) {
+  return client_->send_raw(name, detail::run_order(requests::skip_type));
+}
+
 std::future<result<void>> node::retry_run(std::string_view name) {
   return client_->send_raw(name, detail::run_order(requests::retry_type));
 }
@@ -171,6 +180,7 @@ result<std::vector<std::byte>> node::stored_state(std::string_view name, capnp::
   auto found =
       others_ ? others_->state(name) : broker_->context().store.read_state(actor_registry::path_of(name));
   if (!found) return found.error();
+  if (*found && !others_) **found = with_all_events(broker_->context(), std::move(**found));
   if (!*found || (*found)->state.empty())
     return error{errc::unreachable, "actor '" + std::string{name} + "' has no state"};
   if ((*found)->type != 0 && (*found)->type != schema.getProto().getId())

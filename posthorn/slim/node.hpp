@@ -151,6 +151,10 @@ public:
   [[nodiscard]] std::future<result<void>> cancel_run(std::string_view name);
   // The same to retry a run that has failed or stopped.
   [[nodiscard]] std::future<result<void>> retry_run(std::string_view name);
+  // Ends a run without its compensations.
+  [[nodiscard]] std::future<result<void>> terminate_run(std::string_view name);
+  // Skips what a compensating run waits for, or the first failed compensation of a run that has ended.
+  [[nodiscard]] std::future<result<void>> skip_compensation(std::string_view name);
 
   // Declares a durable exchange. This call and the following ones work on the vhost "/", and return when the
   // change is on disk. It is not an error if an equivalent exchange or queue exists.

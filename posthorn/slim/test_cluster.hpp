@@ -161,6 +161,24 @@ public:
   test_outcome retry_run(std::string_view name) {
     return send_raw(0, "", name, detail::run_order(requests::retry_type));
   }
+  // Like `node::terminate_run`.
+  test_outcome terminate_run(std::string_view name) {
+    return send_raw(0, "", name, detail::run_order(requests::terminate_type));
+  }
+  // Like `node::skip_compensation`.
+  test_outcome skip_compensation(std::string_view name) {
+    return send_raw(0, "", name, detail::run_order(requests::skip_type));
+  }
+  // Returns a run with its first 100 steps, in the JSON of the HTTP API. Throws if there is no such run, or no reply.
+  [[nodiscard]] std::string describe_run(std::string_view name) {
+    struct report : test_outcome {
+      explicit report(test_outcome outcome) : test_outcome{std::move(outcome)} {}
+      using test_outcome::reply;
+    };
+    const std::string type{requests::steps_type};
+    const report asked{wait(ask_raw(0, name, detail::run_order(type), std::chrono::seconds{15}, type, type))};
+    return {reinterpret_cast<const char*>(asked.reply().body().data()), asked.reply().body().size()};
+  }
   // Runs until the outcome is decided, and returns it. If its node stays paused, the outcome is still open
   // when this gives up after a minute.
   template <std::derived_from<test_outcome> Outcome>

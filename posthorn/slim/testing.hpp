@@ -165,6 +165,10 @@ public:
   void cancel_run(std::string_view name) { send_raw(name, detail::run_order(requests::cancel_type)); }
   // See `cancel_run`.
   void retry_run(std::string_view name) { send_raw(name, detail::run_order(requests::retry_type)); }
+  // Like `node::terminate_run`.
+  void terminate_run(std::string_view name) { send_raw(name, detail::run_order(requests::terminate_type)); }
+  // Like `node::skip_compensation`.
+  void skip_compensation(std::string_view name) { send_raw(name, detail::run_order(requests::skip_type)); }
   // Returns a run with its first 100 steps, in the JSON of the HTTP API.
   [[nodiscard]] std::string describe_run(std::string_view name) {
     const auto reply = ask_raw(name, detail::run_order(requests::steps_type), std::chrono::seconds{5});
@@ -222,7 +226,7 @@ public:
   // Returns the probe with this name. The same name always returns the same probe.
   [[nodiscard]] test_probe probe(std::string_view name) { return {*this, probe_named(name)}; }
 
-  // Returns the stored state of an actor ("kind/id"), or the schema's defaults if it has none.
+  // Returns the committed state of an actor ("kind/id") with all its events, or the schema's defaults if it has none.
   template <class State>
   [[nodiscard]] read_struct<State> state(std::string_view name) {
     const auto found = stored(name);

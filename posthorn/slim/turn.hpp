@@ -225,7 +225,8 @@ public:
   // message to this actor. If the call is given up, the kind's `on_error` gets the reason instead.
   template <class Request, class Fill = detail::no_fields>
   void start(std::string_view activity, Fill&& fill = {}, std::string_view correlation = {}) {
-    send<Request>(raw_.address_of_activity(activity), std::forward<Fill>(fill), correlation);
+    detail::with_message<Request>(fill,
+                                  [&](const typed_message& m) { raw_.start_raw(activity, m, correlation); });
   }
   // Publishes to an exchange. An unroutable message is not an error. Throws if the exchange does not exist.
   template <class Message, class Fill = detail::no_fields>

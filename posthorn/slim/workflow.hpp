@@ -72,7 +72,7 @@ public:
   // Sends a request to an actor or a queue, and gives the reply. It fails if the time is up, or if the actor rejects
   // the request or handles it without a reply.
   template <class Question, class Answer, class Fill = detail::no_fields>
-  step<Answer> ask(std::string_view to, std::chrono::milliseconds within, Fill&& fill = {}) {
+  step<Answer> ask(std::string_view to, time_span within, Fill&& fill = {}) {
     return request<Question, Answer>(kind::ask, to, fill).within(within);
   }
   // Calls an activity, and gives its result. It fails when the activity's retry policy gives up.
@@ -86,8 +86,8 @@ public:
     return request<Input, Result>(kind::child, name, fill);
   }
   // Waits for this time, which may be years.
-  step<void> sleep(std::chrono::milliseconds time) {
-    return step<void>{{.kind = kind::sleep, .limit = std::max(time, std::chrono::milliseconds{0})}};
+  step<void> sleep(time_span time) {
+    return step<void>{{.kind = kind::sleep, .limit = std::max(time.value(), std::chrono::milliseconds{0})}};
   }
   // Waits for a message of this type to the run. Signals that come earlier are kept in their order.
   template <class Message>
@@ -98,14 +98,26 @@ public:
 
   // Waits for the first of these steps or flows, and gives its index. The others are withdrawn: their timers end, their
   // calls and children are cancelled, and their signals stay for later. The first one's `result()` is its outcome.
+  // A withdrawn sleep or signal can be awaited again, and keeps its deadline. Awaiting any other loser stops the run.
   template <detail::workflow_awaitable... Parts>
   auto any(const Parts&... parts) {
-    return first_of({parts.raw()...});
+    return first_of(until::any, {parts.raw()...});
   }
   // The same for a number of them that is known only at run time.
   template <class Part>
   auto any(const std::vector<Part>& parts) {
-    return first_of(detail::waits_of(parts));
+    return first_of(until::any, detail::waits_of(parts));
+  }
+  // Like `any`, but the others keep running and can be awaited later. They are withdrawn when the run ends. A flow
+  // that loses must not refer to variables that it outlives.
+  template <detail::workflow_awaitable... Parts>
+  auto race(const Parts&... parts) {
+    return first_of(until::race, {parts.raw()...});
+  }
+  // The same with a vector.
+  template <class Part>
+  auto race(const std::vector<Part>& parts) {
+    return first_of(until::race, detail::waits_of(parts));
   }
   // Runs these steps or flows side by side, waits for all, and gives a tuple of their outcomes.
   template <detail::workflow_awaitable... Parts>
@@ -197,6 +209,7 @@ public:
 
 private:
   using kind = workflows::step_kind;
+  using until = workflows::group_wait::until;
   using group_reader = std::size_t (*)(const workflows::group_wait&);
 
   template <class Request, class Result, class Fill>
@@ -208,9 +221,9 @@ private:
     }
     return step<Result>{std::move(spec)};
   }
-  static detail::step_group<group_reader> first_of(std::vector<std::shared_ptr<workflows::wait>> parts) {
-    return {workflows::group_wait::until::any, std::move(parts),
-            [](const workflows::group_wait& group) { return group.first(); }};
+  static detail::step_group<group_reader> first_of(until when,
+                                                   std::vector<std::shared_ptr<workflows::wait>> parts) {
+    return {when, std::move(parts), [](const workflows::group_wait& group) { return group.first(); }};
   }
 
   workflows::execution& run_;

@@ -9,6 +9,7 @@ whose node was killed, so that the log has what the tables do not have yet. turn
 protocols-N.tar.gz has what protocols_content.py describes, and links-N.tar.gz what links_content.py does.
 topics_content.py describes topics-N.tar.gz, and amqp10_content.py amqp10-N.tar.gz.
 encrypted-N.tar.gz is like format-N.tar.gz, but encrypted, and both kinds of keys were rotated afterwards. encrypted_topics-N.tar.gz has the topics.
+runs-N.tar.gz has the workflows of runs.cpp, whose program must be beside ACTORS.
 """
 import json
 import os
@@ -29,7 +30,7 @@ from harness import equal, node, require
 
 def pack(data_dir, target):
     with tarfile.open(target, "w:gz", compresslevel=9) as out:
-        for name in sorted({"data.mdb", "recent.log", "partitions"} & set(os.listdir(data_dir))):
+        for name in sorted({"data.mdb", "recent.log", "partitions", "keys"} & set(os.listdir(data_dir))):
             out.add(os.path.join(data_dir, name), name)
     print(f"{target}: {os.path.getsize(target)} octets")
 
@@ -90,6 +91,8 @@ def main():
             make_killed(prefix, os.path.join(directory, kind), target.replace("format-", f"{kind}-"), fill)
         subprocess.run([actors, "die", os.path.join(directory, "turns")], check=True)
         pack_with_log(prefix, os.path.join(directory, "turns"), target.replace("format-", "turns-"))
+        subprocess.run([os.path.join(os.path.dirname(actors), "stored_runs"), "make", os.path.join(directory, "runs")], check=True)
+        pack(os.path.join(directory, "runs"), target.replace("format-", "runs-"))
         for kind, fill in (("protocols", protocols_content.fill), ("links", links_content.fill), ("amqp10", amqp10_content.fill)):
             make_filled(prefix, os.path.join(directory, kind), target.replace("format-", f"{kind}-"), fill)
         os.environ.update(sample_keys.credential(directory, sample_keys.OLD))

@@ -3,6 +3,7 @@ stores_capnp = custom_target('actors.capnp', input: 'actors.capnp', output: ['ac
   command: capnp_cpp)
 stores_schema = static_library('stores_schema', stores_capnp, dependencies: capnp_dep, override_options: warnings_off,
   cpp_args: '-w')
-executable('stored_actors', 'actors.cpp', dependencies: [posthorn_api_dep, caf_dep, boost_dep,
-  declare_dependency(link_with: stores_schema, sources: stores_capnp[1],
-    include_directories: include_directories('.', is_system: true))])
+stores_dep = declare_dependency(link_with: stores_schema, sources: stores_capnp[1],
+  include_directories: include_directories('.', is_system: true), dependencies: [posthorn_api_dep, caf_dep, boost_dep])
+executable('stored_actors', 'actors.cpp', dependencies: stores_dep)
+executable('stored_runs', 'runs.cpp', dependencies: stores_dep, override_options: ['optimization=0'])

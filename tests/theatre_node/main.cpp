@@ -3,10 +3,12 @@
 #include "broker/broker.hpp"
 #include "node/daemon.hpp"
 #include "posthorn/durable.hpp"
+#include "posthorn/slim/activity.hpp"
 #include "posthorn/slim/workflow_kind.hpp"
 #include "tests/theatre_node/theatre.capnp.h"
 
 #include <chrono>
+#include <cstdlib>
 #include <stdexcept>
 #include <string>
 
@@ -56,6 +58,13 @@ posthorn::flow<Ticket> book(posthorn::workflow& w, Book::Reader wish) {
   };
 }
 
+// AMQP workers serve its call. Its compensation adds 1 to counter/SHOW, which fails while that is closed.
+posthorn::flow<> sell(posthorn::workflow& w, Book::Reader wish) {
+  w.on_failure<Add>("counter/" + std::string{wish.getShow().cStr()});
+  const auto paid = co_await w.call<Confirm, Count>("till", [&](auto call) { call.setBy(w.id()); });
+  if (!paid) throw w.fail(paid.reason());
+}
+
 // Its actors never get past an Add, so their mailboxes fill up.
 posthorn::durable<Counter> narrow() {
   return posthorn::durable<Counter>("narrow").mailbox_max(1).strict_order().on<Add>(
@@ -65,6 +74,12 @@ posthorn::durable<Counter> narrow() {
 posthorn::result<void> add_kinds(posthorn::broker& node) {
   auto all = posthorn::detail::collect(posthorn::workflow_kind<Book, Ticket>("booking", book).shards(2));
   if (all.failure) return *all.failure;
+  // The test that sets this declares the workers' queue.
+  if (std::getenv("THEATRE_SALES") != nullptr) {
+    all = posthorn::detail::collect(
+        posthorn::workflow_kind<Book>("sale", sell),
+        posthorn::activity<Confirm, Count>("till").by_workers().time_limit(std::chrono::hours{1}));
+  }
   all.kinds.push_back(counter().kind());
   all.kinds.push_back(narrow().kind());
   return node.context().actors->add(std::move(all.kinds));

@@ -97,6 +97,50 @@ TEST_CASE_METHOD(shop, "a call is asked to stop when its run is cancelled, and w
   CHECK(stops == 2);
 }
 
+TEST_CASE_METHOD(shop, "cancellations overtake a backlog, and a compensation waits for the running call",
+                 "[service]") {
+  std::promise<void> release;
+  std::atomic<int> calls{0};
+  const auto hang = [&calls, released = release.get_future().share()](activity_call&, std::int64_t) {
+    ++calls;
+    released.wait();
+  };
+  const auto code = [](posthorn::workflow& w, bank::Deposit::Reader wish) -> posthorn::flow<> {
+    w.on_failure<bank::Balance>("payer/1", [&](auto undo) { undo.setAmount(wish.getAmount()); });
+    co_await w.call<bank::Deposit, bank::Balance>("card");
+  };
+  REQUIRE(node->add(posthorn::workflow_kind<bank::Deposit>("run", code), payers(), cards(hang).at_once(1)));
+  send(100, 100, "run/0");
+  CHECK(eventually([&] { return calls == 1; }));
+  for (int n = 1; n <= 20; ++n) send(1, 1, ("run/" + std::to_string(n)).c_str());
+  for (int n = 0; n <= 20; ++n) CHECK(node->cancel_run("run/" + std::to_string(n)).get());
+  CHECK(has_paid(20));
+  release.set_value();
+  CHECK(has_paid(120));
+  send(5, 5, "payer/1");
+  CHECK(has_paid(125));
+  CHECK(calls == 2);
+  node.reset();
+}
+
+TEST_CASE_METHOD(shop, "a state that is read from outside includes the events since its snapshot",
+                 "[service]") {
+  const auto kind =
+      posthorn::durable<bank::Account>("payer")
+          .on_event<bank::Ask>([](auto state, auto) { state.setBalance(state.getBalance() + 1); })
+          .on<bank::Deposit>([](lab::turn& t, bank::Deposit::Reader) { t.record<bank::Ask>(); });
+  REQUIRE(node->add(kind));
+  posthorn::test_node simulated;
+  simulated.add(kind);
+  for (int n = 1; n <= 3; ++n) {
+    send(1, 1, "payer/1");
+    CHECK(has_paid(n));
+    simulated.send<bank::Deposit>("payer/1");
+    simulated.run();
+    CHECK(simulated.state<bank::Account>("payer/1")->getBalance() == n);
+  }
+}
+
 TEST_CASE_METHOD(shop, "a slow call of a service's activity occupies only its own thread", "[service]") {
   std::promise<void> release;
   const auto hang_on_first = [released = release.get_future().share()](activity_call&, std::int64_t amount) {

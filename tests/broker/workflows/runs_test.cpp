@@ -60,6 +60,8 @@ TEST_CASE_METHOD(world, "a cancelled run is compensated once, and goes no furthe
   node.cancel_run("run/1");
   node.cancel_run("run/typo");
   node.advance(3h);
+  node.skip_compensation("run/1");
+  node.run();
   CHECK(field("state") == "cancelled");
   CHECK_THAT(steps(), ContainsSubstring("sleep:withdrawn compensate:done"));
   CHECK(digits() == 21);
@@ -94,6 +96,7 @@ TEST_CASE_METHOD(world, "a retry after compensations starts from the beginning",
   add(book_with_undo);
   start(500);
   node.advance(2h);
+  node.skip_compensation("run/1");
   card_limit = 1000;
   node.retry_run("run/1");
   node.advance(2h);

@@ -17,7 +17,7 @@ from subjects import ROOT
 
 def library_variables(t):
     """The variables with which a compiler finds the installed library, wherever its tree was moved to."""
-    needed("c++", "capnp", "pkg-config")
+    needed("c++", "clang++", "capnp", "pkg-config")
     prefix = pathlib.Path(t.suite.prefix)
     description = next(prefix.rglob("posthorn.pc"), None)
     if not description:
@@ -66,6 +66,15 @@ def test_the_quick_start_for_cpp_developers(t):
 def test_the_first_workflow(t):
     needed("curl")
     follow(t, "docs/workflows.md", "Your first workflow", **library_variables(t))
+
+
+def test_gcc_12_gets_a_note_and_a_new_service_gets_clang(t):
+    needed("g++-12")
+    environment = {**os.environ, **library_variables(t)}
+    require("CXX=clang++ meson setup" in t.posthorn("new", f"{t.directory}/shop").stdout, "`posthorn new` does not choose clang++")
+    done = subprocess.run("g++-12 -std=c++20 -Wall -Werror -fsyntax-only -xc++ - $(pkg-config --cflags posthorn)", shell=True, env=environment,
+                          input="#include <posthorn/slim/workflow_kind.hpp>", capture_output=True, text=True, check=False)
+    require(done.returncode == 0 and "captures by value, a ?: operator" in done.stderr, done.stderr)
 
 
 def test_the_quick_start_for_operators(t):

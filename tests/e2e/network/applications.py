@@ -250,7 +250,8 @@ def test_workflow_routes_refuse_mistakes_and_weak_users(t):
     equal(node.api("GET", "workflows/booking/r1", user="reader:secret")["state"], "running")
     for user in (APP, "reader:secret"):
         for method, path, body in (("GET", "booking", None), ("GET", "booking/r2", None), ("POST", "booking/r1/signal", confirm),
-                                   ("POST", "booking/r1/cancel", {}), ("POST", "booking/r1/retry", {})):
+                                   ("POST", "booking/r1/cancel", {}), ("POST", "booking/r1/retry", {}),
+                                   ("POST", "booking/r1/skip", {}), ("POST", "booking/r1/terminate", {})):
             node.api(method, "workflows/" + path, body, 401, user)
     equal(node.api("GET", "workflows/booking")["runs"], [{"name": "booking/r1", "state": "running"}])
     for _ in range(2):

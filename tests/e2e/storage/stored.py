@@ -114,3 +114,13 @@ def test_durable_actors_go_on_from_what_older_programs_have_stored(t):
         done = subprocess.run([t.suite.options.stored_actors, "show", directory], capture_output=True, text=True,
                               timeout=60, env={**os.environ, **key}, check=False)
         equal((done.returncode, done.stdout), (0, content.ACTORS), f"{name}: {done.stderr}")
+
+
+def test_stored_runs_replay_and_their_calls_keep_their_keys(t):
+    if not t.suite.options.stored_actors:
+        raise skip("no --stored-actors given")
+    program = os.path.join(os.path.dirname(t.suite.options.stored_actors), "stored_runs")
+    for name, directory in each_store(t, "runs"):
+        done = subprocess.run([program, "go_on", directory], capture_output=True, text=True, timeout=60, check=False)
+        equal(done.stdout.splitlines(), ["run/auction slow close, with its key", "run/child charge", "run/compensating slow refund, with its key",
+                                         "run/parent ship", "run/stopped refund", "3 completed", "1 failed", "1 cancelled"], f"{name}: {done.stderr}")

@@ -6,13 +6,15 @@ import signal
 from amqp_raw import closed, gone
 from cluster_shards import NO_SPREAD, SPREAD_SOON, ask, service_nodes, steadily, wait_for
 from cluster_turns import confirming
-from harness import equal, poll, require
+from harness import equal, poll, require, skip
 from replicas import WITHIN, wait_whole
-from turn_ledger import declare_turns, tell
+from turn_ledger import declare_turns, ledger_node, tell
 
 
-def booking_nodes(t, shards, options=NO_SPREAD):
+def booking_nodes(t, shards, options=NO_SPREAD, older=None):
     group = service_nodes(t, options=options, LEDGER_BOOKINGS=str(shards), LEDGER_RELEASE="1")
+    for node in group if older else ():
+        node.binary = older.ledger_node()
     group.start()
     return group
 
@@ -67,9 +69,11 @@ def test_the_audit_of_runs_can_fail(_):
         equal(list(broken_promises(2, effects, wrong)), ["each caller gets its answer"])
 
 
-def test_each_run_ends_once_through_kills_and_a_rollout(t):
-    """Each round starts 100 runs and kills a node. `--rounds 100` is the long form."""
-    group, rounds = booking_nodes(t, 6, SPREAD_SOON), max(t.rounds(6), 6)
+def test_each_run_ends_once_through_kills_and_a_rollout(t, older=None):
+    """Each round starts 100 runs and kills a node. `--rounds 100` is the long form. With `older`, the rollout also upgrades Posthorn."""
+    if older and older.is_before("0.3.0"):
+        raise skip("that release has no workflows")
+    group, rounds = booking_nodes(t, 6, SPREAD_SOON, older), max(t.rounds(6), 6)
     count, rollout = 100 * rounds, rounds // 2 - 1
     declare_turns(group[0])
     with group[0].connect() as connection:
@@ -79,6 +83,7 @@ def test_each_run_ends_once_through_kills_and_a_rollout(t):
         victim = t.random.choice(list(group))
         if rollout <= at < rollout + 3:
             victim = group[at - rollout]
+            victim.binary = ledger_node(t)
             victim.environment = {**victim.environment, "LEDGER_RELEASE": "2"}
         victim.kill()
         victim.start(WITHIN)

@@ -1,0 +1,54 @@
+// Gives each message of a durable actor its idempotency key (ADR 39).
+//
+// A mailbox and a sequence name a message only until the store loses its latest part, as in a crash or a restore.
+// So each start of a node, and each leader of a Raft group, begins an *epoch* with a random salt. Its messages get
+// higher sequences than all that wait. The journal stores the epoch before these messages, so turns write nothing
+// for their keys. Messages from before the first epoch keep the keys of version 0.3.
+//
+// A call of an activity instead carries an id from its caller, which survives a move to another mailbox.
+//
+// Threads   any: the epochs do not change after `begin_key_epoch`.
+#pragma once
+
+#include "mailbox/queue/delivery.hpp"
+
+#include <cstdint>
+#include <memory>
+#include <string>
+#include <string_view>
+#include <vector>
+
+namespace posthorn {
+
+class journal;
+struct node_context;
+
+struct key_epochs {
+  struct epoch {
+    sequence after{};  // its messages have higher sequences
+    std::string salt{};
+  };
+
+  std::vector<epoch> all{};  // in order
+  // When this node took over waiting messages from another leader, by the wall clock; 0 if it did not.
+  std::int64_t taken_over_at = 0;
+
+  // New messages must get higher sequences than this.
+  [[nodiscard]] sequence used() const noexcept { return all.empty() ? sequence{} : all.back().after; }
+  [[nodiscard]] std::string key_of(const std::string& path, mailbox_id mailbox,
+                                   const delivery& message) const;
+};
+
+// Call one of these before the first actor wakes in the journal. `waiting` covers the sequences of all stored
+// messages of actors.
+[[nodiscard]] std::shared_ptr<const key_epochs> begin_key_epoch(node_context& node, sequence_range waiting);
+// Returns no epochs while the cluster has an older member, and can then be called again. The actors that have woken
+// by then must stay at or below `reserved`.
+[[nodiscard]] std::shared_ptr<const key_epochs> begin_key_epoch(node_context& node, journal& lead,
+                                                                sequence reserved);
+
+// On a test node, these two follow from the seed.
+[[nodiscard]] std::uint64_t random_id(node_context& node);
+[[nodiscard]] std::string random_key(node_context& node);
+
+}  // namespace posthorn

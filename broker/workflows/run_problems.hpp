@@ -1,0 +1,19 @@
+// Lists the runs whose compensations have failed. They come from an index, because such a run is not in memory.
+//
+// Threads   any.
+#pragma once
+
+#include "broker/problems.hpp"
+
+#include <vector>
+
+namespace posthorn {
+struct node_context;
+}
+
+namespace posthorn::workflows {
+
+// Adds one problem for each workflow, which counts up to 1,000 of the runs that this node leads.
+void find_failed_compensations(const node_context& node, std::vector<problem>& out);
+
+}  // namespace posthorn::workflows

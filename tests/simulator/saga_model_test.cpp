@@ -1,0 +1,330 @@
+// Generated workflows go through generated histories, and a ledger checks their effects: docs/testing.md.
+#include "posthorn/slim/test_cluster.hpp"
+#include "posthorn/slim/workflow_kind.hpp"
+#include "tests/simulator/saga_ledger.hpp"
+
+#include <boost/json/parse.hpp>
+#include <boost/json/serialize.hpp>
+#include <catch2/catch_test_macros.hpp>
+#include <catch2/generators/catch_generators.hpp>
+#include <catch2/matchers/catch_matchers_string.hpp>
+
+#include <cstdlib>
+#include <iostream>
+
+namespace saga_model {
+
+using namespace std::chrono_literals;
+using posthorn::test_cluster, posthorn::test_node;
+using tally = std::map<std::string, unsigned>;
+
+request request_in(const boost::json::value& body) {
+  return {body.at("after").to_number<unsigned>(), body.at("period").to_number<unsigned>()};
+}
+
+// Sends the replies of the worker, whose correlation ids the test tools cannot set.
+auto relay() {
+  return posthorn::durable<bank::Account>("relay").on<bank::Announce>([](auto& turn,
+                                                                         bank::Announce::Reader wish) {
+    const auto reply = boost::json::parse(wish.getKey().cStr());
+    const std::string body{reply.at(2).as_string()};
+    turn.raw().post_raw(
+        wish.getExchange().cStr(),
+        {std::string{reply.at(1).as_string()}, std::as_bytes(std::span{body}), posthorn::body_format::json},
+        {std::string{reply.at(0).as_string()}}, /*must_exist=*/false);
+  });
+}
+
+template <class Node>
+class history {
+public:
+  template <class Settings>
+  history(const Settings& settings, tally& seen) : random_{settings.seed}, seen_{seen}, node_{settings} {
+    const auto saga = posthorn::workflow_kind<order, order>("saga", interpreter{code_, ledger_})
+                          .idle_after(random_.one_in(2) ? 300ms : 1min);
+    const auto act =
+        posthorn::activity<order, order>(
+            "act",
+            [this](auto& call, auto wish, auto out) {
+              attempt(call.idempotency_key(), {wish.getAfter(), wish.getPeriod(), wish.getAmount() != 0});
+              out.setPeriod(wish.getPeriod());
+            })
+            .at_once(1)
+            .retry({.attempts_max = 4, .first_delay = 400ms});
+    const auto slow = posthorn::activity<order, order>("slow").by_workers().time_limit(3s);
+    if (random_.one_in(2)) {
+      node_.add(posthorn::service("sagas").shards(2).with(saga, act, slow), relay());
+    } else {
+      node_.add(saga, act, slow, relay());
+    }
+  }
+
+  // Returns the broken promises.
+  std::string play() {
+    do send_start();
+    while (!describe(0));
+    for (auto left = 3 + random_.below(20); left != 0; --left) {
+      pass(std::chrono::milliseconds{random_.below(random_.one_in(3) ? 10 : 1500)});
+      disturb();
+    }
+    recover();
+    is_down_ = false;
+    for (auto retries = random_.below(3); settle(), retries != 0; --retries) retry();
+    // A call that was forgotten would now be made.
+    pass(5s);
+    audit(/*is_final=*/true);
+    ledger_.check_attempts();
+    return ledger_.broken.empty() ? "" : ledger_.broken + log_;
+  }
+
+private:
+  static constexpr bool is_cluster = std::is_same_v<Node, test_cluster>;
+
+  void note(const std::string& what) { log_ += std::to_string(node_.now() % 1'000'000) + ' ' + what + '\n'; }
+  void count(const std::string& what) { ++seen_[what], note(what); }
+
+  void send_start() {
+    (void)node_.template send<order>("saga/0");
+    node_.advance(is_cluster ? 20ms : 0ms);
+  }
+
+  void begin_attempt(const std::string& key, const request& what) {
+    note((what.is_undo ? "undo " : "call ") + std::to_string(what.id) + " round " +
+         std::to_string(what.round) + ' ' + key);
+    ledger_.on_attempt(key, what);
+  }
+
+  void attempt(const std::string& key, const request& what) {
+    begin_attempt(key, what);
+    if (is_down_ || random_.one_in(5)) throw std::runtime_error{"no connection"};
+    if (!ledger_.decide(key, what, !random_.one_in(10))) throw posthorn::permanent_failure{"refused"};
+    if (random_.one_in(6)) throw std::runtime_error{"the reply was lost"};
+  }
+
+  // The worker takes requests, and has their effects up to five seconds later.
+  void work() {
+    const auto text = [](const auto& message, posthorn::property which) {
+      return std::string{posthorn::text_property(message->properties(), which).value()};
+    };
+    const auto body = [](const auto& message) {
+      return std::string{reinterpret_cast<const char*>(message->body().data()), message->body().size()};
+    };
+    using enum posthorn::property;
+    while (const auto taken = is_down_ ? nullptr : node_.take("slow")) {
+      begin_attempt(text(taken, message_id), request_in(boost::json::parse(body(taken))));
+      running_.emplace(node_.now() + random_.below(5000), taken);
+    }
+    while (!running_.empty() && running_.begin()->first <= node_.now()) {
+      const auto done = running_.begin()->second;
+      const bool is_ok = ledger_.decide(text(done, message_id), request_in(boost::json::parse(body(done))),
+                                        !random_.one_in(10));
+      note("the worker ends " + text(done, message_id));
+      const auto sent = node_.template send<bank::Announce>("relay/1", [&](auto reply) {
+        reply.setExchange(text(done, reply_to));
+        reply.setKey(boost::json::serialize(boost::json::array{text(done, correlation_id),
+                                                               is_ok ? "Remind" : "posthorn.error",
+                                                               is_ok ? body(done) : "\"refused\""}));
+      });
+      node_.advance(is_cluster ? 50ms : 0ms);
+      if (!sent.confirmed()) return;
+      running_.erase(running_.begin());
+    }
+  }
+
+  void pass(std::chrono::milliseconds time) {
+    for (; time > 0ms; time -= 500ms) {
+      node_.advance(std::min<std::chrono::milliseconds>(time, 500ms));
+      if (!has_fault_) work();
+      if constexpr (!is_cluster) {
+        if (node_.has_crashed()) recover();
+      }
+    }
+  }
+
+  void disturb() {
+    switch (random_.below(12)) {
+      case 0: is_down_ = !is_down_; break;
+      case 1:
+      case 2: (void)node_.template send<bank::Ask>("saga/0"); break;
+      case 3:
+        if (random_.one_in(2)) count("cancels"), (void)node_.cancel_run("saga/0");
+        break;
+      case 4:
+      case 5: recover(), retry(); break;
+      case 6:
+      case 7: recover(), break_node(); break;
+      default: break;
+    }
+  }
+
+  void break_node() {
+    const auto how = random_.below(4);
+    count("faults");
+    if constexpr (is_cluster) {
+      const int victim = 1 + static_cast<int>(random_.below(3));
+      has_fault_ = true;
+      if (how == 0) node_.restart(victim);
+      if (how == 1) node_.crash(victim);
+      if (how == 2) node_.pause(victim);
+      if (how == 3) node_.partition({victim}, {victim % 3 + 1, (victim + 1) % 3 + 1});
+    } else {
+      has_fault_ = how > 1;
+      if (how == 0) node_.restart();
+      if (how == 1) node_.crash_and_restart(std::chrono::milliseconds{random_.below(3000)});
+      const auto point = posthorn::fault_points[random_.below(std::size(posthorn::fault_points))];
+      if (has_fault_) node_.fail_at(point, 1 + random_.below(6));
+    }
+  }
+
+  void recover() {
+    if (!std::exchange(has_fault_, false)) return;
+    note("recovery");
+    if constexpr (is_cluster) {
+      node_.repair();
+    } else {
+      node_.crash_and_restart();
+    }
+  }
+
+  std::optional<boost::json::value> describe(unsigned body) {
+    try {
+      return boost::json::parse(node_.describe_run("saga/" + std::to_string(body)));
+    } catch (const posthorn::test_failure& e) {
+      if (std::string_view{e.what()}.find("there is no run") == std::string_view::npos) throw;
+      return std::nullopt;
+    }
+  }
+  static std::string state_of(const boost::json::value& run) {
+    return std::string{run.at("state").as_string()};
+  }
+  static bool is_active(const std::string& state) {
+    return state == "running" || state == "compensating" || state == "stopped";
+  }
+
+  void retry() {
+    const auto state = state_of(describe(0).value());
+    if (state == "stopped") {
+      ledger_.has_bug = false;
+    } else if (state.ends_with("failed")) {
+      audit(/*is_final=*/false);
+    } else {
+      return;
+    }
+    count("retries of " + state);
+    (void)node_.retry_run("saga/0");
+    node_.advance(is_cluster ? 50ms : 0ms);
+  }
+
+  template <class Visit>
+  void each_run(const Visit& visit) {
+    for (unsigned body = 0; body < code_.statements.size(); ++body) {
+      if (body != 0 && code_.statements[body - 1].what != op::child) continue;
+      if (const auto run = describe(body)) visit(body, *run);
+    }
+  }
+
+  void settle() {
+    bool is_busy = true;
+    for (int left = 200; is_busy && left != 0; --left) {
+      pass(1500ms);
+      is_busy = !running_.empty();
+      each_run([&](unsigned, const auto& run) {
+        is_busy = is_busy || is_active(state_of(run));
+        if (state_of(run) == "stopped") retry();
+      });
+    }
+  }
+
+  // A retry erases what a run has named, so each is preceded by an audit.
+  void audit(bool is_final) {
+    each_run([this](unsigned, const auto& run) {
+      for (const auto& step : run.at("unknown_outcomes").as_array()) {
+        count("unknown outcomes");
+        ledger_.on_unknown(request_in(step.at("input").at("body")));
+      }
+    });
+    each_run([&](unsigned body, const boost::json::value& run) {
+      note(boost::json::serialize(run));
+      const auto state = state_of(run);
+      if (is_active(state)) return is_final ? ledger_.report("a run does not end", {body}) : void();
+      if (is_final && body == 0) count(state);
+      const auto round = static_cast<unsigned>(
+          std::stoul(run.at("steps").at(0).at("result").at("body").as_string().c_str()));
+      std::set<unsigned> named;
+      for (const auto& step : run.at("failed_compensations").as_array())
+        named.insert(request_in(step.at("input").at("body")).id);
+      if (named.empty() == (state == "compensation_failed"))
+        ledger_.report("a state hides a failed compensation", {body, round});
+      if (state != "completed") ledger_.check_undone({body, round}, named);
+      for (unsigned earlier = 1; body == 0 && earlier < round; ++earlier)
+        ledger_.check_undone({0, earlier}, {});
+    });
+  }
+
+  dice random_;
+  tally& seen_;
+  const program code_{random_};
+  ledger ledger_{code_};
+  std::string log_;
+  bool is_down_ = false, has_fault_ = false;
+  std::multimap<std::int64_t, posthorn::envelope_ptr> running_;  // by the time of their effects
+  Node node_;
+};
+
+template <class Node, class Settings>
+void play_histories(std::uint64_t usual_count) {
+  const char *const first = std::getenv("SAGA_SEED"), *const wanted = std::getenv("SAGA_COUNT");
+  const std::uint64_t begin = first != nullptr ? std::stoull(first) : 1;
+  const std::uint64_t count = wanted != nullptr ? std::stoull(wanted) : first != nullptr ? 1 : usual_count;
+  tally seen;
+  for (auto seed = begin; seed < begin + count; ++seed) {
+    INFO("SAGA_SEED=" << seed);
+    const auto broken = history<Node>{Settings{.seed = seed}, seen}.play();
+    if (!broken.empty()) FAIL(broken);
+  }
+  if (wanted != nullptr) {
+    for (const auto& [what, times] : seen) std::cout << what << ": " << times << '\n';
+  }
+  CHECK(seen["completed"] + seen["failed"] + seen["cancelled"] + seen["compensation_failed"] == count);
+  // Each kind of event and of end has occurred.
+  if (count >= 200) CHECK(seen.size() == 10);
+}
+
+TEST_CASE("generated sagas keep their promises on a node", "[sagas][saga-node]") {
+  play_histories<test_node, posthorn::test_settings>(POSTHORN_SIMULATOR_COUNT);
+}
+
+TEST_CASE("generated sagas keep their promises in a cluster", "[sagas][saga-cluster]") {
+  play_histories<test_cluster, posthorn::test_cluster_settings>(1 + POSTHORN_SIMULATOR_COUNT / 30);
+}
+
+TEST_CASE("the model of sagas finds planted defects", "[sagas]") {
+  const auto planted = GENERATE(
+      table<std::string, std::string>({{"cancel_forgotten", "an attempt started after its compensation"},
+                                       {"child_not_rerun", "the result of an undone round"},
+                                       {"failed_undo_counts", "neither undone nor named"},
+                                       {"outcome_lost", "neither undone nor named"}}));
+  INFO(std::get<0>(planted));
+  tally seen;
+  bool is_found = false;
+  for (std::uint64_t seed = 1; seed <= 500 && !is_found; ++seed) {
+    const posthorn::test_settings settings{.seed = seed, .defects = {.in_workflows = std::get<0>(planted)}};
+    is_found = history<test_node>{settings, seen}.play().find(std::get<1>(planted)) != std::string::npos;
+  }
+  CHECK(is_found);
+}
+
+TEST_CASE("the ledger of sagas finds shared keys, and double or missing effects", "[sagas]") {
+  dice random{1};
+  program code{random};
+  code.statements = {{op::call}};
+  ledger book{code};
+  book.on_success(0, 0, {});
+  book.on_attempt("a", {0, 1});
+  book.on_attempt("a", {0, 2});
+  for (const auto* key : {"a", "b"}) book.decide(key, {0, 1}, true);
+  for (const auto* promise : {"without an effect", "a key is shared", "happened twice"})
+    CHECK_THAT(book.broken, Catch::Matchers::ContainsSubstring(promise));
+}
+
+}  // namespace saga_model
