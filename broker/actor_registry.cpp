@@ -118,6 +118,21 @@ error kind_exists(const std::string& name) {
   return refused("a kind of actors named '" + name + "' already exists");
 }
 
+// Its dead-letter queue can now count the letters that need attention, and its workers' queue can confirm recalls.
+void wake_queues_of(const node_context& node, const actor_kind& kind) {
+  const auto vhost = node.actors_vhost.lock();
+  if (!vhost) return;
+  const auto where = vhost->snapshot();
+  const auto wake = [&where](const std::string& name) {
+    const auto* const queue = where->find_queue(name);
+    if (queue == nullptr || !*queue || !(*queue)->port) return;
+    auto& port = port_of(**queue);
+    if (const auto own = port.is_proxy() ? port.led.load() : port.shared_from_this()) own->post(arrived{});
+  };
+  wake(kind.dead_letter_queue());
+  if (kind.worker_queue) wake(kind.name);
+}
+
 result<void> check_kind(const actor_kind& kind) {
   const auto& name = kind.name;
   if (name.empty() || name.find('/') != std::string::npos || path_part(name) != name || name == "reminders" ||
@@ -183,11 +198,7 @@ result<void> actor_registry::add(std::vector<std::shared_ptr<const actor_kind>> 
     tell = on_kinds_added_;
   }
   if (tell) tell();
-  // These queues now count which of their letters need attention.
-  for (const auto& port : dead_letter_queues()) {
-    const auto queue = port->is_proxy() ? port->led.load() : port;
-    if (queue && queue->ready != 0) queue->post(arrived{});
-  }
+  for (const auto& kind : kinds) wake_queues_of(node_, *kind);
   if (!homes_) store_shard_rules(node_, std::move(rules));
   reminders_->post(leads_changed{});
   return {};

@@ -11,6 +11,16 @@
 
 namespace posthorn {
 
+namespace {
+
+// A dead letter that waits for its queue counts, too: after a crash, it is delivered again.
+bool has_other_calls(const occasion& when) {
+  expects(when.box != nullptr, "the messages of an activity are in its mailbox");
+  return when.box->whole_count() > 1;
+}
+
+}  // namespace
+
 bool actor_handler::prepare(const delivery& message) {
   if (const auto* const call = calls_->find(message.at)) return call->has_ended;
   const auto& envelope = *message.message;
@@ -71,7 +81,7 @@ void actor_handler::end_call(sequence at, raw_turn& turn, turn_span& span) {
 // While an attempt may still be running, a reminder brings the cancellation back.
 void actor_handler::cancel_call(const request& asked, raw_turn& turn) {
   const auto& order = asked.message.message;
-  if (asked.when.others_wait && turn.supports_maps() && node_.faults.in_workflows != "cancel_forgotten")
+  if (has_other_calls(asked.when) && turn.supports_maps() && node_.faults.in_workflows != "cancel_forgotten")
     calls_->record_cancellation(asked.message, *asked.when.box);
   const auto& times = asked.options;
   if (times.cancelled_at == 0) return;
@@ -98,7 +108,7 @@ void actor_handler::after_call(const request& asked, answer& out) {
   out.prepared_for = calls_->erase(asked.message.at);
   if (out.what == verdict::failed) return;
   if (asked.type == requests::cancel_type) calls_->on_cancel_taken(*asked.message.message);
-  if (out.what != verdict::done || asked.when.others_wait || !calls_->erase_cancellations()) return;
+  if (out.what != verdict::done || has_other_calls(asked.when) || !calls_->erase_cancellations()) return;
   entries_.commit_turn(asked.sent.writes);
   out.changed = true;
 }

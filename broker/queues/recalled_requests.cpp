@@ -52,11 +52,13 @@ void recalled_requests::remove_recalled(effects& fx) {
     auto& [correlation, open] = *one;
     if (open.held.empty() || !std::ranges::all_of(open.held, is_held))
       find_attempts(correlation, open, leaving);
-    if (open.held.empty()) confirm(correlation, open);
-    one = open.held.empty() ? open_.erase(one) : std::next(one);
+    const bool is_done = open.held.empty() && confirm(correlation, open);
+    has_changed_ = has_changed_ || is_done;
+    one = is_done ? open_.erase(one) : std::next(one);
   }
   std::ranges::sort(leaving, {}, [](const seen_message& one) { return one.at.value; });
   if (!leaving.empty()) box.take_out(leaving, mailbox::keep::nowhere, fx);
+  has_changed_ = has_changed_ || !leaving.empty();
   if (has_changed_) box.demand_batch();
 }
 
@@ -80,7 +82,6 @@ void recalled_requests::index_new_messages(std::vector<seen_message>& leaving) {
 
 void recalled_requests::find_attempts(const std::string& correlation, recall& open,
                                       std::vector<seen_message>& leaving) {
-  has_changed_ = true;
   open.held.clear();
   const auto hash = lasting_hash(call_of_attempt(correlation));
   for (auto next = index_.lower_bound({hash, {}}); next != index_.end() && next->first == hash;) {
@@ -98,11 +99,14 @@ void recalled_requests::find_attempts(const std::string& correlation, recall& op
   }
 }
 
-// If this program lacks the activity, the run waits for the time limit instead.
-void recalled_requests::confirm(const std::string& correlation, const recall& done) {
+// Returns false if it has to wait, because the queue has started before the program has added the activity.
+bool recalled_requests::confirm(const std::string& correlation, const recall& done) {
   const auto& origin = *queue_.port.origin;
   if (!done.sender.starts_with(origin.name + '/') || origin.vhost.lock() != origin.node.actors_vhost.lock())
-    return;
+    return true;
+  // Beyond this many, the runs wait for their time limits instead.
+  constexpr std::size_t unconfirmed_max = 10'000;
+  if (!origin.node.actors->knows(done.sender)) return open_.size() > unconfirmed_max;
   basic_properties properties;
   properties.delivery_mode = std::uint8_t{2};
   properties.type = std::string{done.has_removed_last ? removed_type : absent_type};
@@ -116,6 +120,7 @@ void recalled_requests::confirm(const std::string& correlation, const recall& do
     if (!sender || queue_.next.add(origin.journal, *sender, message, origin.node.now())) break;
   }
   queue_.letters.note(queue_.next, {});
+  return true;
 }
 
 void recalled_requests::add_record(outgoing& with) {

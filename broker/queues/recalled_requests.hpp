@@ -57,7 +57,7 @@ private:
 
   void index_new_messages(std::vector<seen_message>& leaving);
   void find_attempts(const std::string& correlation, recall& open, std::vector<seen_message>& leaving);
-  void confirm(const std::string& correlation, const recall& done);
+  [[nodiscard]] bool confirm(const std::string& correlation, const recall& done);
 
   parts queue_;
   std::map<std::string, recall> open_;  // by correlation id

@@ -187,11 +187,15 @@ private:
   }
 
   std::optional<boost::json::value> describe(unsigned body) {
-    try {
-      return boost::json::parse(node_.describe_run("saga/" + std::to_string(body)));
-    } catch (const posthorn::test_failure& e) {
-      if (std::string_view{e.what()}.find("there is no run") == std::string_view::npos) throw;
-      return std::nullopt;
+    for (int tries = 1;; ++tries) {
+      try {
+        return boost::json::parse(node_.describe_run("saga/" + std::to_string(body)));
+      } catch (const posthorn::test_failure& e) {
+        if (std::string_view{e.what()}.find("there is no run") != std::string_view::npos) return std::nullopt;
+        // A node that was cut off refuses requests until it has found the new leader.
+        if (!is_cluster || tries == 5) throw;
+      }
+      node_.advance(500ms);
     }
   }
   static std::string state_of(const boost::json::value& run) {

@@ -36,6 +36,20 @@ TEST_CASE_METHOD(outage, "cancelled calls are not made, also after a restart", "
   CHECK(node.broker().context().store.read_entries({"/actors/act/1", "m", "m", 1})->empty());
 }
 
+TEST_CASE_METHOD(outage, "a cancelled call whose dead letter has no queue yet is not made after a crash",
+                 "[workflow]") {
+  add(charge_and_ship);
+  refuses = {"charge"};
+  node.send<Deposit>("run/1");
+  node.run();
+  node.cancel_run("run/1");
+  node.run();
+  refuses = {};
+  node.crash_and_restart();
+  node.advance(1min);
+  CHECK(done == "refund");
+}
+
 TEST_CASE_METHOD(outage, "a cancelled call leaves the workers' queue, or is awaited up to the time limit",
                  "[workflow]") {
   node.add(activity<Transfer, Balance>("remote").by_workers().time_limit(5min));
