@@ -136,7 +136,6 @@ const aboutActors = [
   'unknown_type',
   'restarts_low',
   'workflow_stopped',
-  'compensation_failed',
 ];
 function brokenActors(): number {
   const problems = health.value?.value.problems ?? [];

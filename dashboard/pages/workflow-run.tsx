@@ -261,9 +261,9 @@ export function WorkflowRun({ kind, id }: { kind: string; id: string }) {
                 }}
               />
               <Values of={{ input: run.input, progress: run.progress, result: run.result }} />
-              {!!run.unread_signals?.length && (
-                <Values of={Object.fromEntries(run.unread_signals.map((one, n) => [`unread ${n + 1}`, one]))} />
-              )}
+              {run.unread_signals?.map((unread, n) => (
+                <Values key={n} of={{ unread }} />
+              ))}
               <Steps run={run} attempts={attempts?.attempts ?? []} />
               <div class="acts">
                 {after > 0 && turnTo('Earlier steps', after - 100)}
