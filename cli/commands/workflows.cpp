@@ -164,7 +164,7 @@ void add_workflows(CLI::App& app, command_context& context) {
       ->option_text(" ");
   listing
       ->add_option("--state", listed->state,
-                   "running, compensating, completed, failed, cancelled, terminated or compensation_failed")
+                   "running, compensating, completed, failed,\ncancelled, terminated or compensation_failed")
       ->check(CLI::IsMember({"running", "compensating", "completed", "failed", "cancelled", "terminated",
                              "compensation_failed"}))
       ->option_text("STATE");
@@ -190,8 +190,7 @@ void add_workflows(CLI::App& app, command_context& context) {
       add_run_verb(group, context, "cancel", "Cancel a run; its compensations run", cancel_run);
   cancelling->add_option("--reason", cancelled->reason, "Recorded in the run")->option_text("TEXT");
 
-  add_run_verb(group, context, "retry",
-               "Continue a run that has failed or stopped; failed compensations come first", retry_run);
+  add_run_verb(group, context, "retry", "Continue a run that has failed or stopped", retry_run);
 
   const auto [skipping, skipped] =
       add_run_verb(group, context, "skip", "Skip a compensation that waits or has failed", skip_step);

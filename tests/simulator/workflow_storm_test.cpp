@@ -117,13 +117,14 @@ TEST_CASE("a run in a test cluster can be cancelled while it waits for a worker"
     return book(w, wish.getAmount(), 1);
   };
   c.add(posthorn::workflow_kind<bank::Deposit, bank::Balance>("booking", body), counters("seat"),
-        counters("end"), posthorn::activity<bank::Deposit, bank::Balance>("card").by_workers());
+        counters("end"),
+        posthorn::activity<bank::Deposit, bank::Balance>("card").by_workers().time_limit(2s));
   const auto reply = ask_booking(c, 1);
   c.advance(4s);
   CHECK(c.take("card") != nullptr);
   CHECK(c.take("card.dead") == nullptr);
   CHECK(c.wait(c.cancel_run("booking/1")).confirmed());
-  CHECK_THAT(c.wait(reply).reason(), Catch::Matchers::ContainsSubstring("cancel"));
+  CHECK_THAT(c.wait(reply).reason(), Catch::Matchers::ContainsSubstring("cancelled; the outcome of step 4"));
   CHECK(c.state<bank::Account>("seat/1")->getTransfers() == 1);
 }
 
