@@ -135,6 +135,11 @@ def bundle(esbuild: str, modules: pathlib.Path, folder: pathlib.Path) -> None:
     made = {(SOURCE / name).resolve().relative_to(folder.resolve()).as_posix(): about for name, about in outputs.items()}
     start = next(name for name, about in made.items() if about.get("entryPoint") == "app/start.tsx")
     style = next(name for name in made if name.endswith(".css") and name.startswith("assets/start-"))
+    # esbuild also writes a style sheet for each lazily loaded module. No page loads these, because the first has all their rules.
+    for name, about in made.items():
+        if name.endswith(".css") and name != style:
+            assert about["inputs"].keys() <= made[style]["inputs"].keys()
+            (folder / name).unlink()
     icon = (SOURCE / "icon.svg").read_bytes()
     icon_name = f"assets/icon-{hashlib.sha256(icon).hexdigest()[:8].upper()}.svg"
     (folder / icon_name).write_bytes(icon)
