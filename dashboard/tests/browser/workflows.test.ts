@@ -60,7 +60,8 @@ describe('workflows and durable actors in a cluster', () => {
 
   test('runs are counted and listed by state, and the problem of a stopped one leads to it', async () => {
     const { page } = await look(node, '/workflows');
-    for (const name of ['running 2', 'stopped 1', 'failed 1', 'completed 1'])
+    // The stopped run also counts as running.
+    for (const name of ['running 3', 'stopped 1', 'failed 1', 'completed 1'])
       await page.getByRole('tab', { name, exact: true }).waitFor();
     await page.getByRole('row', { name: /booking\/declined failed .*the card was declined/ }).waitFor();
     await checkFitness(page);
