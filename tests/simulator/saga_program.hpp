@@ -61,7 +61,7 @@ inline auto order_for(unsigned id, unsigned round, bool is_undo = false) {
   return [=](order::Builder out) { out.setAfter(id), out.setPeriod(round), out.setAmount(is_undo ? 1 : 0); };
 }
 
-// What the code tells the test. A replay tells it again.
+// The workflow reports these facts to the test. A replay reports them again.
 class observer {
 public:
   virtual ~observer() = default;
