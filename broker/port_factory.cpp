@@ -200,6 +200,7 @@ std::shared_ptr<queue_port> add_led_queue(const queue_port& proxy, std::shared_p
   if (proxy.stream) port->stream = std::make_unique<stream_figures>();
   port->exchange = proxy.exchange;
   port->delays = proxy.delays;
+  if (port->stream && role_of_port(*port) == stream_role::plain) skip_lost_offsets(*port);
   port->state = make_led_logic(*port);
   if (const auto vhost = origin.vhost.lock()) {
     const auto& under = port->exchange ? vhost->exchanges : vhost->queues;
@@ -228,6 +229,8 @@ std::shared_ptr<queue_port> add_queue(node_context& node, const std::shared_ptr<
     return port;
   }
   if (!node.is_home(queue.id)) make_proxy(*port);
+  if (port->stream && !port->is_proxy() && !recovered.is_unread && role_of_port(*port) == stream_role::plain)
+    skip_lost_offsets(*port);
   auto child = child_of(node, port, queue_supervision, queue.name, port->is_proxy() ? "outbox" : "queue");
   if (recovered.is_unread) port->state = when_read(*port, recovered, make_logic);
   // Retention, feeds and the expiry of offsets go on without a client.

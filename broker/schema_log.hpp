@@ -53,11 +53,18 @@ public:
   [[nodiscard]] virtual lease_state lease() const noexcept = 0;
   // Returns false while this node may show a declaration that another node with a lease does not show.
   [[nodiscard]] virtual bool is_shown_everywhere() const noexcept = 0;
+  // Returns true for a mailbox that a queue got because its node was replaced or forgotten. It may also return true
+  // after a recovery.
+  [[nodiscard]] virtual bool is_replacement(mailbox_id /*id*/) const { return false; }
 };
 
 // A standalone node has no schema log, and its metadata is always current.
 [[nodiscard]] inline lease_state lease_of(const schema_log* schema) noexcept {
   return schema != nullptr ? schema->lease() : lease_state::held;
+}
+
+[[nodiscard]] inline bool replaces_mailbox(const schema_log* schema, mailbox_id id) {
+  return schema != nullptr && schema->is_replacement(id);
 }
 
 }  // namespace posthorn

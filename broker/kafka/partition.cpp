@@ -277,6 +277,16 @@ private:
     for (const auto& asked : std::exchange(parts.early, {})) serve(asked);
   }
 
+  // Positions of groups and links are corrected by the new epoch, which is durable no later than the first new record.
+  void note_truncation(log_change& change) {
+    const auto& log = parts_->context.log;
+    const auto date = node_.clock.cluster_time();
+    change.follow_gap(used_, date);
+    if (log.end() == 0 && log.state().epochs.empty() && replaces_mailbox(node_.schema, port_.id))
+      change.begin_epoch(date);
+    if (change.begins_epoch()) parts_->feeds.rewind_to_end();
+  }
+
   void write(const topology& where, bool is_current) {
     auto& parts = *parts_;
     const bool is_ending = writer_.is_finishing() || port_.retires != queue_port::retirement::none;
@@ -291,7 +301,7 @@ private:
     auto& change =
         parts.change.emplace(parts.context.log, parts.context.settings, parts.context.time(),
                              parts.cleaner.closed_below(), node_.store.keys().current(where.vhost()));
-    change.follow_gap(used_, node_.clock.date());
+    note_truncation(change);
     parts.cleaner.add_removals(change, needed_from);
     journal_batch batch;
     // On a full disk, removals are written alone.

@@ -43,6 +43,8 @@ struct find_offset {
 // Answers with `start`, `end`, and as `timestamp` the date at which the first record from this offset on arrived.
 struct find_arrival {
   std::int64_t offset = 0;
+  // If not 0, the answer's `offset` is corrected for the records lost after this date. It is not sent to other nodes.
+  std::int64_t committed_at = 0;
 };
 
 // Answers with the highest `epoch` up to this one, and the `offset` at which it ended.

@@ -2,6 +2,9 @@
 
 #include "broker/queues/claims.hpp"
 #include "broker/queues/link_parcels.hpp"
+#include "broker/queues/link_positions.hpp"
+#include "broker/queues/vhost.hpp"
+#include "mailbox/routing/topics.hpp"
 
 namespace posthorn::kafka {
 
@@ -13,12 +16,26 @@ partition_consumers::consumer& partition_consumers::enter(worker_actor::pointer 
   return all_.insert_or_assign(request.consumer.id, consumer{request, std::move(cursor)}).first->second;
 }
 
+bool partition_consumers::find_topic_id() {
+  if (topic_) return true;
+  const auto vhost = of_.port.origin->vhost.lock();
+  const auto where = vhost ? vhost->snapshot() : nullptr;
+  const auto* const own = where ? where->find_queue(of_.port.origin->name) : nullptr;
+  if (own == nullptr || (*own)->id != of_.port.id) return false;
+  if (const auto* const found = find_topic(*where, of_.topic)) topic_ = found->topic->id;
+  return topic_.has_value();
+}
+
 void partition_consumers::add(worker_actor::pointer self, consume& request) {
   const auto& spec = request.consumer;
   if (auto no = check_stream_reader({}, spec.prefetch, spec.acknowledges && !spec.is_answered_by_proxy,
                                     of_.port.described))
     return self->send(std::exchange(request.from, {}), reply{request.token, std::move(*no)});
-  if (request.link) resume_link(of_.port, request, sequence{static_cast<std::uint64_t>(of_.log.end())});
+  if (request.link && !find_topic_id()) {
+    refusal no{refusal::kind::precondition_failed, of_.port.described + " is not ready yet: try again"};
+    return self->send(std::exchange(request.from, {}), reply{request.token, std::move(no)});
+  }
+  if (request.link) resume_in_partition(of_.port, *topic_, of_.log, request);
   enter(self, request).awaits_reply = true;
   request.from = nullptr;
 }
@@ -123,6 +140,8 @@ void partition_consumers::dispatch(effects& out) {
 
 void partition_consumers::deliver_to(consumer& one, effects& out) {
   auto& spec = one.request.consumer;
+  if (one.request.link && !find_topic_id()) return;
+  const auto parcel = one.request.link ? partition_parcel_id(of_.port, *topic_, of_.log) : 0;
   while (!one.cursor->ready().empty() && spec.has_credit() && one.held.size() < spec.prefetch) {
     auto next = one.cursor->ready().front();
     one.cursor->skip_to(next.offset + 1);
@@ -130,7 +149,7 @@ void partition_consumers::deliver_to(consumer& one, effects& out) {
     if (one.request.reading && !one.request.reading->filter.takes(properties)) continue;
     if (spec.selector && !spec.selector->matches(*next.message)) continue;
     delivery made{spec.id, {static_cast<std::uint64_t>(next.offset) + 1}, std::move(next.message)};
-    if (one.request.link) wrap_for_link(of_.port, made);
+    if (one.request.link) wrap_for_link(parcel, made);
     spec.spend_credit(*made.message);
     one.held.insert(one.held.end(), made.at);
     out.deliveries.push_back(std::move(made));

@@ -43,6 +43,8 @@ private:
   };
 
   consumer& enter(worker_actor::pointer self, const consume& request);
+  // Sets `topic_`. Returns false while the topology of this node lacks the topic.
+  [[nodiscard]] bool find_topic_id();
   void confirm(consumer& one);
   void cancel(consumer_id id);
   void deliver_to(consumer& one, effects& out);
@@ -51,6 +53,7 @@ private:
   log_reads& reads_;
   queue_peers& peers_;
   std::map<consumer_id, consumer> all_;
+  std::optional<topic_id> topic_;
 };
 
 }  // namespace posthorn::kafka

@@ -70,6 +70,12 @@ void partition_feeds::start(feed& one, const binding_definition& binding) {
       of_, reads_, from, feed_marks{of_.port.origin->name, feed_argument(*arguments, "x-type").value_or("")});
 }
 
+void partition_feeds::rewind_to_end() {
+  for (auto& [key, one] : all_) {
+    if (one.cursor) one.cursor->rewind_to_end();
+  }
+}
+
 void partition_feeds::remove(const std::string& key) {
   of_.report(key, {});
   all_.erase(removed_.emplace_back(key));

@@ -18,6 +18,8 @@ public:
 
   // Starts and ends feeds so that they match the bindings of the topic.
   void follow(const exchange_state& topic);
+  // Moves each feed that waits beyond the end of the log back to it.
+  void rewind_to_end();
   // Adds the next messages and positions to a write.
   void add_to(outgoing& write, const topology& where);
   void on_answered(bool is_written);

@@ -1,5 +1,7 @@
 #include "broker/kafka/partition_queries.hpp"
 
+#include "mailbox/kafka/leader_epoch.hpp"
+
 #include <algorithm>
 
 namespace posthorn::kafka {
@@ -115,10 +117,15 @@ void partition_queries::search(const partition_call_ptr& asked, const time_searc
 }
 
 void partition_queries::on(const partition_call_ptr& asked, const find_arrival& request) {
-  reads_.read({.offset = request.offset}, [this, asked](const log_reads::outcome& found) {
+  auto offset = request.offset;
+  if (request.committed_at != 0 &&
+      began_after_commit(of_.log.state().epoch(), request.committed_at, of_.node.clock.cluster_time()))
+    offset = std::min(offset, of_.log.end_of_epoch(epoch_of_date(request.committed_at)).second);
+  reads_.read({.offset = offset}, [this, asked, offset](const log_reads::outcome& found) {
     if (!found) return answer(asked, {error_code::storage_error});
     answer(asked,
-           {.timestamp =
+           {.offset = offset,
+            .timestamp =
                 found->empty() ? -1 : of_.node.clock.date_of(found->front().arrived_at - of_.time_ahead())});
   });
 }

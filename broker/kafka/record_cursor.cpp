@@ -33,6 +33,8 @@ void record_cursor::skip_to(std::int64_t offset) {
   next_ = std::max(next_, offset);
 }
 
+void record_cursor::rewind_to_end() { next_ = std::min(next_, of_.log.end()); }
+
 stream_figures::reader record_cursor::figures(consumer_id id) const noexcept {
   const auto at = std::clamp(position(), of_.log.start(), of_.log.end());
   return {static_cast<std::uint64_t>(of_.log.end() - at), static_cast<std::uint64_t>(at), id};

@@ -31,6 +31,8 @@ public:
   [[nodiscard]] bool is_at_end() const noexcept { return ready_.empty() && !is_busy_; }
   // Drops the records before this offset.
   void skip_to(std::int64_t offset);
+  // Does nothing unless the cursor waits beyond the end of the log.
+  void rewind_to_end();
 
   // The position is only a lower bound while the cursor searches for its start.
   [[nodiscard]] bool is_searching() const noexcept { return arrived_from_.has_value(); }

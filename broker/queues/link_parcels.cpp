@@ -5,15 +5,12 @@
 #include "persist/tables/receipt_table.hpp"
 
 namespace posthorn {
-namespace {
 
 // The upper half stands for the stream's name, and the lower one for its mailbox. Destinations store it.
-std::uint64_t parcel_id_of_stream(const queue_port& stream) {
+std::uint64_t mailbox_parcel_id(const queue_port& stream) {
   const auto name = (lasting_hash(stream.origin->name) | 1U) << 32U;
   return (name | (lasting_hash(std::to_string(stream.id.value)) & UINT32_MAX)) % parcel_id_min;
 }
-
-}  // namespace
 
 std::optional<refusal> apply_link_request(const node_context& node, const queue_port& queue,
                                           const field_table& arguments, consume& wanted) {
@@ -56,19 +53,24 @@ void write_parcels(const queue_port& queue, std::span<const recorded_parcel> par
 
 // A stream that was deleted and declared again is read from its beginning.
 void resume_link(const queue_port& stream, consume& wanted, std::optional<sequence> last) {
-  const auto id = parcel_id_of_stream(stream);
+  const auto id = mailbox_parcel_id(stream);
   const auto& link = *wanted.link;
   if (link.parcel >> 32U != id >> 32U) return;
   const bool is_same =
       link.parcel == id && link.position <= (last ? last->value : stream.last_sequence.load());
-  wanted.reading = std::make_shared<const stream_reading>(
-      stream_reading{{stream_start::from::offset, is_same ? link.position : 0},
-                     wanted.reading ? wanted.reading->filter : stream_filter{}});
+  start_link_at(wanted, is_same ? link.position : 0);
 }
 
-void wrap_for_link(const queue_port& stream, delivery& one) {
+void start_link_at(consume& wanted, std::uint64_t offset) {
+  wanted.reading = std::make_shared<const stream_reading>(stream_reading{
+      {stream_start::from::offset, offset}, wanted.reading ? wanted.reading->filter : stream_filter{}});
+}
+
+void wrap_for_link(const queue_port& stream, delivery& one) { wrap_for_link(mailbox_parcel_id(stream), one); }
+
+void wrap_for_link(std::uint64_t parcel, delivery& one) {
   std::string encoded;
-  append_to_parcel(encoded, parcel_head{parcel_id_of_stream(stream)});
+  append_to_parcel(encoded, parcel_head{parcel});
   append_to_parcel(encoded, *one.message, one.at.value, one.redelivered);
   if (auto wrapped = envelope_of_parcel(encoded)) one.message = std::move(wrapped);
 }

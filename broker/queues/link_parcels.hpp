@@ -18,9 +18,14 @@ namespace posthorn {
                                                                const recovered_mailbox& recovered);
 void write_parcels(const queue_port& queue, std::span<const recorded_parcel> parcels, outgoing& with);
 
-// Makes a link's consumer of a stream continue after the destination's position. A partition passes its `last` record.
+// Returns the parcel id that earlier releases give a stream. link_positions.hpp has the current ones.
+[[nodiscard]] std::uint64_t mailbox_parcel_id(const queue_port& stream);
+// Makes a link's consumer continue after a position with such an id. A partition passes its `last` record.
 void resume_link(const queue_port& stream, consume& wanted, std::optional<sequence> last = {});
+void start_link_at(consume& wanted, std::uint64_t offset);
 // Replaces the message by a parcel that contains it.
+void wrap_for_link(std::uint64_t parcel, delivery& one);
+// The same with `mailbox_parcel_id`.
 void wrap_for_link(const queue_port& stream, delivery& one);
 
 }  // namespace posthorn

@@ -6,12 +6,15 @@
 #include "broker/queues/leader_records.hpp"
 #include "broker/queues/leader_requests.hpp"
 #include "broker/queues/link_parcels.hpp"
+#include "broker/queues/link_positions.hpp"
 #include "broker/queues/queue_peers.hpp"
 #include "broker/queues/quota_account.hpp"
 #include "broker/queues/removed_queue.hpp"
 #include "broker/queues/salvaged_state.hpp"
 #include "broker/queues/succession.hpp"
 #include "broker/queues/vhost.hpp"
+#include "broker/schema_log.hpp"
+#include "mailbox/queue/stream_gap.hpp"
 #include "mailbox/stream/recent_chunks.hpp"
 #include "mailbox/stream/stream_log.hpp"
 
@@ -147,6 +150,7 @@ private:
 
   // Their sequences are taken from the port, where others reserve theirs.
   void publish(std::vector<arrival>& messages) {
+    skip_lost_offsets(port_);  // The port may have started before the node had read its metadata.
     const auto last = port_.last_sequence.fetch_add(messages.size(), std::memory_order_relaxed);
     log_.skip_to({last + 1});
     writer_.announce({last + 1}, messages);
@@ -178,7 +182,7 @@ private:
     if (auto no = check_stream_reader({}, spec.prefetch, spec.acknowledges && !spec.is_answered_by_proxy,
                                       port_.described))
       return refuse(request, std::move(*no));
-    if (request.link) resume_link(port_, request);
+    if (request.link) resume_in_stream(port_, log_.oldest_arrival(), request);
     enter(request);
     const auto first_offset = records_ ? first_offset_of(spec.id) : 0;
     fault_site("mailbox.consumer_added", port_.described);
@@ -443,11 +447,12 @@ private:
 
   // The connection returns the credit of the parcel, and not that of its message.
   void wrap_for_links() {
+    const auto parcel = stream_parcel_id(port_);
     for (auto& one : out_.deliveries) {
       const auto* const reader = peers_.find(one.to);
       if (reader == nullptr || !reader->request || !reader->request->link) continue;
       const auto spent = static_cast<std::int64_t>(one.message->footprint());
-      wrap_for_link(port_, one);
+      wrap_for_link(parcel, one);
       log_.grant(one.to, spent - static_cast<std::int64_t>(one.message->footprint()));
     }
   }
@@ -527,6 +532,12 @@ private:
 
 std::unique_ptr<mailbox_logic> make_stream_logic(queue_port& port, const recovered_mailbox& recovered) {
   return std::make_unique<stream_logic>(port, recovered);
+}
+
+void skip_lost_offsets(queue_port& stream) {
+  const auto& node = stream.origin->node;
+  if (std::uint64_t unused = 0; stream.last_sequence == unused && replaces_mailbox(node.schema, stream.id))
+    stream.last_sequence.compare_exchange_strong(unused, end_of_stream_gap({}, node.clock.date()).value);
 }
 
 }  // namespace posthorn

@@ -21,4 +21,7 @@ namespace posthorn {
 [[nodiscard]] std::unique_ptr<mailbox_logic> make_stream_logic(queue_port& port,
                                                                const recovered_mailbox& recovered);
 
+// Begins a gap if the stream is unused, and replaces one that was lost with its node.
+void skip_lost_offsets(queue_port& stream);
+
 }  // namespace posthorn

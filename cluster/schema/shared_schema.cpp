@@ -14,6 +14,7 @@
 #include <atomic>
 #include <deque>
 #include <map>
+#include <mutex>
 #include <set>
 #include <utility>
 
@@ -274,6 +275,7 @@ public:
     may_replicate_more_ = true;
     const auto count_before = truth_.queue_count(who);
     auto effects = truth_.on_removed(index, who, successor);
+    publish_replacements();
     if (const auto count = count_before - truth_.queue_count(who); count != 0 && follower_ && !has_left_) {
       log_(severity::warning, "node number " + std::to_string(who.value) +
                                   " is no longer a member, and the messages of its " + std::to_string(count) +
@@ -300,6 +302,7 @@ public:
     auto restored = decode_schema(snapshot);
     if (!restored) return restored.error();
     truth_ = std::move(*restored);
+    publish_replacements();
     protocol_ = truth_.image().protocol;
     may_replicate_more_ = true;
     if (follower_) {
@@ -444,6 +447,16 @@ private:
   }
 
   // --- following ---
+
+  void publish_replacements() {
+    const std::lock_guard guard{replacements_mutex_};
+    replacements_.clear();
+    for (const auto& [id, former] : truth_.image().former_ids) replacements_.insert(id);
+  }
+  bool is_replacement(mailbox_id id) const override {
+    const std::lock_guard guard{replacements_mutex_};
+    return replacements_.contains(id);
+  }
 
   [[nodiscard]] role role_without_asker() const {
     return follower_ && group_->members()->leader == group_->members()->self ? role::tells : role::follows;
@@ -676,6 +689,8 @@ private:
   std::vector<std::function<void()>> on_followed_;
 
   schema truth_;
+  mutable std::mutex replacements_mutex_;
+  std::set<mailbox_id> replacements_;  // Other threads read this copy.
   bool is_current_ = false, has_left_ = false;
   std::optional<std::string> fault_;  // the process ends with this as soon as it has a broker
   std::uint64_t founding_ticket_ = 0, protocol_ticket_ = 0, serving_ticket_ = 0;

@@ -13,7 +13,7 @@ namespace posthorn::kafka {
 
 class broker_view {
 public:
-  // The call has a connection.
+  // `list`, `broker_for` and `target_of` need a call with a connection.
   explicit broker_view(call& c);
 
   [[nodiscard]] std::int32_t own_id() const noexcept { return id_of(self_); }

@@ -1,5 +1,6 @@
 #include "gateway/kafka/group_access.hpp"
 
+#include "gateway/kafka/truncated_offsets.hpp"
 #include "mailbox/kafka/group_limits.hpp"
 
 #include <set>
@@ -25,6 +26,11 @@ void continue_group_series(call& c, const group_series& series, std::set<std::st
 // Without coordinators, the error makes the client send FindCoordinator, which creates them.
 void ask_group(call& c, const std::string& group, group_request request,
                std::function<void(group_answer)> then) {
+  if (std::holds_alternative<group_read_offsets>(request)) {
+    then = [&c, next = std::move(then)](group_answer read) {
+      correct_truncated_offsets(c, std::move(read), next);
+    };
+  }
   auto answer = c.later<group_answer>(std::move(then));
   if (group.empty() || group.size() > group_limits::name_size_max)
     return answer({error_code::invalid_group_id});

@@ -27,6 +27,7 @@ public:
       batches_.emplace_back(batch{.parcel = id})
           .encoded.reserve(message.body.size() + message.body.size() / 8);
     batches_.back().tag = tag;
+    batches_.back().parcel = id;  // A stream's id contains the time of the delivery.
     for (const auto& one : parcel.messages) add(one, date);
   }
 

@@ -1,5 +1,6 @@
 #include "mailbox/kafka/log_change.hpp"
 
+#include "mailbox/kafka/leader_epoch.hpp"
 #include "mailbox/kafka/topic_encryption.hpp"
 #include "mailbox/queue/stream_gap.hpp"
 
@@ -29,8 +30,14 @@ void log_change::follow_gap(sequence used, std::int64_t date) {
   state_.used = std::min(state_.used, used.value);
   if (used.value - state_.used < stream_gap_min / 2) return;
   state_.used = used.value;
+  begin_epoch(date);
+}
+
+void log_change::begin_epoch(std::int64_t date) {
+  if (begins_epoch()) return;
   state_.epochs.push_back(
-      {end_, std::min<std::int64_t>(std::max(std::int64_t{state_.epoch()} + 1, date / 60'000), INT32_MAX)});
+      {end_, std::min<std::int64_t>(
+                 std::max<std::int64_t>(std::int64_t{state_.epoch()} + 1, epoch_of_date(date)), INT32_MAX)});
   state_.has_forgotten_producer = true;
 }
 

@@ -21,6 +21,9 @@ public:
 
   // Begins a leader epoch if a restore, recovery or promotion has left a stream gap in the mailbox's sequences.
   void follow_gap(sequence used, std::int64_t date);
+  // Records that everything after the end may have been lost. A change begins at most one epoch.
+  void begin_epoch(std::int64_t date);
+  [[nodiscard]] bool begins_epoch() const noexcept { return state_.epoch() != log_.state().epoch(); }
 
   // `batch` was checked. The outcome holds only if this change is written.
   [[nodiscard]] append_outcome append(envelope_ptr batch, bool is_from_node = false);

@@ -39,7 +39,7 @@ struct link_request {
 [[nodiscard]] std::optional<link_request> link_request_of(const field_value& argument);
 
 // The ids of a queue's parcels are random. They serve as the sequences of deliveries, so they are above all real ones.
-// A stream is one endless parcel with a lower id, in which a message's position is its offset plus one.
+// A stream's parcels have lower ids, and a message's position is its offset plus one.
 inline constexpr std::uint64_t parcel_id_min = std::uint64_t{1} << 62U;
 
 struct parcel_head {

@@ -125,6 +125,10 @@ public:
   [[nodiscard]] std::size_t resident_size() const noexcept { return resident_; }
   // The oldest and the youngest message that can be read; nothing: there is none.
   [[nodiscard]] std::optional<sequence_range> readable() const noexcept;
+  // Returns when the oldest readable message arrived, or 0 if there is none.
+  [[nodiscard]] std::int64_t oldest_arrival() const noexcept {
+    return segments_.empty() ? 0 : segments_[0].first_time;
+  }
   // Offsets that the reader has still to go, as far as sequences can tell: for the figures that operators look at.
   [[nodiscard]] std::uint64_t lag_of(consumer_id id) const;
   // The reader continues at this sequence, or after the last readable message if it has them all.

@@ -35,7 +35,8 @@ struct lag_sum {
 
 void add_positions(measured_group& to, const topology& where) {
   for (const auto& topic : to.group.offsets) {
-    for (const auto& one : topic.partitions) to.topics[topic.topic][one.partition].committed = one.offset;
+    for (const auto& one : topic.partitions)
+      to.topics[topic.topic][one.partition] = {.committed = one.offset, .committed_at = one.committed_at};
   }
   if (to.group.protocol_type != kafka::consumer_protocol_type) return;
   for (const auto& member : to.group.members) {
@@ -101,15 +102,18 @@ std::vector<measured_group> measure_groups(topic_job& job, const topology& where
     add_positions(measured, where);
     for (auto& [topic, positions] : measured.topics) {
       for (auto& [index, at] : positions) {
-        probes.push_back(at.committed < 0
-                             ? partition_probe{topic, index}
-                             : partition_probe{topic, index, probe_kind::age_at_offset, at.committed});
+        probes.push_back(at.committed < 0 ? partition_probe{topic, index}
+                                          : partition_probe{topic, index, probe_kind::age_at_offset,
+                                                            at.committed, at.committed_at});
         probed.push_back(&at);
       }
     }
   }
   auto results = job.probe(where, probes);
-  for (std::size_t i = 0; i < results.size(); ++i) probed[i]->log = std::move(results[i]);
+  for (std::size_t i = 0; i < results.size(); ++i) {
+    if (results[i].offset >= 0) probed[i]->committed = results[i].offset;
+    probed[i]->log = std::move(results[i]);
+  }
   return out;
 }
 

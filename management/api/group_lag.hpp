@@ -17,6 +17,7 @@ struct group_position {
   std::int64_t committed = -1;  // -1 if the partition is only assigned.
   std::string member{};
   probe_result log{};
+  std::int64_t committed_at = 0;
 };
 
 struct measured_group {

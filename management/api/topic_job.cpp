@@ -35,7 +35,8 @@ request probe_request(const std::string& vhost, const std::vector<partition_prob
     list.push_back(json::object{{"topic", text_of(one.topic)},
                                 {"partition", one.partition},
                                 {"kind", static_cast<int>(one.kind)},
-                                {"value", one.value}});
+                                {"value", one.value},
+                                {"committed_at", one.committed_at}});
   }
   request out;
   out.method = "POST";
@@ -57,8 +58,8 @@ result<std::vector<partition_probe>> probes_in(const request& asked) {
     if (std::min({index, kind, value}) < 0 || index > INT32_MAX ||
         kind > static_cast<int>(probe_kind::offset_at_time))
       return refused("a probe has an invalid partition, kind or value");
-    out.push_back(
-        {text_at(one, "topic"), static_cast<std::int32_t>(index), static_cast<probe_kind>(kind), value});
+    out.push_back({text_at(one, "topic"), static_cast<std::int32_t>(index), static_cast<probe_kind>(kind),
+                   value, std::max<std::int64_t>(probe_field(one, "committed_at"), 0)});
   }
   return out;
 }
@@ -70,6 +71,7 @@ response probe_response(const std::vector<probe_result>& results) {
     for (const auto& [reader, lag] : one.reader_lags) lags[reader] = lag;
     list.push_back(json::object{{"start", one.start},
                                 {"end", one.end},
+                                {"offset", one.offset},
                                 {"value", one.value},
                                 {"problem", text_of(one.problem)},
                                 {"reader_lags", std::move(lags)}});
@@ -84,6 +86,7 @@ std::vector<probe_result> probe_results_in(const response& told) {
   for (const auto& one : items_at(*body, "results")) {
     out.push_back({probe_field(one, "start"), probe_field(one, "end"), probe_field(one, "value"),
                    text_at(one, "problem")});
+    out.back().offset = probe_field(one, "offset");
     const auto& lags = part(one, "reader_lags");
     if (!lags.is_object()) continue;
     for (const auto& lag : lags.get_object())

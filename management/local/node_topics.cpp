@@ -22,7 +22,7 @@ void node_topics::probe(const std::string& vhost, const queue_definition& partit
   http::probe_result out;
   kafka::partition_request request = kafka::find_offset{};
   if (what.kind == probe_kind::age_at_offset) {
-    request = kafka::find_arrival{what.value};
+    request = kafka::find_arrival{what.value, what.committed_at};
   } else if (what.kind == probe_kind::offset_at_time) {
     request = kafka::find_offset{what.value};
   } else {
@@ -32,18 +32,19 @@ void node_topics::probe(const std::string& vhost, const queue_definition& partit
     for (const auto& reader : port->stream->readers())
       out.reader_lags[std::to_string(reader.id.value)] = reader.lag;
   }
-  kafka::call_partition(partition, std::move(request),
-                        [out, kind = what.kind, value = what.value, now = node.clock.date(),
-                         then = std::move(then)](const kafka::partition_answer& answer) mutable {
-                          if (answer.error != kafka::error_code::none) return then(std::move(out));
-                          out.start = answer.start;
-                          out.end = answer.end;
-                          if (kind == probe_kind::offset_at_time)
-                            out.value = answer.offset < 0 ? answer.end : answer.offset;
-                          if (kind == probe_kind::age_at_offset && value < answer.end && answer.timestamp > 0)
-                            out.value = std::max<std::int64_t>(0, now - answer.timestamp);
-                          then(std::move(out));
-                        });
+  kafka::call_partition(
+      partition, std::move(request),
+      [out, kind = what.kind, now = node.clock.date(),
+       then = std::move(then)](const kafka::partition_answer& answer) mutable {
+        if (answer.error != kafka::error_code::none) return then(std::move(out));
+        out.start = answer.start;
+        out.end = answer.end;
+        if (kind == probe_kind::offset_at_time) out.value = answer.offset < 0 ? answer.end : answer.offset;
+        if (kind == probe_kind::age_at_offset) out.offset = answer.offset;
+        if (kind == probe_kind::age_at_offset && out.offset < answer.end && answer.timestamp > 0)
+          out.value = std::max<std::int64_t>(0, now - answer.timestamp);
+        then(std::move(out));
+      });
 }
 
 queue_ptr node_topics::coordinator_of(const topology& where, std::string_view group) const {

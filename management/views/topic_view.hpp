@@ -20,7 +20,8 @@ struct partition_probe {
   std::string topic;
   std::int32_t partition = 0;
   probe_kind kind = probe_kind::status;
-  std::int64_t value = 0;  // The offset, or the time in milliseconds since 1970.
+  std::int64_t value = 0;         // The offset, or the time in milliseconds since 1970.
+  std::int64_t committed_at = 0;  // The date at which a group committed the offset.
 };
 
 struct probe_result {
@@ -30,6 +31,8 @@ struct probe_result {
   // Only `probe_kind::status` fills these.
   std::string problem{};
   std::map<std::string, std::uint64_t> reader_lags{};  // By consumer id, in decimal.
+  // The offset of `probe_kind::age_at_offset`, corrected for lost records. An older node leaves it at -1.
+  std::int64_t offset = -1;
 
   [[nodiscard]] bool is_known() const noexcept { return end >= 0; }
 };
