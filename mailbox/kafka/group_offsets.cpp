@@ -53,6 +53,14 @@ void group_offsets::erase_deleted_topics(const group_topic_lookup& find_topic, g
   }
 }
 
+void group_offsets::erase_if_deleted(const std::string& topic, const topic_definition* present,
+                                     group_records& changes) {
+  auto one = offsets_.lower_bound({topic, 0});
+  while (one != offsets_.end() && one->first.first == topic &&
+         (present == nullptr || present->id != one->second.id))
+    one = erase(one, changes);
+}
+
 const partition_offset* group_offsets::find(const std::string& topic, std::int32_t partition) const {
   const auto found = offsets_.find({topic, partition});
   return found != offsets_.end() ? &found->second.value : nullptr;

@@ -23,6 +23,8 @@ public:
   void erase_committed_until(std::int64_t date, group_records& changes);
   // A topic that was created again under the same name counts as deleted.
   void erase_deleted_topics(const group_topic_lookup& find_topic, group_records& changes);
+  // The same for one name. `present` is the topic that has this name now, or null.
+  void erase_if_deleted(const std::string& topic, const topic_definition* present, group_records& changes);
 
   // Returns null if nothing was committed.
   [[nodiscard]] const partition_offset* find(const std::string& topic, std::int32_t partition) const;

@@ -62,7 +62,6 @@ void group_table::on(group_ticket ticket, const std::string& id, group_request r
         if constexpr (membership_request<Request>) {
           group->second.members.on(std::move(one), step);
         } else {
-          group->second.offsets.erase_deleted_topics(at.find_topic, changes_);
           out.replies.push_back({ticket, answer(group, one, at)});
         }
       },
@@ -80,6 +79,7 @@ group_answer group_table::answer(place group, group_commit& request, const group
   const auto size_max = offsets.size() + growth_max(group);
   for (auto& [name, partitions] : request.offsets) {
     const auto* topic = at.find_topic(name);
+    offsets.erase_if_deleted(name, topic, changes_);
     for (auto& one : partitions) {
       one.committed_at = at.date;
       if (!topic_has_partition(topic, one.partition)) {
@@ -94,10 +94,14 @@ group_answer group_table::answer(place group, group_commit& request, const group
   return {.group = {.offsets = std::move(request.offsets)}};
 }
 
-group_answer group_table::answer(place group, group_read_offsets& request, const group_environment&) {
-  const auto& offsets = group->second.offsets;
-  if (!request.partitions) return {.group = {.offsets = offsets.all()}};
+group_answer group_table::answer(place group, group_read_offsets& request, const group_environment& at) {
+  auto& offsets = group->second.offsets;
+  if (!request.partitions) {
+    offsets.erase_deleted_topics(at.find_topic, changes_);
+    return {.group = {.offsets = offsets.all()}};
+  }
   for (auto& [name, partitions] : *request.partitions) {
+    offsets.erase_if_deleted(name, at.find_topic(name), changes_);
     for (auto& one : partitions) {
       const auto* found = offsets.find(name, one.partition);
       one = found != nullptr ? *found : partition_offset{one.partition};

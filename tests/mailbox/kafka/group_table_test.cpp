@@ -201,6 +201,33 @@ TEST_CASE_METHOD(rig, "the offsets of a deleted topic are erased without a reque
   CHECK(stored.size() == 1);
 }
 
+TEST_CASE_METHOD(rig, "a request for offsets looks up only the topics that it names", "[groups]") {
+  std::set<std::string> looked_up;
+  auto counting = at();
+  counting.find_topic = [&](std::string_view name) {
+    looked_up.emplace(name);
+    return &topic;
+  };
+  group_effects out;
+  const std::vector named{topic_offsets{"t", {{0, 5}}}};
+  table.on(++last, id, group_commit{{topic_offsets{"other", {{0, 5}}}}}, counting, out);
+  looked_up.clear();
+  table.on(++last, id, group_commit{named}, counting, out);
+  table.on(++last, id, group_read_offsets{named}, counting, out);
+  table.on(++last, id, group_delete_offsets{named}, counting, out);
+  CHECK(looked_up == std::set<std::string>{"t"});
+}
+
+TEST_CASE_METHOD(rig, "a commit erases the offsets of an earlier topic with the same name", "[groups]") {
+  commit({0, 5});
+  commit({1, 5});
+  topic.id[0] = std::byte{1};
+  commit({0, 2});
+  fail_over();
+  CHECK(committed(0) == 2);
+  CHECK(committed(1) == -1);
+}
+
 TEST_CASE_METHOD(rig, "a full coordinator rejects growth and still moves existing offsets", "[groups]") {
   table = group_table{0, 8000};
   std::int32_t partition = 0;
