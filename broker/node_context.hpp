@@ -75,6 +75,9 @@ struct node_counters {
   }
 };
 
+namespace kafka {
+struct topic_defaults;
+}
 struct link_reports;
 struct supervision_event;
 class direct_answers;
@@ -217,6 +220,9 @@ struct node_context {
 
   // Set by the AMQP door while it is open.
   std::atomic<std::shared_ptr<const direct_answers>> answers;
+
+  // Null until the Kafka gateway has started.
+  std::atomic<std::shared_ptr<const kafka::topic_defaults>> topic_defaults;
 
   // Null while no shovel or federation link runs here: broker/link_reports.hpp.
   std::atomic<std::shared_ptr<const link_reports>> links;

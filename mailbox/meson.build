@@ -14,7 +14,7 @@ kafka_sources = [
   'kafka/compaction.cpp', 'kafka/compression.cpp', 'kafka/crc32c.cpp', 'kafka/group_membership.cpp', 'kafka/group_offsets.cpp',
   'kafka/group_payloads.cpp', 'kafka/group_records.cpp', 'kafka/group_table.cpp', 'kafka/log_change.cpp',
   'kafka/partition_log.cpp', 'kafka/producer_state.cpp', 'kafka/record_batch.cpp', 'kafka/record_message.cpp',
-  'kafka/topic_encryption.cpp']
+  'kafka/topic_defaults.cpp', 'kafka/topic_encryption.cpp', 'kafka/unknown_producers.cpp']
 
 # Its models run a hundred thousand histories, also in a build with AddressSanitizer, which is not optimized otherwise.
 mailbox = static_library('mailbox',

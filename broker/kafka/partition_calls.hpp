@@ -15,7 +15,8 @@
 namespace posthorn::kafka {
 
 // Answers with `offset` and `start` when the batch is durable. Appends take effect in the order of the calls.
-// `not_enough_replicas`: the disk is full. Only `request_timed_out` means that the batch may have been written.
+// `not_enough_replicas`: the disk is full, or an unknown producer has to retry.
+// Only `request_timed_out` means that the batch may have been written.
 struct append_batch {
   envelope_ptr batch;  // From `check_batch`.
 };

@@ -9,6 +9,7 @@
 #include "broker/kafka/partition_context.hpp"
 #include "broker/queues/batch_writer.hpp"
 #include "mailbox/kafka/log_change.hpp"
+#include "mailbox/kafka/unknown_producers.hpp"
 
 #include <deque>
 
@@ -40,6 +41,7 @@ private:
 
   partition_context& of_;
   std::deque<partition_call_ptr> calls_;
+  unknown_producers unknown_;
   std::deque<arrival> published_;
   sequence_set stored_;  // It may include sequences without a message.
 

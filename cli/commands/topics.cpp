@@ -169,7 +169,7 @@ void add_topics(CLI::App& app, command_context& context) {
   };
   add("show", "Show partitions, feeds and settings", print_topic);
   const auto [create, created] = add("create", "Create a topic", create_named_topic);
-  add_topic_settings(*create, *created, "Number of partitions (1)");
+  add_topic_settings(*create, *created, "Number of partitions (kafka.num_partitions)");
   create->add_option("--replication-factor", created->replicas, "Replicas of each partition, at most (3)")
       ->check(CLI::Range(1, INT16_MAX))
       ->option_text("N");

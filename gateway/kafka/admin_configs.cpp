@@ -1,6 +1,7 @@
 // DescribeConfigs, AlterConfigs and IncrementalAlterConfigs.
 #include "gateway/kafka/admin_changes.hpp"
 #include "gateway/kafka/handlers.hpp"
+#include "gateway/kafka/hub.hpp"
 #include "gateway/kafka/settings.hpp"
 
 #include <algorithm>
@@ -59,19 +60,28 @@ failure describe_broker_configs(call& c, const std::string& name, described_conf
   if (id > node_number_max || std::to_string(id) != name)
     return {error_code::invalid_request, "the name of a broker is its id"};
   const topic_definition usual;
+  const auto& defaults = c.shared().defaults;
   out = {described_config("auto.create.topics.enable", config_type::boolean,
                           c.config().auto_create ? "true" : "false", broker_config_source),
          described_config("broker.id", config_type::int32, name, broker_config_source),
          described_config("default.replication.factor", config_type::int32,
                           std::to_string(usual.replication_factor), default_config_source),
          described_config("delete.topic.enable", config_type::boolean, "true", default_config_source),
-         described_config("num.partitions", config_type::int32, std::to_string(usual.partition_count),
-                          default_config_source),
+         described_config("group.max.session.timeout.ms", config_type::int32,
+                          std::to_string(c.config().max_session_timeout.count()), broker_config_source),
+         described_config("group.min.session.timeout.ms", config_type::int32,
+                          std::to_string(c.config().min_session_timeout.count()), broker_config_source),
+         described_config("num.partitions", config_type::int32, std::to_string(defaults.partition_count),
+                          defaults.partition_count == usual.partition_count ? default_config_source
+                                                                            : broker_config_source),
          described_config("socket.request.max.bytes", config_type::int32,
                           std::to_string(c.config().max_request_size), broker_config_source)};
   for (const auto& [of_broker, of_topic] : broker_config_names) {
     const auto& rule = *find_config_rule(of_topic);
-    out.push_back(described_config(of_broker, rule.type, rule.default_value, default_config_source));
+    const auto chosen = defaults.config.find(of_topic);
+    out.push_back(chosen != defaults.config.end()
+                      ? described_config(of_broker, rule.type, chosen->second, broker_config_source)
+                      : described_config(of_broker, rule.type, rule.default_value, default_config_source));
   }
   for (auto& one : out) one.read_only = true;
   return {error_code::none};
@@ -132,7 +142,9 @@ topic_change topic_reconfiguration(call& c, const Resource& asked) {
   for (const auto& one : asked.configs) {
     if (auto wrong = add_requested_config(config, *topic.topic, one)) return std::move(*wrong);
   }
-  return configure_topic(topic, config, std::is_same_v<Resource, alter_configs_request_resource>);
+  constexpr bool resets_others = std::is_same_v<Resource, alter_configs_request_resource>;
+  return configure_topic(topic, c.shared().defaults.applied_to(std::move(config), resets_others),
+                         resets_others);
 }
 
 template <class Response, class Request>

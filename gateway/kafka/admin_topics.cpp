@@ -1,6 +1,7 @@
 // CreateTopics, DeleteTopics and CreatePartitions.
 #include "gateway/kafka/admin_changes.hpp"
 #include "gateway/kafka/handlers.hpp"
+#include "gateway/kafka/hub.hpp"
 #include "mailbox/kafka/topic_failure.hpp"
 
 namespace posthorn::kafka {
@@ -20,13 +21,15 @@ topic_change topic_creation(call& c, const create_topics_request_topic& asked) {
   for (const auto& one : asked.configs) {
     if (auto wrong = add_config_change(config, one.name, one.value)) return std::move(*wrong);
   }
-  return create_topic(asked.name, asked.partition_count, asked.replication_factor, config);
+  return c.shared().defaults.create(asked.name, asked.partition_count, asked.replication_factor, config);
 }
 
 // The request is the source, because a topic that was only validated is not in the snapshot.
 void describe_created_topic(call& c, const create_topics_request_topic& asked,
                             create_topics_response_topic& out) {
-  topic_definition topic;
+  const auto& defaults = c.shared().defaults;
+  topic_definition topic{.partition_count = defaults.partition_count};
+  for (const auto& [name, value] : defaults.config) set_config(topic, name, value);
   if (asked.partition_count != -1) topic.partition_count = asked.partition_count;
   if (asked.replication_factor != -1) topic.replication_factor = asked.replication_factor;
   for (const auto& one : asked.configs) {

@@ -22,11 +22,16 @@ public:
                                        [this](const auto& one) { return one.entry.gateway.get() == this; });
     if (is_wildcard(config_.advertise.host) || is_wildcard(config_.tls_advertise.host))
       return refused("kafka.advertise and kafka.tls_advertise must name a host that clients can connect to");
+    if (config_.min_session_timeout > config_.max_session_timeout)
+      return refused("kafka.min_session_timeout must not exceed kafka.max_session_timeout");
+    if (const auto wrong = topic_defaults{config_.num_partitions, config_.topic_defaults}.check())
+      return refused(*wrong);
     if (!server.is_first_server) {
       if (served.port == 0 && served.tls_port == 0) return {};
       return refused("only the first server of a node can serve Kafka: add the protocol to that one");
     }
     hub_ = std::make_unique<hub>(config_, server, *workers.front());
+    hub_->node.topic_defaults = std::make_shared<const topic_defaults>(hub_->defaults);
     // A standby refuses clients, so no other node may name it.
     if (!server.settings.closed_because.empty()) return {};
     const auto cluster = hub_->links != nullptr ? hub_->links->outline() : cluster_outline{};

@@ -1,6 +1,7 @@
 // JoinGroup, SyncGroup, Heartbeat and LeaveGroup.
 #include "gateway/kafka/group_access.hpp"
 #include "gateway/kafka/handlers.hpp"
+#include "gateway/kafka/settings.hpp"
 #include "mailbox/kafka/group_limits.hpp"
 
 namespace posthorn::kafka {
@@ -13,7 +14,9 @@ void handle(call& c, join_group_request& request) {
                   .rebalance_timeout = request.rebalance_timeout_ms,
                   .protocol_type = std::move(request.protocol_type),
                   .gets_id_first = c.version() >= 4,
-                  .can_skip_assignment = c.version() >= 9};
+                  .can_skip_assignment = c.version() >= 9,
+                  .session_timeout_min = c.config().min_session_timeout.count(),
+                  .session_timeout_max = c.config().max_session_timeout.count()};
   for (auto& one : request.protocols)
     join.protocols.push_back({std::move(one.name), std::move(one.metadata)});
   ask_group(c, request.group_id, std::move(join), [&c, &request](group_answer answer) {

@@ -8,6 +8,7 @@
 #include "gateway/kafka/peers.hpp"
 #include "gateway/kafka/request_metrics.hpp"
 #include "gateway/kafka/settings.hpp"
+#include "mailbox/kafka/topic_defaults.hpp"
 
 #include <random>
 
@@ -20,6 +21,7 @@ struct hub {
   }
 
   const settings config;
+  const topic_defaults defaults{config.num_partitions, config.topic_defaults};
   gateway::server_context& server;
   node_context& node = server.node.context();
   gateway_links* const links = node.others != nullptr ? node.others->kafka_gateways() : nullptr;

@@ -23,6 +23,11 @@ cluster_outline outline_of(const hub& shared) {
                                  : cluster_outline{shared.server.default_cluster_name};
 }
 
+// Kafka's brokers fill these topics. An empty one would let a lag monitor report that no group exists.
+bool is_written_by_kafka(std::string_view topic) noexcept {
+  return topic == "__consumer_offsets" || topic == "__transaction_state" || topic == "__share_group_state";
+}
+
 // Each bit is one of Kafka's ACL operations.
 std::int32_t topic_operations(call& c, std::string_view topic) {
   constexpr std::int32_t reads = 1 << 3, writes = 1 << 4, describes = 1 << 8 | 1 << 10;
@@ -72,12 +77,12 @@ private:
     if (check_topic_name(name)) return error_code::invalid_topic;
     if (!call_.may_describe(name)) return error_code::topic_authorization_failed;
     if (find_topic(call_.snapshot(), name) != nullptr) return error_code::none;
-    if (!request_.allow_auto_topic_creation || !hub_.config.auto_create ||
+    if (!request_.allow_auto_topic_creation || !hub_.config.auto_create || is_written_by_kafka(name) ||
         !call_.may(permission::configure, name))
       return unknown(error_code::unknown_topic_or_partition);
     if (call_.is_current() && unanswered_ < auto_creations_max) {
       ++unanswered_;
-      call_.change_topology(create_topic(name), [this, i = topics_.size()](const refusal* no) {
+      call_.change_topology(hub_.defaults.create(name), [this, i = topics_.size()](const refusal* no) {
         const auto code = no != nullptr ? topic_failure(*no).code : error_code::none;
         if (code != error_code::request_timed_out)
           topics_[i].error = code == error_code::topic_already_exists ? error_code::none : code;

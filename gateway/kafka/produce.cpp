@@ -84,9 +84,13 @@ private:
     bool has_allowed_size;
   };
 
-  static void refuse(produce_response_partition& result, const failure& why) {
+  void refuse(produce_response_partition& result, const failure& why) {
     result.error = why.code;
     if (!why.text.empty()) result.error_message = why.text;
+    for (const auto& record : why.records) {
+      if (++invalid_records_ > record_failure::named_max) break;
+      result.record_errors.push_back({record.index, std::string{record.text}});
+    }
   }
 
   std::optional<failure> add(const std::string& name, const produce_request_partition& wanted,
@@ -214,7 +218,7 @@ private:
       std::make_shared<std::vector<unchecked_batch>>();
   std::vector<destination> destinations_;  // one for each batch
   produce_response response_;
-  std::size_t checked_ = 0, unanswered_ = 0;
+  std::size_t checked_ = 0, unanswered_ = 0, invalid_records_ = 0;
   std::uint64_t admitted_records_ = 1;  // The request's admission has already used this much of a rate quota.
   bool wants_response_ = true;
   bool has_bomb_ = false;  // A batch decompresses beyond the limit. No later one is checked.

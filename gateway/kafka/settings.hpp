@@ -1,7 +1,11 @@
 // The settings of the Kafka gateway. Listeners are configured elsewhere.
 #pragma once
 
+#include "mailbox/kafka/group_limits.hpp"
+
+#include <chrono>
 #include <cstdint>
+#include <map>
 #include <string>
 
 namespace posthorn::kafka {
@@ -21,6 +25,12 @@ struct settings {
   std::string anonymous_user = "guest";
   bool auto_create = true;
   std::uint64_t max_request_size = std::uint64_t{100} << 20U;
+  // The defaults of new topics. The keys are Kafka's topic settings, such as "retention.ms".
+  std::int32_t num_partitions = 1;
+  std::map<std::string, std::string> topic_defaults{};
+  // A consumer that asks for a session timeout outside these limits cannot join a group.
+  std::chrono::milliseconds min_session_timeout{group_limits::session_timeout_min};
+  std::chrono::milliseconds max_session_timeout{group_limits::session_timeout_max};
 };
 
 }  // namespace posthorn::kafka

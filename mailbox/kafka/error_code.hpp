@@ -3,6 +3,8 @@
 
 #include <cstdint>
 #include <string>
+#include <string_view>
+#include <vector>
 
 namespace posthorn::kafka {
 
@@ -62,9 +64,18 @@ enum class error_code : std::int16_t {
   unknown_topic_id = 100,
 };
 
+// A record that makes its batch invalid.
+struct record_failure {
+  static constexpr std::size_t named_max = 10'000;  // For one request.
+
+  std::int32_t index = 0;
+  std::string_view text{};  // A string literal.
+};
+
 struct failure {
   error_code code = error_code::unknown_server_error;
   std::string text{};
+  std::vector<record_failure> records{};
 };
 
 }  // namespace posthorn::kafka

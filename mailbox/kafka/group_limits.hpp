@@ -13,6 +13,7 @@ inline constexpr std::size_t offset_metadata_size_max = 4096;
 inline constexpr std::size_t members_size_max = std::size_t{8} << 20U;       // For each group.
 inline constexpr std::size_t coordinator_size_max = std::size_t{32} << 20U;  // For all members and offsets.
 
+// These two are the defaults of settings.
 inline constexpr std::int32_t session_timeout_min = 6000, session_timeout_max = 30 * 60'000;
 // An empty group waits this long for further members, so that those that start together need one rebalance.
 inline constexpr std::int64_t first_join_delay = 500;

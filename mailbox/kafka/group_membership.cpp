@@ -60,8 +60,8 @@ void reply_if_waiting(group_member& member, group_answer answer, const group_ste
 }
 
 error_code check_join_fields(const group_join& request) {
-  if (request.session_timeout < group_limits::session_timeout_min ||
-      request.session_timeout > group_limits::session_timeout_max)
+  if (request.session_timeout < request.session_timeout_min ||
+      request.session_timeout > request.session_timeout_max)
     return error_code::invalid_session_timeout;
   if (request.protocol_type.empty()) return error_code::inconsistent_group_protocol;
   auto longest =

@@ -54,6 +54,7 @@ struct group_join {
   std::string protocol_type{};
   std::vector<group_protocol> protocols{};  // In the order of preference.
   bool gets_id_first = false, can_skip_assignment = false;
+  std::int64_t session_timeout_min = 1, session_timeout_max = INT32_MAX;  // From the node's settings.
 };
 
 // Answers when the leader has assigned, with `assignment` and `group`.

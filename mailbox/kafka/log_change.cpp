@@ -48,14 +48,16 @@ const producer_state* log_change::find_producer(std::int64_t id) const {
   return known == log_.producers_.end() ? nullptr : &known->second;
 }
 
+bool log_change::is_new_producer(std::int64_t id) const {
+  return id >= 0 && !state_.has_forgotten_producer && find_producer(id) == nullptr;
+}
+
 append_outcome log_change::append(envelope_ptr batch, bool is_from_node) {
   const auto header = header_of(batch->body());
   if (header.producer >= 0) {
     const auto* const known = find_producer(header.producer);
     if (known != nullptr) {
       if (const auto decided = known->check(header)) return *decided;
-    } else if (header.base_sequence != 0 && !state_.has_forgotten_producer) {
-      return {error_code::out_of_order_sequence};
     }
     auto next = known != nullptr ? *known : producer_state{};
     next.add(header, end_, now_);

@@ -25,6 +25,8 @@ public:
   void begin_epoch(std::int64_t date);
   [[nodiscard]] bool begins_epoch() const noexcept { return state_.epoch() != log_.state().epoch(); }
 
+  // Returns true if this idempotent producer has certainly never written to the partition.
+  [[nodiscard]] bool is_new_producer(std::int64_t id) const;
   // `batch` was checked. The outcome holds only if this change is written.
   [[nodiscard]] append_outcome append(envelope_ptr batch, bool is_from_node = false);
 

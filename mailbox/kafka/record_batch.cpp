@@ -87,6 +87,12 @@ void append_sized(std::string& to, nullable_bytes value) {
 
 failure invalid_batch(std::string text) { return {error_code::invalid_record, std::move(text)}; }
 
+// The first invalid record gives the batch its error.
+void add_invalid_record(failure& to, error_code code, record_failure record) {
+  if (to.records.empty()) to = {code, std::string{record.text}};
+  if (to.records.size() < record_failure::named_max) to.records.push_back(record);
+}
+
 std::optional<failure> check_framing(std::span<const std::byte> batch, const topic_settings& topic) {
   if (std::ssize(batch) > topic.max_message_bytes) {
     return failure{error_code::message_too_large, "the batch has " + std::to_string(batch.size()) +
@@ -158,15 +164,18 @@ std::variant<envelope_ptr, failure> check_batch(envelope_ptr batch, const topic_
     return failure{error_code::message_too_large, records.error().text};
   }
   std::int64_t highest = INT64_MIN;
+  failure invalid;
   for (std::int32_t index = 0; index < header.count; ++index) {
     const auto record = records->next();
     if (!record || record->offset_delta != index)
       return invalid_batch("record " + std::to_string(index) + " of the batch is missing or malformed");
     if (topic.compacts && !record->key)
-      return invalid_batch("a compacted topic takes no record without a key");
+      add_invalid_record(invalid, error_code::invalid_record,
+                         {index, "a compacted topic takes no record without a key"});
     highest = std::max(highest, record->timestamp);
   }
   if (records->remaining_size() != 0) return invalid_batch("the batch has bytes after its last record");
+  if (!invalid.records.empty()) return invalid;
   if (!topic.uses_log_append_time && highest == header.timestamp_max) return batch;
   if (topic.uses_log_append_time) header.attributes |= batch_header::log_append_time;
   header.timestamp_max = topic.uses_log_append_time ? date : highest;

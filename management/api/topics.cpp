@@ -174,6 +174,11 @@ result<wanted_topic> wanted_topic_in(const request& asked) {
   return out;
 }
 
+kafka::topic_defaults topic_defaults_of(const call& asked) {
+  const auto* const topics = topics_of(asked);
+  return topics != nullptr ? topics->defaults() : kafka::topic_defaults{};
+}
+
 // The settings change first, because added partitions cannot be removed if a setting turns out to be invalid.
 void change_topic(const call& asked, const exchange_state& topic, const wanted_topic& wanted,
                   const responder& answer) {
@@ -184,7 +189,8 @@ void change_topic(const call& asked, const exchange_state& topic, const wanted_t
     return answer(error_response(400, "the topic has " + std::to_string(now.partition_count) +
                                           " partitions, and their number can only grow"));
   }
-  auto configure = kafka::configure_topic(topic, wanted.config);
+  auto configure = kafka::configure_topic(
+      topic, topic_defaults_of(asked).applied_to(wanted.config, /*resets_others=*/false));
   if (wanted.partition_count <= now.partition_count)
     return carry_out(asked, std::move(configure), done(), answer);
   const auto grow =
@@ -240,7 +246,8 @@ void set_topic(const call& asked, const responder& answer) {
   }
   if (only == "change") return answer(no_such_topic(asked));
   carry_out(asked,
-            kafka::create_topic(name, wanted->partition_count, wanted->replication_factor, wanted->config),
+            topic_defaults_of(asked).create(name, wanted->partition_count, wanted->replication_factor,
+                                            wanted->config),
             {201, {}, {}, {}}, answer);
 }
 

@@ -1,6 +1,7 @@
 #include "management/local/node_topics.hpp"
 
 #include "actors/supervisor.hpp"
+#include "broker/broker.hpp"
 #include "broker/kafka/group_calls.hpp"
 #include "broker/kafka/mailbox_call.hpp"
 #include "broker/kafka/partition_calls.hpp"
@@ -11,6 +12,12 @@
 #include <utility>
 
 namespace posthorn {
+
+kafka::topic_defaults node_topics::defaults() const {
+  const auto* const running = broker_.load();
+  const auto chosen = running != nullptr ? running->context().topic_defaults.load() : nullptr;
+  return chosen ? *chosen : kafka::topic_defaults{};
+}
 
 void node_topics::probe(const std::string& vhost, const queue_definition& partition,
                         const http::partition_probe& what,

@@ -30,7 +30,7 @@ public:
 private:
   std::atomic<broker*> broker_ = nullptr;  // null while the store is read
   node_flow flow_;
-  node_topics topics_;
+  node_topics topics_{broker_};
 };
 
 }  // namespace posthorn

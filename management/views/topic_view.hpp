@@ -4,6 +4,7 @@
 #pragma once
 
 #include "mailbox/kafka/group_requests.hpp"
+#include "mailbox/kafka/topic_defaults.hpp"
 #include "mailbox/routing/topology.hpp"
 
 #include <cstdint>
@@ -41,6 +42,7 @@ class topic_view {
 public:
   virtual ~topic_view() = default;
 
+  [[nodiscard]] virtual kafka::topic_defaults defaults() const { return {}; }
   virtual void probe(const std::string& vhost, const queue_definition& partition, const partition_probe& what,
                      std::function<void(probe_result)> then) const = 0;
   // Returns null if the virtual host has never had a group.

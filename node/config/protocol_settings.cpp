@@ -96,6 +96,10 @@ kafka::settings kafka_settings_of(const settings& chosen) {
   out.anonymous_user = chosen.kafka_anonymous_user.value_or(object_name{}).text;
   out.auto_create = chosen.kafka_auto_create;
   out.max_request_size = chosen.kafka_max_request_size.bytes;
+  out.num_partitions = static_cast<std::int32_t>(chosen.kafka_num_partitions);
+  out.topic_defaults = chosen.kafka_topic_defaults;
+  out.min_session_timeout = chosen.kafka_min_session_timeout;
+  out.max_session_timeout = chosen.kafka_max_session_timeout;
   return out;
 }
 

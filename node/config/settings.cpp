@@ -1,5 +1,6 @@
 #include "node/config/settings.hpp"
 
+#include "mailbox/kafka/topic_defaults.hpp"
 #include "node/config/login_setting.hpp"
 #include "node/config/setting_faults.hpp"
 #include "node/config/setting_value.hpp"
@@ -113,6 +114,9 @@ void check_kafka(const settings& values, setting_faults& wrong) {
     wrong.add("kafka.advertise needs kafka.listen: set it with --kafka HOST:PORT");
   if (values.kafka_tls_advertise && !values.kafka_tls_listen)
     wrong.add("kafka.tls_advertise needs kafka.tls_listen: set it with --kafkas HOST:PORT");
+  if (values.kafka_min_session_timeout > values.kafka_max_session_timeout)
+    wrong.add("kafka.min_session_timeout must not exceed kafka.max_session_timeout");
+  if (const auto why = kafka::topic_defaults{.config = values.kafka_topic_defaults}.check()) wrong.add(*why);
 }
 
 effective_settings defaults(const std::string& host_name) {

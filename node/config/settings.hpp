@@ -316,6 +316,9 @@ struct settings {
   bool kafka_auto_create = true;
   std::uint64_t kafka_max_connections = 0;
   byte_size kafka_max_request_size;
+  std::uint64_t kafka_num_partitions = 1;
+  string_map_setting kafka_topic_defaults;
+  std::chrono::milliseconds kafka_min_session_timeout{}, kafka_max_session_timeout{};
 
   endpoint_settings zmtp_endpoints;
   std::chrono::seconds zmtp_heartbeat{};

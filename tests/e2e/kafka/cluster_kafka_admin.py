@@ -40,6 +40,19 @@ def test_every_node_follows_the_changes_of_a_topic(t):
     s.cluster.start()
 
 
+def test_each_node_reports_the_size_of_its_replicas(t):
+    s = three_nodes(t)
+    for topic in (s.topic("replicated"), s.topic("single", factor=1)):
+        s.produce(topic, [bytes(1000)])
+    clients = [s.connect(node) for node in s.nodes]
+
+    def sizes(name):
+        return [topic.partitions[0].size for client in clients
+                for topic in client.call("DescribeLogDirs", topics=None).directories[0].topics if topic.name == name]
+    equal([each > 1000 for each in sizes("single")], [True])
+    poll("all replicas have the batch", lambda: sizes("replicated") == 3 * sizes("single"), WITHIN)
+
+
 def upgrade_from_a_release_without_topics(t, group):
     one, _, three = group
     ports, environment = three.ports, three.environment

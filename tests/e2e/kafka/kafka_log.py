@@ -114,3 +114,19 @@ def test_compaction_survives_kills(t):
     s.node.terminate()
     verified = t.posthorn("verify", s.node.data_dir)
     require(verified.returncode == 0, verified.stdout + verified.stderr)
+
+
+def test_an_unknown_producer_begins_with_its_oldest_batch(t):
+    """[kafka 18]"""
+    s = one_node(t)
+    topic, client = s.topic(), s.connect()
+
+    def send(producer, *sequences):
+        return [client.produce(topic, build_batch([b"%d" % each], producer_id=producer, producer_epoch=0, base_sequence=each)).error
+                for each in sequences]
+    equal(send(1, 1, 2, 0, 1, 2), [19, 19, 0, 0, 0])
+    equal(client.delete_topic(topic).error, 0)
+    s.topic(topic)
+    equal(send(1, 4, 3, 4, 3, 4, 3, 6), [19, 19, 19, 0, 0, 0, 45])
+    equal(s.values(topic), [b"3", b"4"])
+    equal(send(2, 2**31 - 1, 1, 1, 2**31 - 1), [19, 19, 19, 0])
