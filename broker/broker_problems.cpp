@@ -7,6 +7,7 @@
 #include "broker/durable/activity_calls.hpp"
 #include "broker/durable/poison_problems.hpp"
 #include "broker/failure_streak.hpp"
+#include "broker/kafka/topic_problems.hpp"
 #include "broker/queue_problems.hpp"
 #include "broker/queues/queue.hpp"
 #include "broker/queues/unread_queues.hpp"
@@ -129,6 +130,7 @@ std::vector<problem> broker::problems() const {
   node.quotas->find_problems(out);
   auth_chain_->find_problems(out);
   if (node.others != nullptr) node.others->find_stalled_outboxes(node, out);
+  find_topic_problems(node, vhosts(), out);
   find_ending_certificate(node, out);
   find_key_problems(node, out);
   std::stable_sort(out.begin(), out.end(),

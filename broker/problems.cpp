@@ -48,6 +48,7 @@ std::string_view to_string(problem_kind what) noexcept {
     case problem_kind::compensation_failed: return "compensation_failed";
     case problem_kind::link: return "link";
     case problem_kind::partition: return "partition";
+    case problem_kind::topic_setting: return "topic_setting";
     case problem_kind::auth_backend: return "auth_backend";
     case problem_kind::encryption: return "encryption";
   }
@@ -86,6 +87,9 @@ std::string remedy_of(const problem& which) {
       return "give a stopped feed a dead letter exchange (`posthorn topics add-feed --help`); restore a "
              "damaged "
              "partition from a backup, unless another node has a replica";
+    case problem_kind::topic_setting:
+      return "do not rely on the setting, and remove it: posthorn topics alter --unset " +
+             which.reason.substr(0, which.reason.find(' ')) + queue;
     case problem_kind::damaged:
       return "restore a backup, or discard its messages: posthorn delete_queue" + queue;
     case problem_kind::replica_damaged:

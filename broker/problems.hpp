@@ -49,6 +49,7 @@ enum class problem_kind : std::uint8_t {
   auth_backend,         // an OAuth 2 provider or an LDAP server cannot be used
   encryption,           // the node has a master key, but its cluster does not encrypt yet
   compensation_failed,  // a run has ended, and one of its compensations was given up
+  topic_setting,        // a setting of a Kafka topic has no effect
 };
 inline constexpr std::array all_problem_kinds{problem_kind::journal,
                                               problem_kind::memory,
@@ -75,7 +76,8 @@ inline constexpr std::array all_problem_kinds{problem_kind::journal,
                                               problem_kind::partition,
                                               problem_kind::auth_backend,
                                               problem_kind::encryption,
-                                              problem_kind::compensation_failed};
+                                              problem_kind::compensation_failed,
+                                              problem_kind::topic_setting};
 // Returns the enumerator's name, such as "given_up".
 [[nodiscard]] std::string_view to_string(problem_kind) noexcept;
 
@@ -89,7 +91,7 @@ struct problem {
   std::string reason;       // a sentence
   std::int64_t since = 0;   // milliseconds since 1970
   std::uint64_t count = 1;  // actors with this reason, or the number of dead letters
-  std::string vhost{};      // is set if `path` is the name of a queue
+  std::string vhost{};      // is set if `path` is the name of a queue or topic
 };
 // The reason with which one of many supervised groups ends and leaves the tree when it has used up its
 // restarts. Only its program can start it again.

@@ -15,7 +15,7 @@ constexpr std::int64_t cleaning_interval_min = 250, cleaning_interval_max = 60'0
 std::int64_t cleaning_interval(const topic_settings& settings) noexcept {
   auto out = cleaning_interval_max;
   for (const auto time : {settings.retention_ms, settings.segment_ms, settings.delete_retention_ms,
-                          settings.min_compaction_lag_ms}) {
+                          settings.min_compaction_lag_ms, settings.max_compaction_lag_ms}) {
     if (time > 0) out = std::min(out, time / 8);
   }
   return std::max(out, cleaning_interval_min);

@@ -168,6 +168,8 @@ function tellOfNode(problem: Problem): ToldProblem {
         look: 'See the topic',
       };
     }
+    case 'topic_setting':
+      return { ...inQueue, title: 'A topic setting has no effect', href: link('topics', vhost, path) };
     case 'journal':
       return { ...seen, title: 'The store cannot write', detail: `${detail}: ${problem.remedy}` };
     case 'restarts_low':

@@ -15,12 +15,17 @@ namespace {
 constexpr std::size_t step_read_max = std::size_t{1} << 20U, step_work_max = std::size_t{8} << 20U;
 constexpr std::size_t joined_max = 256;  // One commit drops these segments.
 
+bool exceeds_compaction_lag(const segment_summary& segment, const topic_settings& settings,
+                            std::int64_t now) noexcept {
+  return settings.compacts && now - segment.first_arrival >= settings.max_compaction_lag_ms;
+}
+
 }  // namespace
 
 bool is_closed_segment(const segment_summary& last, const topic_settings& settings,
                        std::int64_t now) noexcept {
   return last.name.generation != 0 || std::cmp_greater_equal(last.size, settings.segment_bytes) ||
-         now - last.first_arrival >= settings.segment_ms;
+         now - last.first_arrival >= settings.segment_ms || exceeds_compaction_lag(last, settings, now);
 }
 
 std::optional<compaction> compaction::plan(const partition_log& log, const topic_settings& settings,
@@ -30,6 +35,7 @@ std::optional<compaction> compaction::plan(const partition_log& log, const topic
   const auto& state = log.state();
   compaction out;
   double closed_size = 0, new_size = 0;
+  bool is_overdue = false;
   for (const auto& [base, segment] : log.segments()) {
     if (segment.next_offset > needed_from || now - segment.last_arrival < settings.min_compaction_lag_ms ||
         (segment.next_offset == log.end() && !is_closed_segment(segment, settings, now)))
@@ -39,6 +45,7 @@ std::optional<compaction> compaction::plan(const partition_log& log, const topic
     closed_size += static_cast<double>(segment.size);
     if (segment.next_offset > state.compacted_below) {
       new_size += static_cast<double>(segment.size);
+      is_overdue |= exceeds_compaction_lag(segment, settings, now);
     } else {
       ++out.input_;
     }
@@ -48,7 +55,7 @@ std::optional<compaction> compaction::plan(const partition_log& log, const topic
     if (now - mark.value >= settings.delete_retention_ms) out.summary_.tombstones_expired_below = mark.offset;
   }
   const bool is_dirty = new_size > 0 && new_size >= closed_size * settings.min_cleanable_dirty_ratio;
-  if (!is_dirty && out.summary_.tombstones_expired_below == 0) return std::nullopt;
+  if (!is_dirty && !is_overdue && out.summary_.tombstones_expired_below == 0) return std::nullopt;
   out.segment_size_max_ = settings.segment_bytes;
   out.next_ = state.compacted_below;
   out.free_keys_ = std::min(key_limit, static_cast<std::size_t>(out.closed_below_ - out.next_));

@@ -87,6 +87,14 @@ void append_sized(std::string& to, nullable_bytes value) {
 
 failure invalid_batch(std::string text) { return {error_code::invalid_record, std::move(text)}; }
 
+// A timestamp of -1 means that the record has none.
+bool is_allowed_timestamp(std::int64_t timestamp, const topic_settings& topic, std::int64_t date) noexcept {
+  auto limit = timestamp < date ? topic.timestamp_before_max_ms : topic.timestamp_after_max_ms;
+  if (limit == topic_settings::unlimited) limit = topic.timestamp_difference_max_ms;
+  if (limit == topic_settings::unlimited || topic.uses_log_append_time || timestamp == -1) return true;
+  return timestamp >= date - limit && timestamp <= date + limit;
+}
+
 // The first invalid record gives the batch its error.
 void add_invalid_record(failure& to, error_code code, record_failure record) {
   if (to.records.empty()) to = {code, std::string{record.text}};
@@ -169,9 +177,13 @@ std::variant<envelope_ptr, failure> check_batch(envelope_ptr batch, const topic_
     const auto record = records->next();
     if (!record || record->offset_delta != index)
       return invalid_batch("record " + std::to_string(index) + " of the batch is missing or malformed");
-    if (topic.compacts && !record->key)
+    if (topic.compacts && !record->key) {
       add_invalid_record(invalid, error_code::invalid_record,
                          {index, "a compacted topic takes no record without a key"});
+    } else if (!is_allowed_timestamp(record->timestamp, topic, date)) {
+      add_invalid_record(invalid, error_code::invalid_timestamp,
+                         {index, "the timestamp is outside the topic's message.timestamp.*.max.ms"});
+    }
     highest = std::max(highest, record->timestamp);
   }
   if (records->remaining_size() != 0) return invalid_batch("the batch has bytes after its last record");

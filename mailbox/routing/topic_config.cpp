@@ -12,8 +12,6 @@ namespace {
 
 constexpr std::size_t config_value_size_max = 1024, config_shown_size_max = 80;
 constexpr std::string_view largest_long = "9223372036854775807";
-// Larger times and sizes have the same effect as this one, to which a date can be added without an overflow.
-constexpr std::int64_t effective_number_max = std::int64_t{1} << 56U;
 
 constexpr config_rule all_config_rules[] = {
     {"cleanup.policy", config_type::list, "delete", 0, nullptr, "compact, delete"},
@@ -31,13 +29,16 @@ constexpr config_rule all_config_rules[] = {
     {"leader.replication.throttled.replicas", config_type::list, ""},
     {"local.retention.bytes", config_type::int64, "-2", -2},
     {"local.retention.ms", config_type::int64, "-2", -2},
-    {"max.compaction.lag.ms", config_type::int64, largest_long, 1},
+    {"max.compaction.lag.ms", config_type::int64, largest_long, 1, &topic_settings::max_compaction_lag_ms},
     {"max.message.bytes", config_type::int32, "1048588", 0, &topic_settings::max_message_bytes},
     {"message.downconversion.enable", config_type::boolean, "true"},
     {"message.format.version", config_type::string, "3.0-IV1"},
-    {"message.timestamp.after.max.ms", config_type::int64, largest_long},
-    {"message.timestamp.before.max.ms", config_type::int64, largest_long},
-    {"message.timestamp.difference.max.ms", config_type::int64, largest_long},
+    {"message.timestamp.after.max.ms", config_type::int64, largest_long, 0,
+     &topic_settings::timestamp_after_max_ms},
+    {"message.timestamp.before.max.ms", config_type::int64, largest_long, 0,
+     &topic_settings::timestamp_before_max_ms},
+    {"message.timestamp.difference.max.ms", config_type::int64, largest_long, 0,
+     &topic_settings::timestamp_difference_max_ms},
     {"message.timestamp.type", config_type::string, "CreateTime", 0, nullptr, "CreateTime, LogAppendTime"},
     {"min.cleanable.dirty.ratio", config_type::ratio, "0.5"},
     {"min.compaction.lag.ms", config_type::int64, "0", 0, &topic_settings::min_compaction_lag_ms},
@@ -85,6 +86,27 @@ bool is_chosen(const config_rule& rule, std::string_view value) {
   });
 }
 
+// Returns the reason why a valid setting has no effect. It is empty if the setting holds, or only tunes Kafka.
+std::string why_ineffective(const config_rule& rule, std::string_view value, const topic_settings& settings,
+                            std::size_t synced_replicas) {
+  if (value == rule.default_value || has_element("False, FALSE", value)) return {};
+  if (rule.name.starts_with("compression.")) return "batches keep the compression of their producer";
+  if (rule.name == "remote.storage.enable" || rule.name.starts_with("local.retention."))
+    return "there is no tiered storage";
+  if (rule.name == "unclean.leader.election.enable") return "an election always needs a majority";
+  if (rule.name == "message.format.version" && value.starts_with("0.") && !value.starts_with("0.11"))
+    return "batches are stored in the format of Kafka 0.11";
+  if (rule.name == "max.compaction.lag.ms" && settings.max_compaction_lag_ms < topic_settings::unlimited) {
+    if (!settings.compacts) return "cleanup.policy does not include compact";
+    if (settings.min_compaction_lag_ms > settings.max_compaction_lag_ms)
+      return "min.compaction.lag.ms is larger";
+  }
+  if (rule.name == "min.insync.replicas" && config_number<std::size_t>(value, 0, INT32_MAX) > synced_replicas)
+    return "a record is acknowledged once it is synced on " + std::to_string(synced_replicas) +
+           (synced_replicas == 1 ? " replica" : " replicas");
+  return {};
+}
+
 // Returns a description of the valid values if this is none of them.
 std::optional<std::string> apply_config(const config_rule& rule, std::string_view value, topic_settings& to) {
   if (value.size() > config_value_size_max || !is_utf8(value))
@@ -98,7 +120,7 @@ std::optional<std::string> apply_config(const config_rule& rule, std::string_vie
       const std::int64_t most = rule.type == config_type::int32 ? INT32_MAX : INT64_MAX;
       const auto number = config_number(value, rule.least, most);
       if (!number) return "an integer from " + std::to_string(rule.least) + " to " + std::to_string(most);
-      if (rule.number != nullptr) to.*rule.number = std::min(*number, effective_number_max);
+      if (rule.number != nullptr) to.*rule.number = std::min(*number, topic_settings::unlimited);
       break;
     }
     case config_type::ratio: {
@@ -137,6 +159,16 @@ std::vector<std::string_view> config_elements(std::string_view list) {
     const auto element = list.substr(0, list.find(','));
     list.remove_prefix(std::min(element.size() + 1, list.size()));
     if (const auto bare = without_spaces(element); !bare.empty()) out.push_back(bare);
+  }
+  return out;
+}
+
+std::vector<ineffective_setting> ineffective_settings(const topic_definition& topic,
+                                                      std::size_t synced_replicas) {
+  std::vector<ineffective_setting> out;
+  for (const auto& [name, value] : topic.config) {
+    auto why = why_ineffective(*find_config_rule(name), value, topic.settings, synced_replicas);
+    if (!why.empty()) out.push_back({name, std::move(why)});
   }
   return out;
 }

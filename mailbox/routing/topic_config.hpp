@@ -34,6 +34,14 @@ struct config_rule {
 // Splits a list at its commas, and removes the spaces around the elements.
 [[nodiscard]] std::vector<std::string_view> config_elements(std::string_view list);
 
+struct ineffective_setting {
+  std::string name, why;
+};
+// Returns the topic's settings that should change what is stored, deleted or acknowledged, and do not.
+// `synced_replicas` is the number of replicas that an acknowledgement waits for.
+[[nodiscard]] std::vector<ineffective_setting> ineffective_settings(const topic_definition& topic,
+                                                                    std::size_t synced_replicas);
+
 // Stores a setting in the topic, or returns the reason why it is invalid.
 std::optional<std::string> set_config(topic_definition& topic, std::string_view name, std::string_view value);
 

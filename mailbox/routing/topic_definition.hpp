@@ -20,6 +20,8 @@ inline constexpr std::int32_t coordinator_count = 8;
 // The settings that have an effect. Times are in milliseconds, and a negative retention means no limit.
 struct topic_settings {
   static constexpr std::int64_t day = 86'400'000;
+  // Larger times and sizes count as this one, to which a date can be added without an overflow.
+  static constexpr std::int64_t unlimited = std::int64_t{1} << 56U;
 
   bool deletes = true, compacts = false;  // cleanup.policy
   std::int64_t retention_ms = 7 * day, retention_bytes = -1;
@@ -28,6 +30,9 @@ struct topic_settings {
   double min_cleanable_dirty_ratio = 0.5;
   std::int64_t max_message_bytes = 1'048'588;
   bool uses_log_append_time = false;  // message.timestamp.type
+  std::int64_t max_compaction_lag_ms = unlimited;
+  std::int64_t timestamp_before_max_ms = unlimited, timestamp_after_max_ms = unlimited;
+  std::int64_t timestamp_difference_max_ms = unlimited;  // Applies in each direction without its own limit.
 };
 
 struct topic_definition {

@@ -302,6 +302,12 @@ public:
     exchanges_.for_each([&](const std::string&, const exchange_state& exchange) { visit(exchange); });
   }
   template <class Visit>
+  void for_each_topic(Visit&& visit) const {
+    topic_names_.for_each([&](const std::string&, const std::string& name) {
+      if (const auto* topic = find_exchange(name); topic != nullptr && topic->topic) visit(*topic);
+    });
+  }
+  template <class Visit>
   void for_each_binding(Visit&& visit) const {
     exchanges_.for_each([&](const std::string&, const exchange_state& exchange) {
       exchange.bindings.for_each([&](const std::string&, const binding_ptr& binding) { visit(*binding); });

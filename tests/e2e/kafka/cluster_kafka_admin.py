@@ -3,6 +3,7 @@ from cluster_harness import cluster
 from harness import equal, poll, require
 from kafka_admin import SET, alter, grow, settings_of, topics_of
 from kafka_login import SCRAM, add_user, scram
+from kafka_settings import ineffective
 from kafka_stage import stage, three_nodes
 from kafka_topology import TYPE, refusals
 from older_release import upgrade
@@ -51,6 +52,14 @@ def test_each_node_reports_the_size_of_its_replicas(t):
                 for topic in client.call("DescribeLogDirs", topics=None).directories[0].topics if topic.name == name]
     equal([each > 1000 for each in sizes("single")], [True])
     poll("all replicas have the batch", lambda: sizes("replicated") == 3 * sizes("single"), WITHIN)
+
+
+def test_more_in_sync_replicas_than_a_majority_are_a_problem(t):
+    s = three_nodes(t)
+    topic = s.topic(configs={"min.insync.replicas": 3})
+    poll("the setting is listed", lambda: ineffective(s) == {"min.insync.replicas": 1}, WITHIN)
+    equal(alter(s.connect(), topic, (SET, "min.insync.replicas", "2")), 0)
+    poll("a majority meets the setting", lambda: not ineffective(s), WITHIN)
 
 
 def upgrade_from_a_release_without_topics(t, group):
