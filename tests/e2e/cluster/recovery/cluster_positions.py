@@ -1,5 +1,6 @@
 """A partition and a stream return shorter or empty. No stored position skips a new message, or repeats a surviving one."""
 import os
+import shutil
 import time
 
 from cluster_backup import found_with, wait_replicated
@@ -78,8 +79,13 @@ def back_up(t, node):
     says(t.posthorn("backup", node.data_dir, os.path.join(t.directory, "backup")), 0)
 
 
+def wipe(node):
+    node.stop()
+    shutil.rmtree(node.data_dir)
+
+
 def restore(t, node):
-    node.wipe()
+    wipe(node)
     says(t.posthorn("restore", os.path.join(t.directory, "backup"), node.data_dir), 0)
     node.start()
 
@@ -126,19 +132,17 @@ def test_a_standby_is_promoted(t):
     r.check(surviving=5)
 
 
-def test_a_replica_that_lagged_is_recovered(t):
+def recover_lagging_replica(t, victim, other):
     settings = {"POSTHORN_CLUSTER_GROUPS_PER_NODE": "1", "POSTHORN_CLUSTER_SPREAD": "false"}
     s = stage(t, cluster(t, 5, FAST_LOGINS, settings, listeners=["kafka"]))
-    r = readers(t, s)
-    s.topic("orders")
-    site(t, s.leader("orders")).declare("log", {**STREAM, "x-queue-leader-locator": "client-local"})
+    r = readers(t, s).create()
     r.commit()
     for name in SOURCES:
         wait_online(s.node, name)
     wait_replicated(s.cluster)
-    members = shown(s.node, "orders-0")["members"]
-    equal(sorted(shown(s.node, "log")["members"]), sorted(members))
-    *lost, survivor = [each for each in s.nodes if each.name in members]
+    members = {name: [each for each in s.nodes if each.name in shown(s.node, name)["members"]] for name in SOURCES}
+    *lost, survivor = sorted(members[victim], key=lambda node: node in members[other])
+    unavailable = [name for name in SOURCES if all(each in members[name] for each in lost)]
     r.copy(5)
     wait_in_step(s.node)
     survivor.terminate()
@@ -146,7 +150,7 @@ def test_a_replica_that_lagged_is_recovered(t):
     for each in lost:
         each.kill()
     survivor.start(WITHIN)
-    for name in SOURCES:
+    for name in unavailable:
         wait_standing(survivor, name)
         says(survivor.posthorn("cluster", "recover", name, "--from", survivor.name), 0)
 
@@ -156,7 +160,15 @@ def test_a_replica_that_lagged_is_recovered(t):
             survivor.posthorn("cluster", "recover", "amq.groups", "--from", node)
         return not standing
     poll("all coordinators have leaders", recover_coordinators, WITHIN, 0.5)
-    r.check(surviving=5)
+    r.check(surviving=5 if "orders-0" in unavailable else 10)
+
+
+def test_a_lagging_partition_is_recovered(t):
+    recover_lagging_replica(t, "orders-0", "log")
+
+
+def test_a_lagging_stream_is_recovered(t):
+    recover_lagging_replica(t, "log", "orders-0")
 
 
 def with_one_replica(t):
@@ -200,7 +212,7 @@ def test_the_disk_of_a_standalone_node_is_replaced(t):
     """The new store gives out the same mailbox ids."""
     r = readers(t, one_node(t)).create()
     r.copy(10)
-    r.s.node.wipe()
+    wipe(r.s.node)
     let_seconds_begin(2)
     r.s.node.start()
     r.create().copy(100, 120)
