@@ -2,6 +2,7 @@
 
 #include "actors/child_list.hpp"
 #include "actors/supervisor_checks.hpp"
+#include "base/backoff.hpp"
 #include "base/random.hpp"
 #include "base/readable_text.hpp"
 
@@ -361,9 +362,7 @@ std::chrono::nanoseconds supervisor_state::core::delay_of(child& c, milliseconds
   auto& in_a_row = c.own_history().in_a_row;
   const auto calm = rule.reset_after == milliseconds::zero() ? rule.maximum : rule.reset_after;
   if (ran >= calm) in_a_row = 0;
-  auto delay = rule.minimum;
-  for (std::uint32_t n = 0; n < in_a_row && delay < rule.maximum; ++n) delay *= 2;
-  delay = std::min(delay, rule.maximum);
+  auto delay = backoff_delay(rule.minimum, in_a_row, rule.maximum);
   ++in_a_row;
 
   return with_jitter(delay, rule.jitter, next_random(random_));

@@ -6,6 +6,7 @@
 #include "cli/own_node.hpp"
 #include "net/http/authorization.hpp"
 #include "net/http_client.hpp"
+#include "net/tls_client.hpp"
 #include "node/admin_token.hpp"
 
 #include <boost/asio/ssl/context.hpp>
@@ -47,29 +48,22 @@ result<target_url> parse_node_url(std::string_view url) {
 
 // Whom to trust, and what is shown to the node.
 result<boost::asio::ssl::context> tls_context_for(const node_access& access) {
-  boost::asio::ssl::context tls{boost::asio::ssl::context::tls_client};
-  boost::system::error_code failed;
-  if (access.ca.empty()) {
-    tls.set_default_verify_paths(failed);
-  } else {
-    tls.load_verify_file(access.ca, failed);
-    if (failed) return refused("cannot read certificates from " + access.ca + " (--ca): " + failed.message());
-    // Also the node's own certificate may be in that file, where nobody else vouches for it.
-    X509_VERIFY_PARAM_set_flags(SSL_CTX_get0_param(tls.native_handle()), X509_V_FLAG_PARTIAL_CHAIN);
-  }
   if (access.certificate.empty() != access.key.empty()) {
     return refused("a certificate has a key: give both --certificate and --key, or neither");
   }
-  if (!access.certificate.empty()) {
-    tls.use_certificate_chain_file(access.certificate, failed);
-    if (failed) {
-      return refused("cannot read the certificate " + access.certificate +
-                     " (--certificate): " + failed.message());
-    }
-    tls.use_private_key_file(access.key, boost::asio::ssl::context::pem, failed);
-    if (failed) return refused("cannot use the key " + access.key + " (--key): " + failed.message());
-  }
-  return tls;
+  auto loaded = net::load_tls_client({.ca = access.ca,
+                                      .certificate = access.certificate,
+                                      .key = access.key,
+                                      .needs_root_ca = access.ca.empty(),
+                                      .allows_renegotiation = true,
+                                      .asks_for_passphrase = true});
+  if (loaded) return boost::asio::ssl::context{loaded->release()};
+  const auto [file, reason] = loaded.error();
+  if (file == net::tls_file::ca)
+    return refused("cannot read certificates from " + access.ca + " (--ca): " + reason);
+  if (file == net::tls_file::certificate)
+    return refused("cannot read the certificate " + access.certificate + " (--certificate): " + reason);
+  return refused("cannot use the key " + access.key + " (--key): " + reason);
 }
 
 // Why there is no TLS with the node, and what to do about it.

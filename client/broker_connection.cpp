@@ -2,10 +2,8 @@
 
 #include "base/typed_text.hpp"
 #include "base/url.hpp"
+#include "net/connector.hpp"
 
-#include <fcntl.h>
-#include <netdb.h>
-#include <netinet/tcp.h>
 #include <poll.h>
 #include <sys/socket.h>
 #include <unistd.h>
@@ -13,9 +11,7 @@
 #include <algorithm>
 #include <cerrno>
 #include <cstring>
-#include <future>
 #include <system_error>
-#include <thread>
 #include <utility>
 
 namespace posthorn {
@@ -28,68 +24,6 @@ using namespace std::chrono_literals;
 constexpr std::chrono::milliseconds look_interval = 100ms;
 
 std::string reason(int code) { return std::generic_category().message(code); }
-
-// Connects, but for no longer than `timeout`; 0, or what went wrong.
-int connect_within(int fd, const addrinfo& to, std::chrono::milliseconds timeout,
-                   const interruption* ended_by) {
-  const int flags = ::fcntl(fd, F_GETFL);
-  ::fcntl(fd, F_SETFL, flags | O_NONBLOCK);
-  if (::connect(fd, to.ai_addr, to.ai_addrlen) != 0) {
-    if (errno != EINPROGRESS) return errno;
-    const auto give_up_at = std::chrono::steady_clock::now() + timeout;
-    pollfd waiting{fd, POLLOUT, 0};
-    while (true) {
-      const auto left =
-          std::chrono::ceil<std::chrono::milliseconds>(give_up_at - std::chrono::steady_clock::now());
-      if (left.count() <= 0) return ETIMEDOUT;
-      if (ended_by != nullptr && ended_by->is_wished()) return EINTR;
-      const int ready = ::poll(&waiting, 1, static_cast<int>(std::min(left, look_interval).count()));
-      if (ready > 0) break;
-      if (ready == 0) continue;
-      if (errno != EINTR) return errno;
-    }
-    int code = 0;
-    socklen_t size = sizeof code;
-    if (::getsockopt(fd, SOL_SOCKET, SO_ERROR, &code, &size) != 0) return errno;
-    if (code != 0) return code;
-  }
-  ::fcntl(fd, F_SETFL, flags);
-  return 0;
-}
-
-struct address_list {
-  addrinfo* first = nullptr;
-  int failure = 0;
-  address_list() = default;
-  ~address_list() {
-    if (first != nullptr) ::freeaddrinfo(first);
-  }
-  address_list(const address_list&) = delete;
-  address_list& operator=(const address_list&) = delete;
-};
-
-// A name server that does not answer is waited for by a thread that nobody waits for. Null: the wish to end came first.
-std::shared_ptr<address_list> addresses_of(const amqp_address& address) {
-  const auto found = std::make_shared<address_list>();
-  const auto look_up = [found, host = address.host, port = address.port](int flags) {
-    addrinfo hints{};
-    hints.ai_socktype = SOCK_STREAM;
-    hints.ai_flags = flags;
-    found->failure = ::getaddrinfo(host.c_str(), port.c_str(), &hints, &found->first);
-  };
-  look_up(AI_NUMERICHOST);
-  if (found->failure != EAI_NONAME) return found;
-  std::promise<void> done;
-  const auto is_done = done.get_future();
-  std::thread{[look_up, d = std::move(done)]() mutable {
-    look_up(0);
-    d.set_value();
-  }}.detach();
-  while (is_done.wait_for(look_interval) != std::future_status::ready) {
-    if (address.ended_by != nullptr && address.ended_by->is_wished()) return nullptr;
-  }
-  return found;
-}
 
 }  // namespace
 
@@ -139,32 +73,17 @@ result<void> broker_connection::connect(const amqp_address& address, std::string
                                         (address.cover ? "s://" : "://") + address.host + ':' + address.port +
                                         ": is it running? (" + why + ')'};
   };
-  const auto found = addresses_of(address);
-  if (found == nullptr) return unreachable("interrupted");
-  if (found->failure != 0) return unreachable(::gai_strerror(found->failure));
-  std::string why = "it has no address";
-  for (const auto* one = found->first; one != nullptr; one = one->ai_next) {
-    const int fd = ::socket(one->ai_family, SOCK_STREAM | SOCK_CLOEXEC, 0);
-    if (fd < 0) {
-      why = reason(errno);
-      continue;
-    }
-    if (const int failure = connect_within(fd, *one, address.answer_time, address.ended_by); failure != 0) {
-      why = reason(failure);
-      ::close(fd);
-      continue;
-    }
-    fd_ = fd;
-    const int yes = 1;
-    ::setsockopt(fd, IPPROTO_TCP, TCP_NODELAY, &yes, sizeof yes);
-    if (address.cover) {
-      auto covered = address.cover(fd, address);
-      if (!covered) return covered.error();
-      cover_ = std::move(*covered);
-    }
-    return {};
-  }
-  return unreachable(why);
+  const auto is_interrupted = [this] { return ended_by_ != nullptr && ended_by_->is_wished(); };
+  const auto connected = net::connect_blocking(
+      address.host, address.port,
+      {.timeout = address.answer_time, .is_cancelled = is_interrupted, .includes_lookup = false});
+  if (!connected) return unreachable(is_interrupted() ? "interrupted" : connected.error().code.message());
+  fd_ = *connected;
+  if (!address.cover) return {};
+  auto covered = address.cover(fd_, address);
+  if (!covered) return covered.error();
+  cover_ = std::move(*covered);
+  return {};
 }
 
 broker_connection::~broker_connection() {

@@ -1,5 +1,8 @@
 #include "net/http_client.hpp"
 
+#include "net/connector.hpp"
+#include "net/tls_client.hpp"
+
 #include <unistd.h>
 #include <boost/asio/io_context.hpp>
 #include <boost/asio/ssl/context.hpp>
@@ -51,21 +54,14 @@ public:
   connection(std::chrono::milliseconds timeout, std::function<bool()> is_cancelled)
       : deadline_{clock::now() + timeout}, is_cancelled_{std::move(is_cancelled)} {}
 
-  http_result<tcp::resolver::results_type> resolve(const std::string& host, const std::string& port) {
-    tcp::resolver resolver{io_};
-    tcp::resolver::results_type found;
-    resolver.async_resolve(host, port, [this, &found](error_code how, tcp::resolver::results_type all) {
-      outcome_ = how;
-      found = std::move(all);
-    });
-    if (const auto done = finish(); !done) return done.error();
-    return found;
-  }
-
-  http_result<void> connect(const tcp::endpoint& to) {
+  http_result<void> connect(const std::string& host, const std::string& port) {
     socket_.close(outcome_);
-    socket_.async_connect(to, [this](error_code how) { outcome_ = how; });
-    return finish();
+    const auto connected = connect_blocking(host, port, {deadline_ - clock::now(), is_cancelled_});
+    if (connected) return adopt(*connected);
+    const auto code = connected.error().code;
+    if (code == boost::asio::error::operation_aborted || clock::now() >= deadline_)
+      return http_failure{http_failure::cause::deadline, boost::asio::error::timed_out};
+    return http_failure{http_failure::cause::network, code};
   }
 
   http_result<void> adopt(int socket) {
@@ -78,12 +74,8 @@ public:
   http_result<void> start_tls(boost::asio::ssl::context& context, const std::string& host) {
     auto* const session = tls_.emplace(socket_, context).native_handle();
     SSL_set_verify(session, SSL_VERIFY_PEER, nullptr);
-    const auto without_zone = host.substr(0, host.find('%'));
-    if (X509_VERIFY_PARAM_set1_ip_asc(SSL_get0_param(session), without_zone.c_str()) != 1) {
-      if (SSL_set1_host(session, host.c_str()) != 1)
-        return http_failure{http_failure::cause::network, boost::asio::error::invalid_argument};
-      SSL_set_tlsext_host_name(session, host.c_str());
-    }
+    if (!expect_tls_host(session, host))
+      return http_failure{http_failure::cause::network, boost::asio::error::invalid_argument};
     tls_->async_handshake(boost::asio::ssl::stream_base::client, [this](error_code how) { outcome_ = how; });
     return finish();
   }
@@ -145,20 +137,11 @@ http_client::http_client(std::chrono::milliseconds timeout, std::function<bool()
 http_client::~http_client() = default;
 
 http_result<void> http_client::connect(const boost::asio::ip::tcp::endpoint& to) {
-  return connection_->connect(to);
+  return connect(to.address().to_string(), std::to_string(to.port()));
 }
 
 http_result<void> http_client::connect(const std::string& host, const std::string& port) {
-  const auto found = connection_->resolve(host, port);
-  if (!found) return found.error();
-  http_failure last{http_failure::cause::network, boost::asio::error::host_not_found};
-  for (const auto& one : *found) {
-    const auto connected = connect(one.endpoint());
-    if (connected) return {};
-    last = connected.error();
-    if (last.what == http_failure::cause::deadline) break;
-  }
-  return last;
+  return connection_->connect(host, port);
 }
 
 http_result<void> http_client::adopt(int socket) { return connection_->adopt(socket); }
@@ -196,18 +179,8 @@ http_result<http_response> http_client::send(const http_request& request) {
 }
 
 std::shared_ptr<boost::asio::ssl::context> https_context(const std::string& ca_file) {
-  auto made = std::make_shared<boost::asio::ssl::context>(boost::asio::ssl::context::tls_client);
-  auto* const raw = made->native_handle();
-  SSL_CTX_set_min_proto_version(raw, TLS1_2_VERSION);
-  SSL_CTX_set_options(raw, SSL_OP_NO_RENEGOTIATION);
-  X509_VERIFY_PARAM_set_flags(SSL_CTX_get0_param(raw), X509_V_FLAG_PARTIAL_CHAIN);
-  if (ca_file.empty()) {
-    SSL_CTX_set_default_verify_paths(raw);
-  } else if (SSL_CTX_load_verify_locations(raw, ca_file.c_str(), nullptr) != 1) {
-    ERR_clear_error();
-    return nullptr;
-  }
-  return made;
+  auto loaded = load_tls_client({.ca = ca_file});
+  return loaded ? std::make_shared<boost::asio::ssl::context>(loaded->release()) : nullptr;
 }
 
 }  // namespace posthorn::net

@@ -76,7 +76,7 @@ public:
   http_client& operator=(const http_client&) = delete;
 
   [[nodiscard]] http_result<void> connect(const boost::asio::ip::tcp::endpoint& to);
-  // Tries each address of the host. A name lookup cannot be interrupted, and may outlast the deadline.
+  // Tries the addresses of the host as net/connector.hpp describes.
   [[nodiscard]] http_result<void> connect(const std::string& host, const std::string& port);
   // Takes over a stream socket that is connected, and closes it on failure.
   [[nodiscard]] http_result<void> adopt(int socket);

@@ -1,6 +1,6 @@
 # TLS, the PROXY protocol, and HTTP.
 net = static_library('net',
-  'http_client.cpp', 'network.cpp', 'proxy_protocol.cpp', 'tls.cpp', 'websocket.cpp',
+  'connector.cpp', 'http_client.cpp', 'network.cpp', 'proxy_protocol.cpp', 'tls.cpp', 'tls_client.cpp', 'websocket.cpp',
   'http/authorization.cpp', 'http/compression.cpp', 'http/cross_origin.cpp', 'http/form.cpp', 'http/message.cpp',
   'http/query.cpp', 'http/server.cpp', 'http/session.cpp', 'http/websocket_upgrade.cpp',
   include_directories: root_inc, cpp_args: version_args, dependencies: [base_dep, openssl_dep, threads_dep],

@@ -1,5 +1,7 @@
 #include "broker/auth/jwks_cache.hpp"
 
+#include "base/backoff.hpp"
+
 #include <algorithm>
 
 namespace posthorn {
@@ -13,7 +15,8 @@ jwks_cache::jwks_cache(key_set configured, std::chrono::milliseconds refresh_int
 
 void jwks_cache::on_fetched(result<key_set> fetched, time_point now) {
   tried_at_ = now;
-  retry_delay_ = outage_ ? std::min({retry_delay_ * 2, retry_delay_max, refresh_interval_}) : fetch_gap_min;
+  retry_delay_ =
+      outage_ ? backoff_delay(retry_delay_, 1, std::min(retry_delay_max, refresh_interval_)) : fetch_gap_min;
   if (!fetched) {
     outage_ = fetched.error().text;
     if (now - fetched_at_ >= key_age_max) keys_ = std::make_shared<const key_set>(configured_);

@@ -1,5 +1,6 @@
 #include "broker/durable/turn_runner.hpp"
 
+#include "base/backoff.hpp"
 #include "base/random.hpp"
 #include "base/readable_text.hpp"
 #include "base/result.hpp"
@@ -337,7 +338,7 @@ void turn_runner::wait_after_failure(std::int64_t now, std::uint32_t attempts) {
 
 std::chrono::milliseconds turn_runner::pause_after(std::uint32_t failures,
                                                    std::chrono::milliseconds most) const {
-  return std::min(most, pause_.minimum * (std::int64_t{1} << std::min(failures, 20U)));
+  return backoff_delay(pause_.minimum, std::min(failures, 20U), most);
 }
 
 void turn_runner::reply_to_dead(const dead_letter& dead, effects& fx, outgoing& to, std::int64_t now) {

@@ -1,6 +1,7 @@
 #include "broker/kafka/partition_feeds.hpp"
 
 #include "actors/supervisor.hpp"
+#include "base/backoff.hpp"
 #include "broker/actor_registry.hpp"
 #include "broker/durable/internal_actors.hpp"
 #include "broker/queues/target_capacity.hpp"
@@ -131,7 +132,7 @@ std::int64_t partition_feeds::forward(const std::string& key, feed& one, outgoin
     of_.report(key, {});
   }
   if (!stopped) return position;
-  one.pause = std::clamp(one.pause * 2, feed_pause_min, feed_pause_max);
+  one.pause = next_backoff(one.pause, feed_pause_min, feed_pause_max);
   one.next_try = of_.node.now() + one.pause;
   // A program adds its kinds a moment after the start, which is no problem yet.
   if (!stopped->reason.empty() && one.pause == feed_pause_max)

@@ -1,5 +1,6 @@
 #include "broker/otlp/span_exporter.hpp"
 
+#include "base/backoff.hpp"
 #include "base/exception_text.hpp"
 #include "base/random.hpp"
 #include "broker/metrics_text.hpp"
@@ -109,7 +110,7 @@ std::vector<otlp_span> span_exporter::next_batch() {
 
 void span_exporter::deliver(const std::vector<otlp_span>& batch) {
   auto pause = rules_.pause_first;
-  for (unsigned attempts = 1;; ++attempts, pause = std::min(pause * 2, rules_.pause_max)) {
+  for (unsigned attempts = 1;; ++attempts, pause = backoff_delay(pause, 1, rules_.pause_max)) {
     const bool is_flush = is_stopping();
     const auto outcome = attempt(batch);
     count(outcome, batch.size());

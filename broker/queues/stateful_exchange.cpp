@@ -1,6 +1,7 @@
 #include "broker/queues/stateful_exchange.hpp"
 
 #include "actors/supervisor.hpp"
+#include "base/backoff.hpp"
 #include "base/fault_injection.hpp"
 #include "broker/actor_registry.hpp"
 #include "broker/port_factory.hpp"
@@ -461,7 +462,7 @@ private:
       entry = first ? std::next(entry) : blockers_.erase(entry);
     }
     const bool flows = waiting_.count() < count_before || budget.is_spent();
-    retry_delay_ = flows ? 1 : std::min(2 * retry_delay_, blocked_retry_delay_max);
+    retry_delay_ = flows ? 1 : next_backoff(retry_delay_, 1, blocked_retry_delay_max);
     retry_at_ = now + retry_delay_;
   }
 

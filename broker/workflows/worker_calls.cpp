@@ -1,5 +1,6 @@
 #include "broker/workflows/worker_calls.hpp"
 
+#include "base/backoff.hpp"
 #include "base/readable_text.hpp"
 #include "broker/durable/activity_calls.hpp"
 #include "broker/durable/json_bodies.hpp"
@@ -169,8 +170,7 @@ private:
   void retry(const std::string& why) {
     note_failure(why);
     if (call_.attempts >= policy_.retries_max) return give_up(why);
-    const auto delay =
-        std::min(policy_.delay_max, policy_.first_delay * (std::int64_t{1} << std::min(call_.attempts, 20U)));
+    const auto delay = backoff_delay(policy_.first_delay, std::min(call_.attempts, 20U), policy_.delay_max);
     ++call_.attempts;
     call_.waits_for_retry = true;
     turn_.remind_step(key_, delay, correlation());

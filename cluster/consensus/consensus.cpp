@@ -1,5 +1,6 @@
 #include "cluster/consensus/consensus.hpp"
 
+#include "base/backoff.hpp"
 #include "base/random.hpp"
 
 #include <algorithm>
@@ -59,7 +60,7 @@ void consensus::wait_at_least(time least) {
 
 // Elections that fail get more and more time, since slow disks may be the reason.
 consensus::time consensus::election_pause() const noexcept {
-  return settings_.heartbeat * (1 << std::min(election_count_, 5U));
+  return backoff_delay(settings_.heartbeat, election_count_, 32 * settings_.heartbeat);
 }
 
 void consensus::stand_soon(store_id lost) {

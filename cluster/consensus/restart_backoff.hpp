@@ -4,7 +4,8 @@
 // Threads   a plain value.
 #pragma once
 
-#include <algorithm>
+#include "base/backoff.hpp"
+
 #include <chrono>
 
 namespace posthorn::cluster {
@@ -16,7 +17,7 @@ public:
   // Returns 0 for a first failure. The pause doubles with each failure that comes within a second of the
   // restart.
   [[nodiscard]] time on_failure(time now) noexcept {
-    pause_ = now >= healthy_at_ ? time{0} : std::clamp(2 * pause_, pause_min, pause_max);
+    pause_ = now >= healthy_at_ ? time{0} : next_backoff(pause_, pause_min, pause_max);
     healthy_at_ = now + pause_ + healthy_time;
     return pause_;
   }

@@ -4,6 +4,7 @@
 #include "cluster/discovery/json_field.hpp"
 #include "cluster/links/address.hpp"
 #include "net/http_client.hpp"
+#include "net/tls_client.hpp"
 
 #include <boost/asio/ssl/context.hpp>
 
@@ -20,27 +21,14 @@ result<asio::ssl::context> tls_context_with(const discovery_settings& files) {
   if (files.certificate.empty() != files.key.empty())
     return refused(
         "--cluster-discovery-certificate and --cluster-discovery-key must be used together: set both");
-  asio::ssl::context made{asio::ssl::context::tls_client};
-  auto* const raw = made.native_handle();
+  auto loaded = net::load_tls_client({.ca = files.ca, .certificate = files.certificate, .key = files.key});
+  if (loaded) return asio::ssl::context{loaded->release()};
   const auto unusable = [](const std::filesystem::path& file, const std::string& wanted) {
-    ERR_clear_error();
     return refused("cannot read " + wanted + " in PEM from " + file.string());
   };
-  SSL_CTX_set_min_proto_version(raw, TLS1_2_VERSION);
-  SSL_CTX_set_options(raw, SSL_OP_NO_RENEGOTIATION);
-  if (files.ca.empty()) {
-    SSL_CTX_set_default_verify_paths(raw);
-  } else if (SSL_CTX_load_verify_locations(raw, files.ca.c_str(), nullptr) != 1) {
-    return unusable(files.ca, "a CA certificate");
-  }
-  X509_VERIFY_PARAM_set_flags(SSL_CTX_get0_param(raw), X509_V_FLAG_PARTIAL_CHAIN);
-  if (files.certificate.empty()) return made;
-  SSL_CTX_set_default_passwd_cb(raw, [](char*, int, int, void*) { return 0; });
-  if (SSL_CTX_use_certificate_chain_file(raw, files.certificate.c_str()) != 1)
-    return unusable(files.certificate, "a certificate");
-  if (SSL_CTX_use_PrivateKey_file(raw, files.key.c_str(), SSL_FILETYPE_PEM) != 1)
-    return unusable(files.key, "the certificate's key, without a passphrase,");
-  return made;
+  if (loaded.error().file == net::tls_file::ca) return unusable(files.ca, "a CA certificate");
+  if (loaded.error().file == net::tls_file::certificate) return unusable(files.certificate, "a certificate");
+  return unusable(files.key, "the certificate's key, without a passphrase,");
 }
 
 net::http_request http_request_for(const web_address& server, const web_request& request) {

@@ -1,5 +1,7 @@
 #include "cluster/groups/replica_repair.hpp"
 
+#include "base/backoff.hpp"
+
 #include <algorithm>
 #include <string>
 #include <utility>
@@ -9,8 +11,8 @@ namespace {
 
 // A leader checks its replica again after this time if another one is still damaged.
 constexpr std::chrono::seconds help_interval{5};
-// The pause between two refills doubles from a second up to this exponent, in case refilling does not help.
-constexpr unsigned refill_doublings_max = 16;
+// The pause between two refills doubles from a second up to this limit, in case refilling does not help.
+constexpr std::chrono::seconds refill_pause_max{65'536};
 
 std::string check_in_words(const replica_check& check) {
   return std::to_string(check.messages) + " messages and the checksum " + std::to_string(check.hash);
@@ -43,7 +45,7 @@ bool replica_repair::on_check(store_id from, const replica_check& check, const r
   if (nodes.is_damaged(nodes.self(), group_)) {
     if (from != leader || nodes.is_damaged(from, group_) || nodes.awake_time() < refill_at_) return false;
     refill_at_ =
-        nodes.awake_time() + std::chrono::seconds{1 << std::min(refill_count_++, refill_doublings_max)};
+        nodes.awake_time() + backoff_delay(std::chrono::seconds{1}, refill_count_++, refill_pause_max);
     own_ = {};
     return true;
   }

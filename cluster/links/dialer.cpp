@@ -1,5 +1,6 @@
 #include "cluster/links/dialer.hpp"
 
+#include "base/backoff.hpp"
 #include "base/readable_text.hpp"
 
 #include <algorithm>
@@ -113,7 +114,7 @@ void dialer::on_outcome(const target_ptr& at, std::size_t lane_index, const resu
   tried.is_under_way = false;
   const auto now = time_since_boot();
   if (!outcome || told_.lacks_connection(*outcome, lane_index)) {
-    tried.pause = std::clamp(tried.pause * 2, dial_pause_min, dial_pause_max);
+    tried.pause = next_backoff(tried.pause, dial_pause_min, dial_pause_max);
     tried.not_before = now + tried.pause;
   }
   if (tried.not_before > now) loop_.after(tried.not_before - now, [this] { look_soon(); });

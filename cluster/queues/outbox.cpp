@@ -1,6 +1,7 @@
 #include "cluster/queues/outbox.hpp"
 
 #include "access/group_record.hpp"
+#include "base/backoff.hpp"
 #include "base/fault_injection.hpp"
 #include "broker/access_registry.hpp"
 #include "broker/actor_registry.hpp"
@@ -281,7 +282,7 @@ private:
     is_resting_ = true;
     letters_max_ = 1;
     self_->delayed_send(self_, rest_, tick{rest_tick});
-    rest_ = std::min(rest_max, rest_ * 2);
+    rest_ = next_backoff(rest_, rest_min, rest_max);
   }
 
   [[nodiscard]] bool is_waiting_pointless() const {

@@ -1,9 +1,9 @@
 #include "gateway/links/link_socket.hpp"
 
 #include "base/readable_text.hpp"
+#include "net/tls_client.hpp"
 
 #include <sys/socket.h>
-#include <boost/asio/connect.hpp>
 #include <boost/asio/write.hpp>
 
 #include <filesystem>
@@ -40,18 +40,13 @@ link_socket::completion link_socket::then(const char* what, std::function<void(s
 void link_socket::connect() {
   const auto& uri = client_->uri();
   if (uri.is_tls) prepare_tls();
-  const auto found = std::make_shared<tcp::resolver::results_type>();
-  auto on_found = then("cannot resolve its name", [this, found](std::size_t) {
-    boost::asio::async_connect(socket_, *found,
-                               [done = then("cannot connect", [this](std::size_t) { on_connected(); })](
-                                   const error_code& failed, const tcp::endpoint&) { done(failed, 0); });
+  connector_.emplace(io_, uri.host, std::to_string(uri.port), [this](net::connector::outcome connected) {
+    if (connected) socket_ = std::move(*connected);
+    const auto failure = connected.error();
+    const auto done = then(failure.is_lookup ? "cannot resolve its name" : "cannot connect",
+                           [this](std::size_t) { on_connected(); });
+    done(failure.code, 0);
   });
-  resolver_.async_resolve(
-      uri.host, std::to_string(uri.port), tcp::resolver::numeric_service,
-      [found, done = std::move(on_found)](const error_code& failed, tcp::resolver::results_type results) {
-        *found = std::move(results);
-        done(failed, 0);
-      });
 }
 
 void link_socket::connect_in_process(const std::function<void(int)>& serve) {
@@ -66,35 +61,35 @@ void link_socket::connect_in_process(const std::function<void(int)>& serve) {
 // The files are read for each connection, so renewed certificates need no restart.
 void link_socket::prepare_tls() {
   const auto& uri = client_->uri();
-  ssl::context context{ssl::context::tls_client};
-  auto* const native = context.native_handle();
-  SSL_CTX_set_min_proto_version(native, TLS1_2_VERSION);
-  SSL_CTX_set_verify(native, uri.verifies_peer ? SSL_VERIFY_PEER : SSL_VERIFY_NONE, nullptr);
-  // Without this, OpenSSL would ask for a passphrase on the terminal.
-  SSL_CTX_set_default_passwd_cb(native, [](char*, int, int, void*) { return -1; });
-  const auto load = [&](const char* option, const std::string& file, int (*read)(SSL_CTX*, const char*)) {
-    std::error_code ignored;
-    if (!file.empty() &&
-        (!std::filesystem::is_regular_file(file, ignored) || read(native, file.c_str()) != 1))
-      client_->fail(std::string{"cannot use "} + option + ' ' + in_quotes(file) +
-                    ": it must be a PEM file without a passphrase that every node can read");
+  const auto& key_file = uri.key_file.empty() ? uri.certificate_file : uri.key_file;
+  // In the order of `net::tls_file`.
+  const std::array files{std::pair{"cacertfile", uri.ca_file}, std::pair{"certfile", uri.certificate_file},
+                         std::pair{"keyfile", key_file}};
+  const auto reject = [this](const auto& file) {
+    client_->fail(std::string{"cannot use "} + file.first + ' ' + in_quotes(file.second) +
+                  ": it must be a PEM file without a passphrase that every node can read");
   };
-  if (uri.verifies_peer && uri.ca_file.empty()) SSL_CTX_set_default_verify_paths(native);
-  load("cacertfile", uri.ca_file, SSL_CTX_load_verify_file);
-  load("certfile", uri.certificate_file, SSL_CTX_use_certificate_chain_file);
-  load("keyfile", uri.key_file.empty() ? uri.certificate_file : uri.key_file,
-       [](SSL_CTX* to, const char* file) { return SSL_CTX_use_PrivateKey_file(to, file, SSL_FILETYPE_PEM); });
+  // Reading a pipe would block all links.
+  for (const auto& file : files) {
+    std::error_code ignored;
+    if (!file.second.empty() && !std::filesystem::is_regular_file(file.second, ignored)) reject(file);
+  }
+  auto loaded = net::load_tls_client({.ca = uri.ca_file,
+                                      .certificate = uri.certificate_file,
+                                      .key = uri.certificate_file.empty() ? "" : key_file,
+                                      .verifies_peer = uri.verifies_peer,
+                                      .needs_root_ca = true,
+                                      .allows_renegotiation = true});
+  if (!loaded) return reject(files.at(static_cast<std::size_t>(loaded.error().file)));
+  ssl::context context{loaded->release()};
 
   // The session keeps OpenSSL's context alive.
   auto* const session = tls_.emplace(socket_, context).native_handle();
   const auto& name = uri.server_name.empty() ? uri.host : uri.server_name;
-  if (X509_VERIFY_PARAM_set1_ip_asc(SSL_get0_param(session), name.c_str()) == 1) return;
-  if (SSL_set1_host(session, name.c_str()) != 1 || SSL_set_tlsext_host_name(session, name.c_str()) != 1)
-    client_->fail("TLS cannot use the host name " + in_quotes(name));
+  if (!net::expect_tls_host(session, name)) client_->fail("TLS cannot use the host name " + in_quotes(name));
 }
 
 void link_socket::on_connected() {
-  socket_.set_option(tcp::no_delay{true});
   is_connected_ = !tls_;
   if (!tls_) return;
   tls_->async_handshake(ssl::stream_base::client,
@@ -176,7 +171,7 @@ void link_socket::close() {
 
 void link_socket::shut() {
   is_connected_ = false;
-  resolver_.cancel();
+  connector_.reset();
   close_timer_.cancel();
   error_code ignored;
   socket_.close(ignored);

@@ -5,6 +5,7 @@
 #pragma once
 
 #include "gateway/links/link_end.hpp"
+#include "net/connector.hpp"
 
 #include <boost/asio/io_context.hpp>
 #include <boost/asio/ip/tcp.hpp>
@@ -18,7 +19,7 @@ public:
   // Runs the work of an event, and catches its exceptions.
   using event_runner = std::function<void(const std::function<void()>&)>;
   link_socket(boost::asio::io_context& io, std::unique_ptr<link_end> speaks, event_runner run)
-      : client_{std::move(speaks)}, run_{std::move(run)}, resolver_{io}, socket_{io}, close_timer_{io} {}
+      : client_{std::move(speaks)}, run_{std::move(run)}, io_{io}, socket_{io}, close_timer_{io} {}
 
   [[nodiscard]] link_end& client() noexcept { return *client_; }
 
@@ -46,7 +47,8 @@ private:
 
   const std::unique_ptr<link_end> client_;
   event_runner run_;  // Null after `close`.
-  boost::asio::ip::tcp::resolver resolver_;
+  boost::asio::io_context& io_;
+  std::optional<net::connector> connector_;
   boost::asio::ip::tcp::socket socket_;
   std::optional<boost::asio::ssl::stream<boost::asio::ip::tcp::socket&>> tls_;
   boost::asio::steady_timer close_timer_;

@@ -1,3 +1,4 @@
+#include "base/backoff.hpp"
 #include "gateway/links/position_client.hpp"
 #include "gateway/links/transfer.hpp"
 
@@ -92,7 +93,7 @@ private:
     counts_.pending -= accepted;
     counts_.forwarded += accepted;
     window_ = accepted == sent_count_ ? std::min(8 * window_, parcel_count_max) : accepted + 1;
-    retry_delay_ = accepted != 0 ? 0 : std::clamp(2 * retry_delay_, delay_min, delay_max);
+    retry_delay_ = accepted != 0 ? 0 : next_backoff(retry_delay_, delay_min, delay_max);
     retry_at_ = now + retry_delay_;
     sent_count_ = 0;
   }

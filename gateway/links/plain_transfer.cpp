@@ -1,3 +1,4 @@
+#include "base/backoff.hpp"
 #include "gateway/links/transfer.hpp"
 
 #include <algorithm>
@@ -99,7 +100,7 @@ private:
     // This node of the destination may be cut off from the others.
     if (has_other_uris_ && now - rejected_since_ > rejection_time_max)
       destination_.fail("it has rejected all messages for 30 s");
-    retry_delay_ = std::clamp(2 * retry_delay_, delay_min, delay_max);
+    retry_delay_ = next_backoff(retry_delay_, delay_min, delay_max);
     retry_at_ = now + retry_delay_;
     has_rejected_ = false;
     next_ = 0;

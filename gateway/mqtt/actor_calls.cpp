@@ -1,5 +1,6 @@
 #include "gateway/mqtt/actor_calls.hpp"
 
+#include "base/backoff.hpp"
 #include "broker/actor_registry.hpp"
 #include "broker/durable/internal_actors.hpp"
 #include "gateway/core/requester.hpp"
@@ -76,7 +77,7 @@ void actor_calls::on_settled(const settled& message) {
         one.retry_delay = std::max(one.retry_delay, std::chrono::milliseconds{peer_wait_max}.count());
       // With many open calls, a late response is more likely than a lost one.
       one.retry_at = hub_.node.now() + one.retry_delay + std::ssize(calls_);
-      one.retry_delay = std::min(2 * one.retry_delay, retry_delay_max);
+      one.retry_delay = backoff_delay(one.retry_delay, 1, retry_delay_max);
     }
   }
 }

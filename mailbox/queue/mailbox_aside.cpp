@@ -1,5 +1,6 @@
 // The part of a mailbox for messages that stand aside, neither ready nor held. They came back and wait for their time [amqp
 // 67], or are dead letters that no queue takes yet [amqp 64].
+#include "base/backoff.hpp"
 #include "base/random.hpp"
 #include "mailbox/queue/mailbox.hpp"
 
@@ -16,9 +17,7 @@ std::chrono::milliseconds retry_delay(const mailbox_rules& rules, int failures) 
   const auto most = rules.retry_max.value_or(rules.retry_min);
   const auto limit = most.count() != 0 ? most : rules.retry_min;
   if (!rules.retry_doubles) return std::min(rules.retry_min * std::max(1, failures), limit);
-  auto delay = rules.retry_min;
-  for (int n = 1; n < failures && delay < limit; ++n) delay *= 2;
-  return std::min(delay, limit);
+  return backoff_delay(rules.retry_min, static_cast<std::uint32_t>(std::max(1, failures) - 1), limit);
 }
 
 // The same message waits as long each time that all is repeated.

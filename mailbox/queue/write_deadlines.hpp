@@ -4,6 +4,7 @@
 // Threads   a plain value.
 #pragma once
 
+#include "base/backoff.hpp"
 #include "base/ring.hpp"
 #include "mailbox/message/ids.hpp"
 
@@ -33,7 +34,7 @@ public:
     const auto due = open_.empty() ? 0 : open_.front().due;
     if (due > now) return due;
     if (due != 0) {
-      pause_ = std::clamp(2 * pause_, pause_min, pause_max);
+      pause_ = next_backoff(pause_, pause_min, pause_max);
       paused_until_ = now + pause_;
     }
     clear();
