@@ -15,12 +15,17 @@
 #include <algorithm>
 #include <array>
 #include <optional>
+#include <stdexcept>
 
 namespace posthorn::net {
 
 namespace {
 
 constexpr std::chrono::milliseconds cancel_check_interval{50};
+constexpr std::uint32_t response_header_size_max = 256U << 10U;
+
+// The final response follows an interim one (RFC 9110, 15.2). After 101, the server no longer speaks HTTP.
+bool is_interim_status(unsigned status) { return status / 100 == 1 && status != 101; }
 
 std::string serialized(const http_request& request) {
   auto out = request.preface + request.method + ' ' + request.target + " HTTP/1.1\r\n";
@@ -156,26 +161,36 @@ http_result<http_response> http_client::send(const http_request& request) {
   // A server that does not want the whole request may have said why, so the response is read after a failed write, too.
   const auto written = connection_->write(serialized(request));
   if (!written && written.error().what == cause::deadline) return written.error();
-  beast_http::response_parser<beast_http::string_body> parser;
-  parser.body_limit(request.response_size_max);
+  std::optional<beast_http::response_parser<beast_http::string_body>> parser;
+  const auto begin_response = [&] {
+    parser.emplace().body_limit(request.response_size_max);
+    parser->header_limit(response_header_size_max);
+  };
+  begin_response();
   std::string unparsed;
   std::size_t size = 0;
-  while (!parser.is_done() && !(request.is_enough && request.is_enough(parser.get().body()))) {
+  while (!parser->is_done() && !(request.is_enough && request.is_enough(parser->get().body()))) {
     const auto more = connection_->read(request.allows_truncated_tls);
     if (!more) return more.error();
-    if (more->empty() && !parser.got_some())
+    if (more->empty() && !parser->got_some())
       return http_failure{cause::closed, beast_http::error::end_of_stream};
     boost::system::error_code fault;
-    if (more->empty()) parser.put_eof(fault);
+    if (more->empty()) parser->put_eof(fault);
     unparsed += *more;
-    while (!fault && !unparsed.empty() && !parser.is_done())
-      unparsed.erase(0, parser.put(boost::asio::const_buffer{unparsed.data(), unparsed.size()}, fault));
+    while (!fault && !unparsed.empty() && !parser->is_done()) {
+      try {
+        unparsed.erase(0, parser->put(boost::asio::const_buffer{unparsed.data(), unparsed.size()}, fault));
+      } catch (const std::length_error&) {
+        fault = beast_http::error::header_limit;  // Beast cannot store a field of 64 KiB.
+      }
+      if (!fault && parser->is_done() && is_interim_status(parser->get().result_int())) begin_response();
+    }
     size += more->size();
     if (size > request.response_size_max || fault == beast_http::error::body_limit)
       return http_failure{cause::too_large, beast_http::error::body_limit};
     if (fault && fault != beast_http::error::need_more) return http_failure{cause::malformed, fault};
   }
-  return response_from(parser.get());
+  return response_from(parser->get());
 }
 
 std::shared_ptr<boost::asio::ssl::context> https_context(const std::string& ca_file) {

@@ -84,7 +84,7 @@ public:
   // The server's certificate is verified, and has to name `host`. The context must outlive the client.
   [[nodiscard]] http_result<void> start_tls(boost::asio::ssl::context& context, const std::string& host);
 
-  // A response with any status is a success.
+  // A response with any status is a success. Interim responses are skipped, but count towards the size limit.
   [[nodiscard]] http_result<http_response> send(const http_request& request);
 
 private:

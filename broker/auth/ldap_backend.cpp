@@ -8,6 +8,8 @@
 #include <algorithm>
 #include <cerrno>
 #include <csignal>
+#include <list>
+#include <set>
 #include <system_error>
 
 namespace posthorn {
@@ -119,34 +121,58 @@ private:
     return std::nullopt;
   }
 
-  // Serves the client addresses round-robin. Returns nullopt when the back end stops.
-  std::optional<login_task> next_task() {
-    std::unique_lock lock{mutex_};
-    has_work_.wait(lock, [this] { return is_stopping_ || !waiting_.empty(); });
-    if (is_stopping_) return std::nullopt;
+  // Serves the client addresses round-robin. One user gets at most half of the threads, because its binds may
+  // be slow. The caller holds the lock.
+  std::optional<login_task> take_task() {
+    const auto may_run = [this](const login_task& job) {
+      return running_.count(job.name) < std::max<std::size_t>(1, settings_.threads / 2);
+    };
     auto line = waiting_.upper_bound(served_last_);
-    if (line == waiting_.end()) line = waiting_.begin();
-    served_last_ = line->first;
-    std::optional<login_task> job{std::move(line->second.front())};
-    line->second.pop_front();
-    if (line->second.empty()) waiting_.erase(line);
-    --waiting_count_;
-    return job;
+    for (std::size_t left = waiting_.size(); left > 0; --left, ++line) {
+      if (line == waiting_.end()) line = waiting_.begin();
+      auto& jobs = line->second;
+      const auto found = std::find_if(jobs.begin(), jobs.end(), may_run);
+      if (found == jobs.end()) continue;
+      served_last_ = line->first;
+      std::optional<login_task> job{std::move(*found)};
+      jobs.erase(found);
+      if (jobs.empty()) waiting_.erase(line);
+      --waiting_count_;
+      running_.insert(job->name);
+      return job;
+    }
+    return std::nullopt;
+  }
+
+  // Returns nullopt when the back end stops.
+  std::optional<login_task> next_task() {
+    for (std::unique_lock lock{mutex_}; !is_stopping_; has_work_.wait(lock)) {
+      if (auto job = take_task()) return job;
+    }
+    return std::nullopt;
   }
 
   void work() {
-    while (const auto job = next_task()) job->reply(result_of(*job));
+    while (const auto job = next_task()) {
+      job->reply(result_of(*job));
+      const std::lock_guard lock{mutex_};
+      running_.erase(running_.find(job->name));
+    }
   }
 
   auth_result result_of(const login_task& job) {
     if (auto known = known_result(job)) return std::move(*known);
+    std::string last_failure = "no server has responded";
     for (auto& server : servers_) {
       if (!is_usable(server)) continue;
       // The next back end of the chain needs its turn before the client gives up.
       if (steady::now() - job.since > settings_.timeout * 5 / 4)
         return unavailable("the login has waited longer than auth.ldap.timeout");
-      const auto who = with_connection<identity_ptr>(server, [this, &job](ldap_connection& opened) {
-        return ldap_log_in(opened, settings_, job.name, job.password);
+      bool affects_all_users = true;
+      const auto who = with_connection<identity_ptr>(server, [&](ldap_connection& opened) {
+        auto out = ldap_log_in(opened, settings_, job.name, job.password);
+        affects_all_users = !out && is_service_account_failure(out.error());
+        return out;
       });
       if (who) {
         const std::lock_guard lock{mutex_};
@@ -156,15 +182,19 @@ private:
       const auto failure = who.error();
       if (failure.code == errc::refused) return {auth_verdict::refused, {}, failure.text};
       if (failure.code != errc::unreachable) return unavailable(failure.text);
-      set_health(server, failure.text, {});
+      last_failure = server.address.url + ": " + failure.text;
+      if (affects_all_users)
+        set_health(server, failure.text, {});
+      else
+        request_probe(server);
     }
-    return unavailable(outage().value_or("no server has responded"));
+    return unavailable(outage().value_or(last_failure));
   }
 
   template <class Value, class Use>
   result<Value> with_connection(const server_health& server, Use use) {
     const auto until = steady::now() + settings_.timeout;
-    auto opened = ldap_connection::open(settings_, server.address, watchdog_, until);
+    auto opened = ldap_connection::open(settings_, server.address, watchdog_, until, &tls_);
     auto out = opened ? use(*opened) : result<Value>{opened.error()};
     if (out || out.error().code != errc::unreachable || steady::now() < until) return out;
     return error{errc::unreachable, "no response within auth.ldap.timeout (" + out.error().text + ')'};
@@ -186,6 +216,12 @@ private:
       log_(log_severity::info, subject + " is available again");
     else
       log_(log_severity::warning, subject + " is unavailable: " + failure);
+  }
+
+  // A bind or search may fail for one user alone, so a probe decides whether the server is down.
+  void request_probe(server_health& server) {
+    const std::lock_guard lock{mutex_};
+    if (server.failure.empty()) server.probe_at = steady::now();
   }
 
   void probe(server_health& server) {
@@ -213,14 +249,16 @@ private:
   const ldap_settings settings_;
   const auth_log log_;
   socket_watchdog watchdog_;
+  ldap_tls_cache tls_;
   std::vector<std::thread> threads_;
 
   mutable std::mutex mutex_;  // guards what follows
   std::condition_variable has_work_, stopped_;
   std::vector<server_health> servers_;
   identity_cache cache_;
-  std::map<std::string, std::deque<login_task>> waiting_;  // By client address. No queue is empty.
+  std::map<std::string, std::list<login_task>> waiting_;  // By client address. No queue is empty.
   std::size_t waiting_count_ = 0;
+  std::multiset<std::string> running_;  // the user name of each login in progress
   std::string served_last_;
   bool is_stopping_ = false;
 };

@@ -3,10 +3,14 @@
 #include <fcntl.h>
 #include <ldap.h>
 #include <openldap.h>
+#include <sys/stat.h>
 #include <unistd.h>
 
 #include <array>
 #include <cstdlib>
+
+// Releases the reference that LDAP_OPT_X_TLS_CTX returns. libldap exports it, but installs no header for it.
+extern "C" void ldap_pvt_tls_ctx_free(void* context);
 
 namespace posthorn {
 namespace {
@@ -67,23 +71,17 @@ bool set_ldap_protocol(LDAP* handle) {
          ber_sockbuf_ctrl(buffer, LBER_SB_OPT_SET_MAX_INCOMING, &response_size_max) == 1;
 }
 
-// The connection gets its own context, so ldap.conf and LDAPTLS_REQCERT cannot weaken it.
-bool load_ldap_tls(LDAP* handle, const ldap_settings& given) {
-  static std::mutex loading;  // libldap initializes its TLS library without a lock.
-  const std::lock_guard lock{loading};
-  return set_ldap_number(handle, LDAP_OPT_X_TLS_REQUIRE_CERT, LDAP_OPT_X_TLS_HARD) &&
-         set_ldap_number(handle, LDAP_OPT_X_TLS_REQUIRE_SAN, LDAP_OPT_X_TLS_TRY) &&
-         set_ldap_number(handle, LDAP_OPT_X_TLS_PROTOCOL_MIN, LDAP_OPT_X_TLS_PROTOCOL_TLS1_2) &&
-         set_ldap_string(handle, LDAP_OPT_X_TLS_CACERTFILE,
-                         given.ca_file.empty() ? system_ca_bundle() : given.ca_file) &&
-         set_ldap_string(handle, LDAP_OPT_X_TLS_CERTFILE, given.certificate) &&
-         set_ldap_string(handle, LDAP_OPT_X_TLS_KEYFILE, given.key) &&
-         set_ldap_number(handle, LDAP_OPT_X_TLS_NEWCTX, 0);
+// The result changes when the file is written or replaced.
+std::string pem_file_version(const std::string& path) {
+  struct stat file {};
+  if (::stat(path.c_str(), &file) != 0) return ";";
+  return std::to_string(file.st_ino) + ' ' + std::to_string(file.st_size) + ' ' +
+         std::to_string(file.st_ctim.tv_sec) + ' ' + std::to_string(file.st_ctim.tv_nsec) + ';';
 }
 
 result<void> start_ldap_tls(LDAP* handle, const ldap_settings& given, const ldap_server& server,
-                            socket_watchdog::deadline until) {
-  if (!load_ldap_tls(handle, given))
+                            socket_watchdog::deadline until, ldap_tls_cache& tls) {
+  if (!tls.apply(handle, given))
     return error{errc::unreachable, "cannot load the PEM files in auth.ldap.ca_file, certificate and key"};
   const int code = server.is_ldaps ? ldap_install_tls(handle) : ldap_start_tls_s(handle, nullptr, nullptr);
   if (code == LDAP_SUCCESS) return check_ldap_tls_version(handle);
@@ -97,12 +95,38 @@ result<void> start_ldap_tls(LDAP* handle, const ldap_settings& given, const ldap
 
 }  // namespace
 
+// libldap's global context is not used, so ldap.conf and LDAPTLS_REQCERT cannot weaken the checks.
+bool ldap_tls_cache::apply(::ldap* handle, const ldap_settings& given) {
+  const auto ca_file = given.ca_file.empty() ? system_ca_bundle() : given.ca_file;
+  auto versions =
+      pem_file_version(ca_file) + pem_file_version(given.certificate) + pem_file_version(given.key);
+  static std::mutex loading;  // It is static because libldap initializes its TLS library without a lock.
+  const std::lock_guard lock{loading};
+  if (!set_ldap_number(handle, LDAP_OPT_X_TLS_REQUIRE_CERT, LDAP_OPT_X_TLS_HARD) ||
+      !set_ldap_number(handle, LDAP_OPT_X_TLS_REQUIRE_SAN, LDAP_OPT_X_TLS_TRY) ||
+      !set_ldap_number(handle, LDAP_OPT_X_TLS_PROTOCOL_MIN, LDAP_OPT_X_TLS_PROTOCOL_TLS1_2))
+    return false;
+  if (context_ && versions == file_versions_)
+    return ldap_set_option(handle, LDAP_OPT_X_TLS_CTX, context_.get()) == LDAP_OPT_SUCCESS;
+  void* loaded = nullptr;
+  if (!set_ldap_string(handle, LDAP_OPT_X_TLS_CACERTFILE, ca_file) ||
+      !set_ldap_string(handle, LDAP_OPT_X_TLS_CERTFILE, given.certificate) ||
+      !set_ldap_string(handle, LDAP_OPT_X_TLS_KEYFILE, given.key) ||
+      !set_ldap_number(handle, LDAP_OPT_X_TLS_NEWCTX, 0) ||
+      ldap_get_option(handle, LDAP_OPT_X_TLS_CTX, &loaded) != LDAP_OPT_SUCCESS)
+    return false;
+  context_.reset(loaded, &ldap_pvt_tls_ctx_free);
+  file_versions_ = std::move(versions);
+  return true;
+}
+
 void ldap_connection::unbinder::operator()(::ldap* handle) const noexcept {
   ldap_unbind_ext(handle, nullptr, nullptr);
 }
 
 result<ldap_connection> ldap_connection::open(const ldap_settings& settings, const ldap_server& server,
-                                              socket_watchdog& watchdog, socket_watchdog::deadline until) {
+                                              socket_watchdog& watchdog, socket_watchdog::deadline until,
+                                              ldap_tls_cache* shared_tls) {
   initialize_libldap();
   auto connected = watchdog.connect(server.host, server.port, until);
   if (!connected) return connected.error();
@@ -119,7 +143,9 @@ result<ldap_connection> ldap_connection::open(const ldap_settings& settings, con
   out.handle_.reset(handle);
   if (!set_ldap_protocol(handle)) return error{errc::unreachable, "libldap has rejected an option"};
   if (server.is_ldaps || settings.starttls) {
-    if (const auto secured = start_ldap_tls(handle, settings, server, until); !secured)
+    ldap_tls_cache own_tls;
+    auto& tls = shared_tls != nullptr ? *shared_tls : own_tls;
+    if (const auto secured = start_ldap_tls(handle, settings, server, until, tls); !secured)
       return secured.error();
   }
   return {std::move(out)};

@@ -17,6 +17,18 @@ struct ldap;
 
 namespace posthorn {
 
+// The TLS context that connections with the same settings share, because parsing the system's CAs costs more
+// than a login. Any thread may use it.
+class ldap_tls_cache {
+public:
+  // Gives the context to the handle, and loads it first if a file has changed. Returns false if that fails.
+  [[nodiscard]] bool apply(::ldap* handle, const ldap_settings& given);
+
+private:
+  std::shared_ptr<void> context_;
+  std::string file_versions_;
+};
+
 class ldap_connection {
 public:
   static constexpr std::size_t entries_max = 1000;  // for one search
@@ -25,7 +37,8 @@ public:
   // Connects, and completes TLS if the settings ask for it.
   [[nodiscard]] static result<ldap_connection> open(const ldap_settings& settings, const ldap_server& server,
                                                     socket_watchdog& watchdog,
-                                                    socket_watchdog::deadline until);
+                                                    socket_watchdog::deadline until,
+                                                    ldap_tls_cache* shared_tls = nullptr);
 
   [[nodiscard]] result<void> bind(const std::string& name, std::string_view password);
 

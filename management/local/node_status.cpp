@@ -235,12 +235,12 @@ void node_status::check_in_chain(const std::string& user, const std::optional<st
   const auto on_result = [&node = running->context(), lines = refusal_lines_, user, address = from.address,
                           answer](const broker::login_result& told) {
     node.figures.http_logins.add(told.verdict == broker::login::accepted);
-    if (told.verdict == broker::login::refused || told.verdict == broker::login::loopback_only) {
+    if (told.verdict == broker::login::refused || told.verdict == broker::login::loopback_only)
       keep_refused_login(node, "HTTP", user, address);
-      if (!told.reason.empty() && lines->take(time_since_boot() / std::chrono::milliseconds{1}))
-        node.log(node_context::severity::warning,
-                 "HTTP login from " + address + " refused: " + one_line(told.reason));
-    }
+    if (told.verdict != broker::login::accepted && !told.reason.empty() &&
+        lines->take(time_since_boot() / std::chrono::milliseconds{1}))
+      node.log(node_context::severity::warning,
+               "HTTP login from " + address + " refused: " + one_line(told.reason));
     answer({to_http(told.verdict), told.external, told.is_provider_down});
   };
   std::optional<secret> given;

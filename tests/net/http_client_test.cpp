@@ -73,6 +73,20 @@ TEST_CASE("the HTTP client reads an endless response until it has enough", "[htt
   CHECK(response->body == "a\n");
 }
 
+TEST_CASE("the HTTP client skips interim responses, and accepts a large header", "[http_client]") {
+  for (const std::size_t size : {40'000U, 70'000U}) {
+    http_client client{1min};
+    const canned_server server{client,
+                               "HTTP/1.1 100 Continue\r\n\r\nHTTP/1.1 103 Early Hints\r\nLink: </a>\r\n\r\n"
+                               "HTTP/1.1 200 OK\r\nSet-Cookie: " +
+                                   std::string(size, 'c') + "\r\nContent-Length: 2\r\n\r\n{}"};
+    const auto response = client.send({.method = "GET", .target = "/"});
+    REQUIRE(response.has_value() == (size < 65'536));
+    if (response) CHECK(response->body == "{}");
+  }
+  CHECK(failure_for("HTTP/1.1 100 Continue\r\n\r\n") == cause::closed);
+}
+
 TEST_CASE("the HTTP client tells bad responses apart", "[http_client]") {
   CHECK(failure_for("") == cause::closed);
   CHECK(failure_for("AMQP 0-9-1\r\n\r\n") == cause::malformed);

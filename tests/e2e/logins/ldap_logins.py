@@ -1,12 +1,17 @@
 """Logins against a real slapd (docs/ldap.md)."""
 import base64
 import contextlib
+import ctypes
 import http.client
 import json
+import os
 import pathlib
 import re
+import select
 import socket
+import socketserver
 import subprocess
+import threading
 
 import protocol_logins
 from amqp_raw import closed
@@ -215,6 +220,60 @@ def test_a_silent_server_delays_neither_local_users_nor_the_stop(t):
             t.on_exit(each.close)
         require(opens(node, "guest", "guest"), "a local user is refused")
         equal(node.terminate(60)[0], 0)
+
+
+def holding_relay(t, server, user):
+    """Returns the URL of a relay to the server, and the connections on which it has swallowed a bind of this user."""
+    held = []
+
+    def relay(client, *_):
+        with contextlib.suppress(OSError), socket.create_connection(("127.0.0.1", int(server.url.rpartition(":")[2]))) as far:
+            while data := (source := select.select([client, far], [], [])[0][0]).recv(65536):
+                if source is client and user_dn(user).encode() in data:
+                    held.append(client)
+                else:
+                    (far if source is client else client).sendall(data)
+
+    listener = socketserver.ThreadingTCPServer(("127.0.0.1", free_port()), relay)
+    listener.daemon_threads = True
+    threading.Thread(target=listener.serve_forever, daemon=True).start()
+    t.on_exit(lambda: (listener.shutdown(), listener.server_close()))
+    return f"ldap://127.0.0.1:{listener.server_address[1]}", held
+
+
+def test_a_user_with_slow_binds_stops_no_other(t):
+    server = Slapd(t)
+    url, held = holding_relay(t, server, "viewer")
+    node = t.node(options=[*server.flags(), "--ldap-servers", url, "--ldap-threads", "2"])
+    slow = [send(node, "whoami", "viewer", PASSWORD) for _ in range(3)]
+    for _ in slow:
+        poll("a bind is held", lambda: held, 60)
+        equal(tags_of(node, "admin"), ["administrator"])
+        held.pop().shutdown(socket.SHUT_RDWR)
+    equal([each.getresponse().status for each in slow], [503] * 3)
+    require("is unavailable" not in node.log_tail(1000), "the server counted as down")
+
+
+def test_a_size_limit_is_logged_for_http(t):
+    server = Slapd(t, None, "sizelimit 1")
+    node = t.node(options=[*server.flags(), "--ldap-user-filter", "(|(uid={username})(uid=app))"])
+    equal(tags_of(node, "admin"), 503)
+    poll("the log has the reason", lambda: "Size limit exceeded" in node.log_tail(1000), 60)
+
+
+def test_the_ca_file_is_read_only_when_it_changes(t):
+    root, other = authority(t.directory), authority(t.directory, "other")
+    server, trusted = Slapd(t, root.issue("ldap")), pathlib.Path(t.directory, "trusted.pem")
+    trusted.write_bytes(pathlib.Path(root.certificate).read_bytes())
+    node = t.node(options=[*server.flags(), "--ldap-servers", server.tls_url, "--ldap-ca-file", str(trusted)])
+    equal(tags_of(node, "admin"), ["administrator"])
+    libc, in_open = ctypes.CDLL(None), 0x20
+    with os.fdopen(libc.inotify_init(), "rb") as events:
+        require(libc.inotify_add_watch(events.fileno(), bytes(trusted), in_open) >= 0, "cannot watch the file")
+        equal(tags_of(node, "viewer"), ["monitoring"])
+        require(not select.select([events], [], [], 0)[0], "the login has read the file again")
+    trusted.write_bytes(pathlib.Path(other.certificate).read_bytes())
+    equal(tags_of(node, "admin"), 503)
 
 
 def test_wrong_settings_are_explained(t):
