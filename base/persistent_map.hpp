@@ -78,6 +78,13 @@ public:
     if (root_) visit_all(*root_, visit);
   }
 
+  // Calls `visit(key, value)` for each entry that this map does not share with `other`: one of them has added,
+  // set, edited or erased it since they were copies. The cost depends on these changes, and not on the size.
+  template <class Visit>
+  void for_each_unshared(const persistent_map& other, Visit&& visit) const {
+    if (root_) visit_unshared(*root_, other.root_.get(), other, visit);
+  }
+
 private:
   static constexpr unsigned bits = 5;
   // The nodes beyond hold keys whose hashes are equal, one after the other.
@@ -170,6 +177,23 @@ private:
   static void visit_all(const node& n, Visit& visit) {
     for (const auto& l : n.leaves) visit(l->key, l->value);
     for (const auto& child : n.children) visit_all(*child, visit);
+  }
+
+  // `twin` is the node at the same position in `other`, or null.
+  template <class Visit>
+  static void visit_unshared(const node& n, const node* twin, const persistent_map& other, Visit& visit) {
+    if (&n == twin) return;
+    for (const auto& l : n.leaves) {
+      if (other.find(l->key) != &l->value) visit(l->key, l->value);
+    }
+    auto left = n.child_bits;
+    for (const auto& child : n.children) {
+      const auto bit = std::uint32_t{1} << std::countr_zero(left);
+      left &= ~bit;
+      const bool has_twin = twin != nullptr && (twin->child_bits & bit) != 0;
+      visit_unshared(*child, has_twin ? twin->children[index_of(twin->child_bits, bit)].get() : nullptr,
+                     other, visit);
+    }
   }
 
   node_ptr root_;

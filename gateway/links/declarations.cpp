@@ -1,5 +1,8 @@
 #include "gateway/links/declarations.hpp"
 
+#include <algorithm>
+#include <iterator>
+
 namespace posthorn::gateway {
 namespace {
 
@@ -102,11 +105,45 @@ void inspect_source(link_client& source, source_queue& queue, std::function<void
   source.request(control, find_queue_method(queue.name), remember_in(source, queue), std::move(if_missing));
 }
 
+binding_mirror::binding_counts binding_mirror::take_changes(const topology& local) {
+  binding_counts changes;
+  const auto count = [&](const std::string& key, field_table arguments, int change) {
+    if (const auto one = binding_to_propagate(spec_, peers_, key, std::move(arguments)))
+      changes[*one] += change;
+  };
+  const auto count_bindings = [&](const binding_set& these, const binding_set& except, int change) {
+    these.for_each_unshared(except, [&](const std::string&, const binding_ptr& binding) {
+      if (auto arguments = decode_arguments(binding->arguments))
+        count(binding->routing_key, std::move(*arguments), change);
+    });
+  };
+  const auto count_keys = [&](const auto& these, const auto& except, int change) {
+    std::vector<std::string> keys;
+    std::set_difference(these.begin(), these.end(), except.begin(), except.end(), std::back_inserter(keys));
+    for (const auto& key : keys) count(key, {}, change);
+  };
+
+  const auto* const exchange = local.find_exchange(spec_.local_name());
+  const auto before =
+      std::exchange(local_bindings_, exchange != nullptr ? exchange->bindings : binding_set{});
+  count_bindings(local_bindings_, before, 1);
+  count_bindings(before, local_bindings_, -1);
+
+  const auto change_count = local.live()->change_count();
+  if (std::exchange(live_change_count_, change_count) == change_count) return changes;
+  const auto keys_before = std::exchange(live_keys_, local.live()->binding_keys(spec_.local_name()));
+  std::sort(live_keys_.begin(), live_keys_.end());
+  count_keys(live_keys_, keys_before, 1);
+  count_keys(keys_before, live_keys_, -1);
+  return changes;
+}
+
 void binding_mirror::follow(const topology& local) {
   const auto known = std::exchange(version_, local.route_version());
   if (known == version_) return;
-  const auto before = std::exchange(bound_, bindings_to_propagate(spec_, peers_, local));
+  auto changes = take_changes(local);
   if (known == 0) {
+    bound_ = std::move(changes);
     // Bindings cannot be listed, and either exchange may have outdated ones. So both are replaced in turn, and at
     // any time one of them is complete.
     replace_exchange(" A", " B");
@@ -114,14 +151,18 @@ void binding_mirror::follow(const topology& local) {
   }
   const auto to = spec_.source_queue(peers_.source) + " A";
   const auto& from = spec_.route.source.exchange.value();
-  for (const auto& one : bound_) {
-    if (!before.contains(one))
+  upstream_bindings unused;
+  for (const auto& [one, change] : changes) {
+    const auto [entry, is_new] = bound_.try_emplace(one, 0);
+    entry->second += change;
+    if (is_new)
       source_.request(control, method::exchange_bind{0, to, from, one.first, false, table_bytes(one.second)});
+    if (entry->second == 0) unused.insert(one);
   }
-  for (const auto& one : before) {
-    if (!bound_.contains(one))
-      source_.request(control,
-                      method::exchange_unbind{0, to, from, one.first, false, table_bytes(one.second)});
+  // Unbinding comes last, so a message that matches an old and a new binding always has a route.
+  for (const auto& one : unused) {
+    bound_.erase(one);
+    source_.request(control, method::exchange_unbind{0, to, from, one.first, false, table_bytes(one.second)});
   }
 }
 
@@ -139,9 +180,9 @@ void binding_mirror::replace_exchange(const char* old_suffix, const char* new_su
                                 .internal = true,
                                 .arguments = encoded_arguments(arguments)});
   source_.request(control, method::queue_bind{0, queue, name, "", false, {}});
-  for (const auto& [key, encoded] : bound_)
-    source_.request(control, method::exchange_bind{0, name, spec_.route.source.exchange.value(), key, false,
-                                                   table_bytes(encoded)});
+  for (const auto& [one, count] : bound_)
+    source_.request(control, method::exchange_bind{0, name, spec_.route.source.exchange.value(), one.first,
+                                                   false, table_bytes(one.second)});
   source_.request(control, method::exchange_delete{0, queue + old_suffix});
 }
 

@@ -7,6 +7,8 @@
 #include "gateway/links/link_client.hpp"
 #include "gateway/links/link_headers.hpp"
 
+#include <map>
+
 namespace posthorn::gateway {
 
 // The source's queue, as it was at the last reply.
@@ -30,13 +32,21 @@ public:
   void follow(const topology& local);
 
 private:
+  // The number of local bindings and MQTT filters that need each upstream binding, or a change of that number.
+  using binding_counts = std::map<upstream_binding, std::int64_t>;
+
+  // Returns the changes since the previous call.
+  binding_counts take_changes(const topology& local);
   void replace_exchange(const char* old_suffix, const char* new_suffix);
 
   link_client& source_;
   const link_spec& spec_;
   const link_peers& peers_;
   std::uint64_t version_ = 0;
-  upstream_bindings bound_;
+  binding_set local_bindings_;
+  std::uint64_t live_change_count_ = 0;
+  std::vector<std::string> live_keys_;  // sorted
+  binding_counts bound_;
 };
 
 }  // namespace posthorn::gateway

@@ -147,29 +147,18 @@ std::string encoded_arguments(const field_table& table) {
   return out.substr(sizeof(std::uint32_t));
 }
 
-upstream_bindings bindings_to_propagate(const link_spec& spec, const link_peers& peers,
-                                        const topology& where) {
-  upstream_bindings out;
-  const auto add = [&](const std::string& key, field_table arguments) {
-    auto earlier = hops_in(arguments, bound_from);
-    const auto hops = hops_left(spec, peers, earlier);
-    if (hops == 0) return;
-    prepend_hop(arguments, bound_from,
-                {{"cluster-name", field_value::of_string(spec.cluster_name)},
-                 {"vhost", field_value::of_string(spec.vhost)},
-                 {"exchange", field_value::of_string(spec.vhost + ':' + spec.local_name() + " A")},
-                 {"hops", {'s', hops}}},
-                std::move(earlier));
-    out.emplace(key, encoded_arguments(arguments.sorted()));
-  };
-  const auto* const exchange = where.find_exchange(spec.local_name());
-  if (exchange == nullptr) return out;
-  exchange->bindings.for_each([&](const std::string&, const binding_ptr& binding) {
-    if (auto arguments = decode_arguments(binding->arguments))
-      add(binding->routing_key, std::move(*arguments));
-  });
-  for (const auto& key : where.live()->binding_keys(spec.local_name())) add(key, {});
-  return out;
+std::optional<upstream_binding> binding_to_propagate(const link_spec& spec, const link_peers& peers,
+                                                     const std::string& key, field_table arguments) {
+  auto earlier = hops_in(arguments, bound_from);
+  const auto hops = hops_left(spec, peers, earlier);
+  if (hops == 0) return std::nullopt;
+  prepend_hop(arguments, bound_from,
+              {{"cluster-name", field_value::of_string(spec.cluster_name)},
+               {"vhost", field_value::of_string(spec.vhost)},
+               {"exchange", field_value::of_string(spec.vhost + ':' + spec.local_name() + " A")},
+               {"hops", {'s', hops}}},
+              std::move(earlier));
+  return upstream_binding{key, encoded_arguments(arguments.sorted())};
 }
 
 }  // namespace posthorn::gateway

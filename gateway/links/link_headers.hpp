@@ -43,10 +43,13 @@ private:
 // Returns the table without its length, as methods and definitions have it.
 [[nodiscard]] std::string encoded_arguments(const field_table& table);
 
-// Routing keys with their encoded arguments.
-using upstream_bindings = std::set<std::pair<std::string, std::string>>;
-// Returns the bindings that a federated exchange needs at its upstream, also for MQTT subscribers.
-[[nodiscard]] upstream_bindings bindings_to_propagate(const link_spec& spec, const link_peers& peers,
-                                                      const topology& where);
+// A routing key with its encoded arguments.
+using upstream_binding = std::pair<std::string, std::string>;
+using upstream_bindings = std::set<upstream_binding>;
+// Returns the upstream's counterpart of a binding of a federated exchange, or nullopt if it has no hop left.
+[[nodiscard]] std::optional<upstream_binding> binding_to_propagate(const link_spec& spec,
+                                                                   const link_peers& peers,
+                                                                   const std::string& key,
+                                                                   field_table arguments);
 
 }  // namespace posthorn::gateway

@@ -38,7 +38,7 @@ private:
 
   struct vhost_links {
     vhost_entry_ptr entry{};
-    std::uint64_t topology_version = 0;  // 0 if the links are outdated
+    std::shared_ptr<const topology> followed{};  // the source of `links`; null if all are outdated
     std::map<std::uint64_t, link_spec> links{};
   };
 
@@ -98,18 +98,29 @@ private:
       for (const auto& entry : access->vhosts()) {
         if (entry->closing || !has_links(*entry)) continue;
         auto& one = vhosts_[entry->what.name] = std::move(known[entry->what.name]);
-        if (std::exchange(one.entry, entry) != entry || is_renamed) one.topology_version = 0;
+        if (std::exchange(one.entry, entry) != entry || is_renamed) one.followed = nullptr;
       }
     }
     for (auto& [name, one] : vhosts_) {
       const auto port = server_.node.find_vhost(name);
       const auto where = port ? port->snapshot() : nullptr;
-      if (!where || std::exchange(one.topology_version, where->version()) == where->version()) continue;
-      one.links.clear();
-      for (auto& spec :
-           wanted_links(*one.entry, *where, given_name_.empty() ? server_.default_cluster_name : given_name_))
-        one.links.emplace(spec.id, std::move(spec));
+      if (where && where != one.followed) follow_topology(one, where);
     }
+  }
+
+  void follow_topology(vhost_links& vhost, const std::shared_ptr<const topology>& where) const {
+    const auto& cluster = given_name_.empty() ? server_.default_cluster_name : given_name_;
+    const auto& entry = *vhost.entry;
+    const auto before = std::exchange(vhost.followed, nullptr);
+    if (before) {
+      for (const auto& spec : unshared_links(entry, *before, *where, cluster)) vhost.links.erase(spec.id);
+    } else {
+      vhost.links.clear();
+    }
+    for (auto& spec :
+         before ? unshared_links(entry, *where, *before, cluster) : wanted_links(entry, *where, cluster))
+      vhost.links.emplace(spec.id, std::move(spec));
+    vhost.followed = where;
   }
 
   [[nodiscard]] const link_spec* find_wanted(const link_spec& like) const {

@@ -42,29 +42,46 @@ void add_federation_links(const vhost_entry& vhost, policy_subject subject, cons
   }
 }
 
+void add_links_of(const vhost_entry& vhost, const exchange_state& state, std::vector<link_spec>& out) {
+  const auto& exchange = state.definition;
+  const auto arguments = decode_arguments(exchange.arguments);
+  if (arguments && !exchange.name.empty() && !exchange.internal && !state.topic)
+    add_federation_links(vhost, policy_subject::exchange, exchange.name, *arguments, out);
+}
+
+void add_links_of(const vhost_entry& vhost, const queue_ptr& queue, std::vector<link_spec>& out) {
+  const auto arguments = decode_arguments(queue->arguments);
+  if (!arguments || queue->of_actor || queue->owner) return;
+  if (const auto subject = policy_subject_of(*arguments); subject != policy_subject::stream)
+    add_federation_links(vhost, subject, queue->name, *arguments, out);
+}
+
+void identify_links(const vhost_entry& vhost, const std::string& cluster_name, std::vector<link_spec>& out) {
+  for (auto& spec : out) {
+    spec.vhost = vhost.what.name;
+    spec.cluster_name = cluster_name;
+    spec.id = link_id_of(vhost, spec);
+  }
+}
+
 }  // namespace
 
 std::vector<link_spec> wanted_links(const vhost_entry& vhost, const topology& where,
                                     const std::string& cluster_name) {
   std::vector<link_spec> out;
   for (auto& shovel : shovels_of(vhost)) out.push_back({.route = std::move(shovel)});
-  where.for_each_exchange([&](const exchange_state& state) {
-    const auto& exchange = state.definition;
-    const auto arguments = decode_arguments(exchange.arguments);
-    if (arguments && !exchange.name.empty() && !exchange.internal && !state.topic)
-      add_federation_links(vhost, policy_subject::exchange, exchange.name, *arguments, out);
-  });
-  where.for_each_queue([&](const queue_ptr& queue) {
-    const auto arguments = decode_arguments(queue->arguments);
-    if (!arguments || queue->of_actor || queue->owner) return;
-    if (const auto subject = policy_subject_of(*arguments); subject != policy_subject::stream)
-      add_federation_links(vhost, subject, queue->name, *arguments, out);
-  });
-  for (auto& spec : out) {
-    spec.vhost = vhost.what.name;
-    spec.cluster_name = cluster_name;
-    spec.id = link_id_of(vhost, spec);
-  }
+  const auto add = [&](const auto& object) { add_links_of(vhost, object, out); };
+  where.for_each_exchange(add);
+  where.for_each_queue(add);
+  identify_links(vhost, cluster_name, out);
+  return out;
+}
+
+std::vector<link_spec> unshared_links(const vhost_entry& vhost, const topology& where, const topology& other,
+                                      const std::string& cluster_name) {
+  std::vector<link_spec> out;
+  where.for_each_unshared(other, [&](const auto& object) { add_links_of(vhost, object, out); });
+  identify_links(vhost, cluster_name, out);
   return out;
 }
 

@@ -301,6 +301,14 @@ public:
   void for_each_exchange(Visit&& visit) const {
     exchanges_.for_each([&](const std::string&, const exchange_state& exchange) { visit(exchange); });
   }
+  // Visits each `exchange_state` and `queue_ptr` that `other` lacks, or has in another version. If both stem
+  // from one topology, the cost depends only on their differences.
+  template <class Visit>
+  void for_each_unshared(const topology& other, Visit&& visit) const {
+    const auto visit_value = [&](const std::string&, const auto& value) { visit(value); };
+    exchanges_.for_each_unshared(other.exchanges_, visit_value);
+    queues_.for_each_unshared(other.queues_, visit_value);
+  }
   template <class Visit>
   void for_each_topic(Visit&& visit) const {
     topic_names_.for_each([&](const std::string&, const std::string& name) {

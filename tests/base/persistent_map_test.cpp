@@ -96,6 +96,28 @@ void behaves_like_a_map(const std::vector<std::string>& keys, unsigned seed, int
 
 }  // namespace
 
+TEST_CASE("two copies of a persistent map list only the entries that differ", "[persistent_map]") {
+  const auto unshared = [](const persistent_map<int>& one, const persistent_map<int>& other) {
+    content out;
+    one.for_each_unshared(
+        other, [&](const std::string& key, int value) { REQUIRE(out.emplace(key, value).second); });
+    return out;
+  };
+  persistent_map<int> map;
+  for (int i = 0; i < 2000; ++i) {
+    const auto before = map;
+    map.set(std::to_string(i), i);
+    REQUIRE(unshared(map, before) == content{{std::to_string(i), i}});
+    REQUIRE(unshared(before, map).empty());
+  }
+  const auto before = map;
+  map.erase("7");
+  map.edit("8") = -8;
+  CHECK(unshared(before, map) == content{{"7", 7}, {"8", 8}});
+  CHECK(unshared(map, before) == content{{"8", -8}});
+  CHECK(unshared(map, {}) == content_of(map));
+}
+
 TEST_CASE("an empty persistent map has nothing", "[persistent_map]") {
   persistent_map<int> m;
   CHECK(m.empty());
