@@ -265,6 +265,22 @@ result<access_answer> access_registry::apply(const put_vhost& c, touched& out) {
   return present ? access_answer::changed : access_answer::created;
 }
 
+void access_registry::identify_new_vhosts(const access_registry& before, std::int64_t date,
+                                          touched& changed) {
+  const auto last_before = last_vhost_identity_;
+  for (const auto& record : changed) {
+    if (!record.starts_with(record_kind::vhost)) continue;
+    const auto name = record.substr(1);
+    const auto entry = find_vhost(name), earlier = before.find_vhost(name);
+    if (!entry || entry->identity != 0 || entry->closing || (earlier && !earlier->closing)) continue;
+    auto next = *entry;
+    next.identity = last_vhost_identity_ =
+        std::max(last_vhost_identity_ + 1, static_cast<std::uint64_t>(date));
+    vhosts_.set(name, std::make_shared<const vhost_entry>(std::move(next)));
+  }
+  if (last_vhost_identity_ != last_before) changed.insert(record_name(record_kind::node, ""));
+}
+
 result<access_answer> access_registry::apply(const close_vhost& c, touched& out) {
   const auto present = find_vhost(c.name);
   if (!present) return no_vhost_named(c.name);

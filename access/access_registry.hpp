@@ -196,6 +196,8 @@ struct vhost_entry {
   bool closing = false;                        // it is being deleted
   std::shared_ptr<const vhost_links> links{};  // The active ones. Null until the first is set.
   std::optional<wrapped_key> key{};            // Only the record has it, and no export.
+  // Tells it from other virtual hosts that had its name. It is 0 if the first start or an older version created it.
+  std::uint64_t identity = 0;
 
   [[nodiscard]] bool is_encrypted() const noexcept { return key && key->is_active(); }
 };
@@ -240,6 +242,11 @@ public:
   [[nodiscard]] std::size_t vhost_count() const noexcept { return vhosts_.size(); }
   // By name.
   [[nodiscard]] std::vector<vhost_entry_ptr> vhosts() const;
+  // Gives an identity to each touched virtual host that `before` lacks. An identity is at least `date`, in
+  // milliseconds, so a restored store does not use one again.
+  void identify_new_vhosts(const access_registry& before, std::int64_t date, touched& changed);
+  // Identities only grow. One up to this that no virtual host has was deleted.
+  [[nodiscard]] std::uint64_t last_vhost_identity() const noexcept { return last_vhost_identity_; }
 
   // These passes belong to those who have signed in to the dashboard. A new password ends a user's passes, and so does the user's end.
   [[nodiscard]] const session_token_registry& passes() const noexcept { return *passes_; }
@@ -320,6 +327,7 @@ private:
 
   user_accounts users_;
   persistent_map<vhost_entry_ptr> vhosts_;
+  std::uint64_t last_vhost_identity_ = 0;
   persistent_map<node_number> kind_homes_;
   persistent_map<shard_rule> shard_rules_;
   persistent_map<std::shared_ptr<const group_record>> groups_;        // by the names of their records

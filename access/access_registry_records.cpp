@@ -26,7 +26,7 @@ namespace json = boost::json;
 constexpr std::string_view closing_key = "posthorn-closing", unread_key = "posthorn-unread",
                            later_key = "posthorn-later", passes_key = "posthorn-passes",
                            kinds_key = "posthorn-kinds", shards_key = "posthorn-shards",
-                           links_key = "posthorn-links";
+                           links_key = "posthorn-links", identity_key = "posthorn-identity";
 
 // Takes out what the versions before this would call damage: policies with keys, and users with hashes, that mean nothing
 // here. The record has them as a text under a name that those versions pass over, and they open the store as ever.
@@ -170,6 +170,7 @@ std::optional<std::string> access_registry::record(std::string_view name) const 
   definitions content;
   const auto rest = name.substr(1);
   bool is_closing = false;
+  std::uint64_t identity = 0;
   std::shared_ptr<const vhost_links> links;
   std::optional<wrapped_key> wrapped;
   if (name.front() == record_kind::user) {
@@ -182,7 +183,9 @@ std::optional<std::string> access_registry::record(std::string_view name) const 
     is_closing = entry->closing;
     links = entry->links;
     wrapped = entry->key;
+    identity = entry->identity;
   } else {
+    identity = last_vhost_identity_;
     content.global_parameters = global_parameters_;
   }
   const auto later = take_later(content);
@@ -194,6 +197,7 @@ std::optional<std::string> access_registry::record(std::string_view name) const 
   }
   for (const auto& key : unsaid) out.erase(key);
   if (is_closing) out.emplace(closing_key, true);
+  if (identity != 0) out.emplace(identity_key, identity);
   if (wrapped) out.emplace(wrapped_key::field, wrapped->text());
   if (links) out.emplace(links_key, json_text(links_record(*links)));
   if (name.front() == record_kind::node && !unread_->empty()) out.emplace(unread_key, json_text(*unread_));
@@ -250,6 +254,13 @@ result<void> access_registry::restore(std::string_view name, std::string_view te
   if (!parsed->is_object()) return damaged("it is not a JSON object");
   auto& fields = parsed->get_object();
   const bool is_closing = fields.erase(closing_key) != 0;
+  std::uint64_t identity = 0;
+  if (const auto* number = fields.if_contains(identity_key)) {
+    if (!number->is_int64() || number->get_int64() < 0)
+      return damaged("the identity of a virtual host is invalid");
+    identity = static_cast<std::uint64_t>(number->get_int64());
+    fields.erase(identity_key);
+  }
   auto unread = taken_text(fields, unread_key);
   const auto later = taken_text(fields, later_key);
   const auto passes = taken_text(fields, passes_key);
@@ -269,6 +280,7 @@ result<void> access_registry::restore(std::string_view name, std::string_view te
       entry.parameters = content.parameters;
       entry.closing = is_closing;
       entry.key = *wrapped;
+      entry.identity = identity;
       if (const auto read = restore_links(entry, links); !read) return damaged(read.error().text);
       for (const auto& p : content.policies) entry.policies.of(p.kind).set(p.value);
       vhosts_.set(vhost.name, std::make_shared<const vhost_entry>(std::move(entry)));
@@ -277,6 +289,7 @@ result<void> access_registry::restore(std::string_view name, std::string_view te
   }
   if (kind == record_kind::node) {
     global_parameters_ = content.global_parameters;
+    last_vhost_identity_ = identity;
     kind_homes_ = {};
     for (const auto& [its_kind, home] : homes) {
       if (!home.is_int64()) return damaged("the owner node of a kind is not a number");

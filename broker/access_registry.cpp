@@ -140,6 +140,7 @@ private:
   void change(access_request request) {
     auto& a = step_->requests.emplace_back(asked{std::move(request), access_answer::changed, false});
     a.outcome = step_->next.on(a.request.command, step_->touched);
+    step_->next.identify_new_vhosts(*port_->snapshot(), node_.clock.date(), step_->touched);
     encrypt_new_vhosts(step_->next, step_->touched, node_.store.keys());
     a.is_deletion = a.outcome.has_value() && std::holds_alternative<close_vhost>(a.request.command);
   }

@@ -132,12 +132,21 @@ void schema_follower::compare() {
   const auto& image = with_.truth.image();
   const auto closed = std::exchange(closed_, {});
   decltype(closed_) still_closed;
+  const auto access = with_.running.access();
+  // A virtual host that was deleted and created again ends first, with its connections and its trash.
+  const auto is_replaced = [&](const std::string& name) {
+    const auto own = access->find_vhost(name), decided = with_.truth.find_vhost(name);
+    return own && decided && own->identity < decided->identity;
+  };
+  // No proposal may build on the registry between the two steps, so this one has an outdated version.
+  records_step ended{{}, image.access_version - 1};
   for (const auto& port : with_.running.vhosts()) {
     const auto& name = port->name();
-    if (!image.vhosts.contains(name))
+    if (is_replaced(name)) ended.records.push_back({record_kind::vhost + name, std::nullopt});
+    if (!image.vhosts.contains(name) || is_replaced(name))
       add_changes(name, difference(*port->snapshot(), topology{name}), role::follows);
   }
-  const auto access = with_.running.access();
+  if (!ended.records.empty()) steps_.push_back({std::move(ended)});
   records_step differing{{}, image.access_version}, adopting = differing;
   for (const auto& name : access->record_names()) {
     if (!image.records.contains(name)) differing.records.push_back({name, std::nullopt});
@@ -148,7 +157,7 @@ void schema_follower::compare() {
   }
   steps_.push_back({std::move(differing)});
   for (const auto& [name, vhost] : image.vhosts) {
-    const auto port = with_.running.find_vhost(name);
+    const auto port = is_replaced(name) ? nullptr : with_.running.find_vhost(name);
     auto wanted = vhost.where;
     topology::changes ignored;
     for (const auto& [key, id] : closed) {

@@ -134,6 +134,8 @@ void client::open() {
     if (exchange != nullptr && exchange->definition.internal)
       return c_.fail(reason::not_authorized, "mqtt.exchange is an internal exchange");
   }
+  if (const auto entry = c_.shared.owner.access()->find_vhost(c_.vhost()))
+    c_.vhost_identity = entry->identity;
   // Connecting creates, resumes or discards a stored session.
   const auto queue = session_queue(c_.id());
   const bool is_stored = expiry_ != 0 || session.snapshot().find_queue(queue) != nullptr;
@@ -176,7 +178,7 @@ bool client::open_link(bool is_clean_start) {
     c_.fail(reason::server_busy, "too many sessions wait to be stored");
     return false;
   }
-  c_.link = std::make_shared<session_link>(c_.thread(), c_.connection, c_.epoch,
+  c_.link = std::make_shared<session_link>(c_.thread(), c_.connection, c_.epoch, c_.vhost_identity,
                                            [this](state_response& response) { on_response(response); });
   c_.link->add({is_clean_start ? operation::verb::clean_start : operation::verb::connect, c_.shared.run});
   return true;

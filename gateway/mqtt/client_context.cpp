@@ -66,11 +66,11 @@ completion client_context::after_all(std::function<void()> then,
 
 void client_context::call(std::string_view actor, std::vector<operation> operations,
                           actor_calls::handler then) const {
-  thread().calls.call(actor, {vhost(), id(), epoch, shared.next_stamp(), 0, std::move(operations)},
-                      connection.weak_from_this(),
-                      [&to = connection, handle = std::move(then)](state_response& response) {
-                        to.run([&] { handle(response); });
-                      });
+  thread().calls.call(
+      actor, {vhost(), id(), epoch, shared.next_stamp(), 0, std::move(operations), vhost_identity},
+      connection.weak_from_this(), [&to = connection, handle = std::move(then)](state_response& response) {
+        to.run([&] { handle(response); });
+      });
 }
 
 std::optional<refusal> client_context::check_topic(std::string_view topic) const {

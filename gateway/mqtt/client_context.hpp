@@ -26,6 +26,7 @@ struct client_context {
   std::uint16_t alias_max = 0;
   std::uint32_t packet_max = packet_size_max;
   std::uint64_t epoch = 0;
+  std::uint64_t vhost_identity = 0;
   std::shared_ptr<session_link> link{};  // null while nothing of the session is stored
 
   bool is_leaving = false;  // The client has sent DISCONNECT, and gets no more messages.

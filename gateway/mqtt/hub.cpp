@@ -3,6 +3,7 @@
 #include "broker/access_registry.hpp"
 #include "broker/actor_registry.hpp"
 #include "broker/queues/vhost.hpp"
+#include "broker/schema_log.hpp"
 #include "gateway/mqtt/addresses.hpp"
 
 namespace posthorn::mqtt {
@@ -72,7 +73,7 @@ void hub::on_access_changed() {
   });
 }
 
-// A later virtual host of the same name must not find the retained messages.
+// Frees the space of retained messages at once. The actor decides whether they are obsolete (vhost_fence.hpp).
 void hub::clear_deleted_vhosts() {
   std::map<std::string, std::weak_ptr<vhost_port>> now;
   const auto access = owner.access();
@@ -83,9 +84,12 @@ void hub::clear_deleted_vhosts() {
     if (const auto same = now.find(name); same != now.end() && same->second.lock() == port.lock()) continue;
     const auto actor = actor_name(actor_role::retained, name);
     if (node.actors->home_of_actor(actor).value_or(node.number) != node.number) continue;
-    // The request names no virtual host, so that it does not depend on the deleted key.
-    threads.front().calls.call(actor, {.number = next_stamp(), .operations = {{operation::verb::clear}}},
-                               weak_from_this(), [](state_response&) {});
+    // With older members, the actor erases without a check. A node that is catching up must not cause that.
+    if (!node.members_support_sagas() && lease_of(node.schema) != lease_state::held) continue;
+    // Only the operation names the virtual host, so that the request does not depend on the deleted key.
+    threads.front().calls.call(
+        actor, {.number = next_stamp(), .operations = {{.what = operation::verb::clear, .text = name}}},
+        weak_from_this(), [](state_response&) {});
   }
 }
 

@@ -16,5 +16,5 @@ endif
 gateway_sources += files(
   'actor_calls.cpp', 'client.cpp', 'client_connect.cpp', 'client_context.cpp', 'client_ids.cpp', 'gateway.cpp', 'hub.cpp',
   'live_routes.cpp', 'local_subscribers.cpp', 'peer_gateways.cpp', 'receiver.cpp', 'retained_actor.cpp', 'sender.cpp',
-  'session_actor.cpp', 'session_link.cpp', 'state_kind.cpp', 'state_turn.cpp', 'subscriptions.cpp')
+  'session_actor.cpp', 'session_link.cpp', 'state_kind.cpp', 'state_turn.cpp', 'subscriptions.cpp', 'vhost_fence.cpp')
 gateway_codecs += [mqtt_codec, mqtt_state]

@@ -58,6 +58,7 @@ struct Request {
   number @3 :UInt64;
   knownSerial @4 :UInt64;
   operations @5 :List(Operation);
+  vhostIdentity @6 :UInt64;
 }
 
 struct Response {

@@ -165,6 +165,7 @@ struct record_codec<state_request> {
     to.setEpoch(from.epoch);
     to.setNumber(from.number);
     to.setKnownSerial(from.known_serial);
+    to.setVhostIdentity(from.vhost_identity);
     write_list(to.initOperations(length_of(from.operations)), from.operations);
   }
   static void read(Wire::Reader from, state_request& to) {
@@ -173,6 +174,7 @@ struct record_codec<state_request> {
     to.epoch = from.getEpoch();
     to.number = from.getNumber();
     to.known_serial = from.getKnownSerial();
+    to.vhost_identity = from.getVhostIdentity();
     read_list(from.getOperations(), to.operations);
   }
 };

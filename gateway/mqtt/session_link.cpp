@@ -7,11 +7,14 @@
 namespace posthorn::mqtt {
 
 session_link::session_link(hub_thread& thread, gateway::connection& connection, std::uint64_t epoch,
-                           std::function<void(state_response&)> on_response)
+                           std::uint64_t vhost_identity, std::function<void(state_response&)> on_response)
     : thread_{thread},
       connection_{connection.weak_from_this()},
       on_response_{std::move(on_response)},
-      next_{connection.session().vhost()->name(), connection.session().client_id(), epoch} {}
+      next_{.vhost = connection.session().vhost()->name(),
+            .client = connection.session().client_id(),
+            .epoch = epoch,
+            .vhost_identity = vhost_identity} {}
 
 void session_link::add(operation step) {
   waiting_size_ += sizeof step + (step.message.envelope ? step.message.envelope->footprint() : 0);

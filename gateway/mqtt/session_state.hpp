@@ -73,7 +73,7 @@ struct operation {
     retain_will = 17,  // the same, but it is published too
     respond = 18,      // text: the session's response, which has to follow the will
     find = 19,         // subscription; text: the cursor
-    clear = 20,        // also to a shared subscription
+    clear = 20,        // text: the deleted virtual host. Also to a shared subscription.
   };
   verb what = verb::connect;
   std::uint64_t number = 0;
@@ -88,6 +88,7 @@ struct state_request {
   std::uint64_t number = 0;
   std::uint64_t known_serial = 0;  // The connection has the stored messages up to this one.
   std::vector<operation> operations{};
+  std::uint64_t vhost_identity = 0;
 };
 
 struct session_effects {

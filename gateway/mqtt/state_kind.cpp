@@ -40,7 +40,7 @@ result<void> state_kind::start() {
   held.unlock();
 
   auto made = std::make_shared<actor_kind>();
-  for (const auto type : {request_type, query_type, tick_type})
+  for (const auto type : {request_type, query_type, tick_type, vhost_check_type})
     made->handlers.emplace(type, handler{slot_, &hub_.owner, hub_.config});
   made->queries.emplace(query_type);
   made->idle_after = std::chrono::seconds{3};

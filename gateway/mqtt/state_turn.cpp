@@ -10,6 +10,7 @@
 #include "gateway/mqtt/message.hpp"
 #include "gateway/mqtt/peer_gateways.hpp"
 #include "gateway/mqtt/topic.hpp"
+#include "gateway/mqtt/vhost_fence.hpp"
 #include "mailbox/message/properties.hpp"
 
 namespace posthorn::mqtt {
@@ -68,6 +69,15 @@ void run_share_turn(const state_turn& turn, const state_request& request) {
   turn.respond({});
 }
 
+void run_turn_of_role(const state_turn& turn, const std::optional<state_request>& request) {
+  const auto role = static_cast<actor_role>(turn.raw.id().front());
+  if (role == actor_role::session) return run_session_turn(turn, request ? &*request : nullptr);
+  if (role == actor_role::run) return run_node_turn(turn, request ? &*request : nullptr);
+  if (role == actor_role::share && request) return run_share_turn(turn, *request);
+  if (role == actor_role::retained && request) return run_retained_turn(turn, *request);
+  throw permanent_failure{"the MQTT gateway has no such actor"};
+}
+
 }  // namespace
 
 envelope_ptr request_envelope(const node_context& node, std::string_view actor, const state_request& request,
@@ -112,8 +122,8 @@ void state_turn::publish(const std::string& vhost, envelope_ptr message) const {
   raw.send_to(targets, message);
 }
 
-void state_turn::send(std::string_view actor, const state_request& request,
-                      const reply_address& caller) const {
+void state_turn::send(std::string_view actor, state_request request, const reply_address& caller) const {
+  request.vhost_identity = vhost_identity;
   const std::array targets{owner.context().actors->find(actor)};
   expects(targets[0] != nullptr, "a kind can reach its own actors");
   raw.send_to(targets, request_envelope(owner.context(), actor, request, caller));
@@ -152,21 +162,21 @@ void state_turn::tick_after(std::int64_t milliseconds) const {
 
 void state_turn::cancel_tick() const { raw.cancel_reminder(tick_type); }
 
-void run_state_turn(const state_turn& turn) {
+void run_state_turn(state_turn turn) {
   const auto& message = turn.raw.message();
   std::optional<state_request> request;
-  if (text_property(message.properties(), property::type) != tick_type) {
+  if (const auto type = text_property(message.properties(), property::type);
+      type != tick_type && type != vhost_check_type) {
     if (message.origin() != message_origin::mqtt || !std::ranges::equal(message.native(), request_mark))
       throw permanent_failure{"only the MQTT gateway may send to this actor"};
     request = turn.read<state_request>(message.body());
     if (!request) return;
   }
-  const auto role = static_cast<actor_role>(turn.raw.id().front());
-  if (role == actor_role::session) return run_session_turn(turn, request ? &*request : nullptr);
-  if (role == actor_role::run) return run_node_turn(turn, request ? &*request : nullptr);
-  if (role == actor_role::share && request) return run_share_turn(turn, *request);
-  if (role == actor_role::retained && request) return run_retained_turn(turn, *request);
-  throw permanent_failure{"the MQTT gateway has no such actor"};
+  const vhost_fence fence{turn, request ? &*request : nullptr};
+  if (!fence.admit()) return;
+  turn.vhost_identity = fence.identity();
+  run_turn_of_role(turn, request);
+  fence.record();
 }
 
 }  // namespace posthorn::mqtt

@@ -22,7 +22,8 @@ namespace posthorn::mqtt {
 class peer_gateways;
 
 inline constexpr std::string_view request_type = "mqtt.request", query_type = "mqtt.query",
-                                  tick_type = "mqtt.tick", response_type = "mqtt.response";
+                                  tick_type = "mqtt.tick", response_type = "mqtt.response",
+                                  vhost_check_type = "mqtt.vhost";
 
 [[nodiscard]] envelope_ptr request_envelope(const node_context& node, std::string_view actor,
                                             const state_request& request, const reply_address& caller);
@@ -31,13 +32,14 @@ struct state_turn {
   raw_turn& raw;
   broker& owner;
   const settings& config;
-  peer_gateways* peers;  // null after the server has stopped
+  peer_gateways* peers;              // null after the server has stopped
+  std::uint64_t vhost_identity = 0;  // `send` adds it to each request
 
   [[nodiscard]] std::int64_t now() const noexcept;
   // Returns false while this node may lack a binding that another has confirmed.
   [[nodiscard]] bool may_route() const noexcept;
   void publish(const std::string& vhost, envelope_ptr message) const;
-  void send(std::string_view actor, const state_request& request, const reply_address& caller = {}) const;
+  void send(std::string_view actor, state_request request, const reply_address& caller = {}) const;
   void respond(const reply_address& caller, std::span<const std::byte> response) const;
   void respond(const state_response& response) const { respond(raw.caller(), encode_record(response)); }
   // The response waits until the will has reached its queues, and the threads of its subscribers [mqtt 9].
@@ -59,7 +61,7 @@ struct state_turn {
   void cancel_tick() const;
 };
 
-void run_state_turn(const state_turn& turn);
+void run_state_turn(state_turn turn);
 // `request` is null for a tick.
 void run_session_turn(const state_turn& turn, const state_request* request);
 void run_retained_turn(const state_turn& turn, const state_request& request);
