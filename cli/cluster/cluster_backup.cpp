@@ -9,6 +9,7 @@
 #include <algorithm>
 #include <future>
 #include <random>
+#include <set>
 #include <thread>
 #include <utility>
 
@@ -247,11 +248,8 @@ error refusal_of_gaps(const std::vector<std::string>& gaps) {
   return refused(text + "start the nodes that are down, or skip their data with --partial");
 }
 
-}  // namespace
-
-result<cluster_copy> back_up_cluster(const cluster_backup_request& request,
-                                     const std::function<void(std::uint64_t)>& on_progress) {
-  if (auto r = check_asker(request.access); !r) return r.error();
+result<cluster_copy> try_cluster_backup(const cluster_backup_request& request,
+                                        const std::function<void(std::uint64_t)>& on_progress) {
   const auto merged = merged_store::begin(request.to / "copying");
   if (!merged) return merged.error();
   auto moment = best_moment(request.access);
@@ -267,6 +265,20 @@ result<cluster_copy> back_up_cluster(const cluster_backup_request& request,
   if (auto r = request.on_fetched ? request.on_fetched(out) : result<void>{}; !r) return r.error();
   if (auto r = (*merged)->finish(moment->definitions, request.to); !r) return r.error();
   return out;
+}
+
+}  // namespace
+
+// Another replica's snapshot may be at another index, so the whole backup begins again after damage.
+result<cluster_copy> back_up_cluster(const cluster_backup_request& request,
+                                     const std::function<void(std::uint64_t)>& on_progress) {
+  constexpr std::size_t attempts_max = 8;
+  if (auto r = check_asker(request.access); !r) return r.error();
+  for (std::set<std::string> failures;;) {
+    auto made = try_cluster_backup(request, on_progress);
+    if (made || made.error().text.find(damaged_replica_words) == std::string::npos) return made;
+    if (!failures.insert(made.error().text).second || failures.size() == attempts_max) return made;
+  }
 }
 
 }  // namespace posthorn

@@ -218,5 +218,12 @@ struct CopyFrame {
       entries @15 :List(RaftEntry);
       number @19 :UInt64;
     }
+    patchRequest :group {  # from protocol 12 on
+      partition @20 :UInt64;
+      base @21 :Int64;
+      generation @22 :UInt64;
+      position @23 :UInt64;
+    }
+    patchResponse @24 :UInt64;  # the size of the data that follows
   }
 }

@@ -113,6 +113,19 @@ frame to_frame(const copy_frame& sent) {
       to.setKept(as_data(request->kept));
       return;
     }
+    if (const auto* wanted = std::get_if<patch_request>(&sent.what)) {
+      auto to = root.initPatchRequest();
+      to.setPartition(wanted->partition.value);
+      to.setBase(wanted->base);
+      to.setGeneration(wanted->generation);
+      to.setPosition(wanted->position);
+      return;
+    }
+    if (const auto* response = std::get_if<patch_response>(&sent.what)) {
+      root.setPatchResponse(response->data.size());
+      tail->push_back(response->data);
+      return;
+    }
     const auto& piece = std::get<copy_piece>(sent.what);
     auto to = root.initPiece();
     to.setOutcome(static_cast<std::uint8_t>(piece.how));
@@ -144,6 +157,15 @@ result<copy_frame> read_copy_frame(const frame& from) {
                                one.getWindow(),
                                one.getTaken(),
                                octets_from(one.getKept())};
+      return;
+    }
+    if (root.isPatchRequest()) {
+      const auto one = root.getPatchRequest();
+      made.what = patch_request{{one.getPartition()}, one.getBase(), one.getGeneration(), one.getPosition()};
+      return;
+    }
+    if (root.isPatchResponse()) {
+      made.what = patch_response{std::string{take_from(tail, root.getPatchResponse())}};
       return;
     }
     require_on_wire(root.isPiece(), "it is of an unknown kind");

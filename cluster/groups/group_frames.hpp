@@ -80,10 +80,14 @@ struct copy_piece {
   std::uint64_t number = 0;  // counts from 1 within a request; 0 if the next piece needs a new request
 };
 
+struct patch_response {
+  std::string data{};
+};
+
 struct copy_frame {
   group_id group{};
   std::uint64_t serial = 0;  // a piece repeats the serial of its request
-  std::variant<copy_request, copy_piece> what{};
+  std::variant<copy_request, copy_piece, patch_request, patch_response> what{};
 };
 
 [[nodiscard]] frame to_frame(const groups_frame& sent);

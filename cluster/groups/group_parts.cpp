@@ -488,6 +488,12 @@ private:
         node_.say(severity::error, id, "this node's replica is damaged: " + why);
       damaged.push_back(id);
     }
+    // The mailboxes of a repaired leader may have stopped at the damage.
+    for (const auto& one : groups_) {
+      if (node_.nodes.is_damaged(node_.nodes.self(), one.first) &&
+          std::count(damaged.begin(), damaged.end(), one.first) == 0)
+        node_.network.post([this, id = one.first] { lead_anew(id); });
+    }
     node_.nodes.set_damaged(std::move(damaged));
     for (const auto& check : node_.store.take_checks())
       with_replica(check.group, [&](group_replica& one) { one.on_own_check(check); });

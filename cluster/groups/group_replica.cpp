@@ -111,6 +111,12 @@ void group_replica::on_claims(store_id from, const std::vector<leader_claim>& cl
 
 void group_replica::on_copy(store_id from, copy_frame what) {
   if (is_halted_) return;
+  if (const auto* wanted = std::get_if<patch_request>(&what.what))
+    return patches_->on_request(from, what.serial, *wanted);
+  if (auto* response = std::get_if<patch_response>(&what.what)) {
+    if (!copy_) patches_->on_response(what.serial, std::move(*response));
+    return;
+  }
   auto* request = std::get_if<copy_request>(&what.what);
   if (request == nullptr) {
     if (copy_) copy_->on_piece(from, what.serial, std::move(std::get<copy_piece>(what.what)));
@@ -156,7 +162,9 @@ void group_replica::on_tick(std::size_t trailing_max) {
   raft_.beat(node_.nodes.awake_time());
   fault_site("raft.tick", role());
   if (leader_) leader_->on_tick(trailing_max);
-  if (!copy_ && !is_halted_) repair_.on_tick(claim_.replicas, leading() != nullptr);
+  if (copy_ || is_halted_) return patches_->on_tick({}, {});
+  repair_.on_tick(claim_.replicas, leading() != nullptr);
+  patches_->on_tick(raft_.replicas(), raft_.leader());
 }
 
 void group_replica::retire() {

@@ -10,6 +10,7 @@
 
 #include "cluster/groups/group_leader.hpp"
 #include "cluster/groups/incoming_copy.hpp"
+#include "cluster/groups/patch_exchange.hpp"
 #include "cluster/groups/replica_repair.hpp"
 
 namespace posthorn::cluster {
@@ -98,6 +99,7 @@ private:
   std::unique_ptr<group_leader> leader_;
   std::optional<incoming_copy> copy_;  // set while the replica lacks its store
   replica_repair repair_{node_, group_.id};
+  std::shared_ptr<patch_exchange> patches_ = std::make_shared<patch_exchange>(node_, group_.id);
 
   // The joiner has received the entries up to `joined_`, and the store those up to `carried_`.
   std::uint64_t joined_ = 0, carried_ = 0;

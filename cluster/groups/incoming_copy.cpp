@@ -137,8 +137,16 @@ void incoming_copy::take(copy_piece piece) {
 
 // A leader that cannot read a slice sends it without data, which says nothing about this node's disk.
 void incoming_copy::on_not_written(bool had_data) {
-  if (!std::exchange(has_complained_, true))
-    node_.say(severity::warning, group_, "cannot store the snapshot, retrying: is the disk full?");
+  if (!std::exchange(has_complained_, true)) {
+    std::string why = "cannot store the snapshot, retrying";
+    if (!had_data) {
+      why = "node '" + node_.nodes.name_of(source_) +
+            "' cannot read its replica for the snapshot, retrying: see its log";
+    } else if (node_.store.is_full()) {
+      why += ": the disk is full";
+    }
+    node_.say(severity::warning, group_, why);
+  }
   if (had_data && !kept_.empty()) may_keep_ = false;
   ask_again(std::chrono::seconds{1});
 }

@@ -27,6 +27,20 @@ struct replica_check {
   friend bool operator==(const replica_check&, const replica_check&) = default;
 };
 
+// Names the bytes of a segment from `position` on.
+struct patch_request {
+  mailbox_id partition{};
+  std::int64_t base = 0;
+  std::uint64_t generation = 0, position = 0;
+};
+
+struct patch_progress {
+  enum class phase : std::uint8_t { checking, needs_bytes, repaired, failed };
+  phase at = phase::failed;
+  patch_request wanted{};
+  unsigned failure_count = 0;  // the number of responses that have failed to repair this record
+};
+
 class replica_store {
 public:
   replica_store() = default;
@@ -78,7 +92,7 @@ public:
   // Makes the content of a group that has stopped the content of its successors at index 1, in place.
   virtual void pass_on(group_succession plan, std::function<void()> done) = 0;
 
-  // Returns what is wrong with each damaged replica. A replica stays damaged until it is erased.
+  // Returns what is wrong with each damaged replica. A replica stays damaged until it is erased or patched.
   [[nodiscard]] virtual std::map<group_id, std::string> damaged_groups() const = 0;
   virtual void mark_damaged(group_id group, std::string why) = 0;
   // Reads the replica in the background, as the store also does periodically by itself. An urgent check runs
@@ -86,6 +100,13 @@ public:
   virtual void check(group_id group, bool is_urgent) = 0;
   // Returns the checks that have ended without damage since the last call.
   [[nodiscard]] virtual std::vector<replica_check> take_checks() = 0;
+
+  // Each call runs one step of a repair in place. It gets the bytes that the previous step has asked for, if any.
+  using patcher = std::function<void(std::string, std::function<void(const patch_progress&)>)>;
+  // Returns null if the damage is not in a segment, or an older member could not read the requests.
+  [[nodiscard]] virtual patcher begin_patch(group_id group) = 0;
+  // `done` gets no bytes if this store lacks them.
+  virtual void read_patch(const patch_request& wanted, std::function<void(std::string)> done) = 0;
 };
 
 }  // namespace posthorn::cluster

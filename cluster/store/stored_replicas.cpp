@@ -4,6 +4,7 @@
 #include "cluster/store/cluster_executor.hpp"
 #include "persist/replicas/kept_content.hpp"
 #include "persist/replicas/replica_writer.hpp"
+#include "persist/replicas/segment_patch.hpp"
 
 #include <algorithm>
 #include <deque>
@@ -22,6 +23,24 @@ result<flush_report> flush_and_take_room(node_context& node, const flush_request
   writer.take_room(margin);
   if (report->lacked_room) node.counters.commit_failures->inc();
   return report;
+}
+
+// The committer runs this.
+result<patch_progress> run_patch_step(node_context& node, group_id group, segment_patch& patch,
+                                      std::string_view received) {
+  using phase = patch_progress::phase;
+  auto& writer = node.store.replicas().writer();
+  const auto stored = writer.snapshot();
+  if (!stored) return stored.error();
+  switch (patch.step(*stored, node.store.files(), group, received)) {
+    case segment_patch::outcome::continues: return patch_progress{phase::checking};
+    case segment_patch::outcome::unrepairable: return patch_progress{phase::failed};
+    case segment_patch::outcome::intact: writer.scrub().forget(group); return patch_progress{phase::repaired};
+    case segment_patch::outcome::needs_bytes: break;
+  }
+  const auto& [partition, name] = patch.segment();
+  return patch_progress{
+      phase::needs_bytes, {partition, name.base, name.generation, patch.position()}, patch.failure_count()};
 }
 
 class stored_replicas final : public replica_store {
@@ -166,6 +185,29 @@ public:
     for (const auto& [group, one] : writer_.scrub().take_digests())
       out.push_back({group, one.index, one.messages, one.hash});
     return out;
+  }
+
+  [[nodiscard]] patcher begin_patch(group_id group) override {
+    if (!node_.members_support_sagas() || !writer_.scrub().has_damaged_segment(group)) return nullptr;
+    return [this, group, patch = std::make_shared<segment_patch>()](
+               std::string received, std::function<void(const patch_progress&)> done) {
+      ask([group, patch, bytes = std::move(received)](
+              node_context& node) { return run_patch_step(node, group, *patch, bytes); },
+          [then = std::move(done)](const result<patch_progress>& made) {
+            then(made ? *made : patch_progress{});
+          });
+    };
+  }
+  void read_patch(const patch_request& wanted, std::function<void(std::string)> done) override {
+    const auto read = [wanted](node_context& node) -> result<std::string> {
+      const auto stored = node.store.replicas().writer().snapshot();
+      if (!stored) return stored.error();
+      return read_segment_bytes(*stored, {wanted.partition, {wanted.base, wanted.generation}},
+                                wanted.position);
+    };
+    ask(read, [done = std::move(done)](result<std::string>& made) {
+      done(made ? std::move(*made) : std::string{});
+    });
   }
 
 private:

@@ -9,6 +9,7 @@
 #include <boost/json/value.hpp>
 
 #include <algorithm>
+#include <charconv>
 #include <utility>
 
 namespace posthorn::peers {
@@ -86,12 +87,19 @@ private:
   void tell(const result<void>& taken) {
     if (!taken) return on_told_(overloaded("cannot take a snapshot of its store: " + taken.error().text));
     boost::json::array replicas;
+    const auto damaged = node_.store.replicas().writer().scrub().damaged_groups();
     for (const auto& group : part_.groups().figures()) {
       const auto index = indices_.find(group.id);
       // A replica that is getting its copy has no index.
       if (index == indices_.end() || index->second == 0) continue;
       const auto term = terms_.find(group.id);
-      const bool leads = term != terms_.end() && term->second == group.term &&
+      // The backup waits for the successor of a damaged leader.
+      const auto can_lead = [this](const auto& one) {
+        return one.votes && !one.gets_copy && one.node != node_.number;
+      };
+      const bool yields =
+          damaged.contains(group.id) && std::any_of(group.replicas.begin(), group.replicas.end(), can_lead);
+      const bool leads = !yields && term != terms_.end() && term->second == group.term &&
                          part_.groups().lease_end(group.id).count() != 0;
       replicas.push_back(
           boost::json::object{{"group", group.id.value}, {"index", index->second}, {"leads", leads}});
@@ -108,6 +116,14 @@ private:
   std::map<group_id, std::uint64_t> terms_, indices_;
   std::int64_t clock_ahead_ = 0;
 };
+
+error report_unreadable_part(node_context& node, std::string_view part, const error& why) {
+  group_id group;
+  std::from_chars(part.data(), part.data() + part.size(), group.value);
+  if (why.code != errc::corrupted || group == group_id{}) return {why.code, "cannot read that: " + why.text};
+  node.store.replicas().writer().scrub().note(group, why);
+  return corrupted(std::string{damaged_replica_words} + ": " + why.text);
+}
 
 error backup_is_gone() {
   return refused("no longer has this backup: it has restarted, or received no request for a minute");
@@ -182,7 +198,7 @@ result<std::string> backup_source::read(const http::backup_step& step) {
   one.asked_at = clock::now();
   if (step.offset == 0) {
     auto piece = read_backup_piece(*one.snapshot, step.part, step.place, one.clock_ahead);
-    if (!piece) return error{piece.error().code, "cannot read that: " + piece.error().text};
+    if (!piece) return report_unreadable_part(node_, step.part, piece.error());
     one.piece = std::move(*piece);
   }
   if (step.offset >= one.piece.size()) return refused("has no backup chunk of this size");

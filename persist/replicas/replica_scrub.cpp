@@ -9,6 +9,11 @@
 #include <algorithm>
 
 namespace posthorn {
+namespace {
+
+bool names_a_segment_file(std::string_view failure) { return failure.find(".seg") != std::string_view::npos; }
+
+}  // namespace
 
 replica_scrub::~replica_scrub() {
   {
@@ -59,6 +64,12 @@ std::map<group_id, std::string> replica_scrub::damaged_groups() const {
   return damaged_;
 }
 
+bool replica_scrub::has_damaged_segment(group_id group) const {
+  const std::lock_guard guard{mutex_};
+  const auto found = damaged_.find(group);
+  return found != damaged_.end() && names_a_segment_file(found->second);
+}
+
 std::optional<std::string> replica_scrub::damaged_page() const {
   const std::lock_guard guard{mutex_};
   return damaged_page_;
@@ -107,7 +118,7 @@ bool replica_scrub::read_on(group_id group, group_read& progress) {
                                 progress.skips_segments ? INT64_MIN : begun_max);
   if (!next) {
     // A segment may have been dropped after the snapshot was taken. Damage fails in the same way again.
-    const bool may_be_dropped = next.error().text.find(".seg") != std::string::npos;
+    const bool may_be_dropped = names_a_segment_file(next.error().text);
     if (may_be_dropped && std::exchange(progress.last_failure, next.error().text) != next.error().text)
       return true;
     note(group, next.error());

@@ -47,10 +47,12 @@ public:
 
   // Records that a read of the group has failed. Errors other than `corrupted` are ignored.
   void note(group_id group, const error& failure);
-  // Clears the group's damage. Call this when its content has been erased.
+  // Clears the group's damage. Call this when its content has been erased or repaired.
   void forget(group_id group);
   // Returns the first error of each damaged group.
   [[nodiscard]] std::map<group_id, std::string> damaged_groups() const;
+  // Returns true if the first error of the group concerns a segment file.
+  [[nodiscard]] bool has_damaged_segment(group_id group) const;
   // Returns the error if a page of the file is damaged. Nothing should be written to the store then.
   [[nodiscard]] std::optional<std::string> damaged_page() const;
 

@@ -3,6 +3,7 @@ import contextlib
 import pathlib
 import zlib
 
+from cluster_backup import backup_command
 from cluster_catch_up import MIB, MISSED, RETAINED, SLACK, STAY, bodies, catch_up, received_mib, wait_stored
 from cluster_damage import flip, refills, stop, verified, wait_sound
 from cluster_harness import cluster
@@ -91,6 +92,45 @@ def test_the_scrub_finds_a_damaged_segment_of_a_follower(t):
     flip(segment_files(victim)[1], 1000, 1)
     catch_up(t, victim, 4)
     wait_same_segments(s.node, victim)
+
+
+def small_segments(t, sent):
+    s = three_nodes(t, *STAY)
+    topic = s.topic(configs={"segment.bytes": 20000, "max.message.bytes": 4 * MIB})
+    lead_from(s.cluster, f"{topic}-0", s.node)
+    for body in sent:
+        s.produce(topic, [body])
+    wait_stored(*s.nodes)
+    for other in s.nodes[1:]:
+        wait_same_segments(s.node, other)
+    return s, topic
+
+
+def test_a_backup_reports_a_damaged_leader_and_uses_another_replica(t):
+    s, _ = small_segments(t, [t.random.randbytes(15000) for _ in range(4)])
+    flip(segment_files(s.node)[0], 1000, 1)
+    target = f"{t.directory}/backup"
+    made = t.posthorn(*backup_command(s.node, target))
+    equal(made.returncode, 0, made.stderr)
+    equal(t.posthorn("verify", target).returncode, 0, "the exit code of verify")
+    wait_same_segments(s.node, s.nodes[1])
+
+
+def test_replicas_that_are_all_damaged_repair_each_other(t):
+    """The first batch is larger than one response, and only the last node has a valid copy of it."""
+    sent = [t.random.randbytes(size) for size in (3 * MIB // 2, *[15000] * 7)]
+    s, topic = small_segments(t, sent)
+    first, second, third = map(segment_files, s.nodes)
+    flip(first[0], 1000, 1)
+    flip(second[0], MIB + 1000, 1)
+    third[1].unlink()
+    third[2].write_bytes(third[2].read_bytes()[:500])
+    t.posthorn(*backup_command(s.node, f"{t.directory}/backup"))  # This finds the damage sooner than the scrub.
+    for other in s.nodes[1:]:
+        wait_same_segments(s.node, other)
+    wait_sound(s.cluster)
+    require(s.values(topic) == sent, "the records differ")
+    require(not any("disk full" in node.log() for node in s.nodes), "a log blames the disk")
 
 
 def test_a_standby_continues_its_copy_after_both_sides_were_killed(t):
