@@ -277,13 +277,18 @@ result<void> broker::prepare(const recovered_store& recovered) {
   node.last_mailbox = recovered.last_mailbox.value;
   node.last_event = recovered.last_event;
   node.last_binding = recovered.last_binding.value;
-  for (const auto& entry : recovered.bin) node.bin.add(entry);
   listen_to_actors();
   if (auto joined = join_cluster(recovered); !joined) return joined;
   node.committer = std::make_shared<committer_port>(node);
   node.journal = std::make_unique<local_journal>(node);
   auto access = first_access(recovered);
   if (!access) return access.error();
+  for (auto entry : recovered.bin) {
+    // The node may have stopped before it erased the trash of a deleted virtual host.
+    const auto vhost = access->find_vhost(entry.vhost);
+    if (!vhost || static_cast<std::uint32_t>(vhost->identity) != entry.vhost_identity) entry.since = 0;
+    node.bin.add(entry);
+  }
   node.quotas->follow(*access);
   node.access = std::make_shared<access_port>(node, std::move(*access));
   node.access->follow = {

@@ -72,6 +72,7 @@ struct BinRecord {  # a part of an entry of the bin; stands under its mailbox, t
   autoDelete @7 :Bool;  # this and the following describe a deleted queue
   arguments @8 :Data;
   bindings @9 :List(BindingRecord);
+  vhostIdentity @10 :UInt32;  # its low bits; a larger record would change the checksums of replicas
 
   struct Range {
     first @0 :UInt64;

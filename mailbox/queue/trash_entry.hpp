@@ -41,6 +41,7 @@ struct trash_entry {
   // The queues to which a move sent copies. In each, the copies have this sequence or a later one.
   std::map<std::string, sequence> targets;
   deleted_queue definition;
+  std::uint32_t vhost_identity = 0;  // the low bits of `vhost_entry::identity`
 
   // A move is added to the trash in parts, each in its own transaction.
   void add(const trash_entry& part) {

@@ -1,6 +1,7 @@
 #include "management/repair/move_job.hpp"
 
 #include "access/account_name.hpp"
+#include "broker/access_registry.hpp"
 #include "broker/actor_registry.hpp"
 #include "broker/durable/internal_actors.hpp"
 #include "broker/queues/outgoing.hpp"
@@ -186,6 +187,8 @@ private:
     entry.id = id_;
     entry.mailbox = source_.mailbox;
     entry.vhost = order_.which.vhost;
+    if (const auto vhost = node_.access->snapshot()->find_vhost(entry.vhost))
+      entry.vhost_identity = static_cast<std::uint32_t>(vhost->identity);
     entry.queue = source_.name;
     entry.user = order_.user;
     entry.why = why;

@@ -33,6 +33,7 @@ void fill_bin_record(wire::BinRecord::Builder fields, const trash_entry& part) {
   fields.setUser(data_of_text(part.user));
   fields.setReason(static_cast<std::uint8_t>(part.why));
   fields.setSince(part.since);
+  fields.setVhostIdentity(part.vhost_identity);
   fields.setAutoDelete(part.definition.auto_delete);
   fields.setArguments(data_of_text(part.definition.arguments));
   const auto all = part.sequences.ranges();
@@ -61,6 +62,7 @@ trash_entry bin_entry_of(wire::BinRecord::Reader fields) {
   out.user = text_of_data(fields.getUser());
   out.why = static_cast<trash_reason>(fields.getReason());
   out.since = fields.getSince();
+  out.vhost_identity = fields.getVhostIdentity();
   out.definition.auto_delete = fields.getAutoDelete();
   out.definition.arguments = text_of_data(fields.getArguments());
   for (const auto range : fields.getRanges()) out.sequences.add({{range.getFirst()}, {range.getLast()}});

@@ -282,3 +282,18 @@ def test_the_command_line_does_all_of_it(t):
         require(entry in posthorn("bin list") and entry in posthorn("moves list"), "both lists have it")
         require("3 messages restored to 'dead'" in posthorn(undo), words)
     equal(b.drain("dead"), numbered(3, 1))
+
+
+def test_a_crash_does_not_revive_the_trash_of_a_deleted_virtual_host(t):
+    node = t.node()
+    api = door(node)
+    for vhost in ("kept", "replaced"):
+        api.ask("PUT", f"vhosts/{vhost}", {}, 201)
+        api.ask("PUT", f"queues/{vhost}/orders", {"durable": True}, 201)
+        api.ask("POST", f"queues/{vhost}/orders/delete", {})
+    poll("both queues are in the trash", lambda: len(api.ask("GET", "bin")) == 2)
+    api.ask("DELETE", "vhosts/replaced", status=204)
+    api.ask("PUT", "vhosts/replaced", {}, 201)
+    node.kill()
+    node.start()
+    equal([each["vhost"] for each in door(node).ask("GET", "bin")], ["kept"])
