@@ -321,6 +321,7 @@ result<void> broker::join_cluster(const recovered_store& recovered) {
 void broker::listen_to_actors() {
   auto& node = runtime_->context;
   node.log = settings_.log;
+  node.has_strict_sends = settings_.strict_sends;
   node.on_fatal = [log = settings_.log, simulated = settings_.simulated,
                    directory = settings_.data_directory](std::string what) {
     if (is_failure_of_store(what)) what += "; " + remedy_by_restart(directory);

@@ -14,6 +14,7 @@
 #include "broker/queues/vhost.hpp"
 #include "broker/queues/working_port.hpp"
 #include "broker/quota_registry.hpp"
+#include "broker/send_rights.hpp"
 #include "broker/vhost_keys.hpp"
 #include "broker/workflows/run_problems.hpp"
 #include "persist/lmdb/lock_file.hpp"
@@ -128,6 +129,7 @@ std::vector<problem> broker::problems() const {
     out.push_back({problem_kind::restarts_low, std::move(one.path), std::move(one.reason)});
   for (auto& one : piles().find(node, vhosts())) out.push_back(std::move(one));
   node.quotas->find_problems(out);
+  find_unchecked_sends(node, out);
   auth_chain_->find_problems(out);
   if (node.others != nullptr) node.others->find_stalled_outboxes(node, out);
   find_topic_problems(node, vhosts(), out);

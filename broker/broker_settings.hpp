@@ -79,6 +79,9 @@ struct broker_settings {
   // Logins by OAuth 2 and LDAP (broker/auth/auth_settings.hpp). If null, the node has only its own users.
   std::shared_ptr<const auth_settings> auth{};
   key_sources keys{};  // With a master key, the node encrypts what it stores: docs/encryption.md.
+  // If set, a client needs write permission on the name of an actor or topic to send to it by the default
+  // exchange: docs/access.md.
+  bool strict_sends = false;
 };
 
 }  // namespace posthorn

@@ -69,6 +69,7 @@ struct node_counters {
       scanned;  // messages that queues and streams examined for selectors and browsers
   caf::telemetry::int_counter* browsed;
   caf::telemetry::int_counter* scheduled;
+  caf::telemetry::int_counter* unpermitted_sends;
 
   void count(supervisor_effects::event_kind kind) noexcept {
     actor_events[static_cast<std::size_t>(kind)]->inc();
@@ -228,6 +229,10 @@ struct node_context {
   std::atomic<std::shared_ptr<const link_reports>> links;
 
   problem_list problems;  // with the actors
+  // For broker/send_rights.hpp. Health checks ignore the advice.
+  bool has_strict_sends = false;  // fixed before the first actor
+  problem_list advice;
+  std::atomic<std::int64_t> advised_at{0};
   // A door that has a certificate says here when that ends, in milliseconds since 1970; 0: none has.
   std::atomic<std::int64_t> certificate_ends_at{0};
   std::atomic<std::int64_t> cluster_certificate_ends_at{0};  // the same for the links between nodes

@@ -41,6 +41,7 @@ std::string_view to_string(problem_kind what) noexcept {
     case problem_kind::stuck: return "stuck";
     case problem_kind::filling: return "filling";
     case problem_kind::growing: return "growing";
+    case problem_kind::unchecked_sends: return "unchecked_sends";
     case problem_kind::outbox: return "outbox";
     case problem_kind::certificate: return "certificate";
     case problem_kind::poison_message: return "poison_message";
@@ -110,6 +111,8 @@ std::string remedy_of(const problem& which) {
     case problem_kind::compensation_failed:
       return "fix the cause and use `posthorn workflows retry`, or undo the step by hand and use `posthorn "
              "workflows skip`";
+    case problem_kind::unchecked_sends:
+      return "give each sender write permission on the name, then set access.strict_sends = true";
     case problem_kind::journal: return "free some disk space before you stop the node";
     case problem_kind::restarts_low: return "posthorn actors tree " + path;
     case problem_kind::nobody_takes: return "start a consumer for this queue";

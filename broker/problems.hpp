@@ -50,6 +50,7 @@ enum class problem_kind : std::uint8_t {
   encryption,           // the node has a master key, but its cluster does not encrypt yet
   compensation_failed,  // a run has ended, and one of its compensations was given up
   topic_setting,        // a setting of a Kafka topic has no effect
+  unchecked_sends,      // a user sends to an actor or topic without write permission on its name
 };
 inline constexpr std::array all_problem_kinds{problem_kind::journal,
                                               problem_kind::memory,
@@ -77,7 +78,8 @@ inline constexpr std::array all_problem_kinds{problem_kind::journal,
                                               problem_kind::auth_backend,
                                               problem_kind::encryption,
                                               problem_kind::compensation_failed,
-                                              problem_kind::topic_setting};
+                                              problem_kind::topic_setting,
+                                              problem_kind::unchecked_sends};
 // Returns the enumerator's name, such as "given_up".
 [[nodiscard]] std::string_view to_string(problem_kind) noexcept;
 

@@ -54,17 +54,30 @@ std::optional<refusal> publish_path::route(const topology& where, const exchange
                                            const envelope& message, std::string_view key,
                                            std::uint64_t chance, publish_route& out) {
   out.queues.clear();
+  out.guarded.clear();
   const bool is_default = exchange.definition.name.empty(), is_program = kind_ == publisher_kind::program;
   // A program's sends to actors are not traffic of the default exchange.
   if (!is_program || !is_default) out.figures = exchange.figures;
-  if (is_scheduled(message.properties())) [[unlikely]]
+  if (is_scheduled(message.properties())) [[unlikely]] {
+    out.guarded = find_guarded(node_, where, exchange.definition.name, key, message.properties());
     return route_scheduled(node_, client_.vhost, out.queues);
+  }
   std::vector<std::string_view> histories;
   where.route(exchange, key, message.properties(), out.queues,
               {.chance = chance, .histories = &histories, .is_first = is_program, .message = &message});
   for (const auto name : histories) passed_.push_back({std::string{name}, envelope_ptr{&message}});
-  std::erase_if(out.queues, [](const queue_ptr& queue) { return queue->port == nullptr; });
-  if (is_default && out.queues.empty()) route_to_actors(message, key, out.queues);
+  bool has_guarded = false;
+  std::erase_if(out.queues, [&has_guarded](const queue_ptr& queue) {
+    has_guarded |= may_be_guarded(*queue);
+    return queue->port == nullptr;
+  });
+  if (is_default && out.queues.empty()) {
+    route_to_actors(message, key, out.queues);
+    if (!is_program && !out.queues.empty() && !is_name_of_client(key))
+      out.guarded.push_back({std::string{key}});
+  } else if (has_guarded && !is_program) [[unlikely]] {
+    out.guarded = guarded_among(out.queues, exchange.definition.name);
+  }
   return std::nullopt;
 }
 

@@ -8,6 +8,7 @@
 #include "broker/client_flow.hpp"
 #include "broker/firehose.hpp"
 #include "broker/quota_registry.hpp"
+#include "broker/send_rights.hpp"
 
 #include <cstdint>
 #include <memory>
@@ -21,6 +22,7 @@ namespace posthorn {
 struct publish_route {
   std::vector<queue_ptr> queues;
   std::shared_ptr<exchange_stats> figures;  // of the exchange
+  guarded_receivers guarded{};              // A client's message for these must pass `send_rights`.
 };
 
 enum class publisher_kind : std::uint8_t {

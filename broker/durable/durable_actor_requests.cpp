@@ -20,6 +20,25 @@ typed_message message_in(const recorded_reply& record) {
           record.is_json ? body_format::json : body_format::capnp};
 }
 
+// Returns the key of the request's record: see `requests::private_key_prefix`.
+std::string key_of_record(const requests::options& given, recorded_replies& replies) {
+  if (given.key.starts_with(requests::private_key_prefix)) {
+    const auto digest = given.key.substr(requests::private_key_prefix.size());
+    return requests::is_digest_key(digest) && !replies.find(given.key) && replies.find(digest) ? digest
+                                                                                               : given.key;
+  }
+  if (!given.has_shared_key || !requests::is_digest_key(given.key) || replies.find(given.key))
+    return given.key;
+  return std::string{requests::shared_key_prefix} + given.key;
+}
+
+// Returns true if the node may not have known this receiver when it checked the rights of the sender.
+bool has_come_indirectly(const envelope& message) {
+  if (!message.exchange().empty()) return true;
+  const auto headers = decode_table(headers_of(message.properties()));
+  return headers && headers->find("x-death") != nullptr;
+}
+
 }  // namespace
 
 actor_handler::request::request(const delivery& taken, outgoing& to, const occasion& at)
@@ -33,6 +52,16 @@ actor_handler::request::request(const delivery& taken, outgoing& to, const occas
 message_handler::answer actor_handler::take_numbered(request& asked) {
   const auto& envelope = *asked.message.message;
   if (!has_headers(envelope.properties())) return take_new(asked);
+  // The handler of steps decides which of them are open.
+  if (asked.options.is_reply_only) {
+    const bool may_be_open =
+        requests::is_step(name_, asked.correlation)
+            ? kind_->find_handler(requests::step_reply_type) != nullptr
+            : std::ranges::find(state_.questions, asked.correlation) != state_.questions.end();
+    if (may_be_open) return take_new(asked);
+    figures_.on_reply_dropped();
+    return end_if_unborn(asked.sent, asked.when);
+  }
   const auto numbered = sender_number_of(envelope.properties());
   if (!numbered) return of(verdict::rejected, numbered.error().text);
   if (*numbered && senders_.has(**numbered)) {
@@ -50,7 +79,7 @@ message_handler::answer actor_handler::take_numbered(request& asked) {
 }
 
 message_handler::answer actor_handler::take_keyed(request& asked) {
-  const auto& key = asked.options.key;
+  const auto& key = asked.options.key = key_of_record(asked.options, replies_);
   if (key.size() > requests::key_size_max)
     return of(verdict::rejected,
               "an idempotency key may have " + std::to_string(requests::key_size_max) + " bytes");
@@ -78,6 +107,9 @@ message_handler::answer actor_handler::take_keyed(request& asked) {
 }
 
 message_handler::answer actor_handler::take_repeated(request& asked, recorded_reply record) {
+  if (asked.options.key.starts_with(requests::private_key_prefix) &&
+      has_come_indirectly(*asked.message.message))
+    return without_effect();
   const bool is_poll = asked.type == requests::poll_type;
   if (!is_poll) figures_.on_request_repeated();
   const bool conflicts =
@@ -110,6 +142,11 @@ message_handler::answer actor_handler::take_deferred_reply(request& asked, std::
 }
 
 message_handler::answer actor_handler::take_new(request& asked) {
+  if (const auto& message = *asked.message.message;
+      asked.type == requests::steps_type &&
+      (has_come_indirectly(message) || message.routing_key().starts_with("routers/")))
+    return of(verdict::rejected,
+              "the steps of a run must be requested by its name, through the default exchange");
   const auto* handle = kind_->find_handler(asked.type);
   if (!asked.correlation.empty()) {
     if (!requests::rest_of(asked.correlation, name_, requests::step_prefix).empty())
@@ -163,7 +200,7 @@ message_handler::answer actor_handler::take_death(const dead_letter& dead, outgo
   request asked{message, sent, when};
   if (!asked.options.replies_always && !kind_->activity.reports_failures) return without_effect();
   entries_.discard_turn();
-  auto key = std::exchange(asked.options.key, {});
+  auto key = key_of_record(asked.options, replies_);
   if (key.size() > requests::key_size_max || !supports_orders(node_) || replies_.find(key)) key.clear();
   const auto why =
       dead.text.empty() ? "the message was dead-lettered: " + std::string{to_string(dead.why)} : dead.text;

@@ -30,6 +30,8 @@ options options::of(std::span<const std::byte> properties) {
     if (name == reply_always_header) out.replies_always = as_bool(value).value_or(false);
     if (name == optional_header) out.is_optional = as_bool(value).value_or(false);
     if (name == deferred_header) out.is_deferred = as_bool(value).value_or(false);
+    if (name == reply_only_header) out.is_reply_only = true;
+    if (name == shared_key_header) out.has_shared_key = true;
     if (name == key_header) out.key = as_string(value).value_or("");
     if (name == deadline_header) out.deadline = as_integer(value).value_or(0);
     if (name == call_id_header) out.call_id = as_string(value).value_or("");

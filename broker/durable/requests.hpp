@@ -18,6 +18,18 @@ inline constexpr std::string_view reply_always_header = "x-reply-always";
 inline constexpr std::string_view key_header = "x-idempotency-key";
 inline constexpr std::size_t key_size_max = 200;
 inline constexpr std::chrono::hours key_retention{24};
+// A key given over HTTP is a digest of the user and its key, after the first of these prefixes. No client may
+// send that prefix. Earlier releases recorded the digest alone, so the actor also looks for that. To keep new
+// records out of that place, the node sets the header on a client's key of the same form, and the actor records
+// it with the second prefix.
+inline constexpr std::string_view private_key_prefix = "posthorn.private.",
+                                  shared_key_prefix = "posthorn.shared.";
+inline constexpr std::string_view shared_key_header = "x-shared-key";
+[[nodiscard]] constexpr bool is_digest_key(std::string_view key) noexcept {
+  return key.size() == 64 && key.find_first_not_of("0123456789abcdef") == std::string_view::npos;
+}
+// The node sets this header if the sender may only reply. The message is dropped unless its call is open.
+inline constexpr std::string_view reply_only_header = "x-reply-only";
 // A reply with this header (true) is dropped if the receiving kind has no handler for it.
 inline constexpr std::string_view optional_header = "x-optional";
 // A reply with this header (true) comes from `turn.reply` with a deferred handle.
@@ -64,6 +76,8 @@ inline constexpr std::string_view step_reply_type = "posthorn.reply";
 // The reminder of a step.
 inline constexpr std::string_view due_type = "posthorn.due";
 
+// The correlation ids of an actor's `ask` start with this.
+inline constexpr std::string_view question_start = "ask-";
 // The correlation ids of steps, and those of deferred replies to requests with a key, start with these.
 inline constexpr std::string_view step_prefix = "posthorn.step.", key_prefix = "posthorn.key.";
 // Returns such an id. It names its actor, because others may pass it on with messages of their own.
@@ -86,6 +100,7 @@ struct options {
   std::string call_id{};
   bool is_refused = false, is_retried = false;
   std::int64_t started_at = 0, cancelled_at = 0, undone_at = 0;
+  bool is_reply_only = false, has_shared_key = false;
 
   [[nodiscard]] static options of(std::span<const std::byte> properties);
 };

@@ -322,7 +322,9 @@ std::string raw_turn::ask_raw(std::string_view to, const typed_message& question
   return id;
 }
 
-std::string question_prefix(mailbox_id asker) { return "ask-" + std::to_string(asker.value) + "-"; }
+std::string question_prefix(mailbox_id asker) {
+  return std::string{requests::question_start} + std::to_string(asker.value) + "-";
+}
 
 void raw_turn::cancel_reminder(std::string_view reminder) {
   check_name(reminder, "a reminder");

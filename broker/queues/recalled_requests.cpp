@@ -69,7 +69,7 @@ void recalled_requests::index_new_messages(std::vector<seen_message>& leaving) {
       next_ = {one.at.value + 1};
       const auto properties = one.message->properties();
       const auto correlation = correlation_id_of(properties).value_or("");
-      if (text_property(properties, property::type) != recall_type) {
+      if (one.message->exchange() != recall_exchange) {
         index_.emplace(lasting_hash(call_of_attempt(correlation)), one.at);
       } else if (one.waits()) {
         open_.emplace(correlation, recall{std::string{reply_to_of(properties).value_or("")}});

@@ -26,6 +26,8 @@ namespace posthorn {
 class recalled_requests {
 public:
   static constexpr std::string_view recall_type = "posthorn.recall";
+  // A recall names this exchange. No client can declare it, so none can send a recall.
+  static constexpr std::string_view recall_exchange = "amq.posthorn.recalls";
   // The types of the reply: the last attempt was removed, or it had left the queue in another way.
   static constexpr std::string_view removed_type = "posthorn.removed", absent_type = "posthorn.absent";
 

@@ -148,6 +148,13 @@ void run_turn::on_reply() {
   const bool is_overdue = correlation.ends_with(run_steps::overdue_suffix);
   if (is_overdue) correlation.remove_suffix(run_steps::overdue_suffix.size());
   const auto rest = requests::rest_of(correlation, turn_.self(), requests::step_prefix);
+  // A sender that may only reply can end no step but a request to a queue, which a router may have chosen.
+  const bool is_reply_only = requests::options::of(turn_.message().properties()).is_reply_only;
+  const auto may_end = [&](const step_spec& spec) {
+    return !is_reply_only ||
+           (spec.kind == step_kind::ask && (spec.name.starts_with("routers/") || !turn_.is_actor(spec.name)));
+  };
+  if (is_reply_only && (is_overdue || rest == run_steps::resend_id)) return;
   if (rest == run_steps::resend_id) return on_resend();
   std::uint32_t step = 0;
   const auto digits = rest.substr(rest.find('.') + 1);
@@ -158,14 +165,16 @@ void run_turn::on_reply() {
     with_execution([&](execution& code) {
       const auto found = code.open_steps().find(step);
       was_open = found != code.open_steps().end();
-      if (!was_open) return;
+      if (!was_open || !may_end(found->second->spec)) return;
       code.deliver(step, outcome_of_reply(found->second->spec), turn_.now(), turn_.supports_sagas());
       advance(code);
     });
     // Otherwise, changed code may have withdrawn the step at the end of its replay.
     if (was_open || correlation != steps_.correlation_of(step)) return;
   }
-  if (const auto closing = history_.closing.find(step)) return on_late_reply(*closing, is_overdue);
+  if (const auto closing = history_.closing.find(step))
+    return may_end(closing->spec) ? on_late_reply(*closing, is_overdue) : void();
+  if (is_reply_only) return;
   if (run_.has_ended() && step == 0) return forget_if_due();
   if (run_.state == run_state::compensating && history_.closing.empty() && step == run_.step_count)
     end_compensation(outcome_of_reply({step_kind::compensate}));

@@ -6,6 +6,7 @@
 #include "broker/durable/json_bodies.hpp"
 #include "broker/durable/known_types.hpp"
 #include "broker/durable/requests.hpp"
+#include "broker/queues/queue_port.hpp"
 #include "broker/queues/recalled_requests.hpp"
 #include "broker/workflow.capnp.h"
 #include "broker/workflows/flat_records.hpp"
@@ -186,8 +187,19 @@ private:
   }
 
   void recall() {
-    turn_.post_status(policy_.queue, recalled_requests::recall_type,
-                      {.correlation = correlation(), .with_reply_to = true, .is_urgent = true});
+    const auto* const queue = turn_.context().where.find_queue(policy_.queue);
+    if (queue == nullptr || !(*queue)->port) return;
+    basic_properties properties;
+    properties.delivery_mode = std::uint8_t{2};
+    properties.priority = requests::urgent_priority;
+    properties.type = std::string{recalled_requests::recall_type};
+    properties.correlation_id = correlation();
+    properties.reply_to = std::string{turn_.self()};
+    std::string encoded;
+    encode_properties(properties, encoded);
+    const auto port = port_of(**queue).shared_from_this();
+    turn_.send_to({&port, 1}, make_envelope(recalled_requests::recall_exchange, policy_.queue,
+                                            std::as_bytes(std::span{encoded}), /*persistent=*/true, {}));
   }
 
   void give_up(const std::string& why, bool is_refusal = false) {

@@ -183,10 +183,16 @@ public:
   // Checks that the exchange exists and that the client may publish to it. `route` includes this.
   [[nodiscard]] std::optional<refusal> check_exchange(session_channel& c, std::string_view name);
   // Checks permissions and leaves the message's queues in `c.route.queues`, which the caller must not change.
-  [[nodiscard]] std::optional<refusal> route(session_channel& c, const envelope_ptr& message) {
+  // It may replace a message for an actor with a copy that has one more header.
+  [[nodiscard]] std::optional<refusal> route(session_channel& c, envelope_ptr& message) {
     return route(c, message, message->routing_key());
   }
   // The same by another routing key, of any length.
+  [[nodiscard]] std::optional<refusal> route(session_channel& c, envelope_ptr& message, std::string_view key);
+  // The same for a message that cannot be replaced: see `send_rights::check`.
+  [[nodiscard]] std::optional<refusal> route(session_channel& c, const envelope_ptr& message) {
+    return route(c, message, message->routing_key());
+  }
   [[nodiscard]] std::optional<refusal> route(session_channel& c, const envelope_ptr& message,
                                              std::string_view key);
   // Counts, traces and sends the message that was routed last, to `c.route.queues` or a selection of them. Returns its number
@@ -331,10 +337,12 @@ private:
   void set_blocked(std::string_view reason);
   [[nodiscard]] std::variant<const exchange_state*, refusal> exchange_for(session_channel& c,
                                                                           std::string_view name);
-  [[nodiscard]] std::optional<refusal> find_route(session_channel& c, const envelope_ptr& message,
+  [[nodiscard]] std::optional<refusal> find_route(session_channel& c, envelope_ptr& message,
                                                   std::string_view key);
   [[nodiscard]] std::string_view link_queue() const noexcept;
-  [[nodiscard]] std::optional<refusal> route_to_link_queue(session_channel& c);
+  [[nodiscard]] std::optional<refusal> route_to_link_queue(session_channel& c, const envelope& message);
+  [[nodiscard]] std::optional<refusal> check_link_message(std::string_view exchange, std::string_view key,
+                                                          bytes properties);
   std::uint64_t send_publish(session_channel& c, const envelope_ptr& message,
                              const std::vector<queue_ptr>& queues, const reply_route& replies,
                              const std::shared_ptr<exchange_stats>& figures, bool mandatory, bool has_lease);

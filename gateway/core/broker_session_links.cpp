@@ -13,14 +13,26 @@ std::string_view broker_session::link_queue() const noexcept {
   return connection_.link() != nullptr ? std::string_view{connection_.link()->queue} : "";
 }
 
-std::optional<refusal> broker_session::route_to_link_queue(session_channel& c) {
+std::optional<refusal> broker_session::check_link_message(std::string_view exchange, std::string_view key,
+                                                          bytes properties) {
+  // A message for the link's queue keeps the name of its exchange, by which the node recognises its own commands.
+  if (exchange.starts_with("amq.posthorn."))
+    return refusal{refusal::kind::access_refused, "the exchange " + quoted_name(exchange) + " is reserved"};
+  const auto& where = snapshot();
+  const bool is_routed = link_queue().empty();
+  const auto guarded = is_routed ? find_guarded(node_, where, exchange, key, properties)
+                                 : find_guarded(node_, where, "", link_queue());
+  return permissions_->sends(node_, where).check(guarded, is_routed ? exchange : "", properties);
+}
+
+std::optional<refusal> broker_session::route_to_link_queue(session_channel& c, const envelope& message) {
   auto exchange = exchange_for(c, "");
   if (auto* no = std::get_if<refusal>(&exchange)) return std::move(*no);
   auto queue = find_queue(link_queue());
   if (auto* no = std::get_if<refusal>(&queue)) return std::move(*no);
   c.route.figures = std::get<const exchange_state*>(exchange)->figures;
   c.route.queues.assign(1, std::get<queue_ptr>(queue));
-  return std::nullopt;
+  return check_link_message(message.exchange(), message.routing_key(), message.properties());
 }
 
 std::optional<refusal> broker_session::forward_parcel(session_channel& c, const envelope& message) {
@@ -39,6 +51,7 @@ std::optional<refusal> broker_session::forward_parcel(session_channel& c, const 
     if (auto no = permissions_->publish_topics(*std::get<const exchange_state*>(exchange), one.routing_key,
                                                one.properties))
       return no;
+    if (auto no = check_link_message(one.exchange, one.routing_key, one.properties)) return no;
   }
 
   // This node's own links keep their position when another user sets their parameter.

@@ -192,20 +192,31 @@ std::optional<refusal> broker_session::check_exchange(session_channel& c, std::s
   return std::nullopt;
 }
 
-std::optional<refusal> broker_session::route(session_channel& c, const envelope_ptr& message,
+std::optional<refusal> broker_session::route(session_channel& c, envelope_ptr& message,
                                              std::string_view key) {
   const auto& known = c.route;
   if (known.version == snapshot().route_version() && known.routing_key == key &&
-      known.exchange == message->exchange() && !headers_affect_route(message->properties()))
-    return std::nullopt;
+      known.exchange == message->exchange() && !headers_affect_route(message->properties())) {
+    if (known.guarded.empty()) [[likely]]
+      return std::nullopt;
+    return permissions_->sends(node_, *snapshot_).admit(known.guarded, message);
+  }
   return find_route(c, message, key);
 }
 
-std::optional<refusal> broker_session::find_route(session_channel& c, const envelope_ptr& message,
+std::optional<refusal> broker_session::route(session_channel& c, const envelope_ptr& message,
+                                             std::string_view key) {
+  auto marked = message;
+  if (auto no = route(c, marked, key); no || marked == message) return no;
+  return permissions_->sends(node_, *snapshot_)
+      .check(c.route.guarded, message->exchange(), message->properties());
+}
+
+std::optional<refusal> broker_session::find_route(session_channel& c, envelope_ptr& message,
                                                   std::string_view key) {
   if (connection_.link() != nullptr && !link_queue().empty() && message->exchange() != parcel_exchange)
       [[unlikely]]
-    return route_to_link_queue(c);
+    return route_to_link_queue(c, *message);
   auto source = exchange_for(c, message->exchange());
   if (auto* no = std::get_if<refusal>(&source)) return std::move(*no);
   const auto& exchange = *std::get<const exchange_state*>(source);
@@ -233,7 +244,9 @@ std::optional<refusal> broker_session::find_route(session_channel& c, const enve
     if (found.exchange != message->exchange()) found.exchange = message->exchange();
     found.routing_key = key;
   }
-  return std::nullopt;
+  if (found.guarded.empty()) [[likely]]
+    return std::nullopt;
+  return permissions_->sends(node_, *snapshot_).admit(found.guarded, message);
 }
 
 // --- forwarding and settlement ------------------------------------------------------------------------------------

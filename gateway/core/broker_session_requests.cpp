@@ -51,7 +51,12 @@ std::optional<refusal> broker_session::request(topology_command command, reply_h
     return check == checked::yes ? check_command(*permissions_, snapshot(), typed) : std::nullopt;
   };
   if (auto no = std::visit(prepare, command)) return no;
-  if (const auto* queue = std::get_if<declare_queue>(&command)) has_exclusive_ |= queue->exclusive;
+  if (const auto* queue = std::get_if<declare_queue>(&command)) {
+    if (check == checked::yes) {
+      if (auto no = permissions_->sends(node_, snapshot()).check_dead_letters(*queue)) return no;
+    }
+    has_exclusive_ |= queue->exclusive;
+  }
   vhost_->post(topology_request{connection_.self(), expect_reply(std::move(then)), std::move(command)});
   return std::nullopt;
 }

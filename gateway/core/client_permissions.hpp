@@ -8,6 +8,7 @@
 #include "access/identity.hpp"
 #include "access/permissions.hpp"
 #include "access/user.hpp"
+#include "broker/send_rights.hpp"
 #include "mailbox/message/envelope.hpp"
 #include "mailbox/routing/topology.hpp"
 
@@ -42,6 +43,10 @@ public:
 
   // Questions that need nothing but a name are asked directly.
   [[nodiscard]] const vhost_access* operator->() const noexcept { return &in_vhost_; }
+
+  [[nodiscard]] send_rights sends(node_context& node, const topology& now) const {
+    return {node, now, who_.get(), in_vhost_};
+  }
 
   // An answer is a refusal, or nothing: it may.
   using answer = std::optional<refusal>;

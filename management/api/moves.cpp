@@ -5,6 +5,7 @@
 //   GET    /api/bin;  POST /api/bin/ID/undo;  DELETE /api/bin, /api/bin/ID
 #include "management/api/moves.hpp"
 
+#include "broker/send_rights.hpp"
 #include "management/api/background_request.hpp"
 #include "management/api/handlers.hpp"
 #include "management/api/json_answer.hpp"
@@ -125,6 +126,10 @@ std::optional<response> refusal_to_send_on(const call& asked, move_order& order)
   if (!no && order.kind == move_kind::park) no = may.declare_queue(parking_queue);
   order.may_use_key = [may, exchange = order.exchange](std::string_view key) {
     return !may.publish_topic(exchange, key);
+  };
+  order.check_send = [may, who = *asked.who](node_context& node, const topology& where,
+                                             const envelope& message) {
+    return send_rights{node, where, &who, may}.check_moved(message);
   };
   return no ? std::optional{error_response(401, no->text)} : std::nullopt;
 }

@@ -1,5 +1,6 @@
 #include "management/local/node_publish_get.hpp"
 
+#include "broker/durable/requests.hpp"
 #include "broker/publish_path.hpp"
 #include "broker/queues/queue_port.hpp"
 #include "broker/queues/vhost.hpp"
@@ -8,6 +9,7 @@
 #include "gateway/core/requester.hpp"
 #include "mailbox/message/carbon_copies.hpp"
 #include "mailbox/message/envelope.hpp"
+#include "mailbox/message/with_header.hpp"
 
 #include <caf/send.hpp>
 
@@ -139,6 +141,21 @@ void hand_over(node_context& node, const envelope_ptr& message, const std::vecto
   }
 }
 
+// Completes the checks of a request that the routes for actors and workflows have made.
+std::optional<refusal> admit_actor_request(const node_context& node, const send_rights& rights,
+                                           envelope_ptr& message) {
+  if (text_property(message->properties(), property::type) != requests::steps_type) {
+    if (auto no = rights.check_address(message->routing_key())) return no;
+  }
+  // An older member would repeat the request without the prefix.
+  if (const auto key = requests::options::of(message->properties()).key;
+      !key.empty() && node.members_support_sagas()) {
+    message = with_header(message, requests::key_header,
+                          field_value::of_string(std::string{requests::private_key_prefix} + key));
+  }
+  return std::nullopt;
+}
+
 void publish_on(broker* running, http::publish_order order,
                 std::function<void(std::variant<bool, refusal>)> answer);
 
@@ -192,6 +209,10 @@ void publish_on(broker* running, http::publish_order order,
   publish_path path{{*running, *vhost, name, order.user, name}, publisher_kind::request};
   publish_route route;
   if (auto no = path.route(*now, *exchange, *message, order.routing_key, node.next_chance(), route))
+    return answer(std::move(*no));
+  const auto rights = may.sends(node, *now);
+  if (auto no = order.is_authorized ? admit_actor_request(node, rights, message)
+                                    : rights.admit(route.guarded, message))
     return answer(std::move(*no));
   node.mark_fan_out(message, route.queues.size());
   path.record(*message, route.queues, route.figures, {.mandatory = true});

@@ -73,6 +73,10 @@ void node_topology::change(http::topology_order order, answer_function answer) {
   const auto now = vhost->snapshot();
   const amqp091::client_permissions may{*running->access(), order.user, order.external.get(), order.vhost};
   if (auto no = refusal_of(may, *now, order)) return answer(std::move(no));
+  if (const auto* const queue = std::get_if<declare_queue>(&order.what)) {
+    if (auto no = may.sends(running->context(), *now).check_dead_letters(*queue))
+      return answer(std::move(no));
+  }
 
   auto& node = running->context();
   const auto by = node_context::next_id<connection_id>(node.last_connection);

@@ -90,6 +90,10 @@ public:
     const auto key = (*copy)->routing_key();
     if (order_.may_use_key && !order_.may_use_key(key))
       return refused("you may not publish with the key " + quoted_name(key));
+    if (order_.check_send) {
+      if (const auto no = order_.check_send(node_, *source_.vhost.port->snapshot(), **copy))
+        return refused(no->text);
+    }
     auto queues = route_of(*source_.vhost.port->snapshot(), **copy, {.chance = node_.next_chance()});
     if (queues.empty() && !order_.exchange.empty())
       return refused("no binding of " + quoted_name(order_.exchange) + " matches the key " +

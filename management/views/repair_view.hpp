@@ -7,6 +7,7 @@
 //           later.
 #pragma once
 
+#include "broker/send_rights.hpp"
 #include "mailbox/message/field_table.hpp"
 #include "mailbox/queue/dead_letter.hpp"
 #include "management/views/message_filter.hpp"
@@ -61,6 +62,8 @@ struct move_order {
   std::function<bool(std::string_view)> may_use_key{};
   // If not empty, the move covers these durable actors, one after the other, and `which.queue` is the first.
   std::vector<std::string> actors{};
+  // Returns why the user may not send this copy to an actor or topic. If it is null, the user may.
+  std::function<std::optional<refusal>(node_context&, const topology&, const envelope&)> check_send{};
 };
 
 struct move_plan {

@@ -93,6 +93,7 @@ constexpr auto rare_settings = std::to_array<std::string_view>({"amqp.channel_ma
                                                                 "cluster.standby",
                                                                 "cluster.groups_per_node",
                                                                 "cluster.zone",
+                                                                "access.strict_sends",
                                                                 "access.scram",
                                                                 "memory.messages_max",
                                                                 "memory.publishes_max",

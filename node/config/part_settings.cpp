@@ -104,6 +104,7 @@ broker_settings broker_settings_of(const settings& chosen, node_log& log) {
   wanted.password_scheme = chosen.access_password_hash == password_hashing::sha256
                                ? password_hash::scheme::sha256
                                : password_hash::scheme::argon2id;
+  wanted.strict_sends = chosen.access_strict_sends;
   if (chosen.access_scram) wanted.passwords.scram_iterations = scram_iteration_count;
   return wanted;
 }

@@ -1,0 +1,153 @@
+"""The rights for sending to actors, runs and topics: docs/access.md."""
+import hashlib
+import json
+
+from applications import GUEST, WITHIN, add_user, call, count_of, request, start_booking, theatre, wait_for_run
+from harness import closes, equal, poll, require
+
+STRICT = {"POSTHORN_ACCESS_STRICT_SENDS": "true"}
+DEFAULT = r"^amq\.default$"
+
+
+def with_mailer(t, **environment):
+    """The user mailer may send to queues, and has no right on any actor or topic."""
+    node = theatre(t, **environment)
+    add_user(node, "mailer", DEFAULT, "^(mail|till)$")
+    node.api("PUT", "queues/%2F/mail", {"durable": True}, 201)
+    return node
+
+
+def channel_of(node, user):
+    channel = node.connect(user=user, password="secret").channel()
+    channel.call("confirm.select")
+    return channel
+
+
+def send(channel, to, kind, body=b"{}", exchange="", **properties):
+    channel.publish(exchange, to, body, type=kind, content_type="application/json", **properties)
+    channel.wait("basic.ack")
+
+
+def take(channel, queue="mail"):
+    return poll(f"{queue} has a message", lambda: (got := channel.get(queue, True)).name == "basic.get-ok" and got, WITHIN)
+
+
+def denied(right, what, user="mailer"):
+    hint = ": it needs the tag management" if right == "management" else ""
+    return closes(403, f"ACCESS_REFUSED - {right} access to {what} in vhost '/' refused for user '{user}'{hint}")
+
+
+def advice(node):
+    return [each for each in node.api("GET", "problems") if each["code"] == "unchecked_sends"]
+
+
+def test_a_run_needs_the_rights_that_it_needs_over_http(t):
+    node = with_mailer(t)
+    add_user(node, "clerk", DEFAULT, "^(mail|booking/open)$", "management")
+    for name in ("open", "secret"):
+        start_booking(node, name, 1)
+    for command in ("steps", "cancel", "retry", "skip", "terminate"):
+        with denied("management", "actor 'booking/secret'"):
+            send(channel_of(node, "mailer"), "booking/secret", "posthorn." + command)
+    clerk = channel_of(node, "clerk")
+    send(clerk, "booking/open", "posthorn.steps", reply_to="mail")
+    equal(json.loads(take(clerk).body)["state"], "running")
+
+    detour = {"x-message-ttl": 0, "x-dead-letter-exchange": "", "x-dead-letter-routing-key": "booking/secret"}
+    node.api("PUT", "queues/%2F/detour", {"durable": True, "arguments": detour}, 201)
+    send(clerk, "detour", "posthorn.steps", reply_to="mail", headers={"x-reply-always": True})
+    equal(take(clerk).properties["type"], "posthorn.error")
+
+    send(clerk, "booking/secret", "posthorn.cancel")
+    wait_for_run(node, "booking/secret", "cancelled")
+    with denied("read", "actor 'booking/secret'", "clerk"):  # The channel has just used this route.
+        send(clerk, "booking/secret", "posthorn.steps", reply_to="mail")
+
+
+def test_keys_given_over_http_are_private(t):
+    node = with_mailer(t)
+    mailer, digest = channel_of(node, "mailer"), hashlib.sha256(b"3:appk").hexdigest()
+    keyed = {"reply_to": "mail", "headers": {"x-idempotency-key": digest}}
+    call(node, "counter/a/Add", key="k")
+    send(mailer, "counter/a", "posthorn.poll", **keyed)
+    equal(take(mailer).properties["type"], "posthorn.unknown")
+
+    add_user(node, "other", DEFAULT)
+    for sender in (mailer, channel_of(node, "other")):
+        send(sender, "counter/b", "Add", **keyed)
+        equal(json.loads(take(mailer).body), {"count": 1})
+    equal(call(node, "counter/b/Add", key="k").body, {"count": 2})
+    with closes(403, "ACCESS_REFUSED - idempotency keys that begin with 'posthorn.private.' are reserved"):
+        send(mailer, "counter/a", "posthorn.poll", headers={"x-idempotency-key": "posthorn.private." + digest})
+
+
+def test_the_node_advises_strict_sends(t):
+    node = with_mailer(t)
+    mailer = channel_of(node, "mailer")
+    send(mailer, "mail", "Add")
+    equal((call(node, "counter/a/Add").status, advice(node)), (200, []))
+    for _ in range(2):
+        send(mailer, "counter/a", "Add")
+    equal((count_of(node, "a"), len(advice(node)), node.http_get("/healthz", WITHIN)[0]), (3, 1, 200))
+    poll("one warning names the setting", lambda: node.log().count("access.strict_sends") == 1)
+    require("\nposthorn_unpermitted_sends_total 2" in node.http_get("/metrics", WITHIN)[1], "the sends are counted")
+
+
+def test_strict_sends_need_write_on_the_name(t):
+    node = with_mailer(t, **STRICT)
+    node.api("PUT", "users/mailer", {"tags": "management"}, 204)
+    node.api("PUT", "permissions/%2F/mailer", {"configure": "^mail", "write": r"^(amq\.|counter/own$|own$)", "read": "^mail"}, 204)
+    for topic in ("orders", "own"):
+        node.api("PUT", "topics/%2F/" + topic, {}, 201)
+    node.connect().channel().bind("counter/bound", "amq.fanout")
+    for to, properties, what in (("counter/a", {}, "actor 'counter/a'"), ("orders-0", {}, "topic 'orders'"),
+                                 ("counter/a", {"headers": {"x-scheduled-delay": 1}}, "actor 'counter/a'"),
+                                 ("mail", {"headers": {"CC": ["counter/bound"]}}, "actor 'counter/bound'"),
+                                 ("counter/own", {"reply_to": "orders-0"}, "topic 'orders'")):
+        with denied("write", what):
+            send(channel_of(node, "mailer"), to, "Add", **properties)
+    with denied("write", "actor 'counter/a'"):
+        channel_of(node, "mailer").queue("mail2", durable=True, arguments={"x-dead-letter-exchange": "", "x-dead-letter-routing-key": "counter/a"})
+    published = {"routing_key": "counter/a", "payload": "{}", "payload_encoding": "string", "properties": {}}
+    for path, body in (("actors/send", {"name": "counter/a", "type": "Add"}), ("workflows/booking/a/cancel", {}),
+                       ("exchanges/%2F/amq.default/publish", published)):
+        require("write access to actor" in request(node, "POST", "/api/" + path, body, "mailer:secret").body["reason"], path)
+
+    mailer = channel_of(node, "mailer")
+    for to in ("counter/own", "own-0", "mail"):
+        send(mailer, to, "Add")
+    send(mailer, "", "Add", exchange="amq.fanout")
+    send(mailer, "counter/a", "Add", correlation_id="ask-1-1-0")
+    moved = request(node, "POST", "/api/queues/%2F/mail/move", {"queue": "counter/a"}, "mailer:secret").body
+    require("write access to actor" in json.dumps(moved), moved)
+    equal(([count_of(node, name) for name in ("a", "own", "bound")], advice(node)), ([0, 1, 1], []))
+
+
+def test_a_link_has_the_rights_of_its_owner(t):
+    node = with_mailer(t, **STRICT)
+    node.api("PUT", "users/mailer", {"tags": "policymaker"}, 204)
+    send(channel_of(node, "mailer"), "mail", "Add")
+    for mode in ("on-confirm", "on-publish"):
+        shovel = {"src-uri": "amqp://", "src-queue": "mail", "dest-uri": "amqp://", "dest-exchange": "", "dest-exchange-key": "counter/a", "ack-mode": mode}
+        equal(request(node, "PUT", "/api/parameters/shovel/%2F/" + mode, {"value": shovel}, "mailer:secret")[:2], (201, None))
+        poll("the link is refused", lambda mode=mode: any(
+            each["name"] == mode and "write access to actor" in json.dumps(each) for each in node.api("GET", "links")), WITHIN)
+        node.api("DELETE", "parameters/shovel/%2F/" + mode, None, 204)
+    equal(count_of(node, "a"), 0)
+
+
+def test_a_worker_may_reply_but_not_recall(t):
+    node = with_mailer(t, THEATRE_SALES="1", **STRICT)
+    arguments = {"x-queue-type": "quorum", "x-dead-letter-exchange": "", "x-dead-letter-routing-key": "till/0"}
+    node.api("PUT", "queues/%2F/till", {"durable": True, "arguments": arguments}, 201)
+    call(node, "sale/a/Book?wait=0", {"show": "a"}, user=GUEST)
+    worker = channel_of(node, "mailer")
+    held = poll("the request waits", lambda: (got := worker.get("till")).name == "basic.get-ok" and got, WITHIN)
+    address, correlation = held.properties["reply_to"], held.properties["correlation_id"]
+    send(worker, "till", "posthorn.recall", correlation_id=correlation, reply_to="mail", priority=255)
+    worker.send("basic.reject", delivery_tag=held.delivery_tag, requeue=True)
+    equal(len({take(worker, "till").properties["type"] for _ in range(2)}), 2)
+    with denied("write", f"actor '{address}'"):
+        send(channel_of(node, "mailer"), address, "posthorn.due", correlation_id=correlation)
+    send(worker, address, "Count", correlation_id=correlation)
+    wait_for_run(node, "sale/a", "completed")
