@@ -113,8 +113,10 @@ std::optional<scram_verifier> scram_verifier::stored_in(std::string_view verifie
                         bytes->substr(at + size, size)};
 }
 
-scram_verifier scram_verifier::decoy(std::string_view user, scram_hash hash) {
-  static const scram_hmac salts{scram_hash::sha256, scram_random(scram_key_size(scram_hash::sha256))};
+scram_verifier scram_verifier::decoy(std::string_view user, scram_hash hash, std::string_view salt_key) {
+  static const auto own_key = scram_random(scram_key_size(scram_hash::sha256));
+  const scram_hmac salts{scram_hash::sha256,
+                         "SCRAM salts " + (salt_key.empty() ? own_key : std::string{salt_key})};
   const auto key = scram_random(scram_key_size(hash));
   return {hash, scram_iteration_count, salts.sign(user).substr(0, scram_salt_size), key, key};
 }

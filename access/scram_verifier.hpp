@@ -28,7 +28,9 @@ struct scram_verifier {
   [[nodiscard]] static std::optional<scram_verifier> stored_in(std::string_view verifiers, scram_hash hash);
   // Stands in for a user without verifiers, so that a challenge does not reveal which users exist. It accepts no
   // proof, and its salt stays the same while the process runs.
-  [[nodiscard]] static scram_verifier decoy(std::string_view user, scram_hash hash);
+  // With a `salt_key`, the salt is the same on every node that has that secret, also after a restart.
+  [[nodiscard]] static scram_verifier decoy(std::string_view user, scram_hash hash,
+                                            std::string_view salt_key = {});
 
   // `transcript` is the RFC's AuthMessage.
   [[nodiscard]] bool accepts(std::string_view proof, std::string_view transcript) const;

@@ -342,6 +342,7 @@ void broker::listen_to_actors() {
     if (settings_.simulated == nullptr) runtime_->history.watch(*this);
     watch_clock();
     sweep_bin(*this);
+    if (offers_scram()) ensure_scram_key();
     runtime_->quotas.look_at_disk(runtime_->context);
     if (settings_.memory_high_watermark != 0) watch_memory();
   };

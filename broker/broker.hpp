@@ -191,8 +191,10 @@ private:
   [[nodiscard]] queue_problems& piles() const noexcept;
   void watch_clock();
   void watch_memory();
+  void ensure_scram_key();
   [[nodiscard]] const node_context& shared() const noexcept;
 
+  std::atomic<bool> awaits_scram_key_{false};
   broker_settings settings_;
   std::shared_ptr<key_ring> keys_;
   std::unique_ptr<store> store_;

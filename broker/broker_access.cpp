@@ -104,6 +104,7 @@ result<access_registry> broker::first_access(const recovered_store& recovered) {
   // Other members get their keys from the cluster.
   if (!settings_.others || (recovered.access.empty() && context().number == node_number{})) {
     if (auto encrypted = encrypt_all_vhosts(out, touched, *keys_); !encrypted) return encrypted.error();
+    if (offers_scram()) (void)out.on(begin_passes{new_pass_key()}, touched);
   }
   if (touched.empty()) return out;
   std::vector<access_record> records;
@@ -111,6 +112,13 @@ result<access_registry> broker::first_access(const recovered_store& recovered) {
   if (auto written = store_->commit({.access = records}); !written) return written.error();
   if (auto followed = follow_keys(out, touched, *keys_); !followed) return followed.error();
   return out;
+}
+
+// SCRAM derives the salts of unknown users from the key of session tokens, which all members share. If that key
+// came with the first sign-in, these salts would change and the others would not.
+void broker::ensure_scram_key() {
+  if (context().stopping || !access()->passes().key().empty() || awaits_scram_key_.exchange(true)) return;
+  administrate(begin_passes{new_pass_key()}, [this](const auto&) { awaits_scram_key_ = false; });
 }
 
 void broker::authenticate(std::string user, secret password, bool from_loopback,

@@ -70,7 +70,7 @@ private:
     const auto name = refuse().login->user;
     const auto who = node_.access()->users().find(name);
     const auto stored = who ? scram_verifier::stored_in(who->password.scram(), hash_) : std::nullopt;
-    return stored.value_or(scram_verifier::decoy(name, hash_));
+    return stored.value_or(scram_verifier::decoy(name, hash_, node_.access()->passes().key()));
   }
 
   sasl_step challenge(std::string_view token) {

@@ -130,6 +130,25 @@ void link_runner::connect() {
   session_.emplace(spec_, clients, goal_, position_);
 }
 
+namespace {
+
+// Without a user, a link logs in to a host as guest or anonymously. Both are trusted only on loopback.
+bool is_guest_login(const link_uri& uri) {
+  // A null byte separates the fields of SASL PLAIN, so it could hide the name.
+  const bool names_guest =
+      uri.user && (*uri.user == "guest" || (*uri.user + uri.password).find('\0') != std::string::npos);
+  if (uri.is_local()) return names_guest;
+  return uri.skips_sasl || (!uri.is_external && (uri.is_anonymous || !uri.user || names_guest));
+}
+
+// A link without an owner belongs to the node.
+bool is_administrator(const access_registry& access, const std::string& owner) {
+  const auto who = access.users().find(owner);
+  return owner.empty() || (who && who->may_administer());
+}
+
+}  // namespace
+
 link_end& link_runner::open_end(const link_uri& uri, const char* role, bool is_amqp10) {
   auto used = uri;
   if (uri.is_local()) used.heartbeat = {};
@@ -141,6 +160,8 @@ link_end& link_runner::open_end(const link_uri& uri, const char* role, bool is_a
   }
   auto& socket = *sockets_.emplace_back(
       std::make_shared<link_socket>(shared_.io, std::move(client), std::bind_front(&link_runner::run, this)));
+  if (is_guest_login(uri) && !is_administrator(*shared_.server.node.access(), spec_.route.options.owner))
+    socket.forbid_loopback();
   if (uri.is_local()) {
     const auto& owner = spec_.route.options.owner;
     std::optional<link_login> login;

@@ -1,6 +1,7 @@
 #include "gateway/links/link_socket.hpp"
 
 #include "base/readable_text.hpp"
+#include "net/http/authorization.hpp"
 #include "net/tls_client.hpp"
 
 #include <sys/socket.h>
@@ -99,9 +100,22 @@ void link_socket::on_connected() {
 }
 
 void link_socket::step(std::int64_t now, bool may_read) {
+  if (checks_address_ && is_connected_) check_address();
   check_timeouts(now, may_read);
   if (!client_->out().empty() || !writing_.empty()) sent_at_ = now;
   pump(may_read);
+}
+
+void link_socket::check_address() {
+  error_code failed;
+  const bool is_local =
+      client_->uri().is_local() || http::is_loopback(socket_.local_endpoint(failed).address());
+  checks_address_ = false;
+  if (!is_local && !failed) return;
+  shut();
+  client_->fail(
+      "only an administrator's link may log in as guest or anonymously on this machine: name another user in "
+      "the URI");
 }
 
 void link_socket::check_timeouts(std::int64_t now, bool may_read) {

@@ -22,6 +22,8 @@ public:
       : client_{std::move(speaks)}, run_{std::move(run)}, io_{io}, socket_{io}, close_timer_{io} {}
 
   [[nodiscard]] link_end& client() noexcept { return *client_; }
+  // The link fails before it sends anything, if its peer would take it for a local client.
+  void forbid_loopback() noexcept { checks_address_ = true; }
 
   // These throw `link_failure`. `connect_in_process` passes the other end of a socket pair to `serve`.
   void connect();
@@ -41,6 +43,7 @@ private:
   void prepare_tls();
   void on_connected();
   void check_timeouts(std::int64_t now, bool may_read);
+  void check_address();
   void pump(bool may_read);
   void on_read(std::size_t size);
   void shut();
@@ -55,6 +58,7 @@ private:
   bool is_connected_ = false, is_reading_ = false, has_received_ = false;
   std::vector<std::byte> input_ = std::vector<std::byte>(4096);
   std::size_t input_size_ = 0;
+  bool checks_address_ = false;
   std::string writing_;
   std::uint64_t reply_count_ = 0;
   std::int64_t started_at_ = 0, received_at_ = 0, sent_at_ = 0, replied_at_ = 0;

@@ -30,12 +30,18 @@ bool says(const json::object& entry, std::string_view field, const std::string* 
   return value != nullptr && value->is_string() && std::string_view{value->get_string()} == *wanted;
 }
 
+// The tag monitoring shows all virtual hosts, but not the passwords in their parameters.
+bool may_read_parameters(const call& asked, std::string_view vhost) {
+  return asked.who->may_administer() || asked.permissions(vhost)->may_open();
+}
+
 json::array chosen(const call& asked) {
   json::array out;
   for (auto& each : parameters_of(asked.access->exported())) {
     auto& entry = each.get_object();
     const auto* const vhost = entry.if_contains("vhost");
-    const bool may_see = vhost != nullptr && vhost->is_string() && asked.may_see(vhost->get_string());
+    const bool may_see =
+        vhost != nullptr && vhost->is_string() && may_read_parameters(asked, vhost->get_string());
     if (may_see && says(entry, "component", asked.find("component")) &&
         says(entry, "vhost", asked.find("vhost")) && says(entry, "name", asked.find("name"))) {
       if (is_inactive_link(*asked.access->find_vhost(vhost->get_string()), entry)) entry["inactive"] = true;

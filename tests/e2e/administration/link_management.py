@@ -63,6 +63,39 @@ def metrics_of(node, path):
         return [line for line in response.read().decode().splitlines() if line.startswith("posthorn_link")]
 
 
+def policymaker(node):
+    """Returns the API of a user who has permissions only in '/'."""
+    door(node).ask("PUT", "users/ops", {"password": PASSWORD, "tags": "monitoring,policymaker"}, 201)
+    door(node).ask("PUT", "permissions/%2F/ops", EVERYTHING, 201)
+    return door(node, "ops", PASSWORD)
+
+
+def test_parameters_of_other_vhosts_are_hidden(t):
+    node = t.node()
+    api, ops = with_shop(node), policymaker(node)
+    api.ask("PUT", "parameters/shovel/shop/out", {"value": SHOVEL}, 201)
+    equal([ops.ask("GET", "parameters" + path) for path in ("", "/shovel", "/shovel/shop")], [[]] * 3)
+    ops.ask("GET", "parameters/shovel/shop/out", None, 404)
+    api.ask("PUT", "permissions/shop/ops", EVERYTHING, 201)
+    equal(ops.ask("GET", "parameters/shovel/shop/out")["value"], SHOVEL)
+
+
+def test_only_an_administrators_link_is_guest_on_loopback(t):
+    node = t.node()
+    api, ops = with_shop(node), policymaker(node)
+    source = {"src-uri": "amqp://", "src-queue": "orders", "reconnect-delay": 60}
+    ends = [{"dest-uri": uri, "dest-queue": "archive"} for uri in (
+        f"amqp://127.0.0.1:{node.port}/shop", f"amqp://guest:guest@localhost:{node.port}/shop", "amqp://guest:guest@/shop")]
+    ends.append({"dest-uri": f"amqp://127.0.0.1:{node.port}", "dest-protocol": "amqp10", "dest-address": "/exchanges/amq.topic"})
+    for number, end in enumerate(ends):
+        ops.ask("PUT", f"parameters/shovel/%2F/refused{number}", {"value": source | end}, 201)
+        api.ask("PUT", f"parameters/shovel/%2F/allowed{number}", {"value": source | end}, 201)
+    ops.ask("PUT", "parameters/shovel/%2F/own", {"value": source | ends[0] | {"dest-uri": f"amqp://ops:{PASSWORD}@127.0.0.1:{node.port}"}}, 201)
+    await_states(api, 5, 4)
+    for link in api.ask("GET", "links"):
+        equal("only an administrator's link" in json.dumps(link), link["name"].startswith("refused"), link["name"])
+
+
 def test_status_metrics_and_problems_show_each_link_but_no_password(t):
     node = t.node()
     api = with_links(node)

@@ -6,7 +6,8 @@ import pathlib
 import struct
 import sys
 
-from harness import equal, library, require, run_program
+from cluster_harness import cluster
+from harness import equal, library, poll, require, run_program
 from kafka_admin import SET, alter, describe, grow, topics_of, with_kafkajs_admin
 from kafka_batches import records_of
 from kafka_raw import client as raw_client
@@ -148,6 +149,18 @@ def test_scram_verifiers_follow_the_password(t):
     damaged = [{**each, "posthorn_scram": "AAAA"} for each in exported["users"] if each["name"] == "anna"]
     require("SCRAM" in s.api("POST", "definitions?report=true", {"users": damaged})["warnings"][0], "the import warns")
     equal((scram(s.connect(), "anna").prove(), s.connect().login("anna", PASSWORD).error), (58, 0))
+
+
+def test_scram_salts_do_not_reveal_which_users_exist(t):
+    group = cluster(t, 2, ("--scram", "true"))
+
+    def salts(node):
+        return [scram(raw_client(node.port), user).fields["s"] for user in ("guest", "nobody", "stranger")]
+    before = poll("the nodes agree", lambda: (found := salts(group[0])) == salts(group[1]) and found)
+    equal(len(set(before)), 3)
+    group[1].kill()
+    group[1].start()
+    equal(salts(group[1]), before)
 
 
 def test_guest_logs_in_from_loopback_only(t):
