@@ -37,7 +37,7 @@ LEFT_OUT = {
     "in a cluster these messages wait in an outbox, which cluster_outbox.py tests": ["delayed.due_messages_wait"],
     "their node is a part of an example's program": ["bank.", "examples."],
     "they are about the HTTP or TLS port of one process, whatever queues there are": ["http_clients.", "http_limits.", "every_route.", "tls.",
-                                                                                      "applications."],
+                                                                                      "applications.", "send_rights."],
 }
 OWN_PORTS = ("--amqps", "--https", "--metrics")  # Only one process can listen there.
 

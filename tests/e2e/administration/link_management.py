@@ -67,7 +67,7 @@ def policymaker(node):
     """Returns the API of a user who has permissions only in '/'."""
     door(node).ask("PUT", "users/ops", {"password": PASSWORD, "tags": "monitoring,policymaker"}, 201)
     door(node).ask("PUT", "permissions/%2F/ops", EVERYTHING, 201)
-    return door(node, "ops", PASSWORD)
+    return door(node, "ops:" + PASSWORD)
 
 
 def test_parameters_of_other_vhosts_are_hidden(t):
