@@ -343,6 +343,7 @@ void broker::listen_to_actors() {
     watch_clock();
     sweep_bin(*this);
     if (offers_scram()) ensure_scram_key();
+    runtime_->context.discards.sweep();
     runtime_->quotas.look_at_disk(runtime_->context);
     if (settings_.memory_high_watermark != 0) watch_memory();
   };

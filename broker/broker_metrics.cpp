@@ -306,6 +306,12 @@ std::string broker::metrics() const {
   out.begin("posthorn_problems", "gauge", "Current problems, as listed by `posthorn status`.");
   for (const auto what : all_problem_kinds)
     out.add(counts[static_cast<std::size_t>(what)], {{"code", to_string(what)}});
+  out.begin("posthorn_discards_total", "counter",
+            "Messages and subscriptions that were discarded without a request to do so.");
+  for (std::size_t index = 0; index < discard_cause_count; ++index) {
+    const auto cause = static_cast<discard_cause>(index);
+    out.add(context().discards.total(cause), {{"cause", to_string(cause)}});
+  }
   lines.gauge("posthorn_memory_alarm", "1 while the memory alarm blocks publishers.",
               alarms_.of(resource::memory).is_raised() ? 1 : 0);
   return out.text();

@@ -128,6 +128,7 @@ std::vector<problem> broker::problems() const {
   for (auto& one : low)
     out.push_back({problem_kind::restarts_low, std::move(one.path), std::move(one.reason)});
   for (auto& one : piles().find(node, vhosts())) out.push_back(std::move(one));
+  node.discards.find_problems(out);
   node.quotas->find_problems(out);
   find_unchecked_sends(node, out);
   auth_chain_->find_problems(out);

@@ -11,7 +11,7 @@ broker_settings = {'include_directories': root_inc,
   'dependencies': [access_dep, cjose_dep, ldap_deps, actors_dep, net_dep, capnp_json_dep]}
 broker = static_library('broker',
   'actor_registry.cpp', 'actor_registry_leads.cpp', 'alarms.cpp', 'broker.cpp', 'client_flow.cpp', 'failure_streak.cpp',
-  'firehose.cpp', 'flow_meter.cpp', 'load_history.cpp', 'message_spans.cpp', 'message_tracer.cpp', 'messages.cpp',
+  'discards.cpp', 'firehose.cpp', 'flow_meter.cpp', 'load_history.cpp', 'message_spans.cpp', 'message_tracer.cpp', 'messages.cpp',
   'node_context.cpp', 'node_totals.cpp', 'password_checker.cpp', 'port_factory.cpp', 'problems.cpp', 'publish_path.cpp',
   'send_rights.cpp',
   'quota_registry.cpp', 'shared_ciphertexts.cpp', 'auth/auth_chain.cpp', 'auth/identity_cache.cpp',

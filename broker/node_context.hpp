@@ -7,6 +7,7 @@
 #include "actors/supervisor_state.hpp"
 #include "actors/worker.hpp"
 #include "base/log_rate_limiter.hpp"
+#include "broker/discards.hpp"
 #include "broker/durable/trace_context.hpp"
 #include "broker/fault_plan.hpp"
 #include "broker/flow_meter.hpp"
@@ -272,6 +273,8 @@ struct node_context {
   std::function<void(bool)> on_disk_low;
   // Once a second, in the committer, so that it must not take long. May be none.
   std::function<void()> on_watch;
+
+  discard_log discards{*this};
 };
 
 }  // namespace posthorn

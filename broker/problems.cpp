@@ -43,6 +43,8 @@ std::string_view to_string(problem_kind what) noexcept {
     case problem_kind::growing: return "growing";
     case problem_kind::unchecked_sends: return "unchecked_sends";
     case problem_kind::outbox: return "outbox";
+    case problem_kind::discarded: return "discarded";
+    case problem_kind::subscription_refused: return "subscription_refused";
     case problem_kind::certificate: return "certificate";
     case problem_kind::poison_message: return "poison_message";
     case problem_kind::workflow_stopped: return "workflow_stopped";
@@ -119,6 +121,8 @@ std::string remedy_of(const problem& which) {
     case problem_kind::stuck: return "posthorn list_consumers" + vhost;
     case problem_kind::filling: return "start more consumers, or raise the limit";
     case problem_kind::growing: return "start more consumers, make them faster, or publish less";
+    case problem_kind::discarded:
+    case problem_kind::subscription_refused: return which.remedy;
     case problem_kind::outbox:
       return "consume from a full queue, or start the nodes that `posthorn cluster status` shows as down";
     case problem_kind::certificate:

@@ -23,34 +23,36 @@ namespace posthorn {
 
 // The worst first.
 enum class problem_kind : std::uint8_t {
-  journal,              // the store cannot even keep acknowledgements
-  memory,               // the memory alarm blocks publishers
-  disk,                 // the disk alarm blocks publishers
-  quota,                // a quota blocks the publishers of some virtual hosts
-  damaged,              // a queue has stopped, because the store has lost one of its messages
-  replica_damaged,      // this node's replica of a group is damaged, and not refilled yet
-  given_up,             // an actor is not started again
-  unable,               // a durable actor cannot read its state, and its messages wait
-  restarts_low,         // a supervisor has less than half of its restarts left
-  handler_stuck,        // a handler runs longer than it may
-  failing,              // turns of a durable actor fail, and are tried again
-  unknown_type,         // messages wait for a program that knows their type
-  nobody_takes,         // messages wait for a minute without a consumer
-  stuck,                // consumers are at their prefetch limit, and none has acked or rejected for a minute
-  filling,              // a queue is full within an hour at its present rate
-  growing,              // the backlog of a queue has grown for a minute, because its consumers are too slow
-  outbox,               // messages wait in an outbox, because their receiver is full or unreachable
-  dead_letters,         // dead letters of queues or durable actors wait for inspection
-  certificate,          // the node's certificate expires within 14 days
-  poison_message,       // a message was dead-lettered because its handler crashed the node
-  workflow_stopped,     // the code of a workflow has thrown, or does not match the history of a run
-  link,                 // a shovel or a federation link is down or blocked
-  partition,            // a partition of a Kafka topic is damaged, or one of its feeds has stopped
-  auth_backend,         // an OAuth 2 provider or an LDAP server cannot be used
-  encryption,           // the node has a master key, but its cluster does not encrypt yet
-  compensation_failed,  // a run has ended, and one of its compensations was given up
-  topic_setting,        // a setting of a Kafka topic has no effect
-  unchecked_sends,      // a user sends to an actor or topic without write permission on its name
+  journal,               // the store cannot even keep acknowledgements
+  memory,                // the memory alarm blocks publishers
+  disk,                  // the disk alarm blocks publishers
+  quota,                 // a quota blocks the publishers of some virtual hosts
+  damaged,               // a queue has stopped, because the store has lost one of its messages
+  replica_damaged,       // this node's replica of a group is damaged, and not refilled yet
+  given_up,              // an actor is not started again
+  unable,                // a durable actor cannot read its state, and its messages wait
+  restarts_low,          // a supervisor has less than half of its restarts left
+  handler_stuck,         // a handler runs longer than it may
+  failing,               // turns of a durable actor fail, and are tried again
+  unknown_type,          // messages wait for a program that knows their type
+  nobody_takes,          // messages wait for a minute without a consumer
+  stuck,                 // consumers are at their prefetch limit, and none has acked or rejected for a minute
+  filling,               // a queue is full within an hour at its present rate
+  growing,               // the backlog of a queue has grown for a minute, because its consumers are too slow
+  outbox,                // messages wait in an outbox, because their receiver is full or unreachable
+  dead_letters,          // dead letters of queues or durable actors wait for inspection
+  certificate,           // the node's certificate expires within 14 days
+  poison_message,        // a message was dead-lettered because its handler crashed the node
+  workflow_stopped,      // the code of a workflow has thrown, or does not match the history of a run
+  link,                  // a shovel or a federation link is down or blocked
+  partition,             // a partition of a Kafka topic is damaged, or one of its feeds has stopped
+  auth_backend,          // an OAuth 2 provider or an LDAP server cannot be used
+  encryption,            // the node has a master key, but its cluster does not encrypt yet
+  compensation_failed,   // a run has ended, and one of its compensations was given up
+  discarded,             // messages were dropped or rejected: broker/discards.hpp
+  subscription_refused,  // a client stays connected without one of its subscriptions
+  topic_setting,         // a setting of a Kafka topic has no effect
+  unchecked_sends,       // a user sends to an actor or topic without write permission on its name
 };
 inline constexpr std::array all_problem_kinds{problem_kind::journal,
                                               problem_kind::memory,
@@ -78,6 +80,8 @@ inline constexpr std::array all_problem_kinds{problem_kind::journal,
                                               problem_kind::auth_backend,
                                               problem_kind::encryption,
                                               problem_kind::compensation_failed,
+                                              problem_kind::discarded,
+                                              problem_kind::subscription_refused,
                                               problem_kind::topic_setting,
                                               problem_kind::unchecked_sends};
 // Returns the enumerator's name, such as "given_up".
@@ -94,6 +98,7 @@ struct problem {
   std::int64_t since = 0;   // milliseconds since 1970
   std::uint64_t count = 1;  // actors with this reason, or the number of dead letters
   std::string vhost{};      // is set if `path` is the name of a queue or topic
+  std::string remedy{};     // is set if the kind alone does not determine it; read it with `remedy_of`
 };
 // The reason with which one of many supervised groups ends and leaves the tree when it has used up its
 // restarts. Only its program can start it again.

@@ -146,6 +146,10 @@ bool dead_letter_sender::send_copies(dead_letter& dead, const mailbox_rules& rul
     if (const auto actor = is_internal ? nullptr : node_.actors->find(name)) add(actor);
   }
   if (all_or_none && (targets.empty() || !all_take)) return false;
+  // A durable actor logs its own dead letters.
+  if (queues.empty() && targets.empty() && histories.empty() && port_.path.empty())
+    node_.discards.note(discard_cause::dead_letter_unroutable, vhost->name(), port_.origin->name,
+                        route_detail((*copy)->exchange(), (*copy)->routing_key()));
   node_.mark_fan_out(*copy, targets.size());
   node_.tracer.on_dead_letter(port_.origin->name, dead, **copy);
   next.note_passage(vhost, histories, *copy);

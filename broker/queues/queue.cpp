@@ -120,6 +120,11 @@ private:
     export_deliveries();
     if (!fx().timeouts.empty()) [[unlikely]]
       late_ = std::exchange(fx().timeouts, {});
+    if (fx().over_limit_count != 0 && rules_->has_default_delivery_limit) [[unlikely]] {
+      if (const auto vhost = origin_.vhost.lock())
+        node_.discards.note(discard_cause::delivery_limit, vhost->name(), origin_.name, "",
+                            std::exchange(fx().over_limit_count, 0));
+    }
     for (auto& d : fx().dead_letters) {
       dead_letters_.send(d, *rules_, next_, fx(), now);
       letters_.note(next_, d.at);

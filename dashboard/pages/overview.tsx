@@ -45,7 +45,10 @@ export function Overview() {
       {problems.length > 0 && (
         <ul class="problems">
           {problems.slice(0, shownMax).map(problem => (
-            <ProblemRow key={`${problem.node} ${problem.code} ${problem.vhost} ${problem.path}`} problem={problem} />
+            <ProblemRow
+              key={`${problem.node} ${problem.code} ${problem.vhost} ${problem.path} ${problem.remedy}`}
+              problem={problem}
+            />
           ))}
         </ul>
       )}

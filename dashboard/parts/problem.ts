@@ -190,6 +190,17 @@ function tellOfNode(problem: Problem): ToldProblem {
         title: `${queue}${others} ${many ? 'are' : 'is'} growing behind slow consumers`,
         detail: `${detail}. To catch up, ${problem.remedy}.`,
       };
+    case 'discarded':
+    case 'subscription_refused': {
+      const what = problem.code === 'discarded' ? 'Discarded messages' : 'Refused subscriptions';
+      const rest = many ? ` and ${count(problem.count! - 1)} more` : '';
+      return {
+        ...inQueue,
+        href: problem.vhost ? inQueue.href : null,
+        title: `${what} of ${problem.vhost ? queue : shortened(path, 80)}${rest}`,
+        detail: `${detail}. To prevent this, ${problem.remedy}.`,
+      };
+    }
     case 'outbox':
       return {
         ...seen,
@@ -242,6 +253,8 @@ export function summary(problems: Problem[]): string {
     sum('damaged') > 0 && `${counted(sum('damaged'), 'queue')} ${sum('damaged') === 1 ? 'is' : 'are'} damaged`,
     ended > 0 && `${counted(ended, 'actor')} failed permanently`,
     trying > 0 && `${ended > 0 ? count(trying) : counted(trying, 'actor')} ${trying === 1 ? 'is' : 'are'} retrying`,
+    sum('discarded') > 0 && 'messages were discarded',
+    sum('subscription_refused') > 0 && 'subscriptions were refused',
     sum('link') > 0 && `${counted(sum('link'), 'link')} down or blocked`,
     piled > 0 && `backlog in ${counted(piled, 'queue')}`,
     sum('dead_letters') > 0 && 'dead letters are waiting',

@@ -22,6 +22,16 @@ test('what is wrong is told in a few words, the worst first', () => {
   assert.equal(summary([aProblem('certificate')]), '1 problem');
 });
 
+test('a discard shows its remedy, and links only to a queue', () => {
+  const ofQueue = tell({ ...aProblem('discarded', 'jobs'), vhost: '/', remedy: 'set a limit' });
+  assert.equal(ofQueue.title, 'Discarded messages of jobs');
+  assert.equal(ofQueue.detail, 'why. To prevent this, set a limit.');
+  assert.match(ofQueue.href!, /queues.*jobs/);
+  const ofUser = tell(aProblem('subscription_refused', "user 'ann'", 3));
+  assert.deepEqual([ofUser.title, ofUser.href], ["Refused subscriptions of user 'ann' and 2 more", null]);
+  assert.equal(summary([aProblem('discarded')]), 'Messages were discarded');
+});
+
 test('a problem names its actor as people do', () => {
   assert.equal(tell(aProblem('given_up', '/actors/uploads/7')).title, 'uploads/7 has failed permanently');
   assert.equal(

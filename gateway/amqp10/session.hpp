@@ -106,6 +106,7 @@ private:
   // A delivery that is settled already can only be rejected by ending its link.
   void reject(link_endpoint& link, const incoming_delivery& which, terminus_error why,
               bool ends_link = false);
+  void report_rejection(const terminus_error& why);
   void send_rejection(const unconfirmed_publish& which);
   void on_sender_flow(link_endpoint& link, const flow_frame& flow);
   void renew_credit(link_endpoint& link);

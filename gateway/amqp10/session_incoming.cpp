@@ -225,9 +225,17 @@ void session::settle(const incoming_delivery& which, delivery_state state) {
 
 void session::reject(link_endpoint& link, const incoming_delivery& which, terminus_error why,
                      bool ends_link) {
+  if (link.publishes()) report_rejection(why);
   settle(which, {.kind = state_kind::rejected, .error = connection_.fitted(why)});
   if (which.transaction) connection_.transactions().set_rollback_only(*which.transaction, why.description);
   if (ends_link || which.is_settled) fail_link(link, std::move(why));
+}
+
+// Some senders ignore their outcomes.
+void session::report_rejection(const terminus_error& why) {
+  auto& node = connection_.transport().server().node.context();
+  node.discards.note(discard_cause::amqp10_rejected, broker_.vhost()->name(), broker_.user(),
+                     why.description);
 }
 
 void session::on_settled(std::uint64_t last, std::span<const std::uint64_t> rejected) {
@@ -264,6 +272,7 @@ void session::send_rejection(const unconfirmed_publish& which) {
   auto why = cause.is_full
                  ? terminus_error{condition::resource_limit_exceeded, subject + " exceeded maximum length"}
                  : terminus_error{condition::internal_error, subject + " is unavailable"};
+  report_rejection(why);
   std::string info;
   writer{info}.map([&](writer& w) {
     if (!cause.queue.empty()) w.symbol("queue").string(utf8_text(cause.queue));

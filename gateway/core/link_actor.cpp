@@ -72,6 +72,7 @@ public:
         vhost_{std::move(vhost)},
         where_{vhost_->snapshot()},
         path_{client, publisher_kind::request},
+        link_name_{client.flow_name},
         response_{response} {}
 
   void publish(const link_parcel& parcel, std::string_view queue) {
@@ -108,6 +109,9 @@ private:
         find_publish_block(owner_, *vhost_, nullptr))
       return false;
 
+    if (targets_.empty() && histories_.empty())
+      node_.discards.note(discard_cause::link_unroutable, vhost_->name(), link_name_,
+                          route_detail(one.exchange, one.routing_key));
     node_.mark_fan_out(message, targets_.size());
     path_.record(*message, queues_, exchange->figures,
                  {.wants_confirm = true, .is_reply = !targets_.empty() && queues_.empty()});
@@ -157,6 +161,7 @@ private:
   const std::shared_ptr<vhost_port> vhost_;
   const topology_ptr where_;
   publish_path path_;
+  const std::string_view link_name_;
   parcel_response& response_;
   std::size_t copy_count_ = 0;
   bool is_first_ = true;

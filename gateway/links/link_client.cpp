@@ -118,7 +118,10 @@ void link_client::on_channel_method(std::uint16_t channel, const any_method& wha
   } else if (const auto* const nack = std::get_if<method::basic_nack>(&what)) {
     if (on_confirm) on_confirm(nack->multiple ? 0 : nack->delivery_tag, nack->delivery_tag, false);
   } else if (const auto* const returned = std::get_if<method::basic_return>(&what)) {
-    fail("no queue " + in_quotes(returned->routing_key));
+    if (!on_returned) fail("no queue " + in_quotes(returned->routing_key));
+    on_returned(returned->exchange, returned->routing_key);
+    incoming_.expected = incoming_message::part::header;
+    incoming_.is_returned = true;
   } else if (std::holds_alternative<method::basic_cancel>(what)) {
     if (on_cancelled) on_cancelled();
   } else {
@@ -193,7 +196,7 @@ void link_client::on_content(const amqp091::frame& frame) {
   if (body.size() > in.size) fail("it sent a body that is longer than announced");
   if (body.size() < in.size) return;
   in.expected = part::none;
-  if (on_delivery)
+  if (!std::exchange(in.is_returned, false) && on_delivery)
     on_delivery(in.tag, {0, in.redelivered, in.exchange, in.routing_key,
                          std::as_bytes(std::span{in.properties}), body});
   std::string{}.swap(in.body);

@@ -21,6 +21,8 @@ public:
   static constexpr std::uint16_t data_channel = 1, control_channel = 2;
 
   std::function<void()> on_cancelled;  // It may be null.
+  // Reports an unroutable publish. If it is null, such a publish fails the link.
+  std::function<void(std::string_view exchange, std::string_view routing_key)> on_returned;
 
   link_client(link_uri uri, const std::string& role, std::string connection_name);
 
@@ -65,7 +67,7 @@ private:
     enum class part : std::uint8_t { none, header, body };
     part expected = part::none;
     std::uint64_t tag = 0, size = 0;
-    bool redelivered = false;
+    bool redelivered = false, is_returned = false;
     std::string exchange, routing_key, properties, body;
   };
 

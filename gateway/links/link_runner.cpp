@@ -156,7 +156,14 @@ link_end& link_runner::open_end(const link_uri& uri, const char* role, bool is_a
   if (is_amqp10) {
     client = std::make_unique<amqp10_end>(std::move(used), role, spec_);
   } else {
-    client = std::make_unique<link_client>(std::move(used), role, spec_.connection_name());
+    auto made = std::make_unique<link_client>(std::move(used), role, spec_.connection_name());
+    if (!spec_.route.destination.queue) {
+      made->on_returned = [this](std::string_view exchange, std::string_view key) {
+        node_.discards.note(discard_cause::link_unroutable, spec_.vhost, spec_.connection_name(),
+                            route_detail(exchange, key));
+      };
+    }
+    client = std::move(made);
   }
   auto& socket = *sockets_.emplace_back(
       std::make_shared<link_socket>(shared_.io, std::move(client), std::bind_front(&link_runner::run, this)));

@@ -14,7 +14,6 @@ public:
       : rewriter_{spec, peers},
         destination_{destination},
         confirms_{spec.route.options.ack_mode == link_ack_mode::on_confirm},
-        is_mandatory_{spec.route.destination.queue.has_value()},
         has_other_uris_{spec.route.destination.uris.size() > 1},
         gets_parcels_{gets_parcels} {
     if (confirms_) destination_.on_confirm = std::bind_front(&plain_transfer::on_confirm, this);
@@ -74,7 +73,7 @@ private:
     constexpr std::size_t framing_size = 64;
     one.frames.reserve(rewritten.exchange.size() + rewritten.routing_key.size() +
                        rewritten.properties.size() + rewritten.body.size() + framing_size);
-    destination_.encode_publish(rewritten, is_mandatory_, one.frames);
+    destination_.encode_publish(rewritten, /*is_mandatory=*/true, one.frames);
     counts_.buffered_size += one.frames.size();
     ++counts_.pending;
     return true;
@@ -124,7 +123,7 @@ private:
 
   message_rewriter rewriter_;
   link_end& destination_;
-  const bool confirms_, is_mandatory_, has_other_uris_, gets_parcels_;
+  const bool confirms_, has_other_uris_, gets_parcels_;
   std::uint64_t last_parcel_ = 0, last_position_ = 0;  // of the newest item
   std::deque<item> items_;                             // in the order of their deliveries
   std::size_t next_ = 0;                               // The first of them that is still to be published.

@@ -44,6 +44,11 @@ struct client_context {
   bool fail_if(const std::optional<refusal>& why) const;
   bool fail_if(const reply& answer) const;
 
+  void count_drop(discard_cause cause, std::string_view topic) const {
+    shared.dropped->inc();
+    shared.node.discards.note(cause, vhost(), id(), topic);
+  }
+
   void hold_input();
   void release_input() { input_deadline.reset(); }
   // Returns a token after whose last copy `then` runs as an event. With a `limit`, it runs by then at the latest.

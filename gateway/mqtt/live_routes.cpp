@@ -144,6 +144,8 @@ bool live_routes::on_message(const std::string& vhost, queue_message& message) {
     const auto watch = take_watch(*sent);
     if (*unawaited_size_ > unawaited_size_max) {
       hub_.dropped->inc(std::ssize(sent->unstored));
+      hub_.node.discards.note(discard_cause::mqtt_overload, vhost, hub_.config.exchange, "",
+                              sent->unstored.size());
       return true;
     }
     std::size_t size = 0;

@@ -25,7 +25,7 @@ void sender::offer_live(const message_view& view, const outbound_message& how) {
   }
   if ((is_unnumbered && unnumbered_.size() >= c_.shared.config.mailbox_soft_limit) ||
       (how.qos == 0 && waiting_size_ > waiting_size_max / 2))
-    return c_.shared.dropped->inc();
+    return c_.count_drop(discard_cause::mqtt_slow_client, view.topic());
   if (waiting_size_ > waiting_size_max)
     return c_.fail(reason::quota_exceeded, "more than 64 MiB wait for this client: use a persistent session");
   pending_message one{how};
@@ -227,7 +227,7 @@ bool sender::write(const message_view& view, const outbound_message& how, delive
   fields.omits_topic = false;
   if (std::exchange(fields.topic_alias, 0) != 0 && append_publish(c_.connection.out(), view, fields))
     return true;
-  c_.shared.dropped->inc();
+  c_.count_drop(discard_cause::mqtt_packet_size, view.topic());
   return false;
 }
 

@@ -92,7 +92,12 @@ void subscriptions::on_subscribe(const subscribe_packet& packet) {
     codes.push_back(no              ? reason::not_authorized
                     : is_over_limit ? reason::quota_exceeded
                                     : granted(options.qos));
-    if (is_error(codes.back())) continue;
+    if (is_error(codes.back())) {
+      c_.shared.node.discards.note(discard_cause::subscription_refused, c_.vhost(), c_.session().user(),
+                                   "MQTT client " + quoted_name(c_.id()) + ", filter " + quoted_name(filter) +
+                                       ": " + (no ? no->text : "mqtt.max_subscriptions is reached"));
+      continue;
+    }
     if (!is_new && has_binding(*before) && !has_binding(one)) unbound.push_back(*before);
     if ((c_.is_persistent || one.is_shared()) && (is_new || *before != one))
       operations.push_back({.what = operation::verb::subscribe, .subscription = one});

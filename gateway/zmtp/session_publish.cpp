@@ -84,6 +84,8 @@ void session::on_settled(gateway::session_channel&, std::uint64_t last,
   for (; !unsettled_.empty() && unsettled_.front().number <= last; unsettled_.pop_front())
     settle(unsettled_.front(), std::ranges::binary_search(rejected, unsettled_.front().number));
   if (is(role::requester) || is(role::worker)) return;
+  client_.server().node.context().discards.note(discard_cause::zmtp_rejected, broker_.vhost()->name(),
+                                                broker_.user(), "", rejected.size());
   // The peer cannot be notified. The log gets a line whenever the count reaches another power of two.
   const auto before = std::exchange(dropped_count_, dropped_count_ + rejected.size());
   if (std::bit_floor(dropped_count_) <= before) return;

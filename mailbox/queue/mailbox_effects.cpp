@@ -20,6 +20,7 @@ void effects::clear() noexcept {
   timeouts.clear();
   load.reset();
   notes = false;
+  over_limit_count = 0;
 }
 
 }  // namespace posthorn

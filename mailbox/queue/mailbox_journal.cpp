@@ -152,7 +152,10 @@ void mailbox::erase_between(sequence_range part, std::span<const sequence> spare
 
 // A message goes, and not because somebody has dealt with it: with a dead-letter exchange, a copy of it goes on.
 void mailbox::end(const entry& e, death_reason why, effects& out) {
-  if (!book_ || !book_->rules.dead_letter_exchange) return forget(e, out);
+  if (!book_ || !book_->rules.dead_letter_exchange) {
+    if (why == death_reason::delivery_limit) ++out.over_limit_count;
+    return forget(e, out);
+  }
   parked_entry dying{.e = e, .dead = book_->rules.at_least_once, .why = why};
   tell_dead(dying, e.message, out);
   if (dying.dead) {

@@ -79,6 +79,8 @@ struct mailbox_rules {
   bool deduplicates = false;
   // The queue is a stream, which is no mailbox: see `stream_log`. None of the above is asked for.
   std::optional<stream_rules> stream{};
+  // Neither an argument nor a policy has set `delivery_limit`.
+  bool has_default_delivery_limit = false;
 
   friend bool operator==(const mailbox_rules&, const mailbox_rules&) = default;
 };

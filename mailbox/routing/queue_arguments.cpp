@@ -418,6 +418,7 @@ mailbox_rules rules_of(const field_table& arguments) {
     }
   } else if (is_quorum(arguments) && !whole("x-delivery-limit", no_beginning)) {
     rules.delivery_limit = delivery_limit_of_quorum;
+    rules.has_default_delivery_limit = true;
   }
   rules.quorum = is_quorum(arguments);
   if (rules.quorum) read_rules_of_quorum(arguments, rules);
@@ -469,7 +470,7 @@ field_table arguments_of(const mailbox_rules& rules) {
   }
   if (rules.quorum && !rules.delivery_limit) {
     out.add("x-delivery-limit", field_value::of_long(-1));
-  } else {
+  } else if (!rules.has_default_delivery_limit || rules.delivery_limit != delivery_limit_of_quorum) {
     whole("x-delivery-limit", rules.delivery_limit);
   }
   whole("x-max-priority", rules.priority_max);

@@ -142,6 +142,7 @@ def test_a_stalled_qos_0_subscriber_delays_nobody(t):
         equal([int(reading.take().payload) for _ in range(10)], list(range(first, first + 10)))
     dropped = s.metric("posthorn_mqtt_messages_dropped_total")
     require(dropped > 0, "nothing was dropped")
+    require(any("reads too slowly" in each["reason"] for each in s.api("GET", "problems")), "the drops are not listed")
     numbers = [int(stalled.take().payload) for _ in range(600 - int(dropped))]
     equal(numbers, sorted(set(numbers)))
     publisher.publish("t", "caught up", 0)

@@ -80,6 +80,7 @@ def test_a_full_queue_is_reported_and_a_deleted_one_declared_again(t):
         equal(opened(port, "REQ", confirm=confirm).write(message(b"", b"x")).read()[:2], [b"", b"posthorn.error"])
     push = opened(port, "PUSH").write(message(b"lost"))
     wait_log(node, "PUSH socket; lost so far: 1")
+    wait_log(node, "dropped because a queue was full or unavailable")
     worker = opened(port, "REP", queue="calls")
     channel.publish("", "calls", b"call", reply_to="full")
     equal(worker.write(message(*worker.read()) * 2).read()[2:], [b"call"], "a rejected reply does not acknowledge its request")
