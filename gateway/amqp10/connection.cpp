@@ -92,10 +92,8 @@ bool connection::on_frame(const frame& given) {
     on_begin(given.channel, *begin);
   } else if (const auto found = sessions_.find(given.channel); found == sessions_.end()) {
     fail({condition::illegal_state, "channel " + std::to_string(given.channel) + " has no session"});
-  } else if (std::holds_alternative<end_frame>(body)) {
-    found->second.end(std::nullopt);
-    sessions_.erase(found);
-    count_ended(given.channel);
+  } else if (const auto* ending = std::get_if<end_frame>(&body)) {
+    on_session_end(given.channel, *ending);
   } else {
     return found->second.on_frame(body, given.body);
   }
@@ -122,6 +120,37 @@ void connection::on_begin(std::uint16_t channel, const begin_frame& begin) {
   server.node.context().figures.add(node_event::channel_opened);
   sessions_.try_emplace(channel, *this, channel, begin, config_.link_max_per_session).first->second.begin();
   announce_session("channel.created", channel);
+}
+
+void connection::on_session_end(std::uint16_t channel, const end_frame& given) {
+  const auto finish = [this, channel] {
+    sessions_.at(channel).end(std::nullopt);
+    sessions_.erase(channel);
+    count_ended(channel);
+  };
+  if (given.error) return finish();
+  release_prefetched({&sessions_.at(channel)}, finish);
+}
+
+// Closing a channel counts its deliveries as failed, including those that are still on their way from the queue. They
+// precede the reply to a cancellation. The wait is limited, because a queue may be unavailable.
+void connection::release_prefetched(const std::vector<session*>& closing, const std::function<void()>& then) {
+  constexpr std::chrono::seconds wait_max{2};
+  struct progress {
+    std::size_t open_count = 0;
+    std::function<void()> resume;
+  };
+  const auto state = std::make_shared<progress>();
+  const auto finish = [this, state] {
+    if (state->resume && !transport_.is_closing()) std::exchange(state->resume, nullptr)();
+  };
+  const auto on_cancelled = [state, finish] {
+    if (--state->open_count == 0) finish();
+  };
+  for (auto* const one : closing) state->open_count += one->release_prefetched(on_cancelled);
+  if (state->open_count == 0) return then();
+  state->resume = awaited(then);
+  transport_.call_after(wait_max, finish);
 }
 
 void connection::count_ended(std::uint16_t channel) {
@@ -245,6 +274,14 @@ void connection::on_close(const close_frame& given) {
     transport_.log(node_context::severity::info,
                    "connection " + transport_.peer() + " was closed by its client with " +
                        one_line(quoted_excerpt(why->condition) + ": " + quoted_excerpt(why->description)));
+  if (given.error) return answer_close();
+  std::vector<session*> all;
+  all.reserve(sessions_.size());
+  for (auto& numbered : sessions_) all.push_back(&numbered.second);
+  release_prefetched(all, [this] { answer_close(); });
+}
+
+void connection::answer_close() {
   const auto finish = [this] {
     send(0, close_frame{});
     transport_.close("the client closed it");

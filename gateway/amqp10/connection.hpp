@@ -92,6 +92,10 @@ private:
   // Returns false if the frame has to wait.
   [[nodiscard]] bool on_frame(const frame& given);
   void on_begin(std::uint16_t channel, const begin_frame& begin);
+  // Runs `then` when the queues have the prefetched messages of these sessions back, which may be at once.
+  void release_prefetched(const std::vector<session*>& closing, const std::function<void()>& then);
+  void on_session_end(std::uint16_t channel, const end_frame& given);
+  void answer_close();
   void on_close(const close_frame& given);
   void count_ended(std::uint16_t channel);
   void announce_session(std::string_view event, std::uint16_t channel) const;

@@ -45,6 +45,8 @@ struct outgoing_link {
   std::optional<consumer_id> consumer;
   outcome default_outcome = outcome::released;
   bool reads_quorum_queue = false;
+  bool prefetches = false;       // The client has granted credit for several messages at once.
+  bool closes_in_order = false;  // The client is closing the link without an error.
   std::uint32_t available = 0;
   std::optional<bool> is_active;  // only with a single active consumer
   // These wait for the session's window or for credit.

@@ -41,6 +41,12 @@ public:
   void release(std::string_view reason);
   [[nodiscard]] session_report report() const;
 
+  // --- session_links.cpp ---
+
+  // Cancels the consumers that prefetch, and requeues their deliveries without counting a failure. Returns their number.
+  // `on_cancelled` runs later, once for each.
+  [[nodiscard]] std::size_t release_prefetched(const std::function<void()>& on_cancelled);
+
   // --- session_incoming.cpp ---
 
   void on_settled(std::uint64_t last, std::span<const std::uint64_t> rejected);
@@ -91,6 +97,7 @@ private:
   void fail_link(link_endpoint& link, terminus_error why);
   // Drops or requeues the link's messages, and cancels its consumer. `then` may be null, and may run at once.
   void stop_link(link_endpoint& link, const std::function<void()>& then);
+  void stop_consumer(link_endpoint& link, const std::function<void()>& then);
 
   // session_incoming.cpp
   [[nodiscard]] bool on_transfer(const transfer_frame& transfer);

@@ -184,6 +184,7 @@ void session::on_detach(const detach_frame& detach) {
           if (why) response.error = connection_.fitted(*why);
           connection_.send(number_, response);
         });
+    if (!link->is_incoming()) link->out().closes_in_order = !detach.error;
     stop_link(*link, [this, node = link->end, deletes = detach.closed && !detach.error, respond] {
       connection_.termini().detach(node, deletes, respond);
     });
@@ -202,6 +203,21 @@ void session::stop_link(link_endpoint& link, const std::function<void()>& then) 
     if (then) then();
     return;
   }
+  stop_consumer(link, then);
+}
+
+std::size_t session::release_prefetched(const std::function<void()>& on_cancelled) {
+  std::size_t count = 0;
+  for (auto& [handle, link] : links_) {
+    if (link.is_incoming() || !link.out().consumer || !link.out().prefetches) continue;
+    link.out().closes_in_order = true;
+    stop_consumer(link, on_cancelled);
+    ++count;
+  }
+  return count;
+}
+
+void session::stop_consumer(link_endpoint& link, const std::function<void()>& then) {
   // The queue learns of the cancellation first, so it does not offer the requeued messages to this consumer.
   const auto consumer = std::exchange(link.out().consumer, std::nullopt);
   if (consumer) {

@@ -97,8 +97,10 @@ void session::on_disposition(const disposition_frame& disposition) {
 }
 
 void session::requeue_unsettled(const link_endpoint& link) {
-  // Messages that were only prefetched must not use up a quorum queue's delivery limit.
-  const bool is_failure = !link.out().reads_quorum_queue || link.out().default_outcome == outcome::returned;
+  // Messages that were only prefetched must not use up a delivery limit. Qpid JMS releases them only after the detach.
+  const auto& out = link.out();
+  const bool is_failure =
+      !out.closes_in_order && (!out.reads_quorum_queue || out.default_outcome == outcome::returned);
   const auto examined = unsettled_.remove_if([&](std::uint32_t, unsettled_deliveries::entry& one) {
     if (one.handle != link.handle) return false;
     one.is_forgotten = true;

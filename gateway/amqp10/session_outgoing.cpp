@@ -137,6 +137,7 @@ void session::on_receiver_flow(link_endpoint& link, const flow_frame& flow) {
     return fail_link(link, {condition::not_implemented, "transactional acquisition is not supported"});
   auto& out = link.out();
   out.credit.on_flow(flow.delivery_count, flow.link_credit, flow.drain, flow.echo);
+  if (flow.link_credit > 1U) out.prefetches = true;
   if (const auto credit = out.credit.credit(); out.unstarted_count() > credit) {
     out.has_surplus = out.waiting.back()->tag == 0 || link.end.is_stream;
     if (!out.has_surplus) drop_waiting(link, out.waiting.size() - (out.unstarted_count() - credit));

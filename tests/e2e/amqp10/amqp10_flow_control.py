@@ -118,6 +118,26 @@ def test_a_delivery_settled_without_an_outcome_gets_the_default(t):
     equal(one.connection.session().receiver("q").drain(), [])
 
 
+def test_prefetched_messages_fail_only_with_their_consumer(t):
+    """[amqp10 5]"""
+    node = t.node()
+    error = make("error", condition="amqp:internal-error")
+    endings = [(0, lambda link: link.detach()), (0, lambda link: link.session.end()), (0, lambda link: link.session.connection.close()),
+               (1, lambda link: link.post("detach", closed=True, error=error)), (1, lambda link: link.session.post("end", error=error)),
+               (1, lambda link: link.session.connection.drop()), (0, lambda link: link.detach())]
+    for kind in ("classic", "quorum"):
+        door(node).ask("PUT", f"queues/%2F/{kind}", {"durable": True, "arguments": {"x-queue-type": kind}}, 201)
+        publish(connect(node.port).session(), kind, range(20))
+        source, failures = {"address": kind, "default_outcome": make("modified", delivery_failed=True)}, 0
+        # These deliveries are still on their way from the queue when the session ends.
+        connect(node.port).session().receiver(source, 1000).session.end()
+        for added, close in endings:
+            receiver = connect(node.port).session().receiver(source, 1000)
+            equal([(got.body, got.header.delivery_count or 0) for got in receiver.take(20)], [(n, failures) for n in range(20)], kind)
+            close(receiver)
+            failures += added
+
+
 def test_credit_is_renewed_and_outcomes_come_in_ranges(t):
     """[amqp10 2] [amqp10 6]"""
     one, payload = connect(t.node().port).session(), message(b"x", header={"durable": True})
