@@ -204,9 +204,10 @@ std::string queue_response(const queue_definition& queue, const queue_status& st
     w.string("name").string(utf8_text(queue.name));
     w.string("vhost").string(utf8_text(status.vhost));
     w.string("type").string(type != nullptr ? as_string(*type).value_or("classic") : "classic");
-    w.string("durable").boolean(queue.durable);
-    w.string("exclusive").boolean(queue.owner.has_value());
-    w.string("auto_delete").boolean(queue.auto_delete);
+    // RabbitMQ's JavaScript client reads the one-byte form of true as false.
+    w.string("durable").wide_boolean(queue.durable);
+    w.string("exclusive").wide_boolean(queue.owner.has_value());
+    w.string("auto_delete").wide_boolean(queue.auto_delete);
     write_table(w.string("arguments"), arguments);
     if (!status.leader.empty()) w.string("leader").string(status.leader);
     w.string("replicas").string_array(replicas);

@@ -12,8 +12,8 @@ struct settings {
   std::chrono::seconds heartbeat{60};  // A client that is silent this long is disconnected; 0: never.
   std::uint32_t frame_max = 131072;    // bytes; 0: the largest that the gateway supports
 
-  std::uint16_t session_max_per_connection = 64;  // at least 1
-  std::uint32_t link_max_per_session = 256;       // at least 1
+  std::uint16_t session_max_per_connection = 1024;  // at least 1
+  std::uint32_t link_max_per_session = 256;         // at least 1
 };
 
 }  // namespace posthorn::amqp10

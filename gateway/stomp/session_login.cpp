@@ -4,7 +4,20 @@
 #include "access/token_shape.hpp"
 #include "base/version.hpp"
 
+#include <boost/asio/ip/address.hpp>
+#include <boost/asio/ip/host_name.hpp>
+
 namespace posthorn::stomp {
+namespace {
+
+// STOMP advises clients to send the server's name as `host`. Any other name may be a mistyped virtual host.
+bool names_a_server(const std::string& host) {
+  boost::system::error_code error;
+  (void)boost::asio::ip::make_address(host, error);
+  return !error || host == "localhost" || host == boost::asio::ip::host_name(error);
+}
+
+}  // namespace
 
 void session::on_connect() {
   if (phase_ != phase::connecting) return fail("Bad CONNECT", "the client is already connected");
@@ -18,6 +31,8 @@ void session::on_connect() {
 
   gateway::open_request wanted{config_.default_vhost, "STOMP " + std::string{name_of(version_)}};
   if (const auto host = headers.find("host"); host && !is_activemq()) wanted.vhost = *host;
+  if (!client_.server().node.access()->find_vhost(wanted.vhost) && names_a_server(wanted.vhost))
+    wanted.vhost = config_.default_vhost;
   wanted.client_id = headers.find("client-id").value_or("");
   const auto user = headers.find("login").value_or("");
   if (std::max({wanted.client_id.size(), wanted.vhost.size(), user.size()}) > id_size_max)

@@ -52,6 +52,7 @@ writer& writer::described(std::string_view name) {
 
 writer& writer::null() { return constructor(0x40); }
 writer& writer::boolean(bool given) { return constructor(given ? 0x41 : 0x42); }
+writer& writer::wide_boolean(bool given) { return fixed(0x56, static_cast<std::uint8_t>(given)); }
 writer& writer::uint8(std::uint8_t given) { return fixed(0x50, given); }
 writer& writer::uint16(std::uint16_t given) { return fixed(0x60, given); }
 writer& writer::int8(std::int8_t given) { return fixed(0x51, given); }

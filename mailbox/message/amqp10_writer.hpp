@@ -19,6 +19,7 @@ public:
 
   writer& null();
   writer& boolean(bool given);
+  writer& wide_boolean(bool given);  // the two-byte form
   writer& uint8(std::uint8_t given);
   writer& uint16(std::uint16_t given);
   writer& uint32(std::uint32_t given);

@@ -47,7 +47,7 @@ std::span<const setting> setting_table() {
        &settings::amqp_product},
       {"amqp", "global_qos", "--amqp-global-qos", "WHAT", "channel", "scope of a global basic.qos",
        &settings::amqp_global_qos},
-      {"amqp", "session_max_per_connection", "--amqp-session-max-per-connection", "N", "64",
+      {"amqp", "session_max_per_connection", "--amqp-session-max-per-connection", "N", "1024",
        "AMQP 1.0 sessions per connection", &settings::amqp_session_max_per_connection, 1, 65535},
       {"amqp", "link_max_per_session", "--amqp-link-max-per-session", "N", "256",
        "AMQP 1.0 links per session", &settings::amqp_link_max_per_session, 1, UINT32_MAX},

@@ -113,6 +113,20 @@ def test_a_link_error_spares_the_session(t):
     equal([each.expect("detach").error.condition for each in (healthy, reader)], ["amqp:resource-deleted"] * 2)
 
 
+def test_the_default_limit_fits_a_pool_of_jms_sessions(t):
+    client = connect(t.node().port)
+    equal([client.session().channel for _ in range(501)][-1], 500)
+
+
+def test_queue_flags_have_the_form_that_the_javascript_client_reads(t):
+    one = connect(t.node().port).session()
+    one.manage("PUT", "/queues/q", {"durable": True, "auto_delete": True})
+    requests, responses = one.management
+    requests.transfer(message(value=None, properties={"message_id": "1", "to": "/queues/q", "subject": "GET", "reply_to": "$me"}), settled=True)
+    payload = responses.flow(1).one().frames[0].payload
+    equal([payload.partition(name)[2][:2].hex() for name in (b"durable", b"exclusive", b"auto_delete")], ["5601", "5600", "5601"])
+
+
 def test_sessions_and_links_are_limited(t):
     node = t.node(options=["--amqp-session-max-per-connection", "2", "--amqp-link-max-per-session", "2"])
     client = connect(node.port)

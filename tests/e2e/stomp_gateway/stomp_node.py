@@ -305,3 +305,14 @@ def test_random_conversations_cause_no_internal_error(t):
                 seen.add(got.cmd)
         equal(seen, {"MESSAGE", "RECEIPT", "ERROR"})
         poll("all consumers have ended", lambda asked=node: not any(listed(asked, "queues", "consumers")))
+
+
+def test_the_name_of_the_server_as_host_selects_the_default_virtual_host(t):
+    node = t.node()
+    hosts = ["localhost", "127.0.0.1", socket.gethostname()]
+    for host in hosts:
+        client(node.port, host=host).send("/queue/q", host)
+    equal(bodies(client(node.port).subscribe("/queue/q").take(3)), hosts)
+    add_vhost(node, "localhost")
+    client(node.port, host="localhost").send("/queue/own", "x")
+    equal([each["name"] for each in door(node).ask("GET", "queues/localhost")], ["own"])
