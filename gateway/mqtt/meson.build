@@ -5,7 +5,7 @@ mqtt_codec = static_library('mqtt_codec',
 mqtt_capnp = custom_target('mqtt.capnp', input: 'mqtt.capnp', output: ['mqtt.capnp.c++', 'mqtt.capnp.h'], command: capnp_cpp)
 mqtt_schema = static_library('mqtt_schema', mqtt_capnp, include_directories: root_inc, dependencies: capnp_dep,
   override_options: warnings_off, cpp_args: '-w')
-mqtt_state = static_library('mqtt_state', 'addresses.cpp', 'records.cpp', 'session_state.cpp', mqtt_capnp[1],
+mqtt_state = static_library('mqtt_state', 'addresses.cpp', 'records.cpp', 'retained_keys.cpp', 'session_state.cpp', mqtt_capnp[1],
   include_directories: root_inc, dependencies: mailbox_dep, override_options: hot_code)
 mqtt_codec_dep = declare_dependency(link_with: [mqtt_state, mqtt_schema, mqtt_codec], include_directories: root_inc,
   dependencies: mailbox_dep)

@@ -2,6 +2,7 @@
 #include "broker/broker.hpp"
 #include "gateway/mqtt/addresses.hpp"
 #include "gateway/mqtt/message.hpp"
+#include "gateway/mqtt/retained_keys.hpp"
 #include "gateway/mqtt/state_turn.hpp"
 #include "gateway/mqtt/topic.hpp"
 
@@ -9,56 +10,41 @@ namespace posthorn::mqtt {
 namespace {
 
 constexpr std::string_view topics_map = "topics";
-// The key of a longer topic ends in its digest.
-constexpr std::size_t plain_key_size_max = 160;
 // A message may have megabytes, so few are read at a time.
 constexpr std::size_t retained_read_count = 8;
-
-std::string retained_key_of(std::string_view topic) {
-  const std::string start{topic.substr(0, plain_key_size_max)};
-  return topic.size() <= plain_key_size_max ? start : start + digest_of(topic);
-}
 
 bool has_expired(const state_turn& turn, const message_view& view) {
   return view.expires_at != 0 && view.expires_at <= turn.raw.now();
 }
 
-// Returns one page of the matching messages. It reads the topics that begin like the filter.
+// Returns one page of the matching messages.
 state_response find_retained(const state_turn& turn, std::string_view filter, std::string cursor) {
   constexpr std::size_t read_size_max = std::size_t{256} << 10;
   state_response out;
   std::size_t read_size = 0;
   const auto add = [&](std::span<const std::byte> value) {
-    read_size += value.size();
     auto stored = turn.read<operation>(value);
     if (!stored) return;
     const auto view = view_of(*stored->message.envelope).value();
     if (matches(filter, view.topic()) && !has_expired(turn, view))
       out.messages.push_back(std::move(stored->message));
   };
-  const auto wildcard = filter.find_first_of("+#");
-  // `a/#` also matches `a`.
-  const auto parent = filter.substr(0, wildcard == 0 ? 0 : wildcard - 1);
-  const std::string prefix{filter.substr(0, std::min(wildcard, plain_key_size_max))};
-  const auto add_key = [&](std::string_view key) {
+  if (!has_wildcards(filter)) {
+    const auto key = retained_key_of(filter);
     if (const auto value = key.empty() ? std::nullopt : turn.raw.map_get(topics_map, key)) add(*value);
-  };
-  if (wildcard == std::string_view::npos) {
-    add_key(retained_key_of(filter));
     return out;
   }
-  if (cursor.empty()) {
-    if (parent.size() < prefix.size()) add_key(parent);
-    add_key(prefix);
-    cursor = prefix;
-  }
+  if (cursor.empty()) cursor = first_cursor(filter);
   do {
     const auto page = turn.raw.map_page(topics_map, cursor, retained_read_count);
     if (page.empty()) return out;
     for (const auto& [key, value] : page) {
-      if (!key.starts_with(prefix)) return out;
-      add(value);
-      cursor = key;
+      read_size += value.size();
+      if (key <= cursor) continue;
+      auto next = next_cursor(filter, key);
+      if (!next) return out;
+      cursor = std::move(*next);
+      if (cursor == key) add(value);
       if (read_size >= read_size_max) break;
     }
   } while (read_size < read_size_max);
