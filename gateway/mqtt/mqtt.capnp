@@ -74,6 +74,8 @@ struct Table {
   cursor @1 :Data;
   hasExpiring @2 :Bool;
   recent @3 :List(UInt64);
+  size @4 :UInt64;
+  measuredUntil @5 :Data;
 }
 
 struct PeerFrame {

@@ -104,7 +104,8 @@ void receiver::end() {
 void receiver::route(unrouted one) {
   if (c_.connection.is_closing()) return;
   if (one.qos == 0 && one.code == reason::quota_exceeded)
-    return c_.fail(one.code, "a retained message was rejected, because mqtt.max_retained is reached");
+    return c_.fail(one.code,
+                   "a retained message was rejected, because mqtt.max_retained or quota-bytes is reached");
   unacknowledged entry{{one.qos == 2 ? packet_type::pubrec : packet_type::puback, one.packet_id, one.code}};
   if (one.message && !is_error(one.code)) forward(std::move(one.message), one.qos, entry);
   if (one.qos == 0) return;
@@ -165,9 +166,9 @@ void receiver::acknowledge() {
     if (number > settled_ || commit > committed_) return;
     // Older versions have no negative acknowledgement. With `disconnect_on_unauthorized` off, they get a positive one.
     if (ack.code == reason::quota_exceeded && c_.version != protocol_version::v5)
-      return c_.fail(
-          ack.code,
-          "a message was rejected: a queue is full or unreachable, or mqtt.max_retained is reached");
+      return c_.fail(ack.code,
+                     "a message was rejected: a queue is full or unreachable, or mqtt.max_retained or "
+                     "quota-bytes is reached");
     append_ack(c_.connection.out(), c_.version, ack);
     if (ack.type == packet_type::puback || (is_error(ack.code) && unreleased_.erase(ack.packet_id) != 0))
       --open_count_;

@@ -205,12 +205,16 @@ struct record_codec<table_state> {
     to.setCount(from.count);
     to.setCursor(as_data(from.cursor));
     to.setHasExpiring(from.has_expiring);
+    to.setSize(from.size);
+    to.setMeasuredUntil(as_data(from.measured_until));
     write_list(to.initRecent(length_of(from.recent)), from.recent);
   }
   static void read(Wire::Reader from, table_state& to) {
     to.count = from.getCount();
     to.cursor = string_in(from.getCursor());
     to.has_expiring = from.getHasExpiring();
+    to.size = from.getSize();
+    to.measured_until = string_in(from.getMeasuredUntil());
     read_list(from.getRecent(), to.recent);
   }
 };

@@ -15,7 +15,10 @@ struct table_state {
   std::uint64_t count = 0;
   std::string cursor{};  // The search for expired messages continues after this key.
   bool has_expiring = false;
-  std::vector<std::uint64_t> recent{};  // the numbers of the last requests
+  // The numbers of the last requests. The complement follows the number of a request that exceeded a limit.
+  std::vector<std::uint64_t> recent{};
+  std::uint64_t size = 0;  // the bytes that a quota charges for the keys up to `measured_until`
+  std::string measured_until{};
 };
 
 struct peer_change {

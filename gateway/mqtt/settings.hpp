@@ -27,6 +27,7 @@ struct settings {
   std::uint16_t max_keepalive = 0;         // seconds; 0: no limit
   std::uint32_t max_subscriptions = 1000;  // per session
   std::uint64_t max_retained = 1'000'000;  // per virtual host
+  bool retained_within_quota = false;      // The byte quota also limits retained messages.
 };
 
 }  // namespace posthorn::mqtt

@@ -39,6 +39,7 @@ result<void> state_kind::start() {
   slot_->current = &hub_;
   held.unlock();
 
+  register_retained_metrics(hub_.node);
   auto made = std::make_shared<actor_kind>();
   for (const auto type : {request_type, query_type, tick_type, vhost_check_type})
     made->handlers.emplace(type, handler{slot_, &hub_.owner, hub_.config});

@@ -65,5 +65,7 @@ void run_state_turn(state_turn turn);
 // `request` is null for a tick.
 void run_session_turn(const state_turn& turn, const state_request* request);
 void run_retained_turn(const state_turn& turn, const state_request& request);
+// Exports the counters of these turns before their first event.
+void register_retained_metrics(node_context& node);
 
 }  // namespace posthorn::mqtt

@@ -231,6 +231,8 @@ std::span<const setting> setting_table() {
        "maximum subscriptions per session", &settings::mqtt_max_subscriptions, 1, 1'000'000},
       {"mqtt", "max_retained", "--mqtt-max-retained", "N", "1000000", "retained messages per virtual host",
        &settings::mqtt_max_retained, 0, UINT32_MAX},
+      {"mqtt", "retained_within_quota", "--mqtt-retained-within-quota", "BOOL", "false",
+       "quota-bytes limits retained messages", &settings::mqtt_retained_within_quota},
       {"mqtt", "topic_alias_maximum", "--mqtt-topic-alias-maximum", "N", "16", "topic aliases per connection",
        &settings::mqtt_topic_alias_maximum, 0, 65535},
       {"mqtt", "receive_maximum", "--mqtt-receive-maximum", "N", "1024", "unacked publishes from a client",

@@ -174,3 +174,18 @@ def test_the_largest_packet_can_be_retained_and_sent_with_qos_2(t):
     subscriber = s.resume(subscriber)
     for each in (subscriber, subscriber, s.connect().subscribe("t")):
         require(each.take().payload == payload, "the payload differs")
+
+
+def test_retained_messages_stay_within_the_byte_quota(t):
+    s = own_stage(t, "--mqtt-retained-within-quota", "true")
+    add_vhost(s.node, "team", bytes=25_000)
+
+    def accepted(*sizes):
+        camera = s.connect(**IN_TEAM)
+        return [camera.try_publish(topic, "x" * size, retain=True) != 0x97 for topic, size in sizes]
+    equal(accepted(("a", 10_000), ("b", 10_000), ("c", 10_000), ("b", 10_000), ("b", 20_000)), [True, True, False, True, False])
+    equal(s.metric("posthorn_mqtt_retained_rejected_total"), 2)
+    s.node.kill()
+    s.node.start()
+    equal(accepted(("c", 10_000), ("a", 0), ("c", 10_000)), [False, True, True])
+    s.connect().publish("another vhost", "x" * 30_000, retain=True)
