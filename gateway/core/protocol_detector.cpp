@@ -28,6 +28,16 @@ bool may_request(std::string_view text, const std::string& path) {
   return text.starts_with(start) && (text[start.size()] == ' ' || text[start.size()] == '?');
 }
 
+// Client libraries default to `/mqtt` or `/`, so these work too, unless the operator has chosen a path. On a shared
+// port, `/` is the dashboard.
+std::vector<std::string> websocket_paths(const served_protocol& one, bool is_own_port) {
+  std::vector<std::string> paths{one.entry.ws_path};
+  if (one.entry.ws_path != "/ws") return paths;
+  if (one.traits.detected_as == spoken::mqtt) paths.emplace_back("/mqtt");
+  if (is_own_port) paths.emplace_back("/");
+  return paths;
+}
+
 ip_address address_of(const boost::asio::ip::address& address) {
   if (address.is_v4()) return amqp091::ip_address_of_v4(address.to_v4().to_bytes());
   return {address.to_v6().to_bytes()};
@@ -139,7 +149,9 @@ void protocol_detector::on_http() {
   constexpr std::string_view head_end = "\r\n\r\n";
   const bool may_upgrade =
       std::any_of(server_.protocols.begin(), server_.protocols.end(), [this](const served_protocol& one) {
-        return is_offered(one, true) && may_request(octets_, one.entry.ws_path);
+        return is_offered(one, true) &&
+               std::ranges::any_of(websocket_paths(one, role_.only != nullptr),
+                                   [this](const std::string& path) { return may_request(octets_, path); });
       });
   if (may_upgrade) {
     const auto at = octets_.find(head_end, searched_);
@@ -165,7 +177,9 @@ void protocol_detector::on_http() {
 
 bool protocol_detector::upgrade(const http::websocket_upgrade& request, std::size_t head_size) {
   for (auto& one : server_.protocols) {
-    if (!is_offered(one, true) || request.path != one.entry.ws_path) continue;
+    if (!is_offered(one, true) ||
+        std::ranges::count(websocket_paths(one, role_.only != nullptr), request.path) == 0)
+      continue;
     const auto& known = one.traits.subprotocols;
     const auto chosen = std::ranges::find_first_of(known, request.subprotocols);
     // On a protocol's own port, a client need not name a subprotocol.

@@ -3,6 +3,7 @@
 #include "base/readable_text.hpp"
 #include "broker/durable/internal_actors.hpp"
 #include "broker/queues/share_queues.hpp"
+#include "gateway/mqtt/message.hpp"
 #include "gateway/mqtt/topic.hpp"
 #include "mailbox/message/field_table.hpp"
 
@@ -31,6 +32,12 @@ std::string digest_of(std::string_view text) {
                      text.size(), nullptr, 0);
   std::array<char, 2 * hash.size() + 1> digits{};
   return sodium_bin2hex(digits.data(), digits.size(), hash.data(), hash.size());
+}
+
+std::string digest_of_will(const envelope& will) {
+  const auto body = will.body();
+  return digest_of(digest_of(view_of(will).value().topic())
+                       .append(reinterpret_cast<const char*>(body.data()), body.size()));
 }
 
 // A name contains no zero byte, so the two parts cannot be confused.

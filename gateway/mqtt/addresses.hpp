@@ -13,6 +13,8 @@ enum class actor_role : char { session = 's', share = 'g', retained = 'r', run =
 
 // Returns 32 hexadecimal digits. Clients cannot make two texts collide.
 [[nodiscard]] std::string digest_of(std::string_view text);
+// Wills with the same topic and payload have the same digest, whatever their client ids are.
+[[nodiscard]] std::string digest_of_will(const envelope& will);
 // `name` is a client id or the filter of a shared subscription.
 [[nodiscard]] std::string actor_name(actor_role role, std::string_view vhost, std::string_view name = {});
 [[nodiscard]] std::string actor_of_run(std::uint64_t run);

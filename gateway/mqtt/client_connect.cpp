@@ -2,6 +2,7 @@
 #include "gateway/core/names.hpp"
 #include "gateway/mqtt/addresses.hpp"
 #include "gateway/mqtt/client.hpp"
+#include "mailbox/routing/delayed.hpp"
 
 #include <boost/json.hpp>
 
@@ -69,6 +70,7 @@ void client::on_connect(const connect_packet& packet) {
     will_topic_ = packet.will->topic;
     opening_->will = envelope_of(*packet.will, {config.exchange, id, 0, c_.shared.next_stamp()});
     opening_->will_delay = packet.will_delay;
+    if (packet.will->retain) c_.will_digest = digest_of_will(*opening_->will);
   }
   c_.hold_input();
   sender_.hold();
@@ -83,6 +85,7 @@ void client::negotiate(const connect_packet& packet) {
       std::min({packet.receive_maximum, config.prefetch == 0 ? window_max : config.prefetch, window_max});
   c_.alias_max = std::min(packet.topic_alias_maximum, config.topic_alias_maximum);
   c_.packet_max = packet.maximum_packet_size;
+  c_.is_bridge = packet.is_bridge;
   opening_->is_clean_start = packet.clean_start;
   const auto wished =
       packet.version == protocol_version::v5 || packet.clean_start ? packet.session_expiry : never_expires;
@@ -130,6 +133,10 @@ void client::open() {
     if (c_.fail_if(c_.check_topic(will_topic_))) return;
     if (const auto no = session.check_message(will->properties(), will->body().size()))
       return c_.fail(reason::packet_too_large, no->text);
+    if (scheduled_delay_of(will->properties()) > 0)
+      c_.connection.log(node_context::severity::info,
+                        "MQTT connection " + c_.connection.peer() +
+                            ": a will ignores x-scheduled-delay: use a Will Delay Interval");
     const auto* const exchange = session.snapshot().find_exchange(will->exchange());
     if (exchange != nullptr && exchange->definition.internal)
       return c_.fail(reason::not_authorized, "mqtt.exchange is an internal exchange");

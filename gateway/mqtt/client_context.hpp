@@ -33,6 +33,10 @@ struct client_context {
   // Input waits while this is set.
   std::unique_ptr<boost::asio::steady_timer> input_deadline{};
 
+  // These are also fixed after CONNECT.
+  bool is_bridge = false;
+  std::string will_digest{};  // `digest_of_will`; empty without a retained will
+
   [[nodiscard]] gateway::broker_session& session() const noexcept { return connection.session(); }
   [[nodiscard]] hub_thread& thread() const { return shared.threads[connection.worker().index]; }
   [[nodiscard]] const std::string& vhost() const { return session().vhost()->name(); }

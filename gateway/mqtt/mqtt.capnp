@@ -41,6 +41,7 @@ struct Session {
   knownSerial @16 :UInt64;
   unerased @17 :List(UInt64);
   leftShares @18 :List(Subscription);
+  wasLost @19 :Bool;
 }
 
 struct Operation {
@@ -67,6 +68,7 @@ struct Response {
   messages @2 :List(Message);
   cursor @3 :Data;
   rejected @4 :List(UInt32);
+  nextSerial @5 :UInt64;
 }
 
 struct Table {
@@ -76,6 +78,7 @@ struct Table {
   recent @3 :List(UInt64);
   size @4 :UInt64;
   measuredUntil @5 :Data;
+  lastSerial @6 :UInt64;
 }
 
 struct PeerFrame {

@@ -31,13 +31,14 @@ void check_topic_name(wire_reader& in, std::string_view topic) noexcept {
   in.require(false, reason::topic_name_invalid, "a topic must have 1 to 4,096 bytes and no wildcards");
 }
 
-// Returns nullopt for an unknown name or level.
-std::optional<protocol_version> read_protocol_version(wire_reader& in) noexcept {
+// Returns false for an unknown name or level.
+bool read_protocol_version(wire_reader& in, connect_packet& to) noexcept {
   const auto name = in.binary();
-  const auto level = in.byte();
-  if ((name == "MQIsdp" && level == 3) || (name == "MQTT" && (level == 4 || level == 5)))
-    return static_cast<protocol_version>(level);
-  return std::nullopt;
+  const unsigned byte = in.byte(), level = byte & 0x7FU;
+  const bool is_known = (name == "MQIsdp" && level == 3) || (name == "MQTT" && (level == 4 || byte == 5));
+  if (is_known) to.version = static_cast<protocol_version>(level);
+  to.is_bridge = byte != level;
+  return is_known;
 }
 
 void read_connect_properties(wire_reader& in, connect_packet& to) {
@@ -99,10 +100,8 @@ void read_credentials(wire_reader& in, unsigned flags, connect_packet& to) {
 
 connect_packet read_connect(wire_reader& in) {
   connect_packet out;
-  const auto version = read_protocol_version(in);
-  in.require(version.has_value(), reason::unsupported_protocol_version,
+  in.require(read_protocol_version(in, out), reason::unsupported_protocol_version,
              "the protocol is not MQTT 3.1, 3.1.1 or 5");
-  out.version = version.value_or(protocol_version::v311);
   const unsigned flags = in.byte();
   in.require((flags & 1U) == 0, reason::malformed_packet, "the reserved flag of CONNECT is set");
   out.clean_start = (flags & 2U) != 0;
@@ -299,7 +298,9 @@ client_packet decode(const frame& packet, protocol_version version) {
 
 protocol_version version_of_connect(const frame& packet) noexcept {
   wire_reader in{packet.body};
-  return read_protocol_version(in).value_or(protocol_version::v311);
+  connect_packet out;
+  read_protocol_version(in, out);
+  return out.version;
 }
 
 }  // namespace posthorn::mqtt

@@ -135,6 +135,7 @@ struct connect_packet {
   std::uint16_t topic_alias_maximum = 0;
   bool wants_problem_information = true;
   std::optional<std::string_view> authentication_method{};
+  bool is_bridge = false;  // The protocol level has its top bit set [mqtt 22].
 };
 
 struct publish_packet {

@@ -1,5 +1,6 @@
 #include "gateway/mqtt/receiver.hpp"
 
+#include "broker/queues/scheduled_delivery.hpp"
 #include "gateway/mqtt/addresses.hpp"
 #include "gateway/mqtt/message.hpp"
 #include "gateway/mqtt/topic.hpp"
@@ -46,7 +47,7 @@ void receiver::on_publish(publish_packet packet) {
   unrouted one{nullptr, packet.packet_id, message.qos};
   if (is_new) {
     one.message = envelope_of(message, {c_.shared.config.exchange, c_.id(), c_.shared.node.clock.date(),
-                                        message.qos == 2 ? c_.shared.next_stamp() : 0});
+                                        message.qos == 2 || message.retain ? c_.shared.next_stamp() : 0});
     one.code = check(message, *one.message);
     one.retain = message.retain && !is_error(one.code);
   }
@@ -59,10 +60,26 @@ reason receiver::check(const application_message& message, const envelope& made)
     c_.fail(reason::packet_too_large, no->text);
     return reason::packet_too_large;
   }
+  if ((message.retain || (message.qos == 2 && c_.is_persistent)) && is_scheduled(made.properties()))
+    return reject_delay(message.qos);
   if (!message.retain) return reason::success;  // Routing checks the rest.
   auto no = c_.session().check_exchange(c_.session().channel(), made.exchange());
   if (!no) no = c_.check_topic(message.topic);
   return no ? on_refused(*no) : reason::success;
+}
+
+// The scheduler can neither store a retained message nor share a commit with the session's actor [mqtt 24].
+reason receiver::reject_delay(std::uint8_t qos) {
+  constexpr auto code = reason::implementation_specific_error;
+  const std::string text =
+      "a retained message, or QoS 2 in a persistent session, cannot have x-scheduled-delay: "
+      "publish it with QoS 1 and without the retain flag";
+  if (qos == 0) {
+    c_.fail(code, text);
+  } else if (!std::exchange(has_rejected_delay_, true)) {
+    c_.connection.log(node_context::severity::info, "MQTT connection " + c_.connection.peer() + ": " + text);
+  }
+  return code;
 }
 
 reason receiver::on_refused(const refusal& why) {
@@ -77,8 +94,10 @@ void receiver::store_retained() {
   std::vector<std::size_t> positions;
   for (std::size_t at = 0; at < unrouted_.size(); ++at) {
     if (!unrouted_[at].retain) continue;
-    operations.push_back(
-        {.what = operation::verb::retain, .number = c_.epoch, .message = {unrouted_[at].message}});
+    operations.push_back({.what = operation::verb::retain,
+                          .number = c_.epoch,
+                          .message = {unrouted_[at].message},
+                          .text = c_.will_digest});
     positions.push_back(at);
   }
   c_.hold_input();

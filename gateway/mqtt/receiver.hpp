@@ -46,6 +46,7 @@ private:
   [[nodiscard]] bool resolve_alias(publish_packet& packet);
   [[nodiscard]] reason check(const application_message& message, const envelope& made);
   [[nodiscard]] reason on_refused(const refusal& why);
+  [[nodiscard]] reason reject_delay(std::uint8_t qos);
   void route(unrouted one);
   void forward(envelope_ptr message, std::uint8_t qos, unacknowledged& entry);
   void acknowledge();
@@ -57,6 +58,7 @@ private:
   // The QoS 2 publishes before their PUBREL. True: it counts against the Receive Maximum of this connection.
   std::map<std::uint16_t, bool> unreleased_;
   std::uint32_t open_count_ = 0;  // counts against the Receive Maximum
+  bool has_rejected_delay_ = false;
   std::uint64_t settled_ = 0, last_commit_ = 0, committed_ = 0;
 };
 

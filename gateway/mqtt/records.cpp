@@ -101,6 +101,7 @@ struct record_codec<session_state> {
     to.setRun(from.run);
     to.setAddress(as_data(from.address));
     to.setWasPresent(from.was_present);
+    to.setWasLost(from.was_lost);
     to.setExpiry(from.expiry);
     to.setEndsAt(from.ends_at);
     if (from.will) to.setWill(as_data(*from.will));
@@ -122,6 +123,7 @@ struct record_codec<session_state> {
     to.run = from.getRun();
     to.address = string_in(from.getAddress());
     to.was_present = from.getWasPresent();
+    to.was_lost = from.getWasLost();
     to.expiry = from.getExpiry();
     to.ends_at = from.getEndsAt();
     to.will = envelope_in(from.getWill());
@@ -184,6 +186,7 @@ struct record_codec<state_response> {
   using Wire = wire::Response;
   static void write(Wire::Builder to, const state_response& from) {
     to.setIsRefused(from.is_refused);
+    to.setNextSerial(from.next_serial);
     record_codec<session_state>::write(to.initSession(), from.session);
     write_list(to.initMessages(length_of(from.messages)), from.messages);
     to.setCursor(as_data(from.cursor));
@@ -191,6 +194,7 @@ struct record_codec<state_response> {
   }
   static void read(Wire::Reader from, state_response& to) {
     to.is_refused = from.getIsRefused();
+    to.next_serial = from.getNextSerial();
     record_codec<session_state>::read(from.getSession(), to.session);
     read_list(from.getMessages(), to.messages);
     to.cursor = string_in(from.getCursor());
@@ -206,6 +210,7 @@ struct record_codec<table_state> {
     to.setCursor(as_data(from.cursor));
     to.setHasExpiring(from.has_expiring);
     to.setSize(from.size);
+    to.setLastSerial(from.last_serial);
     to.setMeasuredUntil(as_data(from.measured_until));
     write_list(to.initRecent(length_of(from.recent)), from.recent);
   }
@@ -214,6 +219,7 @@ struct record_codec<table_state> {
     to.cursor = string_in(from.getCursor());
     to.has_expiring = from.getHasExpiring();
     to.size = from.getSize();
+    to.last_serial = from.getLastSerial();
     to.measured_until = string_in(from.getMeasuredUntil());
     read_list(from.getRecent(), to.recent);
   }

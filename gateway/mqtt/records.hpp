@@ -19,6 +19,7 @@ struct table_state {
   std::vector<std::uint64_t> recent{};
   std::uint64_t size = 0;  // the bytes that a quota charges for the keys up to `measured_until`
   std::string measured_until{};
+  std::uint64_t last_serial = 0;  // Numbers the retained messages in the order in which they were stored.
 };
 
 struct peer_change {

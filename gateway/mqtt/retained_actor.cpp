@@ -21,6 +21,12 @@ caf::telemetry::int_counter& rejected_retained_counter(node_context& node) {
       "1", true);
 }
 
+caf::telemetry::int_counter& superseded_wills_counter(node_context& node) {
+  return *node.system.metrics().counter_singleton(
+      "posthorn", "mqtt-wills-superseded",
+      "Wills of a failed node's clients that were not published, because the device was back.", "1", true);
+}
+
 bool has_expired(const state_turn& turn, const message_view& view) {
   return view.expires_at != 0 && view.expires_at <= turn.raw.now();
 }
@@ -28,11 +34,12 @@ bool has_expired(const state_turn& turn, const message_view& view) {
 // Returns one page of the matching messages.
 state_response find_retained(const state_turn& turn, std::string_view filter, std::string cursor) {
   constexpr std::size_t read_size_max = std::size_t{256} << 10;
-  state_response out;
+  state_response out{.next_serial = decode_record<table_state>(turn.raw.state_bytes()).last_serial + 1};
   std::size_t read_size = 0;
   const auto add = [&](std::span<const std::byte> value) {
     auto stored = turn.read<operation>(value);
     if (!stored) return;
+    stored->message.uid = stored->number;
     const auto view = view_of(*stored->message.envelope).value();
     if (matches(filter, view.topic()) && !has_expired(turn, view))
       out.messages.push_back(std::move(stored->message));
@@ -123,6 +130,13 @@ std::optional<operation> stored_for_topic_of(const state_turn& turn, const opera
   return value ? turn.read<operation>(*value) : std::nullopt;
 }
 
+// A device that is back under another client id is recognized by its will [mqtt 23].
+bool is_device_back(const state_turn& turn, const operation& will) {
+  const auto stored = will.text.empty() ? std::nullopt : stored_for_topic_of(turn, will);
+  return stored && stored->what == operation::verb::retain && stored->number > will.number &&
+         stored->text == will.text;
+}
+
 // Returns the result for a step of a repeated request, which must change nothing.
 bool was_stored(const state_turn& turn, const table_state& state, const operation& step,
                 bool had_rejections) {
@@ -156,13 +170,18 @@ bool store_retained(const state_turn& turn, std::string_view vhost, table_state&
   state.count += before ? 0U : 1U;
   change_size(state, key, size_before, size);
   state.has_expiring = state.has_expiring || view.expires_at != 0;
+  // An older member would drop the counter, and keep the numbered messages.
+  if (turn.owner.context().members_support_sagas()) step.message.serial = ++state.last_serial;
   turn.put(topics_map, key, step, vhost);
   return true;
 }
 
 }  // namespace
 
-void register_retained_metrics(node_context& node) { rejected_retained_counter(node); }
+void register_retained_metrics(node_context& node) {
+  rejected_retained_counter(node);
+  superseded_wills_counter(node);
+}
 
 void run_retained_turn(const state_turn& turn, const state_request& request) {
   using verb = operation::verb;
@@ -176,7 +195,10 @@ void run_retained_turn(const state_turn& turn, const state_request& request) {
   }
   auto state = decode_record<table_state>(turn.raw.state_bytes());
   measure_some(turn, state);
-  if (first.what == verb::retain_will) {
+  if (first.what == verb::retain_will && is_device_back(turn, first)) {
+    superseded_wills_counter(turn.owner.context()).inc();
+    turn.respond(turn.raw.caller(), std::as_bytes(std::span{request.operations.at(1).text}));
+  } else if (first.what == verb::retain_will) {
     if (!turn.may_route()) throw turn_error{"a will waits until this node has the cluster's metadata"};
     const auto vhost = turn.owner.access()->find_vhost(request.vhost);
     if (vhost && !vhost->closing) store_retained(turn, request.vhost, state, first);

@@ -12,12 +12,14 @@ constexpr std::uint16_t counted_ids = 0x4000;
 
 // The prefetch limits what comes from queues.
 std::size_t waiting_size_of(const pending_message& one) {
+  if (one.is_extra_copy) return sizeof one;
   return one.tag != 0 ? 0 : sizeof one + one.message.envelope->footprint();
 }
 
 }  // namespace
 
 void sender::offer_live(const message_view& view, const outbound_message& how) {
+  if (!replaced_.empty() && is_replaced(view)) return;
   const bool is_unnumbered = how.qos == 0 && hold_count_ == 0;
   if (is_unnumbered && unnumbered_.empty() && !c_.connection.is_congested()) {
     if (write(view, how, {})) c_.session().count_delivery(view.message, mqtt_subscribers_queue);
@@ -34,6 +36,9 @@ void sender::offer_live(const message_view& view, const outbound_message& how) {
 }
 
 void sender::offer(pending_message one) {
+  if (one.is_extra_copy && waiting_size_ > waiting_size_max)
+    return c_.fail(reason::quota_exceeded,
+                   "too many copies wait for this client: use fewer overlapping filters");
   waiting_size_ += waiting_size_of(one);
   if (hold_count_ != 0) {
     held_.push_back(std::move(one));
@@ -43,7 +48,35 @@ void sender::offer(pending_message one) {
   pump();
 }
 
+void sender::skip_values_before(const message_view& retained, std::uint64_t epoch) {
+  constexpr std::size_t topics_max = 4096;
+  const std::chrono::milliseconds age{c_.shared.node.clock.date() - retained.arrived_at};
+  if (epoch == 0 || age > state_wait_max || replaced_.size() == topics_max) return;
+  if (replaced_.empty()) forget_replaced_later();
+  replaced_[std::string{retained.topic()}] = {std::string{retained.publisher}, epoch, retained.uid};
+}
+
+void sender::forget_replaced_later() {
+  c_.connection.call_after(state_wait_max,
+                           [this] { hold_count_ == 0 ? replaced_.clear() : forget_replaced_later(); });
+}
+
+// The uid of a will is below the epoch of its connection, so a will is never skipped.
+bool sender::is_replaced(const message_view& view) const {
+  const auto found = view.retain ? replaced_.find(view.topic()) : replaced_.end();
+  if (found == replaced_.end()) return false;
+  const auto& [publisher, after, before] = found->second;
+  return view.publisher == publisher && after < view.uid && view.uid < before &&
+         hub::node_of_stamp(view.uid) == hub::node_of_stamp(before);
+}
+
 void sender::enqueue(pending_message one) {
+  const bool is_shared = one.tag != 0 && one.at.value == 0;
+  if (!replaced_.empty() && !is_shared && is_replaced(view_of(*one.message.envelope).value())) {
+    waiting_size_ -= waiting_size_of(one);
+    if (!one.is_extra_copy) acknowledge(one.tag);
+    return;
+  }
   auto& to = one.message.qos == 0 ? unnumbered_ : waiting_;
   to.push_back(std::move(one));
 }
@@ -59,13 +92,14 @@ void sender::release() {
   pump();
 }
 
-void sender::send_retained(std::vector<outbound_message> page, std::function<void()> then) {
+void sender::send_retained(std::vector<outbound_message> page, bool is_last, std::function<void()> then) {
   for (auto& message : page) {
     pending_message one{std::move(message)};
     waiting_size_ += waiting_size_of(one);
     enqueue(std::move(one));
   }
   on_page_sent_ = std::move(then);
+  is_last_page_ = is_last;
   pump();
 }
 
@@ -87,7 +121,8 @@ void sender::pump() {
       break;
     }
   }
-  if (on_page_sent_ && unnumbered_.empty() && waiting_.empty())
+  if (on_page_sent_ && unnumbered_.empty() && waiting_.empty() &&
+      (!is_last_page_ || (moving_.empty() && stored_.empty())))
     c_.connection.handle().post(std::exchange(on_page_sent_, nullptr));
 }
 
@@ -111,8 +146,9 @@ bool sender::send_waiting() {
   const auto& one = waiting_.front();
   const auto expires_at = one.tag != 0 ? one.expires_at : view_of(*one.message.envelope).value().expires_at;
   if (!one.is_duplicate && expires_at != 0 && expires_at < c_.shared.node.clock.date()) {
-    acknowledge(one.tag);
-  } else if (!one.share.empty() || (c_.is_persistent && (one.message.qos == 2 || one.tag == 0))) {
+    if (!one.is_extra_copy) acknowledge(one.tag);
+  } else if (!one.share.empty() || one.is_extra_copy ||
+             (c_.is_persistent && (one.message.qos == 2 || one.tag == 0))) {
     const auto size = one.message.envelope->footprint();
     if (stored_size_ > stored_size_max || !moving_.emplace(one.message.uid, size).second) return false;
     stored_size_ += size;
@@ -138,8 +174,10 @@ std::uint16_t sender::free_id() {
 
 void sender::move_to_session(const pending_message& one) {
   if (one.tag == 0) c_.session().count_delivery(one.message.envelope, mqtt_subscribers_queue);
-  c_.link->add({.what = operation::verb::take, .number = one.tag != 0 ? 1U : 0U, .message = one.message});
-  c_.link->when_committed([this, tag = one.tag, uid = one.message.uid] {
+  const bool is_deduplicated = one.tag != 0 && one.message.qos == 2;
+  if (is_deduplicated && one.is_extra_copy) extra_uids_.emplace(one.tag, one.message.uid);
+  c_.link->add({.what = operation::verb::take, .number = is_deduplicated ? 1U : 0U, .message = one.message});
+  c_.link->when_committed([this, tag = one.is_extra_copy ? 0 : one.tag, uid = one.message.uid] {
     end_move(uid);  // The actor may have had it before.
     acknowledge(tag);
     if (tag != 0) unerased_.push_back(uid);
@@ -267,7 +305,11 @@ void sender::finish(std::uint16_t packet_id, const in_flight& entry) {
 }
 
 void sender::acknowledge(std::uint64_t tag) {
-  if (tag != 0) (void)c_.session().answer(c_.session().channel(), tag, false, outcome::acknowledged);
+  if (tag == 0) return;
+  (void)c_.session().answer(c_.session().channel(), tag, false, outcome::acknowledged);
+  if (!extra_uids_.contains(tag)) return;
+  while (const auto copy = extra_uids_.extract(tag)) unerased_.push_back(copy.mapped());
+  confirm_erasures();
 }
 
 }  // namespace posthorn::mqtt

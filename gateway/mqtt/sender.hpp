@@ -25,6 +25,8 @@ struct pending_message {
   sequence at{};        // only in the session's own queue
   std::string share{};  // the actor of its shared subscription, with QoS 2
   bool is_duplicate = false;
+  // A later copy has the same tag, and acknowledges it. This one moves into the session's actor before that.
+  bool is_extra_copy = false;
 };
 
 class sender {
@@ -44,7 +46,10 @@ public:
   void hold() noexcept { ++hold_count_; }
   void release();
   // Calls `then` when these have left, or are on their way through the session's actor. One page waits at a time.
-  void send_retained(std::vector<outbound_message> page, std::function<void()> then);
+  // The last page waits until all have left, because live messages of QoS 0 would overtake them.
+  void send_retained(std::vector<outbound_message> page, bool is_last, std::function<void()> then);
+  // Its publisher, whose connection has this epoch, may still be routing values that the retained message has replaced.
+  void skip_values_before(const message_view& retained, std::uint64_t epoch);
 
 private:
   static constexpr std::size_t waiting_size_max = std::size_t{64} << 20;
@@ -58,6 +63,13 @@ private:
     std::size_t size = 0;  // its part of `stored_size_`
   };
 
+  struct replaced_values {
+    std::string publisher;
+    std::uint64_t after = 0, before = 0;  // uids
+  };
+
+  [[nodiscard]] bool is_replaced(const message_view& view) const;
+  void forget_replaced_later();
   void enqueue(pending_message one);
   void pop(ring<pending_message>& from);
   // These two return false if the first message has to wait.
@@ -82,10 +94,12 @@ private:
   boost::unordered_flat_map<std::uint16_t, in_flight> in_flight_;
   std::vector<std::uint64_t> unerased_;  // moved and acknowledged
   std::map<std::string, std::uint16_t, std::less<>> aliases_;
+  std::multimap<std::uint64_t, std::uint64_t> extra_uids_;        // of moved extra copies of QoS 2, by tag
+  std::map<std::string, replaced_values, std::less<>> replaced_;  // by topic
   std::function<void()> on_page_sent_;
   std::uint32_t hold_count_ = 0;
   std::uint16_t last_id_ = 0;
-  bool awaits_erasure_ = false;
+  bool awaits_erasure_ = false, is_last_page_ = false;
 };
 
 }  // namespace posthorn::mqtt

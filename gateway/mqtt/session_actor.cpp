@@ -88,8 +88,10 @@ void publish_and_respond(const state_turn& turn, const session_state& state, con
   for (const auto& message : effects.published) turn.publish(state.vhost, message);
   const auto will = effects.will ? with_arrival(effects.will, turn.raw.now()) : nullptr;
   if (will && view_of(*will).value().retain) {
-    const operation store{
-        .what = operation::verb::retain_will, .number = effects.will_epoch, .message = {will}};
+    const operation store{.what = operation::verb::retain_will,
+                          .number = effects.will_epoch,
+                          .message = {will},
+                          .text = effects.is_will_late ? digest_of_will(*will) : ""};
     const operation respond{.what = operation::verb::respond,
                             .text = {reinterpret_cast<const char*>(response.data()), response.size()}};
     return turn.send(actor_name(actor_role::retained, state.vhost),

@@ -25,6 +25,7 @@ void start_connection(session_state& s, const state_request& request, std::int64
   s.epoch = request.epoch;
   s.run = first.number;
   s.last_request = 0;
+  s.was_lost = false;
   s.ends_at = s.will_at = 0;
   s.will = nullptr;
 }
@@ -67,7 +68,9 @@ void apply_operation(session_state& s, const operation& step, std::int64_t now, 
     case verb::set_expiry: s.expiry = static_cast<std::uint32_t>(step.number); break;
     case verb::disconnect: go_offline(s, now); break;
     case verb::lose:
-      if (s.run == step.number) go_offline(s, now);
+      if (s.run != step.number) break;
+      s.was_lost = true;
+      go_offline(s, now);
       break;
     case verb::subscribe:
       remove_subscription(s, step.subscription);
@@ -118,6 +121,7 @@ void session_state::advance(std::int64_t now, session_effects& effects) {
   if (will_at != 0 && will_at <= now) {
     effects.will = std::exchange(will, nullptr);
     effects.will_epoch = epoch;
+    effects.is_will_late = was_lost;
     will_at = 0;
   }
   if (ends_at == 0 || ends_at > now) return;

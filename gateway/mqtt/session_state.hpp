@@ -69,8 +69,8 @@ struct operation {
     leave = 14,  // text: the same
     lose = 15,   // number: the run
     // To the retained messages.
-    retain = 16,       // message; number: the epoch of its publisher
-    retain_will = 17,  // the same, but it is published too
+    retain = 16,       // message; number: the epoch of its publisher; text: the digest of that one's will
+    retain_will = 17,  // the same, but it is published too, and has the digest only if it is late
     respond = 18,      // text: the session's response, which has to follow the will
     find = 19,         // subscription; text: the cursor
     clear = 20,        // text: the deleted virtual host. Also to a shared subscription.
@@ -96,6 +96,7 @@ struct session_effects {
   std::vector<envelope_ptr> published{};
   envelope_ptr will{};
   std::uint64_t will_epoch = 0;
+  bool is_will_late = false;  // Its connection ended with its node, some time ago.
 };
 
 // Times are milliseconds on the node's clock for durations.
@@ -120,6 +121,7 @@ struct session_state {
   std::vector<std::uint64_t>
       unerased{};  // It has taken these messages, and its queue may deliver them again.
   std::vector<subscription> left_shares{};  // Their bindings may still exist.
+  bool was_lost = false;                    // Its last connection ended with its node.
 
   [[nodiscard]] bool is_ended() const noexcept { return run == 0 && ends_at == 0; }
   // A request from another actor publishes nothing, even if a will is due.
@@ -135,9 +137,10 @@ struct session_state {
 struct state_response {
   bool is_refused = false;  // A newer connection has the session, or another member has taken the message.
   session_state session{};
-  std::vector<outbound_message> messages{};  // retained ones
+  std::vector<outbound_message> messages{};  // retained ones; `uid` is the epoch of the publisher
   std::string cursor{};                      // empty after the last page
   std::vector<std::uint32_t> rejected{};     // the indexes of operations that exceeded a limit
+  std::uint64_t next_serial = 0;             // of the next retained message; 0 from an older version
 };
 
 }  // namespace posthorn::mqtt

@@ -23,11 +23,12 @@ struct settings {
   std::uint16_t topic_alias_maximum = 16;                                 // in each direction
   std::uint32_t mailbox_soft_limit = 200;  // QoS 0 messages that wait for a congested socket
   std::uint16_t prefetch = 100;  // unacknowledged messages to one client; values above 1,000 count as 1,000
-  std::uint16_t receive_maximum = 1024;    // unacknowledged messages from one client
-  std::uint16_t max_keepalive = 0;         // seconds; 0: no limit
-  std::uint32_t max_subscriptions = 1000;  // per session
-  std::uint64_t max_retained = 1'000'000;  // per virtual host
-  bool retained_within_quota = false;      // The byte quota also limits retained messages.
+  std::uint16_t receive_maximum = 1024;      // unacknowledged messages from one client
+  std::uint16_t max_keepalive = 0;           // seconds; 0: no limit
+  std::uint32_t max_subscriptions = 10'000;  // per session
+  std::uint64_t max_retained = 1'000'000;    // per virtual host
+  bool retained_within_quota = false;        // The byte quota also limits retained messages.
+  bool copy_per_subscription_id = false;     // Overlapping filters get one copy for each identifier.
 };
 
 }  // namespace posthorn::mqtt

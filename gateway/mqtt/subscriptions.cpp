@@ -12,12 +12,12 @@ constexpr std::string_view session_consumer_tag = "mqtt";
 // Without an answer about the retained messages, live ones flow after this time.
 constexpr std::chrono::seconds retained_wait_max{5};
 
-}  // namespace
-
-subscriptions::list::iterator subscriptions::find(std::string_view filter) {
-  return std::find_if(all_.begin(), all_.end(),
-                      [filter](const subscription& one) { return one.filter == filter; });
+void add_to_copy(const subscription& one, const message_view& view, outbound_message& how) {
+  how.qos = std::max(how.qos, std::min(view.qos, one.options.qos));
+  how.retain = how.retain || (view.retain && one.options.retain_as_published);
 }
+
+}  // namespace
 
 std::optional<refusal> subscriptions::check(const subscription& one) const {
   const auto& may = c_.session().permissions();
@@ -39,7 +39,7 @@ void subscriptions::enter(const subscription& one) {
   const auto before = find(one.filter);
   auto& live = c_.thread().subscribers;
   if (before == all_.end()) {
-    all_.push_back(one);
+    all_.add(one);
     c_.shared.subscription_count->inc();
     if (!one.is_shared()) live.add(c_.vhost(), one.filter, scope_of(one), owner_);
     return;
@@ -78,12 +78,17 @@ void subscriptions::on_subscribe(const subscribe_packet& packet) {
   std::vector<operation> operations;
   list added, unbound, lookups;
   std::optional<refusal> denied;
+  const auto start = std::make_shared<starting_point>();
   for (const auto& [filter, options] : packet.requests) {
     subscription one{std::string{filter}, options, packet.subscription_id};
     const auto before = find(filter);
     const bool is_new = before == all_.end();
     if (!parse_filter(filter).value().group.empty())
       one.member = is_new ? c_.shared.next_stamp() : before->member;
+    if (c_.is_bridge) {
+      one.options.no_local = !one.is_shared();
+      one.options.retain_as_published = true;
+    }
     const auto no = check(one);
     if (no && config.disconnect_on_unauthorized) denied = no;
     const bool is_over_limit = (is_new && all_.size() >= config.max_subscriptions) ||
@@ -104,18 +109,20 @@ void subscriptions::on_subscribe(const subscribe_packet& packet) {
     if (!one.is_shared() &&
         (options.retained == retain_handling::send || (is_new && options.retained != retain_handling::never)))
       lookups.push_back(one);
+    if (is_new) start->new_filters.insert(one.filter);
     enter(added.emplace_back(std::move(one)));
   }
   c_.hold_input();
   out_.hold();
-  const auto acknowledge = [this, codes, denied, id = packet.packet_id] {
+  const auto acknowledge = [this, codes, denied, start, id = packet.packet_id] {
+    start->precedes_suback = start->serial != 0;
     append_suback(c_.connection.out(), c_.version, id, codes);
     if (c_.fail_if(denied)) return;
     out_.release();
     c_.release_input();
   };
   if (denied) lookups.clear();
-  const auto answer = [this, lookups, acknowledge] { add_lookups(lookups, acknowledge); };
+  const auto answer = [this, lookups, start, acknowledge] { add_lookups(lookups, start, acknowledge); };
   const auto done = c_.after_all([this, operations, added, answer] { commit(operations, added, answer); });
   for (const auto& one : unbound) remove_binding(one, done);
 }
@@ -215,13 +222,20 @@ void subscriptions::retry_or_fail(const subscription& one, const refusal& why, c
 }
 
 // The SUBACK waits for the first page. Otherwise a message that is published after it could arrive twice: live, and as retained.
-void subscriptions::add_lookups(const list& more, const std::function<void()>& acknowledge) {
+void subscriptions::add_lookups(const list& more, const std::shared_ptr<starting_point>& start,
+                                const std::function<void()>& acknowledge) {
   if (more.empty() || !c_.shared.kind.exists()) return acknowledge();
   if (!std::exchange(is_holding_, true)) out_.hold();
-  lookups_.insert(lookups_.end(), more.begin(), more.end());
-  // Earlier lookups may need the client's acks, which are not read until the SUBACK is sent.
-  if (lookups_.size() != more.size()) return acknowledge();
+  for (const auto& one : more) lookups_.push_back({one, start});
   c_.hold_input();  // The deadline starts again.
+  if (lookups_.size() != more.size()) {
+    // Earlier lookups may need the client's acks, which are not read until the SUBACK is sent. So it waits only for the
+    // starting point, which a search without a filter returns.
+    return c_.call(actor_name(actor_role::retained, c_.vhost()), {{operation::verb::find}},
+                   [start, done = c_.after_all(acknowledge, retained_wait_max)](state_response& page) {
+                     start->learn(page);
+                   });
+  }
   acknowledge_ = acknowledge;
   find_retained("");
 }
@@ -241,57 +255,87 @@ void subscriptions::find_retained(std::string cursor) {
     if (count == page_count_) stop_holding();
   });
   const operation step{
-      .what = operation::verb::find, .subscription = lookups_.front(), .text = std::move(cursor)};
+      .what = operation::verb::find, .subscription = lookups_.front().wanted, .text = std::move(cursor)};
   c_.call(actor_name(actor_role::retained, c_.vhost()), {step},
           [this](state_response& page) { on_retained(page); });
 }
 
 void subscriptions::on_retained(state_response& page) {
   ++page_count_;
+  lookups_.front().start->learn(page);
   send_waiting_suback();
-  const auto& wanted = lookups_.front();
+  const auto& wanted = lookups_.front().wanted;
+  auto& start = *lookups_.front().start;
   if (find(wanted.filter) == all_.end()) page = {};
   std::vector<outbound_message> chosen;
   for (auto& one : page.messages) {
     const auto view = view_of(*one.envelope).value();
     if (wanted.options.no_local && view.publisher == c_.id()) continue;
+    if (start.serial != 0 && one.serial >= start.serial) continue;
+    // An earlier subscription has a right to every value.
+    bool is_new = true;
+    all_.match(view.topic(), [&](const subscription& other) {
+      is_new = is_new && start.new_filters.contains(other.filter);
+    });
+    if (is_new && start.precedes_suback) out_.skip_values_before(view, one.uid);
     chosen.push_back(
         {one.envelope, c_.shared.next_stamp(), 0, std::min(view.qos, wanted.options.qos), true, {wanted.id}});
   }
-  out_.send_retained(std::move(chosen), [this, cursor = page.cursor] {
-    if (cursor.empty()) lookups_.erase(lookups_.begin());
+  const bool is_last = lookups_.size() == 1 && page.cursor.empty();
+  out_.send_retained(std::move(chosen), is_last, [this, cursor = page.cursor] {
+    if (cursor.empty()) lookups_.pop_front();
     find_retained(cursor);
   });
 }
 
 // Overlapping subscriptions yield one copy [mqtt 14].
 bool subscriptions::match(const message_view& view, std::string_view share, bool is_live,
-                          outbound_message& how) const {
+                          outbound_message& how) {
   bool is_wanted = false;
   how.qos = 0;
   how.retain = false;
   how.subscription_ids.clear();
-  // A live message has matched some filter already. Not comparing again matters in a fan-out.
-  const bool is_known_to_match = is_live && all_.size() == 1;
-  for (const auto& one : all_) {
-    if (one.is_shared() ? one.filter != share : !share.empty()) continue;
-    const std::string_view filter = one.is_shared() ? parse_filter(one.filter).value().filter : one.filter;
-    if (!is_known_to_match && !matches(filter, view.topic())) continue;
-    if (one.options.no_local && view.publisher == c_.id()) continue;
+  const auto add = [&](const subscription& one) {
+    if (one.options.no_local && view.publisher == c_.id()) return;
     is_wanted = true;
-    how.qos = std::max(how.qos, std::min(view.qos, one.options.qos));
-    how.retain = how.retain || (view.retain && one.options.retain_as_published);
+    add_to_copy(one, view, how);
     if (one.id != 0) how.subscription_ids.push_back(one.id);
+  };
+  if (!share.empty()) {
+    const auto found = find(share);
+    if (found != all_.end() && matches(parse_filter(share).value().filter, view.topic())) add(*found);
+  } else if (is_live && all_.size() == 1 && !all_.begin()->is_shared()) {
+    // A live message has matched some filter already. Not comparing again matters in a fan-out.
+    add(*all_.begin());
+  } else {
+    all_.match(view.topic(), add);
   }
   return is_wanted;
+}
+
+std::map<std::uint32_t, outbound_message> subscriptions::copies_of(const message_view& view) const {
+  std::map<std::uint32_t, outbound_message> copies;
+  all_.match(view.topic(), [&](const subscription& one) {
+    if (one.options.no_local && view.publisher == c_.id()) return;
+    auto& copy = copies[one.id];
+    add_to_copy(one, view, copy);
+    copy.subscription_ids = {one.id};
+  });
+  return copies;
 }
 
 void subscriptions::on_live(std::span<const message_view* const> messages) {
   outbound_message how;
   for (const auto* const view : messages) {
     if (c_.connection.is_closing()) return;
-    if (match(*view, {}, /*is_live=*/true, how) && (how.qos == 0 || !c_.is_persistent))
-      out_.offer_live(*view, how);
+    const auto offer = [&](const outbound_message& copy) {
+      if (copy.qos == 0 || !c_.is_persistent) out_.offer_live(*view, copy);
+    };
+    if (sends_copies()) {
+      for (const auto& [id, copy] : copies_of(*view)) offer(copy);
+    } else if (match(*view, {}, /*is_live=*/true, how)) {
+      offer(how);
+    }
   }
 }
 
@@ -312,10 +356,28 @@ void subscriptions::on_delivery(const std::string& consumer_tag, const delivery&
   if (!is_shared) {
     one.at = what.at;
     one.is_duplicate = what.redelivered;
+    if (sends_copies()) return offer_copies(*view, one);
   } else if (one.message.qos == 2) {
     one.share = actor_name(actor_role::share, c_.vhost(), consumer_tag);
   }
   out_.offer(std::move(one));
+}
+
+void subscriptions::offer_copies(const message_view& view, const pending_message& whole) {
+  constexpr std::uint64_t scattering = 0x9E37'79B9'7F4A'7C15;
+  auto copies = copies_of(view);
+  std::erase_if(copies, [](const auto& copy) { return copy.second.qos == 0; });  // These arrive live.
+  auto one = whole;
+  for (auto at = copies.rbegin(); at != copies.rend() && !c_.connection.is_closing(); ++at) {
+    one.message = std::move(at->second);
+    one.message.envelope = whole.message.envelope;
+    one.is_extra_copy = std::next(at) != copies.rend();
+    // A copy of QoS 2 needs the same uid whenever the queue delivers its message.
+    one.message.uid = !one.is_extra_copy     ? view.uid
+                      : one.message.qos == 2 ? view.uid + at->first * scattering
+                                             : c_.shared.next_stamp();
+    out_.offer(one);
+  }
 }
 
 void subscriptions::describe(client_report& report) const {

@@ -7,10 +7,14 @@
 // The actor stores a subscription before its binding is added, and after that is removed. So a crash leaves no binding
 // behind, and a resumed session adds those that are missing.
 //
+// A subscription begins at one point in the order of the retained messages, which it learns before its SUBACK. Values
+// that were stored later arrive only as live messages. Of the earlier ones, only the newest is sent [mqtt 12].
+//
 // Threads   its connection's.
 #pragma once
 
 #include "gateway/mqtt/sender.hpp"
+#include "gateway/mqtt/subscription_table.hpp"
 
 namespace posthorn::mqtt {
 
@@ -32,6 +36,18 @@ public:
 
 private:
   using list = std::vector<subscription>;
+  // What the filters of one SUBSCRIBE share.
+  struct starting_point {
+    std::uint64_t serial = 0;  // of the first retained message that is certain to arrive live; 0 if unknown
+    bool precedes_suback = false;  // false if the SUBACK could not wait for `serial`
+    std::set<std::string> new_filters;
+
+    void learn(const state_response& page) noexcept { serial = serial != 0 ? serial : page.next_serial; }
+  };
+  struct lookup {
+    subscription wanted;
+    std::shared_ptr<starting_point> start;
+  };
 
   [[nodiscard]] std::optional<refusal> check(const subscription& one) const;
   [[nodiscard]] bool has_binding(const subscription& one) const noexcept {
@@ -40,7 +56,7 @@ private:
   [[nodiscard]] live_scope scope_of(const subscription& one) const noexcept {
     return has_binding(one) ? live_scope::qos_0 : live_scope::all;
   }
-  [[nodiscard]] list::iterator find(std::string_view filter);
+  [[nodiscard]] subscription_table::iterator find(std::string_view filter) { return all_.find(filter); }
   void enter(const subscription& one);
   void leave(const subscription& one);
   void remove_binding(const subscription& one, const completion& done);
@@ -50,21 +66,28 @@ private:
   void add_binding(const subscription& one, const completion& done);
   void start_consumer(const subscription& one, const completion& done);
   void retry_or_fail(const subscription& one, const refusal& why, const completion& done);
-  void add_lookups(const list& more, const std::function<void()>& acknowledge);
+  void add_lookups(const list& more, const std::shared_ptr<starting_point>& start,
+                   const std::function<void()>& acknowledge);
   void send_waiting_suback();
   void find_retained(std::string cursor);
   void on_retained(state_response& page);
   void stop_holding();
   // Returns false if no subscription wants the message. `share` selects a shared one; empty: all others.
-  bool match(const message_view& view, std::string_view share, bool is_live, outbound_message& how) const;
+  bool match(const message_view& view, std::string_view share, bool is_live, outbound_message& how);
+  [[nodiscard]] bool sends_copies() const noexcept {
+    return c_.shared.config.copy_per_subscription_id && c_.version == protocol_version::v5 && all_.size() > 1;
+  }
+  // Returns one copy for each identifier of the matching subscriptions, without an envelope.
+  [[nodiscard]] std::map<std::uint32_t, outbound_message> copies_of(const message_view& view) const;
+  void offer_copies(const message_view& view, const pending_message& whole);
 
   client& owner_;
   client_context& c_;
   sender& out_;
-  list all_;
+  subscription_table all_;
   std::map<std::string, consumer_id>
-      consumers_;  // by tag: a shared filter, or "mqtt" for the session's queue
-  list lookups_;   // These wait for their retained messages.
+      consumers_;              // by tag: a shared filter, or "mqtt" for the session's queue
+  std::list<lookup> lookups_;  // These wait for their retained messages.
   std::function<void()> acknowledge_;
   std::uint32_t page_count_ = 0;
   bool is_holding_ = false;  // Live messages wait for the lookups.

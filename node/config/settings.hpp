@@ -285,6 +285,7 @@ struct settings {
   std::uint64_t mqtt_prefetch = 0;
   std::uint64_t mqtt_mailbox_soft_limit = 0;
   bool mqtt_retained_within_quota = false;
+  bool mqtt_copy_per_subscription_id = false;
 
   protocol_address web_mqtt_listen;
   std::optional<listen_address> web_mqtt_tls_listen;

@@ -91,6 +91,7 @@ def test_subscribing_during_updates_ends_with_the_newest_value(s):
             message = subscriber.complete(subscriber.wait("publish", timeout=0.3 if is_current else 20))
         except TimeoutError:
             break
+        require(int(message.payload) >= last.get(message.topic, 0), "a value follows a newer one")
         last[message.topic] = int(message.payload)
     equal(last, dict.fromkeys(topics, 15))
 
@@ -121,3 +122,14 @@ def test_an_unacknowledged_retained_message_is_sent_again(s):
         subscriber.drop()
         again = s.resume(subscriber).expect("x")[0]
         equal((again.id, again.dup, again.retain), (sent.id, True, True))
+
+
+@scenario_for_both_sessions
+def test_values_keep_their_order_while_retained_messages_are_read(s):
+    """[mqtt 12] The subscriber's window stops the search at the first filter."""
+    publisher, subscriber = s.connect(), s.client(receive_maximum=1)
+    publisher.publish_all([(s.topic(name), 0) for name in ("a/1", "a/2", "a/3", "b", "c")], retain=True)
+    subscriber.try_subscribe({s.topic("a/#"): 1, s.topic("b"): 1})
+    subscriber.subscribe(s.topic("c"))
+    publisher.publish_all([(s.topic(name), value) for value in (1, 2, 3) for name in "bc"], retain=True)
+    subscriber.expect(0, 0, 0, 1, 1, 2, 2, 3, 3)

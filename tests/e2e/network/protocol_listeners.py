@@ -147,6 +147,13 @@ def test_websockets_have_a_path_and_allowed_origins(t):
     equal([accepts(node.port, "web-stomp", login, origin=site) for login in (GUEST, ())], [False, False], "a page is not local")
 
 
+def test_websockets_accept_the_default_paths_of_client_libraries(t):
+    mqtt, stomp = free_port(), free_port()
+    node = t.node(options=["--web-mqtt", f"127.0.0.1:{mqtt}", "--web-stomp", f"127.0.0.1:{stomp}"])
+    for port, flag, expected in ((mqtt, "web-mqtt", ["/ws", "/mqtt", "/"]), (stomp, "web-stomp", ["/ws", "/"]), (node.port, "web-mqtt", ["/ws", "/mqtt"])):
+        equal([path for path in ("/ws", "/mqtt", "/", "/other") if accepts(port, flag, path=path)], expected)
+
+
 def test_a_listener_that_cannot_open_stops_the_start(t):
     port = free_port()
     cases = (("--mqtt", f"127.0.0.1:{port}", str(port)), ("--stomps", "127.0.0.1:0", "stomp.tls_listen needs a certificate"),

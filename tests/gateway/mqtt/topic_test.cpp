@@ -1,5 +1,6 @@
 #include "gateway/mqtt/topic.hpp"
 
+#include "gateway/mqtt/retained_keys.hpp"
 #include "gateway/mqtt/topic_tree.hpp"
 #include "mailbox/routing/topic_patterns.hpp"
 
@@ -112,6 +113,50 @@ TEST_CASE("the MQTT topic tree reports the first and the last value of a filter"
   CHECK(tree.remove("a/+", 2));
   CHECK_FALSE(tree.any("a/b"));
   CHECK(tree.any("a/b/c"));
+}
+
+namespace {
+
+// Returns the keys that a search visits.
+std::set<std::string> searched_keys(const std::set<std::string>& keys, std::string_view filter) {
+  std::set<std::string> visited;
+  for (std::optional cursor{first_cursor(filter)}; cursor;) {
+    const auto at = keys.upper_bound(*cursor);
+    if (at == keys.end()) break;
+    if (!visited.insert(*at).second) FAIL("the search repeats " << *at);
+    cursor = next_cursor(filter, *at);
+  }
+  return visited;
+}
+
+}  // namespace
+
+TEST_CASE("the search for retained messages finds every match [mqtt 11]") {
+  const auto topics = all_names(is_valid_topic);
+  // The long prefixes move the end of a key's plain part through the levels.
+  for (const std::size_t size : {0U, 1U, 155U, 157U, 158U, 159U, 170U}) {
+    const auto prefix = size == 0 ? "" : std::string(size, 'x') + '/';
+    std::set<std::string> keys;
+    for (const auto& topic : topics) keys.insert(retained_key_of(prefix + topic));
+    for (const auto& filter : all_names(is_valid_filter)) {
+      const auto visited = searched_keys(keys, prefix + filter);
+      for (const auto& topic : topics) {
+        if (!matches(prefix + filter, prefix + topic)) continue;
+        const auto key = retained_key_of(prefix + topic);
+        CAPTURE(size, filter, topic);
+        REQUIRE(visited.contains(key));
+        REQUIRE(next_cursor(prefix + filter, key) == key);
+      }
+    }
+  }
+}
+
+TEST_CASE("the search for retained messages skips the levels that cannot match") {
+  std::set<std::string> keys;
+  for (int n = 0; n < 4000; ++n)
+    keys.insert("plant/" + std::to_string(n % 4) + "/pump" + std::to_string(n) + "/rpm");
+  for (const auto* filter : {"plant/+/pump23/set", "+/+/pump2345/#", "plant/+", "+/9/#"})
+    CHECK(searched_keys(keys, filter).size() <= 12);
 }
 
 }  // namespace mqtt_topic_test

@@ -1,0 +1,72 @@
+// The subscriptions of one connection, in the order of their creation. Most clients have a few, which are scanned. A
+// larger table gets an index, so that the cost of a message does not grow with the filters that it does not match.
+//
+// Threads   a plain value.
+#pragma once
+
+#include "gateway/mqtt/session_state.hpp"
+#include "gateway/mqtt/topic_tree.hpp"
+
+#include <algorithm>
+#include <list>
+
+namespace posthorn::mqtt {
+
+class subscription_table {
+public:
+  using iterator = std::list<subscription>::iterator;
+
+  [[nodiscard]] auto begin() const noexcept { return all_.begin(); }
+  [[nodiscard]] auto end() const noexcept { return all_.end(); }
+  [[nodiscard]] std::size_t size() const noexcept { return all_.size(); }
+
+  [[nodiscard]] iterator find(std::string_view filter) {
+    if (!index_) return std::ranges::find(all_, filter, &subscription::filter);
+    const auto found = index_->by_filter.find(filter);
+    return found == index_->by_filter.end() ? all_.end() : found->second;
+  }
+
+  // The filter must be new.
+  void add(const subscription& one) {
+    auto at = all_.insert(all_.end(), one);
+    if (!index_) {
+      if (all_.size() <= scanned_max) return;
+      index_ = std::make_unique<index>();
+      at = all_.begin();
+    }
+    for (; at != all_.end(); ++at) {
+      index_->by_filter.emplace(at->filter, at);
+      if (!at->is_shared()) index_->by_topic.add(at->filter, &*at);
+    }
+  }
+
+  void erase(iterator at) {
+    if (index_) {
+      index_->by_filter.erase(at->filter);
+      if (!at->is_shared()) index_->by_topic.remove(at->filter, &*at);
+    }
+    all_.erase(at);
+  }
+
+  // Calls `visit(subscription)` for each one that matches and is not shared.
+  template <class Visit>
+  void match(std::string_view topic, const Visit& visit) const {
+    if (index_) return index_->by_topic.match(topic, [&](const subscription* one) { visit(*one); });
+    for (const auto& one : all_) {
+      if (!one.is_shared() && matches(one.filter, topic)) visit(one);
+    }
+  }
+
+private:
+  static constexpr std::size_t scanned_max = 16;
+
+  struct index {
+    std::map<std::string, iterator, std::less<>> by_filter;
+    topic_tree<const subscription*> by_topic;
+  };
+
+  std::list<subscription> all_;
+  std::unique_ptr<index> index_;
+};
+
+}  // namespace posthorn::mqtt
