@@ -13,6 +13,19 @@
 namespace posthorn {
 namespace {
 
+// Packages install the sample, and an upgrade may replace an unchanged copy. So only a new file turns on the settings
+// that could reject what existing clients do.
+std::string settings_for_a_new_node() {
+  std::string text{sample_settings};
+  for (const std::string name : {"retained_within_quota"}) {
+    const auto comment = "# " + name + " = false";
+    const auto at = text.find(comment);
+    expects(at != std::string::npos, "the sample contains every setting");
+    text.replace(at, comment.size(), name + " = true   ");
+  }
+  return text;
+}
+
 exit_code write_settings(const command_context& context, const std::string& path) {
   const auto failed = [&] {
     return context.fail(
@@ -23,8 +36,9 @@ exit_code write_settings(const command_context& context, const std::string& path
   if (file == nullptr && errno == EEXIST)
     return context.fail(refused(path + " already exists: choose another file name"));
   if (file == nullptr) return failed();
-  const auto written = std::fwrite(sample_settings.data(), 1, sample_settings.size(), file);
-  if (std::fclose(file) != 0 || written != sample_settings.size()) {
+  const auto text = settings_for_a_new_node();
+  const auto written = std::fwrite(text.data(), 1, text.size(), file);
+  if (std::fclose(file) != 0 || written != text.size()) {
     const auto failure = failed();
     std::remove(path.c_str());
     return failure;
