@@ -227,9 +227,9 @@ def holding_relay(t, server, user):
     held = []
 
     def relay(client, *_):
-        with contextlib.suppress(OSError), socket.create_connection(("127.0.0.1", int(server.url.rpartition(":")[2]))) as far:
+        with contextlib.suppress(OSError), socket.create_connection(("127.0.0.1", server.port)) as far:
             while data := (source := select.select([client, far], [], [])[0][0]).recv(65536):
-                if source is client and user_dn(user).encode() in data:
+                if source is client and f"uid={user},".encode() in data:
                     held.append(client)
                 else:
                     (far if source is client else client).sendall(data)
@@ -256,7 +256,7 @@ def test_a_user_with_slow_binds_stops_no_other(t):
 
 def test_a_size_limit_is_logged_for_http(t):
     server = Slapd(t, None, "sizelimit 1")
-    node = t.node(options=[*server.flags(), "--ldap-user-filter", "(|(uid={username})(uid=app))"])
+    node = t.node(options=[*server.flags(), *BY_PATTERN, "--ldap-user-base", PEOPLE, "--ldap-user-filter", "(|(uid={username})(uid=app))"])
     equal(tags_of(node, "admin"), 503)
     poll("the log has the reason", lambda: "Size limit exceeded" in node.log_tail(1000), 60)
 
