@@ -17,7 +17,7 @@ namespace {
 // that could reject what existing clients do.
 std::string settings_for_a_new_node() {
   std::string text{sample_settings};
-  for (const std::string name : {"retained_within_quota"}) {
+  for (const std::string name : {"retained_within_quota", "strict_sends"}) {
     const auto comment = "# " + name + " = false";
     const auto at = text.find(comment);
     expects(at != std::string::npos, "the sample contains every setting");
