@@ -46,6 +46,7 @@ struct link_report {
   std::uint64_t pending = 0;                  // Taken from the source, and not confirmed yet.
   std::optional<std::uint64_t> lag{};         // The pending messages, and those that are ready at the source.
   std::optional<std::uint64_t> remaining{};   // until `src-delete-after`
+  std::uint64_t returned = 0;                 // Requeued at the source, since the link started on this node.
 };
 
 // Sorted by virtual host, kind, name and id.

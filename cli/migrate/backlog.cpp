@@ -56,6 +56,7 @@ void add_link(const json::value& row, const char* state_field, queue_backlog& ou
     out.link_error = "the queue is full here, or Posthorn has an alarm";
   }
   out.forwarded += number_at(row, "forwarded");
+  out.links[text_at(row, "id")] = {number_at(row, "forwarded"), number_at(row, "returned")};
   out.pending += number_at(row, "pending");
 }
 

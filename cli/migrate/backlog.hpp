@@ -9,6 +9,11 @@
 
 namespace posthorn::migration {
 
+// They begin at 0 whenever the link starts on a node.
+struct link_counters {
+  std::uint64_t forwarded = 0, returned = 0;
+};
+
 struct queue_backlog {
   object_name name{};
   bool is_linked = false;
@@ -28,6 +33,7 @@ struct queue_backlog {
   bool has_shovel = false;
   std::string link_state{}, link_error{};
   std::uint64_t forwarded = 0, pending = 0;
+  std::map<std::string, link_counters> links{};  // by id
 
   [[nodiscard]] std::uint64_t left() const noexcept;
 };

@@ -6,6 +6,7 @@
 #include "cli/migrate/report.hpp"
 #include "cli/migrate/steps.hpp"
 #include "cli/terminal/password_prompt.hpp"
+#include "cli/terminal/text_table.hpp"
 #include "node/config/password_text.hpp"
 
 #include <CLI/CLI.hpp>
@@ -128,22 +129,27 @@ result<exit_code> show_status(const session& run, const command_options& given) 
   return is_well ? exit_code::ok : exit_code::check_failed;
 }
 
-bool is_drained(const result<drain_step>& step) { return step && !step->is_refused && step->awaited.empty(); }
+bool is_drained(const result<drain_step>& step, const tally& counts) {
+  return step && !step->is_refused && step->awaited.empty() && counts.sum().vanished.empty();
+}
 
 // If it does not succeed, the queues are federated as before.
-result<drain_step> drain_and_unlink(const session& run, const command_options& given,
-                                    const snapshot& source) {
+result<drain_step> drain_and_unlink(const session& run, const command_options& given, const snapshot& source,
+                                    tally& counts) {
+  const std::chrono::seconds settle_time{given.settle_seconds};
   if (const auto done = link(run, source); !done) return done.error();
-  auto step = drain(run, {given.allowed, std::chrono::seconds{given.settle_seconds}});
-  if (is_drained(step)) {
+  auto step = drain(run, {given.allowed, settle_time}, counts);
+  if (is_drained(step, counts)) {
     announce(run.context, "Removing the links.");
     if (const auto done = unlink(run.target, run.vhosts); !done) return done.error();
     // The source requeues whatever a link had not acknowledged when it closed.
-    step = drain(run, {.allowed = given.allowed, .awaits_disconnect = true});
+    step = drain(run, {.allowed = given.allowed, .awaits_disconnect = true}, counts);
   }
-  auto done = is_drained(step) ? forget(run.target, run.vhosts)
-                               : run.target.delete_own_parameters("shovel", run.vhosts);
-  if (done && !is_drained(step)) done = link(run, source);
+  auto done = is_drained(step, counts) ? forget(run.target, run.vhosts)
+                                       : run.target.delete_own_parameters("shovel", run.vhosts);
+  if (done && !is_drained(step, counts)) done = link(run, source);
+  if (done && step && !step->is_refused && !step->awaited.empty())
+    done = await_returns(run, settle_time, counts);
   if (step && !done) return done.error();
   return step;
 }
@@ -151,15 +157,22 @@ result<drain_step> drain_and_unlink(const session& run, const command_options& g
 result<exit_code> finish(const session& run, const command_options& given, const snapshot& source,
                          const snapshot& target) {
   const auto& context = run.context;
-  const auto step = drain_and_unlink(run, given, source);
+  tally counts;
+  const auto step = drain_and_unlink(run, given, source, counts);
   if (!step) return step.error();
+  const auto moved = counts.sum();
+  announce(context, counted(moved.left, "message") + " left the source, and " +
+                        with_thousands(moved.arrived) + " arrived here.");
   // They are not copied now, because they may have been deleted here on purpose.
   std::vector<std::string> missing;
   for (const auto& each : plan_migration(run.vhosts, source, target).objects) {
     if (each.what == outcome::copied) missing.push_back(each.section + ": " + each.name.shown());
   }
   if (context.is_json) {
-    show_json(context, json::object{{"finished", is_drained(step)},
+    show_json(context, json::object{{"finished", is_drained(step, counts)},
+                                    {"left", moved.left},
+                                    {"arrived", moved.arrived},
+                                    {"vanished", json_list(moved.vanished)},
                                     {"clients", json_list(step->clients)},
                                     {"cannot_be_moved", json_list(step->stuck)},
                                     {"not_moved_yet", json_list(step->awaited)},
@@ -167,8 +180,17 @@ result<exit_code> finish(const session& run, const command_options& given, const
   }
   context.err << titled_list("Definitions that only the source has", missing, given.lists_all)
               << titled_list("Still using the source", step->clients, given.lists_all)
-              << titled_list("Cannot be moved", step->stuck, given.lists_all);
-  if (is_drained(step)) {
+              << titled_list("Cannot be moved", step->stuck, given.lists_all)
+              << titled_list("Expired or consumed on the source, or moved by a link that has restarted",
+                             moved.unexplained, given.lists_all)
+              << titled_list("Vanished from the source after a link returned messages", moved.vanished,
+                             given.lists_all);
+  if (!step->is_refused) context.err << titled_list("Not moved yet", step->awaited, given.lists_all);
+  if (!moved.vanished.empty())
+    return refused(
+        "not finished: messages have vanished; check the delivery limit, the TTL and the dead letters of "
+        "these queues on the source, then run this again");
+  if (is_drained(step, counts)) {
     announce(context, step->clients.empty() && step->stuck.empty()
                           ? "The migration is finished: the source's queues are empty."
                           : "The migration is finished. What is listed above stays on the source.");
@@ -178,7 +200,6 @@ result<exit_code> finish(const session& run, const command_options& given, const
     return refused("not finished: move these clients, or pass --ignore-clients");
   if (step->is_refused)
     return refused("not finished: consume these messages on the source, or pass --leave-messages");
-  context.err << titled_list("Not moved yet", step->awaited, given.lists_all);
   return refused(
       "not finished: the backlog has stopped shrinking; run this again, or wait longer with --timeout");
 }

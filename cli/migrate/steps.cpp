@@ -163,7 +163,7 @@ result<backlog> read_backlog(const session& run) {
   return backlog_of(run.vhosts, *source, *target);
 }
 
-result<drain_step> drain(const session& run, const drain_options& options) {
+result<drain_step> drain(const session& run, const drain_options& options, tally& counts) {
   progress_watch watch{run, options.settle_time};
   auto empty_since = steady::time_point::max();
   while (true) {
@@ -171,7 +171,10 @@ result<drain_step> drain(const session& run, const drain_options& options) {
     const auto now = read_backlog(run);
     if (!now) return now.error();
     auto step = next_step(*now, options.allowed);
+    counts.add(*now);
     if (step.is_refused) return step;
+    // A shovel's counters are deleted with it.
+    std::erase_if(step.drained, [&counts](const auto& queue) { return counts.is_unsettled(queue); });
     if (const auto done = update_shovels(run, step); !done) return done.error();
     auto text = "Moving " + counted(step.message_count, "message") + " of " +
                 counted(step.awaited.size(), "queue") + '.';
@@ -181,12 +184,27 @@ result<drain_step> drain(const session& run, const drain_options& options) {
                              " to the source");
     // Even without a settle time this takes two readings: a dead letter may have changed queues during the first.
     empty_since = step.awaited.empty() ? std::min(empty_since, steady::now()) : steady::time_point::max();
-    if (read_at - options.settle_time >= empty_since) return step;
+    if (read_at - options.settle_time >= empty_since && !counts.is_unsettled()) return step;
     if (!watch.wait(step.message_count + step.awaited.size(), text)) {
+      if (read_at - options.settle_time >= empty_since) return step;
       if (step.awaited.empty()) step.awaited.emplace_back("messages keep arriving on the source");
       return step;
     }
   }
+}
+
+result<void> await_returns(const session& run, std::chrono::seconds settle_time, tally& counts) {
+  using namespace std::chrono_literals;
+  // A deleted shovel tries its destination for up to five more seconds.
+  const auto deadline = steady::now() + 7s + settle_time;
+  counts.on_stalled();
+  while (counts.awaits_returns() && steady::now() < deadline) {
+    std::this_thread::sleep_for(250ms);
+    const auto now = read_backlog(run);
+    if (!now) return now.error();
+    counts.add(*now);
+  }
+  return {};
 }
 
 result<void> unlink(const target_broker& target, const vhost_names& vhosts) {

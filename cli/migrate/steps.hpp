@@ -11,6 +11,7 @@
 #include "cli/migrate/backlog.hpp"
 #include "cli/migrate/plan.hpp"
 #include "cli/migrate/source_broker.hpp"
+#include "cli/migrate/tally.hpp"
 #include "cli/migrate/target_broker.hpp"
 
 namespace posthorn::migration {
@@ -40,7 +41,9 @@ struct drain_options {
 };
 // Runs shovels until the source is empty. Returns the last step, which is refused or still awaits something
 // if that did not succeed.
-[[nodiscard]] result<drain_step> drain(const session& run, const drain_options& options);
+[[nodiscard]] result<drain_step> drain(const session& run, const drain_options& options, tally& counts);
+// Call this after stalled shovels were deleted. It counts the source until their messages are back, or are overdue.
+[[nodiscard]] result<void> await_returns(const session& run, std::chrono::seconds settle_time, tally& counts);
 
 // Deletes the links, and restores the policies.
 [[nodiscard]] result<void> unlink(const target_broker& target, const vhost_names& vhosts);

@@ -33,6 +33,7 @@ public:
   [[nodiscard]] bool is_open() const noexcept override { return phase_ == phase::open; }
   [[nodiscard]] bool is_closed() const noexcept override { return phase_ == phase::closed; }
   [[nodiscard]] bool supports_parcels() const noexcept { return supports_parcels_; }
+  [[nodiscard]] std::uint32_t frame_max() const noexcept { return frame_max_; }
   [[nodiscard]] const std::string& cluster_name() const noexcept { return cluster_name_; }
 
   // Replies come in the order of a channel's requests. If the object does not exist, `if_missing` runs instead

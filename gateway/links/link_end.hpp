@@ -2,7 +2,7 @@
 // come out.
 //
 // Threads   a plain value.
-// Errors    `link_failure`, also from the callbacks. Only `close` and `out` may be used afterwards.
+// Errors    `link_failure`, also from the callbacks. Only `close`, `out` and `encode_publish` may be used afterwards.
 #pragma once
 
 #include "access/links/link_uri.hpp"

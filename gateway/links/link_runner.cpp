@@ -26,6 +26,12 @@ link_end_report report_of_end(const shovel_end& end, const link_uri& uri) {
           end.queue,   end.exchange, end.exchange_key, end.address};
 }
 
+// The broker's text is RabbitMQ's, which names no setting.
+std::string with_size_advice(const std::string& reason) {
+  if (reason.find("larger than configured max size") == std::string::npos) return reason;
+  return reason + "; raise the destination's amqp.message_size_max (max_message_size in RabbitMQ)";
+}
+
 }  // namespace
 
 link_runner::link_runner(link_context& shared, link_spec spec)
@@ -80,7 +86,8 @@ void link_runner::tick() {
   if (is_retiring() && now - retired_at_ > (goal_ == link_goal::finish ? finish_time_max : clean_up_time_max))
     on_failure(report_.last_error.empty() ? "it timed out" : report_.last_error);
   run([&] {
-    if (!session_ && !is_complete_ && !has_ended_ && now >= connect_at_) connect();
+    const bool is_connected = session_ && !session_->needs_destination();
+    if (!is_connected && !is_complete_ && !has_ended_ && now >= connect_at_) connect();
   });
   update_report();
 }
@@ -107,7 +114,7 @@ void link_runner::run(const std::function<void()>& work) {
     work();
     if (session_) step();
   } catch (const link_failure& failure) {
-    on_failure(failure.what());
+    on_failure(with_size_advice(failure.what()));
   } catch (...) {
     on_failure("an internal error: " + current_exception_text());
   }
@@ -121,6 +128,9 @@ void link_runner::connect() {
   report_.destination = report_of_end(route.destination, to);
   if (!vhost_) throw link_failure{"its virtual host was deleted"};
   connected_at_ = node_.now();
+  forwarded_at_connect_ = session_ ? session_->counts().forwarded : 0;
+  if (session_)
+    return session_->replace_destination(open_end(to, "destination", route.destination.address.has_value()));
   link_session::ends clients{open_end(from, "source", route.source.address.has_value()), nullptr, nullptr};
   if (goal_ != link_goal::clean_up) {
     clients.destination = &open_end(to, "destination", route.destination.address.has_value());
@@ -210,6 +220,7 @@ bool link_runner::wants_messages(const topology& local) const {
 
 void link_runner::disconnect() {
   if (session_) {
+    report_.returned += session_->held_count();
     session_->close();
     position_ = session_->position();
     earlier_forwarded_ += session_->counts().forwarded;
@@ -217,17 +228,33 @@ void link_runner::disconnect() {
   for (const auto& socket : sockets_) socket->close();
   session_.reset();
   sockets_.clear();
+  failed_destination_.reset();
+}
+
+// Returns false, and changes nothing, if the source has to be disconnected too.
+bool link_runner::disconnect_destination() {
+  if (!session_ || spec_.route.options.reconnect_delay.count() == 0) return false;
+  const bool was_holding = session_->is_holding();
+  if (!session_->hold()) return false;
+  const auto failed = std::find_if(sockets_.begin(), sockets_.end(),
+                                   [this](const auto& each) { return !session_->uses(each->client()); });
+  if (failed == sockets_.end()) return true;
+  (*failed)->close();
+  if (!was_holding) failed_destination_ = *failed;
+  sockets_.erase(failed);
+  return true;
 }
 
 // A link that was working tries all of its URIs at once, because a node at either end may have failed over.
 void link_runner::on_failure(const std::string& reason) {
   constexpr std::int64_t working_time_min = 1000, clean_up_delay = 2000;
   const auto now = node_.now();
-  if (session_ && (session_->counts().forwarded != 0 ||
+  if (session_ && (session_->counts().forwarded != forwarded_at_connect_ ||
                    (session_->has_started() && now - connected_at_ >= working_time_min)))
     quick_retries_ = uri_count();
-  ++(reason.starts_with("destination") ? destination_index_ : source_index_);
-  disconnect();
+  const bool is_at_destination = reason.starts_with("destination");
+  ++(is_at_destination ? destination_index_ : source_index_);
+  if (!is_at_destination || !disconnect_destination()) disconnect();
   ++report_.failures;
   set_state(link_state::down, reason);
   const auto delay = std::chrono::milliseconds{spec_.route.options.reconnect_delay}.count();
@@ -281,14 +308,16 @@ void link_runner::update_report() {
     report_.rate =
         static_cast<double>(count) * 1000 / static_cast<double>(now - std::exchange(sampled_at_, now));
   }
-  const auto ready = session_ && session_->has_started() ? session_->ready_at_source() : local_backlog();
-  report_.lag = ready ? std::optional{*ready + counts.pending} : std::nullopt;
+  const bool has_started = session_ && session_->has_started();
+  const auto ready = has_started ? session_->ready_at_source() : local_backlog();
+  report_.lag = ready ? std::optional{*ready + (has_started ? counts.pending : 0)} : std::nullopt;
   if (!session_) return;
   if (now - unblocked_at_ >= settling_time) return set_state(link_state::blocked, obstacle);
   if (!session_->has_started()) return;
   report_.is_exactly_once = session_->is_exactly_once();
   report_.remaining = session_->remaining();
-  if (report_.state != link_state::down || counts.forwarded != 0 || now - connected_at_ >= settling_time)
+  if (report_.state != link_state::down || counts.forwarded != forwarded_at_connect_ ||
+      now - connected_at_ >= settling_time)
     set_state(link_state::running);
 }
 

@@ -50,6 +50,7 @@ private:
   void step();
   [[nodiscard]] bool wants_messages(const topology& local) const;
   void disconnect();
+  [[nodiscard]] bool disconnect_destination();
   void on_failure(const std::string& reason);
   void delete_parameter();
   [[nodiscard]] std::optional<std::uint64_t> local_backlog() const;
@@ -64,7 +65,9 @@ private:
   link_report report_;
 
   std::vector<std::shared_ptr<link_socket>> sockets_;  // The source's is the first.
+  std::shared_ptr<link_socket> failed_destination_;    // A holding session still encodes messages with it.
   std::optional<link_session> session_;
+  std::uint64_t forwarded_at_connect_ = 0;  // by this session, before its current destination
   link_position position_;
   std::uint64_t earlier_forwarded_ = 0;                   // by the sessions that have ended
   std::size_t source_index_ = 0, destination_index_ = 0;  // Each counts through the URIs of its end.

@@ -30,7 +30,7 @@ link_session::link_session(const link_spec& spec, ends clients, link_goal goal, 
       queue_{spec.source_queue(source_.uri())},
       consumer_tag_{consumer_tag_of(spec)} {
   source_.on_delivery = [this](std::uint64_t tag, const parcel_message& message) {
-    if (phase_ == phase::running) transfer_->on_delivery(tag, message, date_);
+    if (phase_ == phase::running || is_holding()) transfer_->on_delivery(tag, message, date_);
   };
   if (amqp091_source_ == nullptr) return;
   amqp091_source_->on_cancelled = [this] {
@@ -43,6 +43,11 @@ link_session::link_session(const link_spec& spec, ends clients, link_goal goal, 
 void link_session::step(const moment& at) {
   date_ = at.date;
   if (phase_ == phase::connecting) declare(at);
+  if (phase_ == phase::holding) {
+    if (needs_destination() || !clients_.destination->is_open()) return;
+    phase_ = phase::declaring;
+    prepare_destination();
+  }
   if (positions_) positions_->step(at.now);
   if (counter_) counter_->step(at.now);
   if (phase_ == phase::declaring && is_declared()) start_transfer();
@@ -94,6 +99,10 @@ void link_session::prepare_destination() {
     return;
   }
   auto& destination = dynamic_cast<link_client&>(*clients_.destination);
+  // The held messages are already encoded. This failure ends the whole session.
+  const std::pair format{destination.supports_parcels(), destination.frame_max()};
+  if (std::exchange(destination_format_, format) != format && transfer_)
+    throw link_failure{"the destination has another version or frame size now"};
   if (goal_ == link_goal::forward) declare_destination(destination, spec_);
   takes_parcels_ = may_have_parcel_ && destination.supports_parcels() && confirms;
   if (takes_parcels_ || (amqp10_source_ != nullptr && destination.supports_parcels())) {
@@ -104,15 +113,19 @@ void link_session::prepare_destination() {
 }
 
 bool link_session::is_declared() const {
-  for (const auto* const end : {&source_, clients_.destination}) {
-    if (end != nullptr && end->is_declaring()) return false;
-  }
+  // A source is not read while the link holds many bytes, so its replies may be outstanding then.
+  if (!transfer_ && source_.is_declaring()) return false;
+  if (clients_.destination != nullptr && clients_.destination->is_declaring()) return false;
   return (!positions_ || positions_->is_idle()) && (!counter_ || counter_->is_idle());
 }
 
 // The counter stores the count at which the shovel ends, plus one, as its `parcel`. The current count is the total
 // of an exactly-once destination, or else the counter's `position` [link 8].
 void link_session::start_transfer() {
+  if (transfer_) {
+    phase_ = phase::running;
+    return transfer_->resume(*clients_.destination);
+  }
   if (clients_.destination == nullptr) {
     phase_ = phase::releasing;
     return;
@@ -214,6 +227,14 @@ void link_session::release() {
     amqp091_source_->request(link_client::control_channel, method::queue_delete{0, queue_.name});  // [link 6]
 }
 
+bool link_session::hold() {
+  if (goal_ != link_goal::forward || phase_ > phase::running || held_count() == 0) return false;
+  phase_ = phase::holding;
+  clients_.destination = nullptr;
+  has_started_ = false;
+  return true;
+}
+
 void link_session::close() {
   if (!source_.is_open() || !transfer_ || takes_parcels_) return;
   if (amqp10_source_ != nullptr) return amqp10_source_->requeue();
@@ -222,6 +243,7 @@ void link_session::close() {
 }
 
 std::string link_session::obstacle() const {
+  if (is_holding()) return {};
   for (const auto* const end : std::array<link_end*, 2>{clients_.destination, clients_.counter}) {
     if (end != nullptr && !end->blocked_by().empty()) return end->blocked_by();
   }

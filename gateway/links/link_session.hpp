@@ -1,9 +1,11 @@
 // A link from its connecting to its failure or end, without the sockets.
 //
 //   connecting --> declaring --> running --> releasing --> deleting --> done
+//                      ^            |
+//                      +-- holding <+    Only the destination has failed.
 //
 // Threads   a plain value. Times are in milliseconds.
-// Errors    `link_failure`. Only `close` and the reports may be used afterwards.
+// Errors    `link_failure`. Only `hold`, `close` and the reports may be used afterwards.
 #pragma once
 
 #include "gateway/links/amqp10_end.hpp"
@@ -41,8 +43,24 @@ public:
   // Call this after every event, and several times a second.
   void step(const moment& at);
   void finish() noexcept { goal_ = std::max(goal_, link_goal::finish); }
-  // Requeues what the link has not forwarded, without counting failed deliveries.
+  // Requeues what the link has not forwarded. RabbitMQ before 4.3 counts that as a failed delivery.
   void close();
+  // Call this after a failure of the destination, to keep the source and its messages [link 7]. Returns false
+  // if there is nothing to keep. The last destination that ran has to live until `is_holding` is false again.
+  [[nodiscard]] bool hold();
+  void replace_destination(link_end& destination) noexcept { clients_.destination = &destination; }
+
+  [[nodiscard]] bool is_holding() const noexcept { return transfer_ && phase_ < phase::running; }
+  [[nodiscard]] bool needs_destination() const noexcept {
+    return is_holding() && clients_.destination == nullptr;
+  }
+  [[nodiscard]] bool uses(const link_end& end) const noexcept {
+    return &end == &source_ || &end == clients_.destination || &end == clients_.counter;
+  }
+  // The number of messages that the source requeues if the session ends now. A parcel stays reserved instead.
+  [[nodiscard]] std::uint64_t held_count() const noexcept {
+    return takes_parcels_ || !acknowledges() ? 0 : counts().pending;
+  }
 
   [[nodiscard]] bool has_started() const noexcept { return has_started_; }
   [[nodiscard]] bool is_done() const noexcept { return phase_ == phase::done; }
@@ -64,7 +82,7 @@ public:
   [[nodiscard]] std::string obstacle() const;
 
 private:
-  enum class phase : std::uint8_t { connecting, declaring, running, releasing, deleting, done };
+  enum class phase : std::uint8_t { connecting, holding, declaring, running, releasing, deleting, done };
   enum class consumer : std::uint8_t { none, taking, cancelling, ending };
 
   void declare(const moment& at);
@@ -88,7 +106,7 @@ private:
   // One of these is the source, and the other is null.
   link_client* const amqp091_source_ = dynamic_cast<link_client*>(&source_);
   amqp10_end* const amqp10_source_ = dynamic_cast<amqp10_end*>(&source_);
-  const ends clients_;
+  ends clients_;
   link_goal goal_;
   const link_position earlier_position_;
   phase phase_ = phase::connecting;
@@ -96,6 +114,7 @@ private:
   bool has_started_ = false;
 
   link_peers peers_;
+  std::pair<bool, std::uint32_t> destination_format_;  // its support of parcels, and its frame size
   source_queue queue_;
   std::optional<binding_mirror> bindings_;
   std::optional<position_client> positions_, counter_;

@@ -48,6 +48,11 @@ public:
 
   [[nodiscard]] std::string obstacle() const override { return destination_.obstacle(); }
 
+  // The destination's total shows how much of the last request it has committed, unless it was restored.
+  void resume(link_end&) override {
+    if (destination_.at().total - total_ > sent_count_) total_ = destination_.at().total;
+  }
+
 private:
   struct batch {
     std::uint64_t tag = 0, parcel = 0;

@@ -12,11 +12,11 @@ class plain_transfer final : public link_transfer {
 public:
   plain_transfer(const link_spec& spec, const link_peers& peers, link_end& destination, bool gets_parcels)
       : rewriter_{spec, peers},
-        destination_{destination},
+        destination_{&destination},
         confirms_{spec.route.options.ack_mode == link_ack_mode::on_confirm},
         has_other_uris_{spec.route.destination.uris.size() > 1},
         gets_parcels_{gets_parcels} {
-    if (confirms_) destination_.on_confirm = std::bind_front(&plain_transfer::on_confirm, this);
+    if (confirms_) destination_->on_confirm = std::bind_front(&plain_transfer::on_confirm, this);
   }
 
   void on_delivery(std::uint64_t tag, const parcel_message& message, std::int64_t date) override {
@@ -26,7 +26,7 @@ public:
 
   void step(std::int64_t now) override {
     constexpr std::int64_t credit_wait_max = 500;
-    if (items_.empty() || destination_.can_publish()) could_publish_at_ = now;
+    if (items_.empty() || destination_->can_publish()) could_publish_at_ = now;
     lacks_credit_ = now - could_publish_at_ > credit_wait_max;
     if (has_rejected_ && in_flight_.empty()) begin_retry(now);
     if (!has_rejected_ && now >= retry_at_) send();
@@ -42,7 +42,19 @@ public:
 
   [[nodiscard]] std::string obstacle() const override {
     if (lacks_credit_) return "the destination grants no credit: it may have an alarm, or be full";
-    return retry_delay_ != 0 ? "the destination rejects messages: " + destination_.rejection() : "";
+    return retry_delay_ != 0 ? "the destination rejects messages: " + destination_->rejection() : "";
+  }
+
+  // It begins with one message, so that a message that ends each connection does not duplicate those before it.
+  void resume(link_end& destination) override {
+    destination.on_confirm = destination_->on_confirm;
+    destination_ = &destination;
+    in_flight_.clear();
+    first_number_ = 1;
+    next_ = 0;
+    window_ = 1;
+    has_rejected_ = false;
+    retry_delay_ = 0;
   }
 
 private:
@@ -73,7 +85,7 @@ private:
     constexpr std::size_t framing_size = 64;
     one.frames.reserve(rewritten.exchange.size() + rewritten.routing_key.size() +
                        rewritten.properties.size() + rewritten.body.size() + framing_size);
-    destination_.encode_publish(rewritten, /*is_mandatory=*/true, one.frames);
+    destination_->encode_publish(rewritten, /*is_mandatory=*/true, one.frames);
     counts_.buffered_size += one.frames.size();
     ++counts_.pending;
     return true;
@@ -81,12 +93,12 @@ private:
 
   void send() {
     constexpr std::size_t output_max = std::size_t{1} << 20;
-    for (; next_ < items_.size() && in_flight_.size() < window_ && destination_.out().size() < output_max;
+    for (; next_ < items_.size() && in_flight_.size() < window_ && destination_->out().size() < output_max;
          ++next_) {
       auto& one = items_[next_];
       if (one.is_done) continue;
-      if (!destination_.can_publish()) break;
-      destination_.publish(one.frames);
+      if (!destination_->can_publish()) break;
+      destination_->publish(one.frames);
       one.is_done = !confirms_;
       if (confirms_) in_flight_.push_back(&one);
     }
@@ -98,7 +110,7 @@ private:
     if (retry_delay_ == 0) rejected_since_ = now;
     // This node of the destination may be cut off from the others.
     if (has_other_uris_ && now - rejected_since_ > rejection_time_max)
-      destination_.fail("it has rejected all messages for 30 s");
+      destination_->fail("it has rejected all messages for 30 s");
     retry_delay_ = next_backoff(retry_delay_, delay_min, delay_max);
     retry_at_ = now + retry_delay_;
     has_rejected_ = false;
@@ -109,7 +121,7 @@ private:
   void on_confirm(std::uint64_t from, std::uint64_t to, bool is_accepted) {
     if (to < first_number_) return;
     const auto last = to - first_number_;
-    if (last >= in_flight_.size()) destination_.fail("it confirmed a message that was not published");
+    if (last >= in_flight_.size()) destination_->fail("it confirmed a message that was not published");
     for (auto index = from - std::min(from, first_number_); index <= last; ++index) {
       auto* const one = std::exchange(in_flight_[index], nullptr);
       if (one == nullptr) continue;
@@ -122,7 +134,7 @@ private:
   }
 
   message_rewriter rewriter_;
-  link_end& destination_;
+  link_end* destination_;  // never null
   const bool confirms_, has_other_uris_, gets_parcels_;
   std::uint64_t last_parcel_ = 0, last_position_ = 0;  // of the newest item
   std::deque<item> items_;                             // in the order of their deliveries

@@ -22,6 +22,8 @@ public:
   virtual void step(std::int64_t now) = 0;
   // Returns why the destination takes no messages, or an empty string.
   [[nodiscard]] virtual std::string obstacle() const = 0;
+  // Continues on a new connection to the destination, and sends the unconfirmed messages again.
+  virtual void resume(link_end& /*destination*/) {}
 
   struct counters {
     std::uint64_t forwarded = 0, pending = 0;  // messages

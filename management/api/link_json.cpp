@@ -40,7 +40,7 @@ std::string link_timestamp(std::uint64_t milliseconds) {
 json::object common_link_status(const json::value& link) {
   json::object out;
   for (const auto* const field : {"node", "vhost", "id", "path", "exactly_once", "forwarded", "failures",
-                                  "rate", "pending", "lag", "last_error"})
+                                  "returned", "rate", "pending", "lag", "last_error"})
     out[field] = part(link, field);
   out["timestamp"] = link_timestamp(number_at(link, "since"));
   out["blocked_status"] = text_at(link, "state") == "blocked" ? "blocked" : "running";
@@ -69,6 +69,7 @@ json::object link_as_json(const link_report& link, std::string_view node) {
   out["since"] = link.since;
   out["exactly_once"] = link.is_exactly_once;
   out["forwarded"] = link.forwarded;
+  out["returned"] = link.returned;
   out["failures"] = link.failures;
   out["rate"] = std::round(link.rate * 10) / 10;
   out["pending"] = link.pending;

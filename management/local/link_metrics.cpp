@@ -59,6 +59,7 @@ std::string metrics_of_each_link(std::vector<link_report> links, const http::met
   add("posthorn_link_forwarded_total", "counter", "Messages forwarded.", &link_report::forwarded);
   add("posthorn_link_failures_total", "counter", "Failures, including failed attempts to connect.",
       &link_report::failures);
+  add("posthorn_link_returned_total", "counter", "Messages requeued at the source.", &link_report::returned);
   add("posthorn_link_pending_messages", "gauge", "Messages taken from the source and not yet confirmed.",
       &link_report::pending);
   add("posthorn_link_lag_messages", "gauge", "Messages that are pending, or ready at the source.",
