@@ -1,5 +1,6 @@
 #include "broker/port_factory.hpp"
 
+#include "access/definitions/unlimited_queues.hpp"
 #include "actors/supervisor.hpp"
 #include "broker/access_registry.hpp"
 #include "broker/durable/actor_mailbox.hpp"
@@ -144,12 +145,7 @@ mailbox_rules rules_now(const queue_definition& queue, const std::string& vhost,
       arguments = std::move(*decoded);
   }
   const auto vhost_rules = node.access->snapshot()->find_vhost(vhost);
-  if (!vhost_rules ||
-      (vhost_rules->policies.ordinary.size() == 0 && vhost_rules->policies.of_operator.size() == 0)) {
-    return rules_of(arguments);
-  }
-  return effective_rules(arguments,
-                         apply(vhost_rules->policies, policy_subject_of(arguments), queue.name).definition);
+  return vhost_rules ? queue_rules_in(*vhost_rules, queue.name, arguments) : rules_of(arguments);
 }
 
 }  // namespace

@@ -1,5 +1,6 @@
 #include "broker/stranded_messages.hpp"
 
+#include "access/definitions/unlimited_queues.hpp"
 #include "access/group_record.hpp"
 #include "access/policy.hpp"
 #include "actors/node_clock.hpp"
@@ -58,10 +59,7 @@ public:
         vhosts_[queue.id] = name;
         const auto arguments = decode_table(as_key(queue.arguments));
         const auto given = arguments ? *arguments : field_table{};
-        rules_[queue.id] =
-            rules ? effective_rules(given,
-                                    apply(rules->policies, policy_subject_of(given), queue.name).definition)
-                  : rules_of(given);
+        rules_[queue.id] = rules ? queue_rules_in(*rules, queue.name, given) : rules_of(given);
       }
     }
   }

@@ -44,6 +44,10 @@ public:
 
   definitions run() {
     look_for_other_sections();
+    for (const auto* field : {"rabbit_version", "rabbitmq_version"}) {
+      if (const auto* version = from_.if_contains(field); version != nullptr && version->is_string())
+        out_.is_from_rabbitmq_3 = version->get_string().starts_with("3.");
+    }
     using step = result<void> (definitions_reader::*)(const definitions_entry&);
     struct list {
       std::string_view name;

@@ -14,7 +14,7 @@
 //   global_parameters, queues, exchanges, bindings
 //                       as they came
 //   rabbit_version, rabbitmq_version
-//                       not read; the caller tells what is written
+//                       only the major version is read; the caller supplies the one to write
 //
 // Such a file comes from another broker, another version or another program, and one entry that is of no use here spoils
 // nothing: it is left out, and said to be, with the reason ("policies[2] 'p': ..."). What is no mistake but means nothing here
@@ -91,6 +91,7 @@ struct definitions {
   // Lists of entries as they came, by the name of their section, and sections that are not known.
   boost::json::object unread;
   import_report report;  // of reading
+  bool is_from_rabbitmq_3 = false;
 };
 
 // `octets` is a file as it was saved (base/saved_text.hpp). `vhost` is for what names none, as in a file that was exported

@@ -1,6 +1,7 @@
 #include "cli/migrate/plan.hpp"
 
 #include "access/definitions/topology_definitions.hpp"
+#include "access/definitions/unlimited_queues.hpp"
 #include "base/answer_field.hpp"
 #include "cli/migrate/link_setup.hpp"
 #include "cli/migrate/plan_checks.hpp"
@@ -96,6 +97,7 @@ public:
     load_target_topology();
     plan_exchanges();
     plan_queues();
+    plan_delivery_limits();
     plan_bindings();
     return std::move(out_);
   }
@@ -117,7 +119,10 @@ private:
 
   void add(const char* section, const json::value& entry, outcome what, std::string reason = {}) {
     out_.objects.push_back({section, label_of(entry), what, std::move(reason)});
-    if (what != outcome::copied) return;
+    if (what == outcome::copied) add_to_import(section, entry);
+  }
+
+  void add_to_import(const char* section, const json::value& entry) {
     out_.to_import.emplace(section, json::array{}).first->value().as_array().push_back(entry);
   }
 
@@ -245,6 +250,29 @@ private:
           kind == queue_class::temporary
               ? "it is exclusive or auto-delete; move its consumer together with its publishers"
               : "it belongs to an MQTT session, a federation link or another plugin");
+    }
+  }
+
+  // A queue that the target already has is imported again, which only adds the exemption.
+  void plan_delivery_limits() {
+    const auto* const version = source_.definitions.if_contains("rabbit_version");
+    const bool is_from_rabbitmq_3 =
+        version != nullptr && version->is_string() && version->get_string().starts_with("3.");
+    const auto there = by_name(source_.section("queues")), here = by_name(target_.section("queues"));
+    const auto listed = by_name(source_.queues);
+    std::set<object_name> exempt;
+    for (const auto& [section, name, what, reason] : out_.objects) {
+      if (section != "queues" || (what != outcome::copied && what != outcome::same)) continue;
+      if (!there.contains(name) || !is_unlimited_queue(*there.at(name), is_from_rabbitmq_3)) continue;
+      if (here.contains(name) && is_unlimited_queue(*here.at(name), false)) continue;
+      if (what == outcome::same) add_to_import("queues", queue_entry(*listed.at(name)));
+      exempt.insert(name);
+      out_.notes["As in RabbitMQ 3.x, these quorum queues have no delivery limit unless a policy sets one"]
+          .push_back(name);
+    }
+    if (exempt.empty()) return;
+    for (auto& each : out_.to_import.at("queues").as_array()) {
+      if (exempt.contains(name_of(each))) each.as_object()[unlimited_queue_field] = true;
     }
   }
 

@@ -4,6 +4,7 @@
 // Warning; with `?report=true`, which is Posthorn's own, the answer is 200 and {"taken": NUMBER, "left_out": [TEXT, …],
 // "warnings": [TEXT, …]}. 400: the file is of no use as a whole, and nothing has changed. `?report=objects` adds "objects"
 // (import_outcomes.hpp). While an import runs, GET /api/imports says how far it is, with the `?id=` that its sender gave.
+#include "access/definitions/unlimited_queues.hpp"
 #include "base/version.hpp"
 #include "mailbox/queue/balance.hpp"
 #include "management/api/definitions_import.hpp"
@@ -90,6 +91,7 @@ response export_definitions(const call& asked) {
   const auto vhost = vhost_of(asked);
   auto all = asked.access->exported(vhost ? std::optional<std::string_view>{*vhost} : std::nullopt);
   asked.node.administration.export_topology(vhost, all);
+  export_unlimited_queues(all, *asked.access);
   auto out = to_json(all, compatible_version);
   if (vhost) forget_vhost_in(out);
   out["product_name"] = "Posthorn";

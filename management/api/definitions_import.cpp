@@ -2,6 +2,7 @@
 
 #include "access/definitions/definitions_entry.hpp"
 #include "access/definitions/topology_definitions.hpp"
+#include "access/definitions/unlimited_queues.hpp"
 #include "management/api/link_author.hpp"
 #include "management/api/running_imports.hpp"
 #include "management/views/administration.hpp"
@@ -47,6 +48,7 @@ public:
 
   void begin(const access_registry& now) {
     leave_out_unknown_vhosts(now);
+    added_count_ = import_unlimited_queues(file_, vhost_, now, report_);
     progress_->total = rule_count();
     for (const auto& [vhost, commands] : topology_.commands) progress_->total += commands.size();
     if (rule_count() == 0 && topology_.commands.empty() && !report_.left_out.empty()) {
@@ -107,7 +109,7 @@ private:
     node_.change(import_definitions{{self, &file_}, left_out, topology_.commands.empty(), author_},
                  [self, left_out](const result<access_answer>& done) {
                    if (!done) return self->answer_(done.error());
-                   self->report_.taken += left_out->taken;
+                   self->report_.taken += left_out->taken - std::min(left_out->taken, self->added_count_);
                    append(self->report_.left_out, std::move(left_out->left_out));
                    append(self->report_.warnings, std::move(left_out->warnings));
                    self->progress_->done = self->rule_count();
@@ -178,7 +180,8 @@ private:
   import_report report_;
   answer_function answer_;
   const std::shared_ptr<import_progress> progress_;
-  std::size_t declared_ = 0;  // commands of the first virtual host in `topology_` that are handed over
+  std::size_t added_count_ = 0;  // parameters that are not entries of the file
+  std::size_t declared_ = 0;     // commands of the first virtual host in `topology_` that are handed over
   std::vector<refused_declaration> refused_;
 };
 
