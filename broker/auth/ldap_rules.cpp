@@ -14,6 +14,8 @@ namespace posthorn {
 namespace {
 
 constexpr std::string_view ldap_user_variable = "{username}", ldap_vhost_variable = "{vhost}";
+// With this as the whole pattern, a user's name is its DN.
+constexpr std::string_view ldap_dn_variable = "{dn}";
 
 bool has_substring(std::string_view text, std::string_view part) {
   return text.find(part) != std::string_view::npos;
@@ -78,10 +80,12 @@ result<void> check_ldap_grant(const ldap_grant& one) {
 
 result<void> check_ldap_users(const ldap_settings& given) {
   const auto& bind_name = given.user_dn_pattern;
+  const bool is_name_dn = bind_name == ldap_dn_variable;
   if (bind_name.empty() && given.user_base.empty())
     return refused("set auth.ldap.user_dn_pattern or auth.ldap.user_base, so that the node can find users");
-  for (const auto& [key, text] : {std::pair{"user_dn_pattern", bind_name.empty() ? "{username}" : bind_name},
-                                  std::pair{"user_filter", given.user_filter}}) {
+  for (const auto& [key, text] :
+       {std::pair{"user_dn_pattern", bind_name.empty() || is_name_dn ? "{username}" : bind_name},
+        std::pair{"user_filter", given.user_filter}}) {
     if (!has_substring(text, ldap_user_variable) || has_substring(text, "${"))
       return refused(std::string{"auth.ldap."} + key + " must contain {username}, without a $ before it");
   }
@@ -97,10 +101,11 @@ result<void> check_ldap_users(const ldap_settings& given) {
       return refused(std::string{"auth.ldap."} + key + " is not a valid DN: " + text);
   }
   const auto has_groups = [](const ldap_grant& one) { return !one.groups.empty(); };
-  if (!is_dn && given.user_base.empty() && std::any_of(given.grants.begin(), given.grants.end(), has_groups))
+  if (!is_dn && !is_name_dn && given.user_base.empty() &&
+      std::any_of(given.grants.begin(), given.grants.end(), has_groups))
     return refused(
         "groups list their members by DN, and auth.ldap.user_dn_pattern is not one: also set "
-        "auth.ldap.user_base");
+        "auth.ldap.user_base, or use the pattern {dn} if users log in with their full DN");
   return {};
 }
 
@@ -189,11 +194,12 @@ std::string escape_ldap_value(std::string_view value) {
 }
 
 std::string fill_ldap_pattern(std::string_view text, std::string_view name) {
+  if (text == ldap_dn_variable) return std::string{name};
   return with_user_name(text, escape_ldap_value(name));
 }
 
 std::optional<std::string> ldap_bind_name(std::string_view text, std::string_view name) {
-  if (has_substring(text, "=")) return fill_ldap_pattern(text, name);
+  if (text == ldap_dn_variable || has_substring(text, "=")) return fill_ldap_pattern(text, name);
   if (has_substring(name, "=")) return std::nullopt;
   return with_user_name(text, name);
 }

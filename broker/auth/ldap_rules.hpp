@@ -32,7 +32,7 @@ struct ldap_server {
 
 // Escapes a value for both DNs (RFC 4514) and filters (RFC 4515), which share the form \XX.
 [[nodiscard]] std::string escape_ldap_value(std::string_view value);
-// Replaces each {username} in a DN or a filter by the escaped name.
+// Replaces each {username} in a DN or a filter by the escaped name. The pattern {dn} gives the name unchanged.
 [[nodiscard]] std::string fill_ldap_pattern(std::string_view text, std::string_view name);
 // A pattern that is not a DN, such as {username}@example.org, has no escapes. Returns nullopt if the name could make it a DN.
 [[nodiscard]] std::optional<std::string> ldap_bind_name(std::string_view text, std::string_view name);

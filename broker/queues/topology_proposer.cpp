@@ -41,9 +41,21 @@ std::optional<refusal> enable_selector(topology_command& command, const node_con
   return node_context::needs_upgrade(selector_argument);
 }
 
+// An older member would reject the queue. The argument is only a hint for its placement.
+void drop_master_locator(declare_queue& queue) {
+  auto arguments = decode_arguments(queue.arguments);
+  if (!arguments || !arguments->contains("x-queue-master-locator")) return;
+  arguments->erase("x-queue-master-locator");
+  std::string encoded;
+  encode_table(*arguments, encoded);
+  queue.arguments = encoded.substr(sizeof(std::uint32_t));
+}
+
 // Rejects a command that an older member would not understand.
 std::optional<refusal> enable_features(topology_command& command, const node_context& node,
                                        const vhost_port& vhost) {
+  if (auto* queue = std::get_if<declare_queue>(&command); queue != nullptr && !node.members_support_sagas())
+    drop_master_locator(*queue);
   const auto* declared = std::get_if<declare_exchange>(&command);
   if (declared != nullptr && kafka::declares_topic(*declared) && !node.members_support_topics())
     return node_context::needs_upgrade("a Kafka topic");

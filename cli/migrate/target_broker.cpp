@@ -53,7 +53,8 @@ result<snapshot> target_broker::read_definitions() const {
 result<json::value> target_broker::import_file(const json::object& file) const {
   auto patient = access_;
   patient.timeout = std::max(*access_.timeout, std::chrono::seconds{600});
-  const auto answer = http_order_ok(patient, {"POST", "/api/definitions?report=true", json_text(file)});
+  const auto answer =
+      http_order_ok(patient, {"POST", "/api/definitions?report=true&owner=node", json_text(file)});
   if (!answer) return answer.error();
   return json_value(answer->body);
 }
@@ -77,9 +78,11 @@ result<void> target_broker::change(const policy_changes& changes) const {
 
 result<void> target_broker::set_parameter(const json::value& entry) const {
   const auto component = text_at(entry, "component");
+  // The source's links outlive the user who migrates them.
+  const auto* const query = is_own(entry) ? "" : "?owner=node";
   const auto done = http_order_ok(
       access_,
-      {"PUT", path_to("parameters/" + percent_encoded(component), name_of(entry)), json_text(entry)});
+      {"PUT", path_to("parameters/" + percent_encoded(component), name_of(entry)) + query, json_text(entry)});
   if (done) return {};
   return error{done.error().code,
                "cannot set the " + component + ' ' + name_of(entry).shown() + ": " + done.error().text};

@@ -9,6 +9,7 @@
 #include <boost/json/object.hpp>
 #include <boost/json/serialize.hpp>
 
+#include <cstdlib>
 #include <memory>
 #include <string>
 
@@ -54,7 +55,8 @@ exit_code import_config(const command_context& context, const import_options& op
     if (!content) return context.fail(content.error());
     advanced = *content;
   }
-  const auto imported = import_rabbitmq_config(*bytes, advanced);
+  const auto imported =
+      import_rabbitmq_config(*bytes, advanced, [](const char* name) { return std::getenv(name); });
   if (!imported) return context.fail(refused(options.from + ": " + imported.error().text));
   if (context.is_json) {
     context.out << as_json(*imported);

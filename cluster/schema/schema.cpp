@@ -21,7 +21,16 @@ bool asks_for_balance(const declare_queue& command, const vhost_entry& rules) {
   const auto applied = posthorn::apply(rules.policies, policy_subject_of(*arguments), command.name);
   const auto* locator = applied.definition.find("queue-leader-locator");
   if (locator == nullptr) locator = arguments->find("x-queue-leader-locator");
+  if (locator == nullptr) locator = arguments->find("x-queue-master-locator");
   return locator != nullptr && as_string(*locator) != "client-local";
+}
+
+// Earlier releases rejected such a declaration, and their log entries must have the same result here.
+bool has_early_master_locator(const declare_queue& command, std::uint16_t protocol) {
+  constexpr std::uint16_t master_locator_protocol = 12;
+  if (protocol >= master_locator_protocol) return false;
+  const auto arguments = decode_table(std::as_bytes(std::span{command.arguments}));
+  return arguments && arguments->contains("x-queue-master-locator");
 }
 
 }  // namespace
@@ -165,6 +174,9 @@ command_outcome schema::carry_out(shared_vhost& in, topology_command command, co
     const auto home =
         declared->stays_here ? from : choose_home(by.homes, from, asks_for_balance(*declared, *rules));
     declared->id = mailbox_at(home, id_source::schema, ++image_.last_mailbox);
+    if (has_early_master_locator(*declared, image_.protocol))
+      return {refusal{refusal::kind::precondition_failed,
+                      "x-queue-master-locator needs all members to be upgraded"}};
   } else if (exchange != nullptr) {
     exchange->id = mailbox_at(choose_home(by.homes, from, false), id_source::schema, ++image_.last_mailbox);
   } else if (binding != nullptr) {

@@ -18,8 +18,8 @@ namespace {
 using kind = refusal::kind;
 
 // These arguments are compared when a queue is declared again: those that its type knows, in RabbitMQ's order; ours stand
-// at the ends.
-constexpr std::array<std::string_view, 17> compared_of_classic = {
+// at the ends. x-queue-master-locator is not compared, because earlier releases imported queues without it.
+constexpr std::array<std::string_view, 16> compared_of_classic = {
     "x-expires",
     "x-message-ttl",
     "x-dead-letter-exchange",
@@ -32,7 +32,6 @@ constexpr std::array<std::string_view, 17> compared_of_classic = {
     "x-queue-version",
     "x-single-active-consumer",
     "x-queue-type",
-    "x-queue-master-locator",
     "x-queue-leader-locator",
     "x-delivery-limit",
     "x-dispatch",
@@ -104,14 +103,6 @@ constexpr std::array<std::string_view, 13> not_of_classic = {
 constexpr std::int64_t time_max = 315'360'000'000;
 constexpr std::uint32_t delivery_limit_of_quorum = 20;
 constexpr std::int64_t priority_max = 255;
-
-// The text begins as RabbitMQ's; the rest never fits into an answer.
-constexpr std::string_view deprecated_locator =
-    "Feature `queue_master_locator` is deprecated.\nBy default, this feature is not permitted anymore.\nThe "
-    "feature "
-    "will be removed from a future major RabbitMQ version, regardless of the configuration; actual version "
-    "to be "
-    "determined.\nTo continue using this feature";
 
 std::string unacceptable(const field_value& value) {
   return "{unacceptable_type," + std::string{type_name(value.type)} + "}";
@@ -368,8 +359,6 @@ std::optional<refusal> check_queue_arguments(const declare_queue& command, const
   if (is_stream(arguments)) {
     if (auto refused = check_stream_arguments(arguments, described)) return refused;
   }
-  if (arguments.contains("x-queue-master-locator"))  // [amqp 11]
-    return refusal{kind::internal_error, std::string{deprecated_locator}};
   if (is_quorum(arguments) || is_stream(arguments)) {  // [amqp 10]
     const auto invalid = [&](std::string_view what) {
       return refusal{kind::precondition_failed,

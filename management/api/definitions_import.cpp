@@ -3,6 +3,7 @@
 #include "access/definitions/definitions_entry.hpp"
 #include "access/definitions/topology_definitions.hpp"
 #include "access/definitions/unlimited_queues.hpp"
+#include "access/replica_count.hpp"
 #include "management/api/link_author.hpp"
 #include "management/api/running_imports.hpp"
 #include "management/views/administration.hpp"
@@ -47,6 +48,7 @@ public:
   }
 
   void begin(const access_registry& now) {
+    if (node_.is_in_cluster()) warn_as_cluster();
     leave_out_unknown_vhosts(now);
     added_count_ = import_unlimited_queues(file_, vhost_, now, report_);
     progress_->total = rule_count();
@@ -70,6 +72,20 @@ private:
     for (std::size_t i = 0; i < std::min(told_max, texts.size()); ++i) out += (i == 0 ? "" : "; ") + texts[i];
     if (texts.size() > told_max) out += "; and " + std::to_string(texts.size() - told_max) + " more";
     return out;
+  }
+
+  // The reader of the file assumes a standalone node.
+  void warn_as_cluster() {
+    std::erase_if(report_.warnings, [](const std::string& text) {
+      return text.find(" does nothing on a standalone node") != std::string::npos;
+    });
+    for (const auto& each : file_.policies) {
+      const auto checked = checked_for_cluster({each.value, {}});
+      const auto start =
+          "policy '" + shortened(each.value.name) + "' in vhost '" + shortened(each.vhost) + "': ";
+      for (const auto& text : checked ? checked->warnings : std::vector{checked.error().text})
+        report_.warnings.push_back(start + text.substr(text.rfind('\n') + 1));
+    }
   }
 
   void leave_out_unknown_vhosts(const access_registry& now) {

@@ -6,6 +6,7 @@
 #include "access/access_registry.hpp"
 #include "access/directory_admin.hpp"
 #include "management/api/call.hpp"
+#include "net/http/query.hpp"
 
 #include <chrono>
 #include <random>
@@ -14,9 +15,11 @@ namespace posthorn::http {
 
 // A link outlives the login of an external user, whose rights the node cannot look up later. So the links of an
 // external administrator, who could grant itself any permission, belong to the node. For other external users,
-// the result is an account that cannot own a link.
+// the result is an account that cannot own a link. A local administrator gives a link to the node with ?owner=node.
 [[nodiscard]] inline std::string link_owner_of(const call& asked) {
-  const bool is_of_node = !uses_registry(asked.external.get()) && asked.who->may_administer();
+  const bool is_asked_for = parameter_in(asked.request.query, "owner") == "node";
+  const bool is_of_node =
+      (is_asked_for || !uses_registry(asked.external.get())) && asked.who->may_administer();
   return is_of_node ? std::string{directory_admin_name} : asked.account();
 }
 

@@ -115,6 +115,11 @@ void set_policy_parameter(const call& asked, const json::object& fields, const r
 
 void set_link_parameter(const call& asked, const responder& answer) {
   const auto owner = link_owner_of(asked);
+  if (const auto wanted = parameter_in(asked.request.query, "owner")) {
+    if (*wanted != "node")
+      return answer(error_response(400, "the query parameter 'owner' can only be 'node'"));
+    if (auto refused = refusal_of(who_may::administrators, asked)) return answer(std::move(*refused));
+  }
   if (is_external_account(owner)) {
     return answer(error_response(401,
                                  "not allowed: a link outlives an OAuth 2 or LDAP login, so such a user "

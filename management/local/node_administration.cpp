@@ -102,6 +102,11 @@ std::string node_administration::session_key(const std::string& stored) const {
   return out;
 }
 
+bool node_administration::is_in_cluster() const {
+  broker* const running = broker_;
+  return running != nullptr && running->context().schema != nullptr;
+}
+
 void node_administration::warn(const std::string& text) {
   broker* const running = broker_;
   if (running != nullptr) running->context().log(node_context::severity::warning, text);

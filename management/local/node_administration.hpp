@@ -36,6 +36,7 @@ public:
   [[nodiscard]] result<edit_keys> plan_rotation(const std::string& vhost) const override;
   [[nodiscard]] result<edit_keys> plan_rewrap() const override;
   [[nodiscard]] std::string session_key(const std::string& stored) const override;
+  [[nodiscard]] bool is_in_cluster() const override;
   void warn(const std::string& text) override;
   void record(const http::audit_entry& entry) override;
   void keep(std::string_view kind, std::string_view place, std::string_view reason,

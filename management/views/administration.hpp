@@ -66,6 +66,7 @@ public:
   // Keeps an event in the store: broker/node_events.hpp.
   virtual void keep(std::string_view /*kind*/, std::string_view /*place*/, std::string_view /*reason*/,
                     std::string_view /*source*/) {}
+  [[nodiscard]] virtual bool is_in_cluster() const { return false; }
 };
 
 }  // namespace posthorn::http

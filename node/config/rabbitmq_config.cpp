@@ -279,6 +279,8 @@ constexpr auto rows = std::to_array<known_key>({
     {"amqp1_0.*", "", {}, "AMQP 1.0 is built in, and has no such setting"},
     {"shovel.*", "", {}, "shovels are configured by their parameters: see docs/links.md"},
     {"federation.*", "", {}, "federation is configured by parameters and policies: see docs/links.md"},
+    {"deprecated_features.permit.queue_master_locator", "", how::is_default,
+     "classic queues always accept x-queue-master-locator"},
     {"collect_statistics*", "", {}, "statistics are always collected"},
     {"reverse_dns_lookups", "", {}, "the node shows IP addresses, not host names"},
 });
@@ -332,6 +334,21 @@ std::vector<config_line> lines_of(std::string_view text) {
   return out;
 }
 
+// Replaces each $(NAME). The error does not quote the name, which may be a part of a password.
+result<std::string> with_variables_expanded(std::string value, const variable_lookup& variable) {
+  for (auto at = value.find("$("); at != std::string::npos; at = value.find("$(", at)) {
+    const auto end = value.find(')', at);
+    if (end == std::string::npos) break;
+    const char* const found = variable(trimmed(value.substr(at + 2, end - at - 2)).c_str());
+    if (found == nullptr || *found == '\0')
+      return refused(
+          "the environment variable in its $(...) is not set: set it for this command, or write the value");
+    value.replace(at, end + 1 - at, found);
+    at += std::string_view{found}.size();
+  }
+  return value;
+}
+
 bool is_erlang_terms(std::string_view text) {
   for (const auto& line : lines_of(text)) {
     if (line.key.starts_with('%')) continue;
@@ -378,11 +395,22 @@ class importer {
 public:
   explicit importer(imported_config& out) : out_{out} {}
 
-  void take(const config_line& line) {
+  void take(config_line line, const variable_lookup& variable) {
     if (line.is_broken) return leave(line, "expected KEY = VALUE");
     const auto* const r = row_of(line.key);
     if (r == nullptr) return leave(line, "unknown setting");
+    auto expanded = with_variables_expanded(line.value, variable);
+    if (!expanded) return leave(line, expanded.error().text);
+    line.value = std::move(*expanded);
     if (auto why = fault_of(line, *r); !why.empty()) leave(line, std::move(why));
+  }
+
+  // Without its own password, the first user would get the well-known default.
+  void leave_user_without_password(const std::vector<config_line>& lines) {
+    const auto user = std::ranges::find(lines, "default_user", &config_line::key);
+    if (user != lines.end() && std::ranges::count(lines, "default_pass", &config_line::key) != 0 &&
+        !taken_.contains("access.default_password") && taken_.erase("access.default_user") != 0)
+      leave(*user, "its default_pass was skipped");
   }
 
   void take_together(imported_formation made) {
@@ -573,6 +601,12 @@ private:
 
 result<imported_config> import_rabbitmq_config(std::string_view bytes,
                                                const std::optional<std::string>& advanced) {
+  return import_rabbitmq_config(bytes, advanced, [](const char*) -> const char* { return nullptr; });
+}
+
+result<imported_config> import_rabbitmq_config(std::string_view bytes,
+                                               const std::optional<std::string>& advanced,
+                                               const variable_lookup& variable) {
   const auto text = saved_text(bytes);
   if (!text) return text.error();
   if (is_erlang_terms(*text)) {
@@ -590,7 +624,8 @@ result<imported_config> import_rabbitmq_config(std::string_view bytes,
   imported_config out;
   importer work{out};
   const auto lines = lines_of(*text);
-  for (const auto& line : lines) work.take(line);
+  for (const auto& line : lines) work.take(line, variable);
+  work.leave_user_without_password(lines);
   work.take_logins(terms);
   work.take_formation();
   out.toml = work.toml();

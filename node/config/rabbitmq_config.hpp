@@ -9,6 +9,7 @@
 #include "base/result.hpp"
 
 #include <cstddef>
+#include <functional>
 #include <optional>
 #include <string>
 #include <string_view>
@@ -32,6 +33,11 @@ struct imported_config {
 // `advanced` is the content of advanced.config, of which only the LDAP queries are converted.
 [[nodiscard]] result<imported_config> import_rabbitmq_config(std::string_view bytes,
                                                              const std::optional<std::string>& advanced = {});
+// The same with an environment for $(NAME). `variable` returns null for a name that is not set.
+using variable_lookup = std::function<const char*(const char*)>;
+[[nodiscard]] result<imported_config> import_rabbitmq_config(std::string_view bytes,
+                                                             const std::optional<std::string>& advanced,
+                                                             const variable_lookup& variable);
 
 // Whether that is what somebody has given as a configuration of ours.
 [[nodiscard]] bool is_rabbitmq_config(std::string_view text);

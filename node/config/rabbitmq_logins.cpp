@@ -284,6 +284,7 @@ private:
     if (!has_account) take_service_account("auth_ldap.other_bind");
     const bool searches_first = value_of("auth_ldap.dn_lookup_bind") == "anon" || has_account;
     if (!attribute) {
+      if (name.value == "${username}") return set("auth.ldap.user_dn_pattern", "{dn}", name);
       set_user_pattern("auth.ldap.user_dn_pattern", name.value, name);
       return;
     }

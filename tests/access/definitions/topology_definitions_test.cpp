@@ -217,9 +217,9 @@ TEST_CASE("octets and types that JSON does not know come back as they were", "[a
   CHECK(declared(read(json::serialize(edited)), "v").find_queue("plain") != nullptr);
 }
 
-TEST_CASE("a locator that RabbitMQ 4 refuses is left out with a warning", "[access]") {
+TEST_CASE("the master locator of a quorum queue is left out with a warning", "[access]") {
   const auto out = read(
-      R"({"queues": [{"name": "q", "vhost": "v", "arguments": {"x-queue-master-locator": "min-masters"}}]})");
+      R"({"queues": [{"name": "q", "vhost": "v", "type": "quorum", "arguments": {"x-queue-master-locator": "min-masters"}}]})");
   REQUIRE(out.report.warnings.size() == 1);
   CHECK(declared(out, "v").queue_count() == 1);
 }

@@ -438,16 +438,14 @@ def test_transient_queues_11(t):
 
 
 def test_queue_master_locator_11(t):
+    if t.suite.peer:
+        raise skip("RabbitMQ 4.3 rejects the argument by default")
     ask = asker(t)
-    queue = t.unique("q")
+    queue, locator = t.unique("q"), {"x-queue-master-locator": "client-local"}
     later(t, "queue.delete", queue=queue)
-    same([
-        ("x-queue-master-locator", ask("queue.declare", queue=queue, durable=True,
-                                       arguments={"x-queue-master-locator": "min-masters"}),
-         refusal(541, "Feature `queue_master_locator` is deprecated.\nBy default, this feature is not permitted anymore.\n"
-                 "The feature will be removed from a future major RabbitMQ version, regardless of the configuration; actual "
-                 "version to be determined.\nTo continue using this feature", DECLARE)),
-    ])
+    same([("Spring's anonymous queue", ask("queue.declare", queue=t.unique("q"), exclusive=True, auto_delete=True, arguments=locator), "ok"),
+          ("without it", ask("queue.declare", queue=queue, durable=True), "ok"),
+          ("again with it", ask("queue.declare", queue=queue, durable=True, arguments=locator), "ok")])
 
 
 def test_unknown_exchange_type_12(t):

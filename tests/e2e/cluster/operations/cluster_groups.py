@@ -175,7 +175,9 @@ def test_streams_and_problems_are_told_by_the_leader(t):
 
 def test_an_auto_delete_queue_goes_with_the_node_of_its_last_consumer(t):
     mq1, mq2, _ = formed(t)
-    mq1.api("PUT", "policies/%2F/ha", {"pattern": "", "definition": {"ha-mode": "all"}}, 201)
+    mirrored = {"vhost": "/", "name": "ha", "pattern": "", "definition": {"ha-mode": "exactly", "ha-params": 2}}
+    equal(mq1.api("POST", "definitions?report=true", {"policies": [mirrored]})["warnings"],
+          ["policy 'ha' in vhost '/': ha-params is rounded up to 3: a majority needs an odd number of replicas"])
     channel = mq1.connect().channel()
     for queue in ("used", "unused"):
         channel.queue(queue, durable=True, auto_delete=True)
