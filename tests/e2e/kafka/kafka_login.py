@@ -152,10 +152,10 @@ def test_scram_verifiers_follow_the_password(t):
 
 
 def test_scram_salts_do_not_reveal_which_users_exist(t):
-    group = cluster(t, 2, ("--scram", "true"))
+    group = cluster(t, 2, ("--scram", "true"), listeners=("kafka",))
 
     def salts(node):
-        return [scram(raw_client(node.port), user).fields["s"] for user in ("guest", "nobody", "stranger")]
+        return [scram(raw_client(node.ports["kafka"]), user).fields["s"] for user in ("guest", "nobody", "stranger")]
     before = poll("the nodes agree", lambda: (found := salts(group[0])) == salts(group[1]) and found)
     equal(len(set(before)), 3)
     group[1].kill()
