@@ -67,7 +67,8 @@ int main(int argc, char** argv) {
   sigaddset(&until, SIGTERM);
   pthread_sigmask(SIG_BLOCK, &until, nullptr);
 
-  const auto node = posthorn::node::start({.data_directory = argc > 1 ? argv[1] : "booking-data"});
+  const auto node =
+      posthorn::node::start({.data_directory = argc > 1 ? argv[1] : "booking-data", .strict_sends = true});
   if (!node) return fail(node.error());
   const auto added = (*node)->add(
       posthorn::service("tickets").with(posthorn::workflow_kind<Book, Ticket>("booking", book), seats(),

@@ -46,7 +46,8 @@ int main(int argc, char** argv) {
   sigaddset(&until, SIGTERM);
   pthread_sigmask(SIG_BLOCK, &until, nullptr);
 
-  const auto node = posthorn::node::start({.data_directory = argc > 1 ? argv[1] : "payments-data"});
+  const auto node =
+      posthorn::node::start({.data_directory = argc > 1 ? argv[1] : "payments-data", .strict_sends = true});
   if (!node) return fail(node.error());
   const auto added = (*node)->add(posthorn::durable<Account>("account").on<Payment>(on_payment).shards(8));
   if (!added) return fail(added.error());

@@ -92,7 +92,7 @@ int main(int argc, char** argv) {
   sigaddset(&until, SIGTERM);
   pthread_sigmask(SIG_BLOCK, &until, nullptr);
 
-  auto node = posthorn::node::start({.data_directory = directory});
+  auto node = posthorn::node::start({.data_directory = directory, .strict_sends = true});
   if (!node) {
     std::cerr << "telemetry: " << node.error().text << '\n';
     return EXIT_FAILURE;
