@@ -7,7 +7,7 @@ base = static_library('base',
   'allocator.cpp', 'answer_field.cpp',
   'base64.cpp', 'closest_word.cpp', 'control_groups.cpp', 'cron_schedule.cpp', 'json.cpp', 'json_parse.cpp', 'json_text.cpp',
   'json_writing.cpp', 'memory.cpp', 'processors.cpp', 'quantity.cpp', 'readable_text.cpp', 'result.cpp', 'saved_text.cpp',
-  'typed_text.cpp', 'url.cpp', 'utf8.cpp',
+  'pem_file.cpp', 'typed_text.cpp', 'url.cpp', 'utf8.cpp',
   'cipher.cpp', 'key_ring.cpp', 'key_sources.cpp', 'master_keys.cpp', 'secret_key.cpp', 'wrapped_key.cpp',
   include_directories: root_inc, dependencies: [boost_dep, boost_url_dep, sodium_dep], override_options: hot_code)
 base_dep = declare_dependency(link_with: base, include_directories: root_inc,

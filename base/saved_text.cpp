@@ -11,6 +11,8 @@ namespace posthorn {
 
 namespace {
 
+constexpr std::string_view byte_order_mark = "\xEF\xBB\xBF";
+
 struct encoding {
   std::string_view name;
   std::size_t unit;  // octets
@@ -85,9 +87,12 @@ result<std::string> decoded(std::string_view octets, const encoding& how) {
 
 }  // namespace
 
+bool needs_conversion(std::string_view bytes) {
+  return bytes.starts_with(byte_order_mark) || encoding_of(bytes);
+}
+
 result<std::string> saved_text(std::string_view octets) {
   if (const auto other = encoding_of(octets)) return decoded(octets, *other);
-  constexpr std::string_view byte_order_mark = "\xEF\xBB\xBF";
   if (octets.starts_with(byte_order_mark)) octets.remove_prefix(byte_order_mark.size());
   for (auto rest = octets; !rest.empty();) {
     const auto size = character_size(rest);

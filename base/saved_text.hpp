@@ -13,5 +13,7 @@ namespace posthorn {
 
 // Refuses octets that are no text in any of these, with the line and what to do.
 [[nodiscard]] result<std::string> saved_text(std::string_view octets);
+// Returns true if the text has a byte order mark, or looks like UTF-16. It reads only the first bytes.
+[[nodiscard]] bool needs_conversion(std::string_view bytes);
 
 }  // namespace posthorn

@@ -32,6 +32,7 @@ struct command_context {
 };
 
 void add_status(CLI::App& app, command_context& context);
+void add_queue_list(CLI::App& group, command_context& context, const char* name);
 void add_list(CLI::App& app, command_context& context);
 void add_top(CLI::App& app, command_context& context);
 void add_actors(CLI::App& app, command_context& context);

@@ -295,6 +295,7 @@ void add_commands(CLI::App& app, command_context& context) {
   add_init(app, context);
   add_cluster(app, context);
   add_declarations(app, context);
+  add_queue_list(*app.get_subcommand("queues"), context, "list");
   add_durable(app, context);
   add_actor_lifecycle(app, context);
   add_shards(app, context);

@@ -115,7 +115,7 @@ exit_code unbind_from(const command_context& c, const declaration_options& o) {
 }
 
 void add_queues(CLI::App& app, command_context& context) {
-  command_maker queues{app, context, "queues", "Declare, purge and delete queues"};
+  command_maker queues{app, context, "queues", "List, declare, purge and delete queues"};
   const auto [declared, how] =
       queues.add("declare", "Declare it, unless it already exists", declare_queue_of);
   declared->add_option("NAME", how->name, "Queue name")->required()->option_text(" ");

@@ -3,6 +3,7 @@
 #include "base/json_text.hpp"
 #include "base/quantity.hpp"
 #include "cli/api_request.hpp"
+#include "cli/message_fields.hpp"
 #include "cli/terminal/human_time.hpp"
 #include "cli/terminal/text_table.hpp"
 #include "cli/verb.hpp"
@@ -126,10 +127,9 @@ exit_code show_inside(const command_context& c, const durable_options& o) {
 
 // Gives nothing if the fields are no JSON object, and tells the user so.
 std::optional<json::object> message_to_actor(const command_context& c, const durable_options& o) {
-  const auto body = json_value(o.body);
-  if (body && body->is_object()) return json::object{{"name", o.name}, {"type", o.type}, {"body", *body}};
-  c.err << "posthorn: FIELDS must be a JSON object, such as '{\"amount\": 5}'\n";
-  return std::nullopt;
+  const auto body = message_fields(c, o.body);
+  if (!body) return std::nullopt;
+  return json::object{{"name", o.name}, {"type", o.type}, {"body", *body}};
 }
 
 exit_code send_typed(const command_context& c, const durable_options& o) {
@@ -188,7 +188,7 @@ void add_durable(CLI::App& app, command_context& context) {
     command->add_option("TYPE", message->type, "Message type, as listed by `posthorn actors kinds`")
         ->required()
         ->option_text(" ");
-    command->add_option("FIELDS", message->body, "Such as {\"amount\": 5}")->option_text(" ");
+    command->add_option("FIELDS", message->body, fields_help)->option_text(" ");
     if (asks) command->add_option("--within", message->timeout, "How long to wait (5s)")->option_text("TIME");
   }
 }

@@ -112,7 +112,11 @@ void add_list(CLI::App& app, command_context& context) {
   auto* list = app.add_subcommand("list", "List queues, topics or consumer-groups");
   list->require_subcommand(1);
   list->fallthrough();
-  auto* queues = list->add_subcommand("queues", "List queues with message and consumer counts");
+  add_queue_list(*list, context, "queues");
+}
+
+void add_queue_list(CLI::App& group, command_context& context, const char* name) {
+  auto* queues = group.add_subcommand(name, "List queues with message and consumer counts");
   queues->fallthrough();
   const auto vhost = std::make_shared<std::string>();
   queues->add_option("--vhost", *vhost, "Only this virtual host")->option_text("NAME");

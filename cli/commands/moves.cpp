@@ -254,6 +254,7 @@ public:
 
   void add_bin_group(CLI::App& app) {
     auto& group = *app.add_subcommand("bin", "Trash: undo emptying, moving or deleting a queue")
+                       ->alias("trash")
                        ->require_subcommand(1)
                        ->fallthrough();
     add(group, "list", "List what can be undone, newest first", [](const auto& c, const auto&) {

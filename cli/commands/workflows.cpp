@@ -2,6 +2,7 @@
 #include "base/answer_field.hpp"
 #include "base/json_text.hpp"
 #include "cli/api_request.hpp"
+#include "cli/message_fields.hpp"
 #include "cli/terminal/human_time.hpp"
 #include "cli/terminal/text_table.hpp"
 #include "cli/verb.hpp"
@@ -102,11 +103,8 @@ exit_code show_run(const command_context& c, const run_options& o) {
 }
 
 exit_code signal_run(const command_context& c, const run_options& o) {
-  const auto fields = json_value(o.fields);
-  if (!fields || !fields->is_object()) {
-    c.err << "posthorn: FIELDS must be a JSON object, such as '{\"by\": \"anna\"}'\n";
-    return exit_code::wrong_usage;
-  }
+  const auto fields = message_fields(c, o.fields);
+  if (!fields) return exit_code::wrong_usage;
   return order(c, "POST", path_of_run(o.name) + "/signal",
                boost::json::object{{"type", o.type}, {"body", *fields}}, o.name + " has received the signal");
 }
@@ -184,7 +182,7 @@ void add_workflows(CLI::App& app, command_context& context) {
   signalling->add_option("TYPE", sent->type, "Message type, as listed by `posthorn actors kinds`")
       ->required()
       ->option_text(" ");
-  signalling->add_option("FIELDS", sent->fields, "Such as {\"by\": \"anna\"}")->option_text(" ");
+  signalling->add_option("FIELDS", sent->fields, fields_help)->option_text(" ");
 
   const auto [cancelling, cancelled] =
       add_run_verb(group, context, "cancel", "Cancel a run; its compensations run", cancel_run);

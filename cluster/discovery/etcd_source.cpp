@@ -23,8 +23,9 @@ result<std::string> etcd_password_in(const std::filesystem::path& file) {
   std::string bytes(size_max, '\0');
   bytes.resize(static_cast<std::size_t>(in.read(bytes.data(), size_max).gcount()));
   auto text = saved_text(bytes);
-  if (text) text->erase(std::min(text->find_first_of("\r\n"), text->size()));
-  if (text && !text->empty()) return text;
+  if (!text) return refused("cannot read a password from " + file.string() + ": " + text.error().text);
+  text->erase(std::min(text->find_first_of("\r\n"), text->size()));
+  if (!text->empty()) return text;
   return refused("cannot read a password from the first line of " + file.string());
 }
 

@@ -20,6 +20,10 @@ async function book(id, wish, port) {
   throw new Error('the service does not answer');
 }
 
+if (process.argv.includes('--help')) {
+  console.log('usage: node book.js ID SEAT CENTS [HTTP-PORT]');
+  process.exit();
+}
 const [id, seat, cents, port = '15672'] = process.argv.slice(2);
 book(id, { seat, cents: Number(cents) }, port).then(async (response) => {
   const reply = await response.json();

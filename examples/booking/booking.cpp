@@ -1,6 +1,4 @@
 // A booking saga as one function. Its payments are made by pay.py, and book.js calls it over HTTP.
-//
-// usage: booking [DIRECTORY [AMQP-PORT [HTTP-PORT]]]
 #include "booking.capnp.h"
 
 #include <posthorn/amqp.hpp>
@@ -11,6 +9,7 @@
 #include <cstdlib>
 #include <iostream>
 #include <string>
+#include <string_view>
 
 namespace {
 
@@ -58,6 +57,10 @@ int fail(const posthorn::error& why) {
 }  // namespace
 
 int main(int argc, char** argv) {
+  if (argc > 1 && argv[1][0] == '-') {
+    std::cout << "usage: booking [DIRECTORY [AMQP-PORT [HTTP-PORT]]]\n";
+    return std::string_view{argv[1]} == "--help" ? 0 : 2;
+  }
   const auto port = [&](int at, int usual) {
     return static_cast<std::uint16_t>(argc > at ? std::atoi(argv[at]) : usual);
   };

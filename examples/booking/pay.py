@@ -18,6 +18,9 @@ def charge(cents: int, key: str) -> tuple[str, object]:
 
 
 def main() -> None:
+    if "--help" in sys.argv:
+        print(__doc__)
+        sys.exit()
     port = int(sys.argv[1]) if len(sys.argv) > 1 else 5672
     channel = pika.BlockingConnection(pika.ConnectionParameters("127.0.0.1", port)).channel()
     channel.confirm_delivery()

@@ -8,6 +8,9 @@ import sys
 
 import pika
 
+if "--help" in sys.argv:
+    print(__doc__)
+    sys.exit()
 port, room, name, text = (sys.argv[1:] + ["5672", "garden", "eve", "Hello from Python"][len(sys.argv) - 1:])[:4]
 connection = pika.BlockingConnection(pika.ConnectionParameters("127.0.0.1", int(port)))
 channel = connection.channel()

@@ -172,8 +172,10 @@ private:
 
 int main(int argc, char** argv) try {
   if (argc < 6) {
-    std::cerr << "usage: console NAME DATA-DIRECTORY SECRET-FILE HTTP-PORT OWN-ADDRESS [OTHER-ADDRESS...]\n";
-    return 2;
+    const bool wants_help = argc == 2 && std::string_view{argv[1]} == "--help";
+    (wants_help ? std::cout : std::cerr)
+        << "usage: console NAME DATA-DIRECTORY SECRET-FILE HTTP-PORT OWN-ADDRESS [OTHER-ADDRESS...]\n";
+    return wants_help ? 0 : 2;
   }
   const auto port = number_in<std::uint16_t>(argv[4]);
   const auto node = checked(

@@ -90,8 +90,13 @@ int price_of(unsigned booking) {
 
 int main(int argc, char** argv) try {
   using namespace demo;
+  constexpr const char* usage = "usage: demo_traffic CUSTOMERS HOST:PORT...";
+  if (argc == 2 && std::string_view{argv[1]} == "--help") {
+    std::cout << usage << '\n';
+    return 0;
+  }
   const auto customer_count = argc < 3 ? 0U : static_cast<unsigned>(std::strtoul(argv[1], nullptr, 10));
-  if (customer_count == 0) throw std::invalid_argument{"usage: demo_traffic CUSTOMERS HOST:PORT..."};
+  if (customer_count == 0) throw std::invalid_argument{usage};
   std::vector<std::string> addresses{argv + 2, argv + argc};
   const auto shop = connect(addresses, "web shop"), mailer = connect(addresses, "mailer"),
              printer = connect(addresses, "invoice printer"), analyst = connect(addresses, "analytics");

@@ -65,6 +65,10 @@ async function main(count, addresses) {
   throw new Error('no node serves');
 }
 
+if (process.argv.includes('--help')) {
+  console.log('usage: node steady.js COUNT HOST:PORT...');
+  process.exit();
+}
 const [count, ...addresses] = process.argv.slice(2);
 if (!/^\d+$/.test(count ?? '') || addresses.length === 0) {
   console.error('usage: node steady.js COUNT HOST:PORT...');

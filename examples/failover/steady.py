@@ -61,6 +61,9 @@ def main(count: int, addresses: list[str]) -> None:
 
 
 if __name__ == "__main__":
+    if "--help" in sys.argv:
+        print(__doc__)
+        sys.exit()
     if len(sys.argv) < 3 or not sys.argv[1].isdigit():
         sys.exit(__doc__)
     main(int(sys.argv[1]), sys.argv[2:])

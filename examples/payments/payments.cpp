@@ -1,6 +1,4 @@
 // Each record of a Kafka topic is one turn of the account that its key names. See README.md.
-//
-// usage: payments [DIRECTORY [KAFKA-PORT [HTTP-PORT]]]
 #include "payments.capnp.h"
 
 #include <posthorn/amqp.hpp>
@@ -12,6 +10,7 @@
 #include <cstdlib>
 #include <iostream>
 #include <string>
+#include <string_view>
 
 namespace {
 
@@ -37,6 +36,10 @@ int fail(const posthorn::error& reason) {
 }  // namespace
 
 int main(int argc, char** argv) {
+  if (argc > 1 && argv[1][0] == '-') {
+    std::cout << "usage: payments [DIRECTORY [KAFKA-PORT [HTTP-PORT]]]\n";
+    return std::string_view{argv[1]} == "--help" ? 0 : 2;
+  }
   const auto port = [&](int at, int usual) {
     return static_cast<std::uint16_t>(argc > at ? std::atoi(argv[at]) : usual);
   };

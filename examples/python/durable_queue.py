@@ -12,6 +12,9 @@ import pika
 
 
 def main():
+    if "--help" in sys.argv:
+        print(__doc__)
+        sys.exit()
     url = sys.argv[1] if len(sys.argv) > 1 else "amqp://guest:guest@127.0.0.1:5672/"
     connection = pika.BlockingConnection(pika.URLParameters(url))
     channel = connection.channel()

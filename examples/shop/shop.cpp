@@ -247,9 +247,10 @@ void one_round(const fs::path& place, const card_company& company, std::size_t f
 }  // namespace
 
 int main(int argc, char** argv) {
-  if (argc != 2 && (argc != 4 || std::string{argv[2]} != "--rounds")) {
-    std::cerr << "usage: shop DIR [--rounds N]\n";
-    return 2;
+  const bool wants_help = argc == 2 && std::string_view{argv[1]} == "--help";
+  if (wants_help || (argc != 2 && (argc != 4 || std::string{argv[2]} != "--rounds"))) {
+    (wants_help ? std::cout : std::cerr) << "usage: shop DIR [--rounds N]\n";
+    return wants_help ? 0 : 2;
   }
   const fs::path place{argv[1]};
   const auto rounds = argc == 4 ? std::strtoul(argv[3], nullptr, 10) : 0;

@@ -9,6 +9,9 @@ import sys
 
 from paho.mqtt import client as mqtt
 
+if "--help" in sys.argv:
+    print(__doc__)
+    sys.exit()
 PORT = int(sys.argv[1]) if len(sys.argv) > 1 else 5672
 API = [getattr(mqtt, "CallbackAPIVersion").VERSION2] if hasattr(mqtt, "CallbackAPIVersion") else []  # Only paho 2 has it.
 

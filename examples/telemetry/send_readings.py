@@ -9,6 +9,9 @@ import uuid
 
 import pika
 
+if "--help" in sys.argv:
+    print(__doc__)
+    sys.exit()
 port = int(sys.argv[1]) if len(sys.argv) > 1 else 5672
 connection = pika.BlockingConnection(pika.ConnectionParameters("127.0.0.1", port))
 channel = connection.channel()

@@ -83,6 +83,10 @@ posthorn::result<void> add_actors(posthorn::node& node) {
 }  // namespace
 
 int main(int argc, char** argv) {
+  if (argc > 1 && argv[1][0] == '-') {
+    std::cout << "usage: telemetry [DIRECTORY [PORT]]\n";
+    return std::string_view{argv[1]} == "--help" ? 0 : 2;
+  }
   const std::string directory = argc > 1 ? argv[1] : "telemetry-data";
   const auto port = static_cast<std::uint16_t>(argc > 2 ? std::atoi(argv[2]) : 5672);
 

@@ -4,6 +4,7 @@
 #include "base/json_parse.hpp"
 #include "base/json_text.hpp"
 #include "base/readable_text.hpp"
+#include "base/saved_text.hpp"
 #include "management/api/actor_request.hpp"
 #include "management/api/internal_access.hpp"
 #include "management/api/login.hpp"
@@ -174,6 +175,10 @@ enum class asked_at : std::uint8_t { this_node, another_node };
 // The node that was asked keeps the event, and chooses who answers.
 void run(const management& m, const caller& known, route_match& found, request& asked, const responder& told,
          asked_at door) {
+  // `curl --data-binary @FILE` sends a body as an editor has saved it. Routes for files convert theirs later.
+  if (found.line != nullptr && found.line->body != body_rule::file && needs_conversion(asked.body)) {
+    if (auto text = saved_text(asked.body)) asked.body = std::move(*text);
+  }
   const auto answer = door == asked_at::this_node && is_action(found, asked)
                           ? kept_as_event(m, known.label(), asked, told)
                           : told;

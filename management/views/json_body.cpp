@@ -2,6 +2,7 @@
 
 #include "access/user.hpp"
 #include "base/json_text.hpp"
+#include "base/saved_text.hpp"
 
 #include <boost/json/array.hpp>
 #include <boost/json/value.hpp>
@@ -40,7 +41,10 @@ result<json::object> json_body(const request& asked) {
                    " JSON values: send large data as a string");
   }
   auto parsed = json_value(asked.body);
-  if (!parsed) return refused("the body is not JSON: " + parsed.error().text);
+  if (!parsed) {
+    const auto text = saved_text(asked.body);
+    return refused("the body is not JSON: " + (text ? parsed.error() : text.error()).text);
+  }
   if (parsed->is_null()) return json::object{};
   if (!parsed->is_object()) return refused("the body is not a JSON object");
   return std::move(parsed->get_object());

@@ -6,6 +6,7 @@
 #include <algorithm>
 #include <cerrno>
 #include <fstream>
+#include <iostream>
 #include <system_error>
 
 namespace posthorn {
@@ -46,8 +47,9 @@ result<std::string> password_from(std::string_view bytes) {
   if (bytes.size() > size_max) return wrong("it is longer than 64 KiB");
   auto text = saved_text(bytes);
   if (!text) return wrong(text.error().text);
-  if (text->ends_with('\n')) text->pop_back();
-  if (text->ends_with('\r')) text->pop_back();
+  // Empty lines may follow, but spaces in the password's own line count.
+  const auto line_end = std::min(text->find_first_of("\r\n"), text->size());
+  if (text->find_first_not_of(" \t\r\n", line_end) == std::string::npos) text->erase(line_end);
   if (const auto fault = password_fault(*text)) return wrong(*fault);
   return text;
 }
@@ -63,6 +65,10 @@ result<std::string> password_in_file(const std::filesystem::path& file) {
   bytes.resize(static_cast<std::size_t>(in.gcount()));
   auto out = password_from(bytes);
   if (!out) return refused(file.string() + ": " + out.error().text);
+  // Settings are read before there is a log.
+  if (out->starts_with(' ') || out->ends_with(' '))
+    std::cerr << "warning: the secret in " << file.string()
+              << " starts or ends with a space, which counts as part of it\n";
   return out;
 }
 

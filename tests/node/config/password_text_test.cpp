@@ -43,7 +43,7 @@ TEST_CASE("what nobody could type as a password is refused with the reason", "[p
   CHECK(why("").find("empty") != std::string::npos);
   CHECK(why("\r\n").find("empty") != std::string::npos);
   CHECK(why("one\ntwo\n").find("more than one line") != std::string::npos);
-  CHECK(why("s3cret\n\n").find("more than one line") != std::string::npos);
+  CHECK(posthorn::password_from("s3cret \r\n \n\n").value() == "s3cret ");
   CHECK(why("a\tb").find("control") != std::string::npos);
   CHECK(why("M\xFCnchen\n").find("UTF-8") != std::string::npos);
 }

@@ -1,0 +1,36 @@
+// Reads the argument FIELDS of the commands that send a message to an actor or a run.
+#pragma once
+
+#include "base/json_text.hpp"
+#include "base/saved_text.hpp"
+#include "cli/command.hpp"
+#include "node/private_file.hpp"
+
+#include <optional>
+#include <string>
+
+namespace posthorn {
+
+inline constexpr const char* fields_help = R"(JSON such as {"amount": 5}, or @FILE, or - for standard input)";
+
+// Returns nullopt after it has told the user what is wrong.
+inline std::optional<boost::json::value> message_fields(const command_context& context,
+                                                        const std::string& given) {
+  const auto wrong = [&context](const std::string& why) {
+    context.err << "posthorn: " << printable(why) << '\n';
+    return std::nullopt;
+  };
+  const auto bytes = given.starts_with('@') ? whole_input(given.substr(1))
+                     : given == "-"         ? whole_input(given)
+                                            : result<std::string>{given};
+  if (!bytes) return wrong(bytes.error().text);
+  const auto text = saved_text(*bytes);
+  if (!text) return wrong("cannot read FIELDS: " + text.error().text);
+  const std::string expected = R"(FIELDS must be a JSON object, such as '{"amount": 5}')";
+  const auto fields = json_value(*text);
+  if (!fields) return wrong(expected + ": " + fields.error().text);
+  if (!fields->is_object()) return wrong(expected);
+  return *fields;
+}
+
+}  // namespace posthorn
