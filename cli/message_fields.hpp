@@ -11,7 +11,7 @@
 
 namespace posthorn {
 
-inline constexpr const char* fields_help = R"(JSON such as {"amount": 5}, or @FILE, or - for standard input)";
+inline constexpr const char* fields_help = R"(Such as {"amount": 5}; or @FILE, or - for stdin)";
 
 // Returns nullopt after it has told the user what is wrong.
 inline std::optional<boost::json::value> message_fields(const command_context& context,

@@ -1,4 +1,5 @@
 #include "net/tls.hpp"
+#include "base/pem_file.hpp"
 
 #include <boost/asio/error.hpp>
 
@@ -138,7 +139,7 @@ int no_passphrase(char*, int, int, void*) { return -1; }
 // Reads all certificates of a file, in their order.
 std::vector<x509_ptr> certificates_in(const std::string& path) {
   std::vector<x509_ptr> out;
-  const bio_ptr file{BIO_new_file(path.c_str(), "r")};
+  const bio_ptr file{BIO_new_file(pem_file{path}.c_str(), "r")};
   while (file && out.size() < chain_size_max) {
     x509_ptr next{PEM_read_bio_X509(file.get(), nullptr, no_passphrase, nullptr)};
     if (!next) break;
@@ -149,7 +150,7 @@ std::vector<x509_ptr> certificates_in(const std::string& path) {
 }
 
 key_ptr key_in(const std::string& path) {
-  const bio_ptr file{BIO_new_file(path.c_str(), "r")};
+  const bio_ptr file{BIO_new_file(pem_file{path}.c_str(), "r")};
   key_ptr out{file ? PEM_read_bio_PrivateKey(file.get(), nullptr, no_passphrase, nullptr) : nullptr};
   ERR_clear_error();
   return out;
@@ -230,11 +231,11 @@ result<std::shared_ptr<const tls_context>> tls_context::load(const tls_settings&
   SSL_CTX_set_default_read_buffer_len(context, read_ahead_size);
   SSL_CTX_set_default_passwd_cb(context, no_passphrase);
 
-  if (SSL_CTX_use_certificate_chain_file(context, settings.certificate.c_str()) != 1) {
+  if (SSL_CTX_use_certificate_chain_file(context, pem_file{settings.certificate}.c_str()) != 1) {
     return refused("the certificate " + settings.certificate +
                    " (tls.certificate) is not in PEM format: " + complaint());
   }
-  if (SSL_CTX_use_PrivateKey_file(context, settings.key.c_str(), SSL_FILETYPE_PEM) != 1) {
+  if (SSL_CTX_use_PrivateKey_file(context, pem_file{settings.key}.c_str(), SSL_FILETYPE_PEM) != 1) {
     const auto code = ERR_peek_error();
     const bool mismatch = ERR_GET_REASON(code) == X509_R_KEY_VALUES_MISMATCH ||
                           ERR_GET_REASON(code) == X509_R_KEY_TYPE_MISMATCH;
@@ -245,11 +246,11 @@ result<std::shared_ptr<const tls_context>> tls_context::load(const tls_settings&
   }
   if (SSL_CTX_check_private_key(context) != 1) return refused(explain_mismatch(settings));
   if (verifies) {
-    if (SSL_CTX_load_verify_file(context, settings.ca.c_str()) != 1) {
+    if (SSL_CTX_load_verify_file(context, pem_file{settings.ca}.c_str()) != 1) {
       return refused("the CA file " + settings.ca + " (tls.ca) contains no PEM certificates: " + complaint());
     }
     // A client with several certificates chooses one by these names.
-    SSL_CTX_set_client_CA_list(context, SSL_load_client_CA_file(settings.ca.c_str()));
+    SSL_CTX_set_client_CA_list(context, SSL_load_client_CA_file(pem_file{settings.ca}.c_str()));
     const int must = settings.verify == tls_verify::required ? SSL_VERIFY_FAIL_IF_NO_PEER_CERT : 0;
     SSL_CTX_set_verify(context, SSL_VERIFY_PEER | must, [](int is_sound, X509_STORE_CTX* store) {
       return tls_session::on_certificate(is_sound, store);

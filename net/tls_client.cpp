@@ -1,4 +1,5 @@
 #include "net/tls_client.hpp"
+#include "base/pem_file.hpp"
 
 #include <openssl/err.h>
 #include <openssl/ssl.h>
@@ -28,14 +29,14 @@ boost::system::result<tls_client_context, tls_file_failure> load_tls_client(
     SSL_CTX_set_default_passwd_cb(context, [](char*, int, int, void*) { return -1; });
 
   if (!settings.ca.empty()) {
-    if (SSL_CTX_load_verify_file(context, settings.ca.c_str()) != 1) return unusable(tls_file::ca);
+    if (SSL_CTX_load_verify_file(context, pem_file{settings.ca}.c_str()) != 1) return unusable(tls_file::ca);
   } else if (settings.verifies_peer) {
     SSL_CTX_set_default_verify_paths(context);
   }
   if (!settings.certificate.empty() || !settings.key.empty()) {
-    if (SSL_CTX_use_certificate_chain_file(context, settings.certificate.c_str()) != 1)
+    if (SSL_CTX_use_certificate_chain_file(context, pem_file{settings.certificate}.c_str()) != 1)
       return unusable(tls_file::certificate);
-    if (SSL_CTX_use_PrivateKey_file(context, settings.key.c_str(), SSL_FILETYPE_PEM) != 1 ||
+    if (SSL_CTX_use_PrivateKey_file(context, pem_file{settings.key}.c_str(), SSL_FILETYPE_PEM) != 1 ||
         SSL_CTX_check_private_key(context) != 1)
       return unusable(tls_file::key);
   }

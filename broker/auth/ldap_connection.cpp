@@ -1,4 +1,5 @@
 #include "broker/auth/ldap_connection.hpp"
+#include "base/pem_file.hpp"
 
 #include <fcntl.h>
 #include <ldap.h>
@@ -109,9 +110,10 @@ bool ldap_tls_cache::apply(::ldap* handle, const ldap_settings& given) {
   if (context_ && versions == file_versions_)
     return ldap_set_option(handle, LDAP_OPT_X_TLS_CTX, context_.get()) == LDAP_OPT_SUCCESS;
   void* loaded = nullptr;
-  if (!set_ldap_string(handle, LDAP_OPT_X_TLS_CACERTFILE, ca_file) ||
-      !set_ldap_string(handle, LDAP_OPT_X_TLS_CERTFILE, given.certificate) ||
-      !set_ldap_string(handle, LDAP_OPT_X_TLS_KEYFILE, given.key) ||
+  const pem_file ca{ca_file}, certificate{given.certificate}, key{given.key};
+  if (!set_ldap_string(handle, LDAP_OPT_X_TLS_CACERTFILE, ca.c_str()) ||
+      !set_ldap_string(handle, LDAP_OPT_X_TLS_CERTFILE, certificate.c_str()) ||
+      !set_ldap_string(handle, LDAP_OPT_X_TLS_KEYFILE, key.c_str()) ||
       !set_ldap_number(handle, LDAP_OPT_X_TLS_NEWCTX, 0) ||
       ldap_get_option(handle, LDAP_OPT_X_TLS_CTX, &loaded) != LDAP_OPT_SUCCESS)
     return false;

@@ -1,5 +1,6 @@
 #include "cluster/links/credentials.hpp"
 
+#include "base/pem_file.hpp"
 #include "base/saved_text.hpp"
 #include "cluster/links/tls_stream.hpp"
 
@@ -68,13 +69,13 @@ result<void> use_certificates(SSL_CTX* context, const cluster_settings& settings
                    wanted + ", in PEM");
   };
   SSL_CTX_set_default_passwd_cb(context, [](char*, int, int, void*) { return 0; });
-  if (SSL_CTX_use_certificate_chain_file(context, settings.certificate.c_str()) != 1)
+  if (SSL_CTX_use_certificate_chain_file(context, pem_file{settings.certificate}.c_str()) != 1)
     return wrong("--cluster-certificate", settings.certificate, "this node's certificate");
-  if (SSL_CTX_use_PrivateKey_file(context, settings.key.c_str(), SSL_FILETYPE_PEM) != 1 ||
+  if (SSL_CTX_use_PrivateKey_file(context, pem_file{settings.key}.c_str(), SSL_FILETYPE_PEM) != 1 ||
       SSL_CTX_check_private_key(context) != 1) {
     return wrong("--cluster-key", settings.key, "the key of this node's certificate, without a passphrase");
   }
-  if (SSL_CTX_load_verify_locations(context, settings.ca.c_str(), nullptr) != 1)
+  if (SSL_CTX_load_verify_locations(context, pem_file{settings.ca}.c_str(), nullptr) != 1)
     return wrong("--cluster-ca", settings.ca, "the CA certificate that signed the certificates of all nodes");
   // The cluster's authority may stand below another, which then need not be trusted.
   X509_VERIFY_PARAM_set_flags(SSL_CTX_get0_param(context), X509_V_FLAG_PARTIAL_CHAIN);
