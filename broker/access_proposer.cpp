@@ -106,7 +106,7 @@ std::vector<access_record> access_proposer::try_waiting() {
                       ? apply_wholly(next, without_amqp10_shovels(command), touched)
                       : apply_without_links(next, command, touched);
     // An older member would drop the identity when it changes the record.
-    if (node_.members_support_sagas()) next.identify_new_vhosts(*before, node_.clock.date(), touched);
+    if (node_.members_support_identities()) next.identify_new_vhosts(*before, node_.clock.date(), touched);
     encrypt_new_vhosts(next, touched, node_.store.keys());
     // If the next request made the same name anew, the records would not show that anything was deleted.
     if (std::holds_alternative<close_vhost>(command) || std::holds_alternative<remove_user>(command)) break;

@@ -63,6 +63,9 @@ node_counters::node_counters(caf::actor_system& system) {
   browsed = counter("messages-browsed", "Copies of messages that were sent to browsers.");
   unpermitted_sends =
       counter("unpermitted-sends", "Sends to an actor or topic without write permission on its name.");
+  replicas_patched = counter("replicas-patched", "Replicas whose segments were repaired in place.");
+  offsets_corrected =
+      counter("offsets-corrected", "Fetched group offsets that were moved back over lost records.");
   scheduled = counter("messages-scheduled", "Publishes with the header x-scheduled-delay.");
   bytes_written = counter("store-written", "Bytes of messages written to the store.", "bytes");
   constexpr double bounds[] = {0.0002, 0.0005, 0.001, 0.002, 0.005, 0.01, 0.02, 0.05, 0.1, 0.2, 0.5, 1.0};

@@ -15,6 +15,7 @@ struct node_context;
 enum class discard_cause : std::uint8_t {
   delivery_limit,          // a queue
   dead_letter_unroutable,  // a queue
+  dead_letter_forbidden,   // a queue
   link_unroutable,         // a link's connection name
   amqp10_rejected,         // a user
   zmtp_rejected,           // a user

@@ -7,6 +7,11 @@
 
 namespace posthorn {
 
+bool node_context::members_support_identities() const noexcept {
+  constexpr std::uint16_t identities_protocol = 13;
+  return schema == nullptr || schema->protocol() >= identities_protocol;
+}
+
 bool node_context::members_support_sagas() const noexcept {
   constexpr std::uint16_t sagas_protocol = 12;
   return schema == nullptr || schema->protocol() >= sagas_protocol;

@@ -71,6 +71,8 @@ struct node_counters {
   caf::telemetry::int_counter* browsed;
   caf::telemetry::int_counter* scheduled;
   caf::telemetry::int_counter* unpermitted_sends;
+  caf::telemetry::int_counter* replicas_patched;
+  caf::telemetry::int_counter* offsets_corrected;
 
   void count(supervisor_effects::event_kind kind) noexcept {
     actor_events[static_cast<std::size_t>(kind)]->inc();
@@ -177,6 +179,8 @@ struct node_context {
   [[nodiscard]] bool members_support_amqp10() const noexcept;
   // The same for confirmed cancellations, unique idempotency keys, and the history entries of store format 18.
   [[nodiscard]] bool members_support_sagas() const noexcept;
+  // The same for the identities of virtual hosts and link sources, private HTTP keys, and patches of segments.
+  [[nodiscard]] bool members_support_identities() const noexcept;
   // The reason to give a client that asks for one of these, such as "MQTT", too early.
   [[nodiscard]] static refusal needs_upgrade(std::string_view feature);
 

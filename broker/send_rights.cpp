@@ -74,6 +74,17 @@ guarded_receivers find_guarded(const node_context& node, const topology& where, 
   return {{std::string{key}}};
 }
 
+envelope_ptr without_private_key(const envelope_ptr& message) {
+  if (!requests::options::of(message->properties()).key.starts_with(requests::private_key_prefix))
+    return message;
+  auto headers = decode_table(headers_of(message->properties())).value();
+  headers.erase(requests::key_header);  // It may occur several times.
+  std::string properties;
+  expects(static_cast<bool>(rewrite_properties(message->properties(), {.headers = &headers}, properties)),
+          "readable properties can be rewritten");
+  return copy_envelope(*message, {.properties = std::as_bytes(std::span{properties})});
+}
+
 send_rights::answer send_rights::admit(const guarded_receivers& receivers, envelope_ptr& message) const {
   if (receivers.empty()) return std::nullopt;
   const auto properties = message->properties();
@@ -91,7 +102,7 @@ send_rights::answer send_rights::admit(const guarded_receivers& receivers, envel
   }
   if (auto no = check(receivers, message->exchange(), properties)) return no;
   if (first.is_topic && receivers.size() == 1) return std::nullopt;
-  if (!requests::is_digest_key(key) || !node_.members_support_sagas()) return std::nullopt;
+  if (!requests::is_digest_key(key) || !node_.members_support_identities()) return std::nullopt;
   return add_mark_header(message, requests::shared_key_header);
 }
 

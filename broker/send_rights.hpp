@@ -37,6 +37,9 @@ using guarded_receivers = std::vector<guarded_receiver>;
                                              std::string_view exchange, std::string_view key,
                                              std::span<const std::byte> properties = {});
 
+// A queue accepts any header. Without this, its dead letter could record a reply under another user's HTTP key.
+[[nodiscard]] envelope_ptr without_private_key(const envelope_ptr& message);
+
 class send_rights {
 public:
   using answer = std::optional<refusal>;

@@ -3,6 +3,7 @@
 #include "broker/actor_registry.hpp"
 #include "broker/queues/target_capacity.hpp"
 #include "broker/queues/vhost.hpp"
+#include "broker/send_rights.hpp"
 #include "mailbox/message/amqp10_annotations.hpp"
 #include "mailbox/queue/dead_letter.hpp"
 
@@ -99,8 +100,10 @@ result<envelope_ptr> dead_letter_sender::copy_of(dead_letter& dead, const mailbo
   event.failures = std::max(dead.failures, dead.message->failures());
   event.text = dead.text;
   if (rules.dead_letter_routing_key) event.routing_key = *rules.dead_letter_routing_key;
-  if (dead.annotations.empty()) return make_dead_letter(*dead.message, event);
-  return make_dead_letter(*amqp10::with_annotations(dead.message, dead.annotations), event);
+  const bool is_from_client = port_.path.empty() && !event.dead_lettered_before;
+  const auto message = is_from_client ? without_private_key(dead.message) : dead.message;
+  if (dead.annotations.empty()) return make_dead_letter(*message, event);
+  return make_dead_letter(*amqp10::with_annotations(message, dead.annotations), event);
 }
 
 // False, and no copy goes: with `all_or_none`, there is no way for one of them, or its queue takes no more.
@@ -119,7 +122,19 @@ bool dead_letter_sender::send_copies(dead_letter& dead, const mailbox_rules& rul
     return true;
   }
   std::vector<std::string_view> histories;
-  const auto queues = route_of(*where, **copy, {.chance = node_.next_chance(), .histories = &histories});
+  auto queues = route_of(*where, **copy, {.chance = node_.next_chance(), .histories = &histories});
+  // The publisher has chosen the routing key, and its right to that name was never checked.
+  const bool is_forbidden =
+      node_.has_strict_sends && rules.dead_letter_exchange->empty() && !rules.dead_letter_routing_key &&
+      port_.path.empty() &&
+      !find_guarded(node_, *where, "", (*copy)->routing_key(), (*copy)->properties()).empty();
+  if (is_forbidden) {
+    if (all_or_none) return false;
+    node_.discards.note(discard_cause::dead_letter_forbidden, vhost->name(), port_.origin->name,
+                        route_detail("", (*copy)->routing_key()));
+    std::erase_if(queues, [](const queue_ptr& queue) { return may_be_guarded(*queue); });
+    if (queues.empty()) return true;
+  }
   bool all_take = true;
   std::vector<std::shared_ptr<queue_port>> targets;
   const auto add = [&](const std::shared_ptr<queue_port>& target) {

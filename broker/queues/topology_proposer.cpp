@@ -54,7 +54,8 @@ void drop_master_locator(declare_queue& queue) {
 // Rejects a command that an older member would not understand.
 std::optional<refusal> enable_features(topology_command& command, const node_context& node,
                                        const vhost_port& vhost) {
-  if (auto* queue = std::get_if<declare_queue>(&command); queue != nullptr && !node.members_support_sagas())
+  if (auto* queue = std::get_if<declare_queue>(&command);
+      queue != nullptr && !node.members_support_identities())
     drop_master_locator(*queue);
   const auto* declared = std::get_if<declare_exchange>(&command);
   if (declared != nullptr && kafka::declares_topic(*declared) && !node.members_support_topics())

@@ -218,7 +218,7 @@ struct CopyFrame {
       entries @15 :List(RaftEntry);
       number @19 :UInt64;
     }
-    patchRequest :group {  # from protocol 12 on
+    patchRequest :group {  # from protocol 13 on
       partition @20 :UInt64;
       base @21 :Int64;
       generation @22 :UInt64;

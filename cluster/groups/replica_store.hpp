@@ -13,6 +13,7 @@
 #include <map>
 #include <memory>
 #include <string>
+#include <utility>
 #include <vector>
 
 namespace posthorn::cluster {
@@ -104,9 +105,11 @@ public:
   // Each call runs one step of a repair in place. It gets the bytes that the previous step has asked for, if any.
   using patcher = std::function<void(std::string, std::function<void(const patch_progress&)>)>;
   // Returns null if the damage is not in a segment, or an older member could not read the requests.
-  [[nodiscard]] virtual patcher begin_patch(group_id group) = 0;
+  [[nodiscard]] virtual patcher begin_patch(group_id /*group*/) { return nullptr; }
   // `done` gets no bytes if this store lacks them.
-  virtual void read_patch(const patch_request& wanted, std::function<void(std::string)> done) = 0;
+  virtual void read_patch(const patch_request& /*wanted*/, std::function<void(std::string)> done) {
+    std::exchange(done, nullptr)({});
+  }
 };
 
 }  // namespace posthorn::cluster

@@ -27,7 +27,7 @@ bool asks_for_balance(const declare_queue& command, const vhost_entry& rules) {
 
 // Earlier releases rejected such a declaration, and their log entries must have the same result here.
 bool has_early_master_locator(const declare_queue& command, std::uint16_t protocol) {
-  constexpr std::uint16_t master_locator_protocol = 12;
+  constexpr std::uint16_t master_locator_protocol = 13;
   if (protocol >= master_locator_protocol) return false;
   const auto arguments = decode_table(std::as_bytes(std::span{command.arguments}));
   return arguments && arguments->contains("x-queue-master-locator");

@@ -35,7 +35,10 @@ result<patch_progress> run_patch_step(node_context& node, group_id group, segmen
   switch (patch.step(*stored, node.store.files(), group, received)) {
     case segment_patch::outcome::continues: return patch_progress{phase::checking};
     case segment_patch::outcome::unrepairable: return patch_progress{phase::failed};
-    case segment_patch::outcome::intact: writer.scrub().forget(group); return patch_progress{phase::repaired};
+    case segment_patch::outcome::intact:
+      node.counters.replicas_patched->inc();
+      writer.scrub().forget(group);
+      return patch_progress{phase::repaired};
     case segment_patch::outcome::needs_bytes: break;
   }
   const auto& [partition, name] = patch.segment();
@@ -188,7 +191,7 @@ public:
   }
 
   [[nodiscard]] patcher begin_patch(group_id group) override {
-    if (!node_.members_support_sagas() || !writer_.scrub().has_damaged_segment(group)) return nullptr;
+    if (!node_.members_support_identities() || !writer_.scrub().has_damaged_segment(group)) return nullptr;
     return [this, group, patch = std::make_shared<segment_patch>()](
                std::string received, std::function<void(const patch_progress&)> done) {
       ask([group, patch, bytes = std::move(received)](

@@ -74,6 +74,7 @@ private:
       if (found.offset >= 0 && found.offset < one.committed->offset) {
         one.committed->offset = found.offset;
         one.committed->epoch = -1;
+        call_.shared().node.counters.offsets_corrected->inc();
       }
     }
     if (--unanswered_ == 0) end_round();

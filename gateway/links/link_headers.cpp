@@ -161,4 +161,20 @@ std::optional<upstream_binding> binding_to_propagate(const link_spec& spec, cons
   return upstream_binding{key, encoded_arguments(arguments.sorted())};
 }
 
+upstream_bindings bindings_to_propagate(const link_spec& spec, const link_peers& peers,
+                                        const topology& where) {
+  upstream_bindings out;
+  const auto add = [&](const std::string& key, field_table arguments) {
+    if (auto one = binding_to_propagate(spec, peers, key, std::move(arguments))) out.insert(std::move(*one));
+  };
+  const auto* const exchange = where.find_exchange(spec.local_name());
+  if (exchange == nullptr) return out;
+  exchange->bindings.for_each([&](const std::string&, const binding_ptr& binding) {
+    if (auto arguments = decode_arguments(binding->arguments))
+      add(binding->routing_key, std::move(*arguments));
+  });
+  for (const auto& key : where.live()->binding_keys(spec.local_name())) add(key, {});
+  return out;
+}
+
 }  // namespace posthorn::gateway

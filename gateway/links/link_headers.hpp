@@ -51,5 +51,8 @@ using upstream_bindings = std::set<upstream_binding>;
                                                                    const link_peers& peers,
                                                                    const std::string& key,
                                                                    field_table arguments);
+// The same for all its bindings and MQTT subscribers.
+[[nodiscard]] upstream_bindings bindings_to_propagate(const link_spec& spec, const link_peers& peers,
+                                                      const topology& where);
 
 }  // namespace posthorn::gateway

@@ -185,8 +185,9 @@ bool client::open_link(bool is_clean_start) {
     c_.fail(reason::server_busy, "too many sessions wait to be stored");
     return false;
   }
-  c_.link = std::make_shared<session_link>(c_.thread(), c_.connection, c_.epoch, c_.vhost_identity,
-                                           [this](state_response& response) { on_response(response); });
+  c_.link = std::make_shared<session_link>(
+      c_.thread(), c_.connection, c_.epoch, [this](state_response& response) { on_response(response); },
+      c_.vhost_identity);
   c_.link->add({is_clean_start ? operation::verb::clean_start : operation::verb::connect, c_.shared.run});
   return true;
 }

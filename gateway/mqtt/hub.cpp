@@ -85,7 +85,7 @@ void hub::clear_deleted_vhosts() {
     const auto actor = actor_name(actor_role::retained, name);
     if (node.actors->home_of_actor(actor).value_or(node.number) != node.number) continue;
     // With older members, the actor erases without a check. A node that is catching up must not cause that.
-    if (!node.members_support_sagas() && lease_of(node.schema) != lease_state::held) continue;
+    if (!node.members_support_identities() && lease_of(node.schema) != lease_state::held) continue;
     // Only the operation names the virtual host, so that the request does not depend on the deleted key.
     threads.front().calls.call(
         actor, {.number = next_stamp(), .operations = {{.what = operation::verb::clear, .text = name}}},

@@ -171,7 +171,7 @@ bool store_retained(const state_turn& turn, std::string_view vhost, table_state&
   change_size(state, key, size_before, size);
   state.has_expiring = state.has_expiring || view.expires_at != 0;
   // An older member would drop the counter, and keep the numbered messages.
-  if (turn.owner.context().members_support_sagas()) step.message.serial = ++state.last_serial;
+  if (turn.owner.context().members_support_identities()) step.message.serial = ++state.last_serial;
   turn.put(topics_map, key, step, vhost);
   return true;
 }

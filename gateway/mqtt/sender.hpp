@@ -48,6 +48,9 @@ public:
   // Calls `then` when these have left, or are on their way through the session's actor. One page waits at a time.
   // The last page waits until all have left, because live messages of QoS 0 would overtake them.
   void send_retained(std::vector<outbound_message> page, bool is_last, std::function<void()> then);
+  void send_retained(std::vector<outbound_message> page, std::function<void()> then) {
+    send_retained(std::move(page), /*is_last=*/false, std::move(then));
+  }
   // Its publisher, whose connection has this epoch, may still be routing values that the retained message has replaced.
   void skip_values_before(const message_view& retained, std::uint64_t epoch);
 

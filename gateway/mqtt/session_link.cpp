@@ -7,7 +7,7 @@
 namespace posthorn::mqtt {
 
 session_link::session_link(hub_thread& thread, gateway::connection& connection, std::uint64_t epoch,
-                           std::uint64_t vhost_identity, std::function<void(state_response&)> on_response)
+                           std::function<void(state_response&)> on_response, std::uint64_t vhost_identity)
     : thread_{thread},
       connection_{connection.weak_from_this()},
       on_response_{std::move(on_response)},

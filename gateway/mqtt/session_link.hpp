@@ -16,7 +16,7 @@ class session_link : public std::enable_shared_from_this<session_link> {
 public:
   // `on_response` and the callbacks of operations run as events of the connection, in this order, unless it is closing.
   session_link(hub_thread& thread, gateway::connection& connection, std::uint64_t epoch,
-               std::uint64_t vhost_identity, std::function<void(state_response&)> on_response);
+               std::function<void(state_response&)> on_response, std::uint64_t vhost_identity = 0);
 
   void add(operation step);
   // Calls `then` when all operations so far are committed, and the news have arrived. It may be null.

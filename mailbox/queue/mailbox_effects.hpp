@@ -62,8 +62,8 @@ struct effects {
   std::vector<consumer_id> timeouts;
   std::optional<load_request> load;
   bool notes = false;  // some of the deliveries wait for their notes
-  std::uint64_t over_limit_count =
-      0;  // messages dropped at the delivery limit, without a dead-letter exchange
+  // Messages that were dropped at the delivery limit, without a dead-letter exchange.
+  std::uint64_t over_limit_count = 0;
 
   void settle(publisher_id by, std::uint64_t number, bool rejected = false);
   void clear() noexcept;

@@ -149,7 +149,7 @@ std::optional<refusal> admit_actor_request(const node_context& node, const send_
   }
   // An older member would repeat the request without the prefix.
   if (const auto key = requests::options::of(message->properties()).key;
-      !key.empty() && node.members_support_sagas()) {
+      !key.empty() && node.members_support_identities()) {
     message = with_header(message, requests::key_header,
                           field_value::of_string(std::string{requests::private_key_prefix} + key));
   }

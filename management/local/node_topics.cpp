@@ -14,7 +14,7 @@
 namespace posthorn {
 
 kafka::topic_defaults node_topics::defaults() const {
-  const auto* const running = broker_.load();
+  const auto* const running = broker_ != nullptr ? broker_->load() : nullptr;
   const auto chosen = running != nullptr ? running->context().topic_defaults.load() : nullptr;
   return chosen ? *chosen : kafka::topic_defaults{};
 }

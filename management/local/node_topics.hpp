@@ -11,7 +11,8 @@ class broker;
 
 class node_topics final : public http::topic_view {
 public:
-  explicit node_topics(const std::atomic<broker*>& running) noexcept : broker_{running} {}
+  node_topics() = default;
+  explicit node_topics(const std::atomic<broker*>& running) noexcept : broker_{&running} {}
 
   [[nodiscard]] kafka::topic_defaults defaults() const override;
   void probe(const std::string& vhost, const queue_definition& partition, const http::partition_probe& what,
@@ -22,7 +23,7 @@ public:
   [[nodiscard]] std::string lag_metrics(const std::vector<group_lag>& lags) const override;
 
 private:
-  const std::atomic<broker*>& broker_;  // null while the store is read
+  const std::atomic<broker*>* broker_ = nullptr;  // Its value is null while the store is read
 };
 
 }  // namespace posthorn

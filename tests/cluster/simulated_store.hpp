@@ -125,9 +125,6 @@ public:
 
   std::map<group_id, std::string> damaged_groups() const override { return disk_.damaged; }
   void mark_damaged(group_id group, std::string why) override { disk_.damaged[group] = std::move(why); }
-  // This store has no segments.
-  patcher begin_patch(group_id) override { return nullptr; }
-  void read_patch(const patch_request&, std::function<void(std::string)>) override {}
   void check(group_id group, bool) override { checked_.insert(group); }
   std::vector<replica_check> take_checks() override {
     std::vector<replica_check> out;

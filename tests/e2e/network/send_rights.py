@@ -81,6 +81,32 @@ def test_keys_given_over_http_are_private(t):
         send(mailer, "counter/a", "posthorn.poll", headers={"x-idempotency-key": "posthorn.private." + digest})
 
 
+def with_detour(node):
+    """Returns a channel whose messages to amq.fanout are dead-lettered at once, by their own routing keys."""
+    node.api("PUT", "queues/%2F/detour", {"durable": True, "arguments": {"x-message-ttl": 0, "x-dead-letter-exchange": ""}}, 201)
+    node.connect().channel().bind("detour", "amq.fanout")
+    add_user(node, "sender", r"^amq\.fanout$", "^mail$")
+    return channel_of(node, "sender")
+
+
+def test_a_dead_letter_cannot_record_a_reply_under_a_private_key(t):
+    node = with_mailer(t)
+    sender, key = with_detour(node), "posthorn.private." + hashlib.sha256(b"3:appk").hexdigest()
+    send(sender, "counter/a", "Add", exchange="amq.fanout", reply_to="mail", headers={"x-idempotency-key": key})
+    equal(json.loads(take(sender).body), {"count": 1})
+    equal(call(node, "counter/a/Add", key="k").body, {"count": 2})
+
+
+def test_a_dead_letter_does_not_bypass_strict_sends(t):
+    node = with_mailer(t, **STRICT)
+    sender = with_detour(node)
+    for to in ("counter/a", "mail"):
+        send(sender, to, "Add", exchange="amq.fanout")
+    take(sender)
+    equal(count_of(node, "a"), 0)
+    require('posthorn_discards_total{cause="dead_letter_forbidden"} 1' in node.http_get("/metrics", WITHIN)[1], "it is counted")
+
+
 def test_the_node_advises_strict_sends(t):
     node = with_mailer(t)
     mailer = channel_of(node, "mailer")
