@@ -1,5 +1,5 @@
-// Parses JSON whose numbers may be a user's. Boost.JSON's own parser can miss the nearest double, so a number
-// would change a little with every export and import.
+// The product's JSON parser (ADR 40). It is Boost.JSON's with exact numbers: the library can miss the nearest
+// double, so a number would change a little with every export and import.
 //
 // Threads   pure functions.
 #pragma once

@@ -10,7 +10,6 @@
 #include "node/admin_token.hpp"
 
 #include <boost/asio/ssl/context.hpp>
-#include <boost/json/parse.hpp>
 #include <boost/json/value.hpp>
 
 #include <charconv>
@@ -179,9 +178,8 @@ result<http_answer> talk_to(const node_access& access, const http_order& order,
 // Says what to do about an answer that is none to the question.
 error refusal_of(const node_access& access, const http_answer& answer) {
   std::string reason = "status " + std::to_string(answer.status);
-  boost::system::error_code failure;
-  const auto body = boost::json::parse(answer.body, failure);
-  if (!failure && body.is_object() && body.as_object().contains("reason") && body.at("reason").is_string()) {
+  const auto body = parse_json(answer.body).value;
+  if (body.is_object() && body.as_object().contains("reason") && body.at("reason").is_string()) {
     reason = body.at("reason").as_string().c_str();
   }
   // The reason of a 404 is RabbitMQ's "Not Found", and this field says what is missing.

@@ -1,11 +1,11 @@
 #include "client/amqp_link.hpp"
 
+#include "base/json_parse.hpp"
 #include "broker/event_exchange.hpp"
 #include "client/light_link.hpp"
 #include "mailbox/message/properties.hpp"
 
 #include <unistd.h>
-#include <boost/json/parse.hpp>
 
 #include <mutex>
 #include <utility>
@@ -50,9 +50,8 @@ public:
   void on_delivery(const envelope& message) override {
     if (text_property(message.properties(), property::type) != event_type) return;
     const auto body = message.body();
-    boost::system::error_code failed;
-    const auto read = boost::json::parse({reinterpret_cast<const char*>(body.data()), body.size()}, failed);
-    if (failed || !read.is_object()) return;
+    const auto read = parse_json({reinterpret_cast<const char*>(body.data()), body.size()}).value;
+    if (!read.is_object()) return;
     const auto text = [&](const char* key) {
       const auto* value = read.get_object().if_contains(key);
       return value != nullptr && value->is_string() ? std::string{value->get_string()} : std::string{};

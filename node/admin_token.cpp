@@ -1,6 +1,7 @@
 #include "node/admin_token.hpp"
 
 #include "base/answer_field.hpp"
+#include "base/json_parse.hpp"
 
 #include <fcntl.h>
 #include <sys/random.h>
@@ -10,7 +11,6 @@
 #include <unistd.h>
 #include <boost/json/array.hpp>
 #include <boost/json/object.hpp>
-#include <boost/json/parse.hpp>
 #include <boost/json/serialize.hpp>
 
 #include <algorithm>
@@ -89,8 +89,7 @@ std::optional<admin_token> read_admin_token(const std::filesystem::path& directo
   const auto size = ::fstat(file, &about) == 0 ? ::read(file, text.data(), text.size()) : -1;
   ::close(file);
   if (size <= 0) return std::nullopt;
-  boost::system::error_code ignored;
-  const auto fields = boost::json::parse({text.data(), static_cast<std::size_t>(size)}, ignored);
+  const auto fields = parse_json({text.data(), static_cast<std::size_t>(size)}).value;
   admin_token out{text_at(fields, "socket"), text_at(fields, "token"), {}, about.st_uid};
   if (out.socket.empty() || out.socket.size() > socket_name_size_max ||
       out.secret.size() != admin_token::secret_size)

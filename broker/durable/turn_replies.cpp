@@ -1,4 +1,5 @@
 // The part of a turn that replies, at once or in a later turn.
+#include "base/json_parse.hpp"
 #include "broker/actor_registry.hpp"
 #include "broker/durable/actor_owners.hpp"
 #include "broker/durable/failed_attempts.hpp"
@@ -9,7 +10,6 @@
 #include "broker/queues/outgoing.hpp"
 #include "mailbox/message/properties.hpp"
 
-#include <boost/json/parse.hpp>
 #include <boost/json/serialize.hpp>
 
 namespace posthorn {
@@ -22,9 +22,8 @@ constexpr char json_letter = 'j', capnp_letter = 'c';
 }  // namespace
 
 std::string error_in(const envelope& reply) {
-  boost::system::error_code failed;
   const auto text =
-      boost::json::parse({reinterpret_cast<const char*>(reply.body().data()), reply.body().size()}, failed);
+      parse_json({reinterpret_cast<const char*>(reply.body().data()), reply.body().size()}).value;
   return text.is_string() ? std::string{text.get_string()} : "the reason is unreadable";
 }
 

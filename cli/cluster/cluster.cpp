@@ -1,5 +1,6 @@
 // posthorn cluster: several nodes as one broker.
 #include "base/answer_field.hpp"
+#include "base/json_parse.hpp"
 #include "cli/api_request.hpp"
 #include "cli/cluster/cluster_join.hpp"
 #include "cli/cluster/cluster_maintenance.hpp"
@@ -9,7 +10,6 @@
 #include "cli/cluster/standby.hpp"
 #include "cli/verb.hpp"
 
-#include <boost/json/parse.hpp>
 #include <boost/json/serialize.hpp>
 
 #include <thread>
@@ -23,10 +23,7 @@ struct cluster_change {
   unsigned seconds = 60;
 };
 
-boost::json::value body_as_json(const http_answer& answer) {
-  boost::system::error_code ignored;
-  return boost::json::parse(answer.body, ignored);
-}
+boost::json::value body_as_json(const http_answer& answer) { return parse_json(answer.body).value; }
 
 // Waits until the node that has taken an order has started anew. Returns where its former store lies.
 result<std::string> wait_for_change(const command_context& context, const result<http_answer>& taken,

@@ -1,10 +1,9 @@
 #include "cli/cluster/cluster_backup.hpp"
 
 #include "base/answer_field.hpp"
+#include "base/json_parse.hpp"
 #include "cli/cluster/backup_plan.hpp"
 #include "persist/tools/backup_pieces.hpp"
-
-#include <boost/json/parse.hpp>
 
 #include <algorithm>
 #include <future>
@@ -51,8 +50,7 @@ public:
     return on_all([this](backup_member& one) -> result<void> {
       const auto answer = http_order_ok(access_, {"POST", path_of(one) + "/snapshot"}, step_time_max);
       if (!answer) return answer.error();
-      boost::system::error_code failed;
-      const auto told = boost::json::parse(answer->body, failed);
+      const auto told = parse_json(answer->body).value;
       if (!part(told, "clock_ahead").is_int64())
         return refused("the server at " + access_.url + " is not a Posthorn node");
       one.schema_index = number_at(told, "schema_index");

@@ -1,6 +1,7 @@
 #include "cli/cluster/cluster_recover.hpp"
 
 #include "base/answer_field.hpp"
+#include "base/json_parse.hpp"
 #include "base/readable_text.hpp"
 #include "cli/api_request.hpp"
 #include "cli/cluster/cluster_recover_directory.hpp"
@@ -9,7 +10,6 @@
 #include "cli/verb.hpp"
 #include "mailbox/routing/topic_definition.hpp"
 
-#include <boost/json/parse.hpp>
 #include <boost/json/serialize.hpp>
 
 #include <algorithm>
@@ -25,8 +25,7 @@ struct recovery_order {
 result<boost::json::value> ask_about_recovery(const command_context& context, const http_order& asked) {
   const auto answer = http_order_ok(context.access, asked);
   if (!answer) return answer.error();
-  boost::system::error_code ignored;
-  return boost::json::parse(answer->body, ignored);
+  return parse_json(answer->body).value;
 }
 
 exit_code show_recoveries(const command_context& context) {

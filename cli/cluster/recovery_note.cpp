@@ -1,8 +1,8 @@
 #include "cli/cluster/recovery_note.hpp"
 
 #include "base/answer_field.hpp"
+#include "base/json_parse.hpp"
 
-#include <boost/json/parse.hpp>
 #include <boost/json/serialize.hpp>
 
 namespace posthorn {
@@ -27,8 +27,7 @@ result<recovery_note> recovery_note::fetch(const node_access& from, const std::s
   const auto answer =
       http_order_ok(from, {.method = "GET", .path = path_of_note(cluster), .is_fine_without = true});
   if (!answer) return answer.error();
-  boost::system::error_code ignored;
-  return recovery_note{cluster, part(boost::json::parse(answer->body, ignored), "value")};
+  return recovery_note{cluster, part(parse_json(answer->body).value, "value")};
 }
 
 result<void> recovery_note::put(const node_access& to) const {

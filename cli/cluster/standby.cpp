@@ -1,12 +1,11 @@
 #include "cli/cluster/standby.hpp"
 
 #include "base/answer_field.hpp"
+#include "base/json_parse.hpp"
 #include "cli/api_request.hpp"
 #include "cli/terminal/human_time.hpp"
 #include "cli/terminal/text_table.hpp"
 #include "cli/verb.hpp"
-
-#include <boost/json/parse.hpp>
 
 #include <algorithm>
 #include <thread>
@@ -80,8 +79,7 @@ exit_code promote_a_node(const command_context& context, const promotion_order& 
   const auto taken = http_order_ok(
       context.access, {"POST", given.is_forced ? "/api/cluster/promote?force=true" : "/api/cluster/promote"});
   if (!taken) return context.fail(taken.error());
-  boost::system::error_code ignored;
-  auto told = boost::json::parse(taken->body, ignored);
+  auto told = parse_json(taken->body).value;
   if (!told.is_object()) return context.fail(refused("cannot parse the node's response"));
   const auto now = await_own_cluster(context, text_at(told, "former_cluster"), given.seconds);
   if (!now) return context.fail(now.error());

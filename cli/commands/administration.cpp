@@ -17,7 +17,6 @@
 #include <CLI/CLI.hpp>
 #include <boost/json/array.hpp>
 #include <boost/json/object.hpp>
-#include <boost/json/parse.hpp>
 #include <boost/json/serialize.hpp>
 #include <boost/json/value_from.hpp>
 
@@ -169,11 +168,10 @@ exit_code check_user(const command_context& c, const access_options& o) {
   as_that_user.password = *password;
   const auto answer = http_get(as_that_user, "/api/whoami");
   if (!answer) return c.fail(answer.error());
-  boost::system::error_code none;
   // Whoever has none of the tags that this API asks for is known all the same.
   const bool is_right =
       answer->status == 200 ||
-      text_at(json::parse(answer->body, none), "reason").starts_with("not allowed: the user has");
+      text_at(parse_json(answer->body).value, "reason").starts_with("not allowed: the user has");
   if (!is_right) return c.fail(refused("user " + o.name + " cannot log in with this password"));
   if (!c.is_quiet) c.out << "the password is correct\n";
   return exit_code::ok;

@@ -1,12 +1,12 @@
 #include "cli/commands/definitions_upload.hpp"
 
 #include "base/answer_field.hpp"
+#include "base/json_parse.hpp"
 #include "cli/api_request.hpp"
 #include "cli/terminal/work_progress.hpp"
 #include "node/private_file.hpp"
 
 #include <boost/json/array.hpp>
-#include <boost/json/parse.hpp>
 
 #include <chrono>
 #include <future>
@@ -69,8 +69,7 @@ exit_code send_definitions(const command_context& context, const std::string& fi
   }
   // Older nodes send no report, but headers.
   if (!done->warnings.empty()) context.err << "posthorn: warning: " << printable(done->warnings) << '\n';
-  boost::system::error_code none;
-  const auto report = json::parse(done->body, none);
+  const auto report = parse_json(done->body).value;
   if (const auto* const objects = part(report, "objects").if_array()) show_outcomes(context, *objects);
   const auto& left_out = part(report, "left_out");
   for (const auto* texts : {&left_out, &part(report, "warnings")}) {

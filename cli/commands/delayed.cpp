@@ -1,5 +1,6 @@
 // posthorn delayed: the messages that wait for their time in an exchange of the type x-delayed-message.
 #include "base/answer_field.hpp"
+#include "base/json_parse.hpp"
 #include "cli/command.hpp"
 #include "cli/terminal/human_time.hpp"
 #include "cli/terminal/text_table.hpp"
@@ -7,7 +8,6 @@
 #include <CLI/CLI.hpp>
 #include <boost/json/array.hpp>
 #include <boost/json/object.hpp>
-#include <boost/json/parse.hpp>
 #include <boost/json/serialize.hpp>
 
 #include <cstdint>
@@ -83,8 +83,7 @@ exit_code cancel_delayed(const command_context& context, const delayed_options& 
   const auto cancel = [&](const std::string& path) -> result<std::uint64_t> {
     const auto answer = http_order_ok(context.access, {"DELETE", path});
     if (!answer) return answer.error();
-    boost::system::error_code failure;
-    return number_at(json::parse(answer->body, failure), "cancelled");
+    return number_at(parse_json(answer->body).value, "cancelled");
   };
   if (o.all) {
     const auto count = cancel(path_of(o));

@@ -1,6 +1,7 @@
 #include "cli/commands/moves.hpp"
 
 #include "base/answer_field.hpp"
+#include "base/json_parse.hpp"
 #include "cli/api_request.hpp"
 #include "cli/terminal/human_time.hpp"
 #include "cli/terminal/terminal.hpp"
@@ -10,7 +11,6 @@
 #include <CLI/CLI.hpp>
 #include <boost/json/array.hpp>
 #include <boost/json/object.hpp>
-#include <boost/json/parse.hpp>
 #include <boost/json/serialize.hpp>
 
 #include <chrono>
@@ -46,8 +46,7 @@ result<std::string> assignments_as_json(const std::vector<std::string>& assignme
     const auto sign = each.find('=');
     if (sign == std::string::npos) return refused("'" + each + "' has no value: write NAME=VALUE");
     const auto value = each.substr(sign + 1);
-    boost::system::error_code is_text;
-    (void)json::parse(value, is_text);
+    const bool is_text = parse_json(value).failure.failed();
     if (!out.empty()) out += ',';
     out += json::serialize(json::string{each.substr(0, sign)}) + ':';
     out += is_text ? json::serialize(json::string{value}) : value;
@@ -167,8 +166,7 @@ exit_code start_move(const command_context& context, const std::string& path, co
   const auto answer =
       http_order_ok(context.access, {"POST", path + (wants_plan ? "?plan" : "?wait_ms=1000"), body});
   if (!answer) return context.fail(answer.error());
-  boost::system::error_code failure;
-  const auto move = follow_move(context, json::parse(answer->body, failure));
+  const auto move = follow_move(context, parse_json(answer->body).value);
   if (!move) return context.fail(move.error());
   if (context.is_json) {
     context.out << json::serialize(*move) << '\n';

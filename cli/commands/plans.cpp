@@ -1,10 +1,10 @@
 #include "cli/commands/plans.hpp"
 
 #include "base/answer_field.hpp"
+#include "base/json_parse.hpp"
 #include "cli/api_request.hpp"
 #include "cli/terminal/text_table.hpp"
 
-#include <boost/json/parse.hpp>
 #include <boost/json/serialize.hpp>
 
 namespace posthorn {
@@ -23,8 +23,7 @@ exit_code show_policy_plan(const command_context& context, const char* method, c
                            const std::string& body) {
   const auto answer = http_order_ok(context.access, {method, path + "?plan", body, ""});
   if (!answer) return context.fail(answer.error());
-  boost::system::error_code none;
-  const auto plan = boost::json::parse(answer->body, none);
+  const auto plan = parse_json(answer->body).value;
   const auto* const changes = part(plan, "changes").if_array();
   if (changes == nullptr)
     return context.fail(refused(

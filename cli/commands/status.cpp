@@ -1,5 +1,6 @@
 // posthorn status: one node at a glance. Ends with 1 when the node says that it cannot do its work.
 #include "base/answer_field.hpp"
+#include "base/json_parse.hpp"
 #include "cli/cluster/cluster_status.hpp"
 #include "cli/command.hpp"
 #include "cli/rabbitmq/rabbitmqctl_status.hpp"
@@ -10,7 +11,6 @@
 #include <CLI/CLI.hpp>
 #include <boost/json/array.hpp>
 #include <boost/json/object.hpp>
-#include <boost/json/parse.hpp>
 #include <boost/json/serialize.hpp>
 
 #include <chrono>
@@ -103,8 +103,7 @@ exit_code status(const command_context& context, bool is_compat_command) {
   const bool is_healthy = health->status == 200 && !out_of_service;
   std::string reason = out_of_service.value_or("ok");
   if (health->status != 200) {
-    boost::system::error_code ignored;
-    reason = text_at(json::parse(health->body, ignored), "reason");
+    reason = text_at(parse_json(health->body).value, "reason");
     if (reason.empty()) reason = "status " + std::to_string(health->status);
   }
   const auto overview = http_get_json(context.access, "/api/overview");

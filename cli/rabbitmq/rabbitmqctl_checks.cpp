@@ -3,6 +3,7 @@
 //   rabbitmq-diagnostics -q check_port_listener 5672
 //   rabbitmq-queues quorum_status -p / orders
 #include "base/answer_field.hpp"
+#include "base/json_parse.hpp"
 #include "base/version.hpp"
 #include "cli/api_request.hpp"
 #include "cli/command.hpp"
@@ -11,7 +12,6 @@
 #include <CLI/CLI.hpp>
 #include <boost/json/array.hpp>
 #include <boost/json/object.hpp>
-#include <boost/json/parse.hpp>
 #include <boost/json/serialize.hpp>
 
 #include <algorithm>
@@ -38,8 +38,7 @@ struct given_words {
 exit_code check(const command_context& context, const std::string& path) {
   const auto answer = http_get(context.access, "/api/health/checks/" + path);
   if (!answer) return context.fail(answer.error());
-  boost::system::error_code failed;
-  const auto body = json::parse(answer->body, failed);
+  const auto body = parse_json(answer->body).value;
   if (answer->status != 200) {
     const auto reason = text_at(body, part(body, "detail").is_string() ? "detail" : "reason");
     return context.fail(refused(reason.empty() ? "status " + std::to_string(answer->status) : reason));

@@ -2,12 +2,12 @@
 //
 //   rabbitmqctl stop_app; rabbitmqctl reset; rabbitmqctl join_cluster rabbit@node1; rabbitmqctl start_app
 #include "base/answer_field.hpp"
+#include "base/json_parse.hpp"
 #include "cli/api_request.hpp"
 #include "cli/cluster/cluster_join.hpp"
 #include "cli/rabbitmq/rabbitmqctl_nodes.hpp"
 
 #include <CLI/CLI.hpp>
-#include <boost/json/parse.hpp>
 
 namespace posthorn {
 namespace {
@@ -17,8 +17,7 @@ result<boost::json::value> order_the_app(const command_context& context, const s
   const auto answer =
       http_order_ok(context.access, {"POST", "/api/app/" + verb}, std::chrono::seconds{given.seconds});
   if (!answer) return answer.error();
-  boost::system::error_code ignored;
-  return boost::json::parse(answer->body, ignored);
+  return parse_json(answer->body).value;
 }
 
 result<void> check_serving(const command_context& context) {
@@ -47,8 +46,7 @@ exit_code tell_admission(const command_context& context, const std::string& name
     return tell_outcome(context, name + " is running with different users: run cluster_status as one of " +
                                      "them to see whether it has joined " + joins);
   }
-  boost::system::error_code ignored;
-  if (items_at(boost::json::parse(now->body, ignored), "nodes").size() < 2)
+  if (items_at(parse_json(now->body).value, "nodes").size() < 2)
     return context.fail(
         refused(name + " could not join " + joins + ", and runs standalone: see its log for the reason"));
   return tell_outcome(context, name + " runs, and has joined the cluster of " + joins);

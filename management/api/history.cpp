@@ -1,6 +1,7 @@
 //   GET /api/history?of=queue|kind|node&name=A&name=B&vhost=/&range=15m|1h|1d&metric=in&node=NAME
 #include "management/api/history.hpp"
 
+#include "base/json_parse.hpp"
 #include "base/readable_text.hpp"
 #include "management/api/given_values.hpp"
 #include "management/api/history_parts.hpp"
@@ -9,8 +10,6 @@
 #include "management/api/topology_request.hpp"
 #include "management/views/history_view.hpp"
 #include "net/http/query.hpp"
-
-#include <boost/json/parse.hpp>
 
 #include <algorithm>
 #include <initializer_list>
@@ -106,9 +105,8 @@ response joined_history(const history_query& query, const std::optional<std::set
     if (query.of == history_subject::node &&
         std::find(names.begin(), names.end(), part.from.name) == names.end())
       continue;
-    boost::system::error_code malformed;
     const auto body =
-        part.told && part.told->status == 200 ? json::parse(part.told->body, malformed) : json::value{};
+        part.told && part.told->status == 200 ? parse_json(part.told->body).value : json::value{};
     const auto* const all = body.if_array();
     if (all == nullptr || all->size() != names.size()) {
       if (homes && !homes->contains(part.from.number)) continue;

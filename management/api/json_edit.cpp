@@ -1,6 +1,6 @@
 #include "management/api/json_edit.hpp"
+#include "base/json_parse.hpp"
 
-#include <boost/json/parse.hpp>
 #include <boost/json/serialize.hpp>
 
 #include <algorithm>
@@ -9,11 +9,7 @@
 namespace posthorn::http {
 namespace {
 
-bool is_valid_json(std::string_view text) {
-  boost::system::error_code failed;
-  (void)boost::json::parse(text, failed, {}, {.max_depth = 100});
-  return !failed;
-}
+bool is_valid_json(std::string_view text) { return !parse_json(text).failure; }
 
 // Finds the members of a text that is known to be valid JSON. All numbers are offsets into it.
 class json_walk {
@@ -73,7 +69,7 @@ private:
       auto name = std::to_string(index);
       if (m.is_in_object) {
         const auto name_end = end_of_string(m.begin);
-        name = std::string_view{boost::json::parse(text_.substr(m.begin, name_end - m.begin)).as_string()};
+        name = std::string_view{parse_json(text_.substr(m.begin, name_end - m.begin)).value.as_string()};
         m.value = behind_space(name_end);
       }
       m.end = end_of_value(m.value);

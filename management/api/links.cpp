@@ -3,6 +3,7 @@
 #include "access/definitions/definitions.hpp"
 #include "access/links/link_definitions.hpp"
 #include "base/answer_field.hpp"
+#include "base/json_parse.hpp"
 #include "base/readable_text.hpp"
 #include "management/api/handlers.hpp"
 #include "management/api/json_answer.hpp"
@@ -10,8 +11,6 @@
 #include "management/api/object_list.hpp"
 #include "management/api/other_nodes.hpp"
 #include "net/http/query.hpp"
-
-#include <boost/json/parse.hpp>
 
 #include <array>
 #include <functional>
@@ -97,8 +96,7 @@ json::array joined_links(const std::vector<part_of_answer>& parts, const std::ve
   };
   for (const auto& node : parts) {
     if (has_no_links(node)) continue;
-    boost::system::error_code ignored;
-    auto list = node.told ? json::parse(node.told->body, ignored) : json::value(nullptr);
+    auto list = node.told ? parse_json(node.told->body).value : json::value(nullptr);
     if (!list.is_array()) {
       warnings.push_back(node.told
                              ? "the node " + in_quotes(node.from.name) + " says: " + text_at(list, "reason")

@@ -22,8 +22,6 @@
 #include "net/http/form.hpp"
 #include "net/http/query.hpp"
 
-#include <boost/json/parse.hpp>
-
 #include <algorithm>
 #include <array>
 #include <chrono>
@@ -313,8 +311,7 @@ void shorten_not_found(const request& asked, response& told) {
   const auto path = path_segments(asked.path).value_or(std::vector<std::string>{});
   if (path.size() < 2 || std::find(resources.begin(), resources.end(), path[1]) == resources.end()) return;
   if (path[1] == "queues" && path.size() == 5 && (path[4] == "messages" || path[4] == "reasons")) return;
-  boost::system::error_code ignored;
-  auto body = boost::json::parse(told.body, ignored);
+  auto body = parse_json(told.body).value;
   auto* const fields = body.if_object();
   if (fields == nullptr || !fields->contains("reason")) return;
   auto detail = std::exchange(fields->at("reason"), "Not Found");

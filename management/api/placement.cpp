@@ -2,6 +2,7 @@
 
 #include "access/directory_admin.hpp"
 #include "access/group_record.hpp"
+#include "base/json_parse.hpp"
 #include "base/readable_text.hpp"
 #include "management/api/given_values.hpp"
 #include "management/api/groups.hpp"
@@ -15,8 +16,6 @@
 #include "management/api/topology_request.hpp"
 #include "management/views/json_body.hpp"
 #include "net/http/query.hpp"
-
-#include <boost/json/parse.hpp>
 
 #include <algorithm>
 #include <atomic>
@@ -218,8 +217,7 @@ response joined_lists(const route& line, const std::string& query, const std::ve
   std::vector<std::string> missing;
   for (const auto& [from, told] : parts) {
     if (from.is_self && told->status != 200) return *told;
-    boost::system::error_code failed;
-    auto list = told ? json::parse(told->body, failed) : json::value(nullptr);
+    auto list = told ? parse_json(told->body).value : json::value(nullptr);
     if (!list.is_array()) {
       missing.push_back(told ? "the node " + in_quotes(from.name) + " says " + told->body
                              : told.error().text);
@@ -244,8 +242,7 @@ response joined_openapi(const std::vector<part_of_answer>& parts) {
   std::vector<std::string> missing;
   for (const auto& [from, told] : parts) {
     if (from.is_self && told->status != 200) return *told;
-    boost::system::error_code failed;
-    const auto own = told && told->status == 200 ? json::parse(told->body, failed) : json::value(nullptr);
+    const auto own = told && told->status == 200 ? parse_json(told->body).value : json::value(nullptr);
     if (!own.is_object()) {
       missing.push_back(told ? "the node " + in_quotes(from.name) + " says " + told->body
                              : told.error().text);
@@ -299,9 +296,9 @@ response joined_pages(const cluster_view& cluster, const request& asked,
   for (const auto& [from, told] : parts) {
     if (!told) return error_response(503, told.error().text);
     if (told->status != 200) return *told;
-    boost::system::error_code failed;
-    pages[from.number] = json::parse(told->body, failed);
-    if (failed) return error_response(503, "the node " + in_quotes(from.name) + " sent an invalid list");
+    pages[from.number] = parse_json(told->body).value;
+    if (pages[from.number].is_null())
+      return error_response(503, "the node " + in_quotes(from.name) + " sent an invalid list");
   }
   auto given = given_values::in_query(asked);
   const auto count = given.number("count", 1, SIZE_MAX).value_or(count_default);
