@@ -21,11 +21,13 @@ namespace {
 namespace json = boost::json;
 
 error no_user(std::string_view name) {
-  return {errc::unreachable, "there is no user " + in_quotes(name) + ": check the name, or add it first"};
+  return {errc::unreachable, "there is no user " + in_quotes(name) + ": check the name, or add it first",
+          error_detail::not_found};
 }
 error no_vhost_named(std::string_view name) {
   return {errc::unreachable,
-          "there is no virtual host " + in_quotes(name) + ": check the name, or add it first"};
+          "there is no virtual host " + in_quotes(name) + ": check the name, or add it first",
+          error_detail::not_found};
 }
 
 // Records are JSON, and names are keys.

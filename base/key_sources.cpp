@@ -138,7 +138,7 @@ private:
 };
 
 error key_source_error(errc code, const std::string& source, const error& why) {
-  return {code, "cannot read the master key from " + source + ": " + why.text};
+  return {code, "cannot read the master key from " + source + ": " + why.text, error_detail::master_key};
 }
 
 }  // namespace

@@ -117,15 +117,16 @@ std::string key_names(std::span<const std::uint32_t> ids) {
 
 error missing_master_key(std::string_view what, std::uint32_t needed,
                          std::span<const std::uint32_t> present) {
-  return refused(
-      std::string{what} + " is encrypted with the master key " + key_name(needed) +
-      (present.empty() ? ", but no key is configured"
-                       : ", which is not among the configured keys (" + key_names(present) + ")") +
-      ": provide it through store.key_file, store.key_command or the systemd credential posthorn.key");
+  return {errc::refused,
+          std::string{what} + " is encrypted with the master key " + key_name(needed) +
+              (present.empty() ? ", but no key is configured"
+                               : ", which is not among the configured keys (" + key_names(present) + ")") +
+              ": provide it through store.key_file, store.key_command or the systemd credential posthorn.key",
+          error_detail::master_key};
 }
 
 bool is_master_key_error(const error& failure) noexcept {
-  return failure.code == errc::refused && failure.text.find(" the master key ") != std::string::npos;
+  return failure.code == errc::refused && failure.detail == error_detail::master_key;
 }
 
 }  // namespace posthorn

@@ -55,7 +55,8 @@ handler_maker handler_maker_for(std::shared_ptr<const actor_kind> kind, const ki
     if (unused) {
       state = std::move(*std::exchange(unused, nullptr));
     } else if (auto stored = node.store.read_state(port.path); !stored) {
-      node.on_fatal("cannot read from the store: the state of " + port.path + ": " + stored.error().text);
+      node.on_store_failure("cannot read from the store: the state of " + port.path + ": " +
+                            stored.error().text);
     } else if (*stored && (*stored)->mailbox == port.id) {
       state = std::move(**stored);
     }
@@ -253,7 +254,7 @@ std::shared_ptr<queue_port> actor_registry::wake(const kind_entry& of, const std
   auto stored = node_.store.read_state(path);
   if (!stored) {
     if (stored.error().code != errc::refused) {
-      node_.on_fatal("cannot read from the store: the state of " + path + ": " + stored.error().text);
+      node_.on_store_failure("cannot read from the store: the state of " + path + ": " + stored.error().text);
     }
     return nullptr;  // no name of an actor
   }

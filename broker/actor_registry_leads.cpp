@@ -65,7 +65,7 @@ void actor_registry::wake_actors_of(const std::shared_ptr<journal>& lead) {
   }
   held.unlock();
   const auto all = node_.store.replicas().mailboxes_of(lead->group());
-  if (!all) node_.on_fatal("cannot read the actors from the store: " + all.error().text);
+  if (!all) node_.on_store_failure("cannot read the actors from the store: " + all.error().text);
   for (const auto& one : *all) {
     if (one.may_have_messages && !one.path.empty()) (void)find_in(lead.get(), name_of(one.path));
   }
@@ -82,10 +82,10 @@ mailbox_id& actor_registry::last_mailbox_in(group_id group) {
     expects(nowhere.value <= INT16_MAX, "the id of a group fits into those of its actors");
     const auto stored =
         node_.store.last_actor_mailbox(mailbox_at(nowhere, id_source::node, mailbox_count_max));
-    if (!stored) node_.on_fatal("cannot read the actors from the store: " + stored.error().text);
+    if (!stored) node_.on_store_failure("cannot read the actors from the store: " + stored.error().text);
     last = std::max(*stored, mailbox_at(nowhere, id_source::node, 0));
     const auto text = node_.store.replicas().record(receipts_of(group), last_id_key);
-    if (!text) node_.on_fatal("cannot read the actors from the store: " + text.error().text);
+    if (!text) node_.on_store_failure("cannot read the actors from the store: " + text.error().text);
     mailbox_id removed;
     (void)std::from_chars(text->data(), text->data() + text->size(), removed.value);
     // A successor has inherited the record, but has ids of its own.

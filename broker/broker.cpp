@@ -323,12 +323,14 @@ void broker::listen_to_actors() {
   node.log = settings_.log;
   node.has_strict_sends = settings_.strict_sends;
   node.on_fatal = [log = settings_.log, simulated = settings_.simulated,
-                   directory = settings_.data_directory](std::string what) {
-    if (is_failure_of_store(what)) what += "; " + remedy_by_restart(directory);
+                   directory = settings_.data_directory](const std::string& what) {
     log(node_context::severity::error, what);
     if (simulated != nullptr) simulated->give_up(what);
     leave_last_error(directory, what);
     std::_Exit(70);  // EX_SOFTWARE: what is on disk is consistent, so the next start goes on from there
+  };
+  node.on_store_failure = [&node, directory = settings_.data_directory](const std::string& what) {
+    node.on_fatal(what + "; " + remedy_by_restart(directory));
   };
   node.on_disk_low = [this](bool low) {
     settings_.log(low ? node_context::severity::warning : node_context::severity::info,
@@ -531,7 +533,7 @@ void broker::watch_clock() {
   if (written) return node.clock.on_kept(kept);
   // Without room, it is tried again with the next look.
   if (written.error().code != errc::overloaded) {
-    node.on_fatal("cannot write to the store: " + written.error().text);
+    node.on_store_failure("cannot write to the store: " + written.error().text);
   }
 }
 

@@ -33,14 +33,14 @@ namespace {
 // An actor that has stopped after failures still runs, and may list its problem before its start is reported.
 bool is_stopped_by_itself(const problem_list& problems, const std::string& path) {
   const auto known = problems.find(std::array{problem_kind::given_up}, path);
-  return known && known->reason.starts_with(stopped_after_failures);
+  return known && known->cause == stop_cause::repeated_failures;
 }
 
 bool goes_on(const problem& which, const supervisor& tree) {
   const auto now = tree.show(which.path);
-  if (which.what == problem_kind::given_up && is_end_of_group(which.reason)) return true;
+  if (which.cause == stop_cause::group_ended) return true;
   if (!now) return false;
-  if (which.reason.starts_with(stopped_after_failures)) return true;
+  if (which.cause == stop_cause::repeated_failures) return true;
   if (which.what == problem_kind::given_up) return now->state == child_state::failed;
   return now->figures && now->figures->busy_for > now->rules.handler_limit;
 }
@@ -52,7 +52,7 @@ void note_end_of_group(const supervision_event& last, const supervisor& tree, pr
   if (!above || above->how != strategy::dynamic) return;
   problems.begin(problem_kind::given_up, group,
                  std::string{end_of_group} + last.path.substr(group.size() + 1) + ": " + last.why.reason,
-                 last.at);
+                 last.at, stop_cause::group_ended);
 }
 
 void find_ending_certificate(const node_context& node, std::vector<problem>& out) {
@@ -100,7 +100,7 @@ void broker::note_problem(const supervision_event& event) {
       return problems.begin(problem_kind::handler_stuck, event.path, event.why.reason, event.at);
     case kind::stopped:
       if (const auto known = problems.find(std::array{problem_kind::given_up}, event.path);
-          known && is_end_of_group(known->reason))
+          known && known->cause == stop_cause::group_ended)
         return;
       return problems.end(problem_kind::given_up, event.path);
     case kind::started:

@@ -47,7 +47,7 @@ void failure_streak::stop(node_context& node, std::string path, const std::strin
   auto text = described + " has stopped after repeated failures; an operator can start it again with: " +
               remedy_of(listed);
   node.log(node_context::severity::error, text + "; the last failure: " + cause);
-  node.problems.begin(listed.what, path, listed.reason, node.clock.date());
+  node.problems.begin(listed.what, path, listed.reason, node.clock.date(), stop_cause::repeated_failures);
   stop_ = std::make_unique<listed_stop>(listed_stop{node.problems, std::move(path), std::move(text)});
 }
 

@@ -273,6 +273,8 @@ struct node_context {
   log_rate_limiter failures, deaths;
   // The store cannot be trusted any more: logs it and ends the process. Does not return.
   std::function<void(const std::string&)> on_fatal;
+  // The same after a failed read or write of the store. It adds the remedy.
+  std::function<void(const std::string&)> on_store_failure;
   // The disk has become low, or is no longer.
   std::function<void(bool)> on_disk_low;
   // Once a second, in the committer, so that it must not take long. May be none.

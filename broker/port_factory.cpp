@@ -65,7 +65,8 @@ std::unique_ptr<mailbox_logic> make_actor_logic(queue_port& port, const recovere
 template <class T>
 T read_or_stop(const queue_port& port, result<T> read) {
   if (!read)
-    port.origin->node.on_fatal("cannot read from the store: " + port.described + ": " + read.error().text);
+    port.origin->node.on_store_failure("cannot read from the store: " + port.described + ": " +
+                                       read.error().text);
   return std::move(*read);
 }
 

@@ -99,8 +99,8 @@ std::string remedy_of(const problem& which) {
       return "start the other nodes of its group, which rebuild it. If none has an intact replica, restore a "
              "backup of the cluster, or delete the damaged queue and restart this node";
     case problem_kind::given_up:
-      return is_end_of_group(which.reason) ? "the program must start this group again"
-                                           : "posthorn actors restart " + path;
+      return which.cause == stop_cause::group_ended ? "the program must start this group again"
+                                                    : "posthorn actors restart " + path;
     case problem_kind::unable: return "start a version of the program that supports this state";
     case problem_kind::handler_stuck:
     case problem_kind::failing: return "posthorn actors show " + path;
@@ -134,16 +134,18 @@ std::string remedy_of(const problem& which) {
   return {};
 }
 
-void problem_list::begin(problem_kind what, const std::string& path, std::string reason, std::int64_t now) {
+void problem_list::begin(problem_kind what, const std::string& path, std::string reason, std::int64_t now,
+                         stop_cause cause) {
   const std::lock_guard guard{mutex_};
   const auto found = entries_.find({what, path});
   version_.fetch_add(1, std::memory_order_relaxed);
   if (found != entries_.end()) {
     found->second.reason = std::move(reason);
     found->second.last_at = now;
+    found->second.cause = cause;
     ++found->second.count;
   } else if (entries_.size() < entries_max) {
-    entries_.emplace(std::pair{what, path}, known_problem{std::move(reason), now, now});
+    entries_.emplace(std::pair{what, path}, known_problem{std::move(reason), now, now, 1, cause});
   }
 }
 
@@ -170,7 +172,11 @@ std::vector<problem> problem_list::of(problem_kind what) const {
   const std::lock_guard guard{mutex_};
   std::vector<problem> out;
   for (auto at = entries_.lower_bound({what, ""}); at != entries_.end() && at->first.first == what; ++at)
-    out.push_back({what, at->first.second, at->second.reason, at->second.since});
+    out.push_back({.what = what,
+                   .path = at->first.second,
+                   .reason = at->second.reason,
+                   .since = at->second.since,
+                   .cause = at->second.cause});
   return out;
 }
 
@@ -180,6 +186,7 @@ std::vector<problem> problem_list::by_reason() const {
   for (const auto& [key, known] : entries_) {
     const auto [same, is_new] = reasons.try_emplace(
         {key.first, kernel_of(known.reason)}, problem{key.first, key.second, known.reason, known.since});
+    same->second.cause = known.cause;
     if (is_new) continue;
     ++same->second.count;
     if (known.since < same->second.since) {

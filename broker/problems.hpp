@@ -91,6 +91,13 @@ inline constexpr std::array all_problem_kinds{problem_kind::journal,
 // result count as equal.
 [[nodiscard]] std::string kernel_of(std::string_view reason);
 
+// Tells why an actor of the problem `given_up` does not work.
+enum class stop_cause : std::uint8_t {
+  restart_limit,      // Its supervisor does not restart it.
+  repeated_failures,  // It still runs, and rejects requests.
+  group_ended,        // Its supervisor has left the tree.
+};
+
 struct problem {
   problem_kind what{};
   std::string path;         // the actor's path; for several with the same reason, the first one's
@@ -99,6 +106,7 @@ struct problem {
   std::uint64_t count = 1;  // actors with this reason, or the number of dead letters
   std::string vhost{};      // is set if `path` is the name of a queue or topic
   std::string remedy{};     // is set if the kind alone does not determine it; read it with `remedy_of`
+  stop_cause cause{};
 };
 // The reason with which one of many supervised groups ends and leaves the tree when it has used up its
 // restarts. Only its program can start it again.
@@ -120,6 +128,7 @@ struct known_problem {
   std::string reason;
   std::int64_t since = 0, last_at = 0;  // first and last report, in milliseconds since 1970
   std::uint64_t count = 1;              // how often it was reported
+  stop_cause cause{};
 };
 
 class problem_list {
@@ -127,7 +136,8 @@ public:
   static constexpr std::size_t entries_max = 10'000;
 
   // Adds a problem, or updates its reason. `now` is in milliseconds since 1970.
-  void begin(problem_kind what, const std::string& path, std::string reason, std::int64_t now);
+  void begin(problem_kind what, const std::string& path, std::string reason, std::int64_t now,
+             stop_cause cause = {});
   // Removes the problem, if it is listed.
   void end(problem_kind what, const std::string& path);
 

@@ -191,7 +191,10 @@ error refusal_of(const node_access& access, const http_answer& answer) {
                    ". Give --user and --password, or run the command on the node's machine, with --data-dir, "
                    "as a user who can read that directory");
   }
-  return refused("the node at " + access.url + " answered: " + reason);
+  auto out = refused("the node at " + access.url + " answered: " + reason);
+  if (answer.status == 404) out.detail = error_detail::not_found;
+  if (text_at(body, "error") == "damaged_replica") out.detail = error_detail::damaged_replica;
+  return out;
 }
 
 error no_posthorn(const node_access& access) {

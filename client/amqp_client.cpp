@@ -116,8 +116,11 @@ result<std::optional<amqp::frame>> amqp_client::next(channel_close how) {
 
 result<void> amqp_client::on_connection_method(std::span<const std::byte> payload) {
   const auto closed = [](const auto& close) {
-    return refused("closed by the broker: " + std::to_string(static_cast<int>(close.reply_code)) + ' ' +
-                   std::string{close.reply_text});
+    constexpr int connection_forced = 320;
+    const auto code = static_cast<int>(close.reply_code);
+    return error{errc::refused,
+                 "closed by the broker: " + std::to_string(code) + ' ' + std::string{close.reply_text},
+                 code == connection_forced ? error_detail::node_stopping : error_detail::none};
   };
   if (amqp::method::connection_close close; amqp::decode_as(payload, close)) return closed(close);
   if (amqp::method::channel_close close; amqp::decode_as(payload, close)) return closed(close);

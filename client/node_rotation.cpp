@@ -113,8 +113,7 @@ error node_rotation::why_none() const {
   for (std::size_t i = 0; i < addresses_.size(); ++i) {
     const auto& why = failures_[i];
     if (!why) continue;
-    // With 320, a node says that it stops or drains, which passes.
-    if (why->code == errc::refused && why->text.find(": 320 ") == std::string::npos) out.code = errc::refused;
+    if (why->code == errc::refused && why->detail != error_detail::node_stopping) out.code = errc::refused;
     out.text += "; " + addresses_[i].host + ':' + addresses_[i].port + ": " + why->text;
   }
   return out;

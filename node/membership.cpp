@@ -76,7 +76,7 @@ result<void> check_probed(const std::string& address, const result<cluster::node
                           const std::string& own_name) {
   const auto cannot = cannot_join(address);
   if (!found) {
-    const bool is_deaf = found.error().text.starts_with("no node listens");
+    const bool is_deaf = found.error().detail == error_detail::connection_refused;
     return error{
         found.error().code,
         cannot + found.error().text +

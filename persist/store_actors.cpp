@@ -28,7 +28,7 @@ result<std::optional<actor_state>> store::read_state(std::string_view path) cons
   auto found = read_stored_state(path);
   if (!found || !*found) return found;
   if (auto r = decrypt_record(keys(), **found); !r)
-    return error{r.error().code, "the state of actor " + std::string{path} + ": " + r.error().text};
+    return with_context("the state of actor " + std::string{path} + ": ", r.error());
   return found;
 }
 

@@ -82,8 +82,8 @@ struct batch_collector {
       return {};
     auto bytes = kafka::decrypt_record_batch(one.body, keys);
     if (!bytes) {
-      return error{bytes.error().code, "cannot decrypt the batch at offset " +
-                                           std::to_string(one.batch.offset) + ": " + bytes.error().text};
+      return with_context("cannot decrypt the batch at offset " + std::to_string(one.batch.offset) + ": ",
+                          bytes.error());
     }
     size += (*bytes)->body().size();
     batches.emplace_back(one.batch).bytes = std::move(*bytes);
@@ -127,8 +127,7 @@ result<std::map<std::string, std::string>> decrypted_mailbox_records(const parti
   if (!records) return records;
   for (auto& [key, value] : *records) {
     auto decrypted = kafka::decrypt_group_record(key, std::move(value), keys);
-    if (!decrypted)
-      return error{decrypted.error().code, "cannot decrypt a consumer group: " + decrypted.error().text};
+    if (!decrypted) return with_context("cannot decrypt a consumer group: ", decrypted.error());
     value = std::move(*decrypted);
   }
   return records;

@@ -171,7 +171,7 @@ private:
       bool affects_all_users = true;
       const auto who = with_connection<identity_ptr>(server, [&](ldap_connection& opened) {
         auto out = ldap_log_in(opened, settings_, job.name, job.password);
-        affects_all_users = !out && is_service_account_failure(out.error());
+        affects_all_users = !out && out.error().detail == error_detail::service_account;
         return out;
       });
       if (who) {

@@ -9,8 +9,6 @@
 namespace posthorn {
 namespace {
 
-constexpr const char* service_account_step = " (as the service account)";
-
 result<void> bind_service_account(ldap_connection& server, const ldap_settings& given) {
   if (given.bind_dn.empty()) return {};
   auto bound = server.bind(given.bind_dn, given.bind_password);
@@ -71,7 +69,9 @@ private:
   // A server that rejects the service account is of no use for any login.
   result<void> use_service_account() {
     const auto bound = bind_service_account(server_, settings_);
-    if (!bound) return error{errc::unreachable, bound.error().text + service_account_step};
+    if (!bound)
+      return error{errc::unreachable, bound.error().text + " (as the service account)",
+                   error_detail::service_account};
     return {};
   }
 
@@ -145,8 +145,6 @@ result<identity_ptr> ldap_log_in(ldap_connection& server, const ldap_settings& s
   if (!memberships) return memberships.error();
   return identity::make(ldap_rights(name, settings.grants, *memberships));
 }
-
-bool is_service_account_failure(const error& failure) { return failure.text.ends_with(service_account_step); }
 
 result<void> ldap_probe(ldap_connection& server, const ldap_settings& settings) {
   if (!settings.bind_dn.empty()) return bind_service_account(server, settings);

@@ -16,9 +16,6 @@ namespace posthorn {
                                                const std::string& name,
                                                const std::optional<secret>& password);
 
-// Returns true if a login has failed at the bind of the service account, as any other login would.
-[[nodiscard]] bool is_service_account_failure(const error& failure);
-
 // Checks that the server responds. The error is `refused` if the server rejects the service account.
 [[nodiscard]] result<void> ldap_probe(ldap_connection& server, const ldap_settings& settings);
 

@@ -30,7 +30,8 @@ bool actor_entries::changes::erases(std::string_view key) const {
 std::vector<actor_entry> actor_entries::stored(const std::string& prefix, const std::string& from,
                                                std::size_t count_max) const {
   auto read = node_.store.read_entries({path_, prefix, from, count_max});
-  if (!read) node_.on_fatal("cannot read from the store: the entries of " + path_ + ": " + read.error().text);
+  if (!read)
+    node_.on_store_failure("cannot read from the store: the entries of " + path_ + ": " + read.error().text);
   return std::move(*read);
 }
 

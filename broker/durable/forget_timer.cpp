@@ -35,7 +35,7 @@ void forget_timer::repeat(atomic_writes& to, std::int64_t due, const order_text&
 bool forget_timer::is_set(std::int64_t now) const {
   if (due_ != 0) return due_ > now;
   const auto found = node_.store.has_timer(path_, name);
-  if (!found) node_.on_fatal("cannot read the reminders from the store: " + found.error().text);
+  if (!found) node_.on_store_failure("cannot read the reminders from the store: " + found.error().text);
   return *found;
 }
 

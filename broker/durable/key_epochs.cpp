@@ -35,7 +35,7 @@ std::string key_digest(const std::string& name, std::span<const std::byte> body 
 
 key_epochs stored_epochs(const node_context& node, group_id group) {
   const auto stored = node.store.replicas().record(receipts_of(group), epochs_key);
-  if (!stored) node.on_fatal("cannot read from the store: " + stored.error().text);
+  if (!stored) node.on_store_failure("cannot read from the store: " + stored.error().text);
   key_epochs out;
   std::istringstream lines{*stored};
   for (key_epochs::epoch one; lines >> one.after.value >> one.salt;) out.all.push_back(one);
@@ -81,7 +81,7 @@ std::shared_ptr<const key_epochs> begin_key_epoch(node_context& node, journal& l
   // An older leader would give the same messages other keys.
   if (out->all.empty() && !node.members_support_sagas()) return out;
   const auto mailboxes = node.store.replicas().mailboxes_of(lead.group());
-  if (!mailboxes) node.on_fatal("cannot read the actors from the store: " + mailboxes.error().text);
+  if (!mailboxes) node.on_store_failure("cannot read the actors from the store: " + mailboxes.error().text);
   // Finding the oldest message takes a read for each mailbox, so a few epochs may stay unused.
   constexpr std::size_t unpruned_max = 16;
   sequence_range waiting{out->all.size() < unpruned_max ? sequence{} : sequence_end, reserved};

@@ -65,7 +65,7 @@ void kind_sweeps::begin(const std::shared_ptr<const actor_kind>& kind, const std
   one->lead = lead;
   one->group = group;
   const auto stored = node_.store.replicas().record(receipts_of(group), sweep_key(*kind));
-  if (!stored) node_.on_fatal("cannot read from the store: " + stored.error().text);
+  if (!stored) node_.on_store_failure("cannot read from the store: " + stored.error().text);
   const auto wanted = wanted_items(*kind);
   one->is_done = *stored == lines_of(wanted);
   std::istringstream lines{*stored};
@@ -110,7 +110,7 @@ void kind_sweeps::step(const std::shared_ptr<sweep>& one) {
                                                 .after = one->after,
                                                 .count_max = swept_at_once_max,
                                                 .accepts = node_.actors->is_in({one->group})});
-  if (!paths) node_.on_fatal("cannot read the actors from the store: " + paths.error().text);
+  if (!paths) node_.on_store_failure("cannot read the actors from the store: " + paths.error().text);
   one->open_count = std::max<std::size_t>(paths->size(), 1);
   one->retry_at = 0;
   if (!paths->empty()) one->next_after = paths->back();

@@ -163,7 +163,7 @@ private:
     if (found.comes_again_soon) wait = announced_delay.count();
     for (const auto& p : parts) {
       const auto next = node_.store.next_timer_due(p.some_wait ? p.now : p.begin - 1);
-      if (!next) node_.on_fatal("cannot read the reminders from the store: " + next.error().text);
+      if (!next) node_.on_store_failure("cannot read the reminders from the store: " + next.error().text);
       if (p.some_wait) wait = std::min(wait.value_or(INT64_MAX), unknown_delay.count());
       if (!*next || (p.begin < by_date && **next >= by_date)) continue;
       wait = std::min(wait.value_or(INT64_MAX), std::max<std::int64_t>(0, **next - p.now));
@@ -184,7 +184,7 @@ private:
   // one batch. Returns how many it has looked at.
   std::size_t move_due(part& p, std::size_t count_max, round& into) {
     auto due = node_.store.timers_due(p.now, count_max, p.from);
-    if (!due) node_.on_fatal("cannot read the reminders from the store: " + due.error().text);
+    if (!due) node_.on_store_failure("cannot read the reminders from the store: " + due.error().text);
     for (auto& timer : *due) {
       if (into.count >= moved_at_once_max) break;
       if (move(timer, p.now, into)) continue;

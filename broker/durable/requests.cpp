@@ -31,6 +31,7 @@ options options::of(std::span<const std::byte> properties) {
     if (name == optional_header) out.is_optional = as_bool(value).value_or(false);
     if (name == deferred_header) out.is_deferred = as_bool(value).value_or(false);
     if (name == reply_only_header) out.is_reply_only = true;
+    if (name == not_found_header) out.is_not_found = true;
     if (name == shared_key_header) out.has_shared_key = true;
     if (name == key_header) out.key = as_string(value).value_or("");
     if (name == deadline_header) out.deadline = as_integer(value).value_or(0);

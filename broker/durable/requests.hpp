@@ -30,6 +30,8 @@ inline constexpr std::string_view shared_key_header = "x-shared-key";
 }
 // The node sets this header if the sender may only reply. The message is dropped unless its call is open.
 inline constexpr std::string_view reply_only_header = "x-reply-only";
+// An error reply with this header says that the actor or run does not exist.
+inline constexpr std::string_view not_found_header = "x-not-found";
 // A reply with this header (true) is dropped if the receiving kind has no handler for it.
 inline constexpr std::string_view optional_header = "x-optional";
 // A reply with this header (true) comes from `turn.reply` with a deferred handle.
@@ -100,7 +102,7 @@ struct options {
   std::string call_id{};
   bool is_refused = false, is_retried = false;
   std::int64_t started_at = 0, cancelled_at = 0, undone_at = 0;
-  bool is_reply_only = false, has_shared_key = false;
+  bool is_reply_only = false, has_shared_key = false, is_not_found = false;
 
   [[nodiscard]] static options of(std::span<const std::byte> properties);
 };

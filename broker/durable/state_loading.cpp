@@ -98,7 +98,8 @@ result<std::uint64_t> replay_events(const node_context& node, const actor_kind& 
   for (std::size_t read = page_max; read == page_max;) {
     const auto page = node.store.read_history(stored.path, next, page_max);
     if (!page) {
-      node.on_fatal("cannot read from the store: the events of " + stored.path + ": " + page.error().text);
+      node.on_store_failure("cannot read from the store: the events of " + stored.path + ": " +
+                            page.error().text);
     }
     read = page->size();
     for (const auto& one : *page) {

@@ -179,6 +179,8 @@ public:
   void reply_error(const reply_address& caller, std::string_view why, reply_way way);
   // Like `reply_error`, but tells the step of a workflow that its request has had no effect.
   void reply_refusal(const reply_address& caller, std::string_view why, reply_way way);
+  // Marks the error replies of this turn: they say that the actor does not exist.
+  void mark_not_found() noexcept { is_not_found_ = true; }
   // A question in JSON is answered in JSON.
   [[nodiscard]] body_format format() const;
 
@@ -308,7 +310,7 @@ private:
   std::optional<reply_address> later_caller_;
   std::vector<std::string> served_callers_;
   std::vector<run_event> run_events_;
-  bool defers_ = false, remembers_caller_ = false, retries_stopped_ = false;
+  bool defers_ = false, remembers_caller_ = false, retries_stopped_ = false, is_not_found_ = false;
   bool stashed_ = false, unstashes_ = false, handed_out_ = false, spoilt_ = false, forgets_ = false;
 };
 

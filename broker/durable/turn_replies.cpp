@@ -76,6 +76,7 @@ void raw_turn::reply_raw(const reply_address& caller, const typed_message& m, re
   field_table headers;
   if (way == reply_way::deferred && caller.correlation.starts_with(requests::key_prefix))
     headers.add(std::string{requests::deferred_header}, field_value::of_bool(true));
+  if (is_not_found_) headers.add(std::string{requests::not_found_header}, field_value::of_bool(true));
   if (!is_for_client && requests::rest_of(caller.correlation, to, requests::step_prefix).empty() &&
       p_.node.actors->may_lack_handler(to, m.type))
     headers.add(std::string{requests::optional_header}, field_value::of_bool(true));

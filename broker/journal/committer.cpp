@@ -333,7 +333,7 @@ private:
       put_off_events();
       commit_without_room(topologies, writes);
     } else {
-      node_.on_fatal("cannot write to the store: " + written.error().text);
+      node_.on_store_failure("cannot write to the store: " + written.error().text);
     }
     if (std::exchange(reminded_, false) && node_.on_reminders) node_.on_reminders();
     writing_.clear();
@@ -535,7 +535,7 @@ private:
   template <class T>
   void stop_unless_room(const result<T>& written) {
     if (!written && written.error().code != errc::overloaded)
-      node_.on_fatal("cannot write to the store: " + written.error().text);
+      node_.on_store_failure("cannot write to the store: " + written.error().text);
   }
 
   void wake_deferred() {
@@ -569,7 +569,7 @@ private:
         self_->delayed_send(self_, disk_watch_interval, tick{erasure_tick});
       }
     } else {
-      node_.on_fatal("cannot write to the store: " + erased.error().text);
+      node_.on_store_failure("cannot write to the store: " + erased.error().text);
     }
   }
 

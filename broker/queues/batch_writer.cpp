@@ -119,8 +119,8 @@ std::vector<loaded_message> batch_writer::load(const load_request& request) cons
   if (!messages && messages.error().code == errc::corrupted && port_.stream)
     throw std::runtime_error{"it is damaged in the store: " + messages.error().text};
   if (!messages) {
-    port_.origin->node.on_fatal("cannot read from the store: " + port_.described + ": " +
-                                messages.error().text);
+    port_.origin->node.on_store_failure("cannot read from the store: " + port_.described + ": " +
+                                        messages.error().text);
   }
   fault_site("mailbox.loaded", port_.described);
   port_.origin->node.tracer.on_loaded(port_.id, *messages);

@@ -20,7 +20,7 @@ leader_records::leader_records(const queue_port& port, const recovered_mailbox& 
   auto& node = port.origin->node;
   auto stored = counted_publishes::read(recovered.records);
   if (!stored) {
-    node.on_fatal("cannot read from the store: " + port.described + ": " + stored.error().text);
+    node.on_store_failure("cannot read from the store: " + port.described + ": " + stored.error().text);
   } else if (node.faults.in_cluster != "no_counting") {
     publishes_ = std::move(*stored);
   }

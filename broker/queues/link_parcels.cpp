@@ -39,7 +39,7 @@ std::vector<recorded_parcel> read_stored_parcels(const queue_port& queue,
           : node.store.read_receipt(queue.id, parcel_receipt_sender);
   auto parcels = stored ? read_parcel_record(stored->taken) : stored.error();
   if (parcels) return std::move(*parcels);
-  node.on_fatal("cannot read from the store: " + queue.described + ": " + parcels.error().text);
+  node.on_store_failure("cannot read from the store: " + queue.described + ": " + parcels.error().text);
   return {};
 }
 

@@ -721,7 +721,8 @@ private:
   void list_bin() {
     const auto entries = node_.store.replicas().bin_of(port_.id);
     if (!entries)
-      return node_.on_fatal("cannot read from the store: " + port_.described + ": " + entries.error().text);
+      return node_.on_store_failure("cannot read from the store: " + port_.described + ": " +
+                                    entries.error().text);
     node_.bin.remove_all_of(port_.id);
     for (const auto& entry : *entries) node_.bin.add(entry);
     has_listed_bin_ = true;

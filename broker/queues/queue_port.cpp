@@ -115,7 +115,8 @@ sequence queue_port::last_at_start() {
   const std::lock_guard guard{reserved_mutex};
   if (knows_last_sequence) return last_at_start_;
   const auto stored = origin->node.store.last_stored(id);
-  if (!stored) origin->node.on_fatal("cannot read from the store: " + described + ": " + stored.error().text);
+  if (!stored)
+    origin->node.on_store_failure("cannot read from the store: " + described + ": " + stored.error().text);
   last_at_start_ = std::max(*stored, sequence{last_sequence});
   last_sequence = last_at_start_.value;
   knows_last_sequence = true;

@@ -300,7 +300,7 @@ private:
 
   void on_unreadable(const error& why) {
     if (why.code != errc::corrupted && !is_unknown_key(why))
-      node().on_fatal("cannot read from the store: " + port_.described + ": " + why.text);
+      node().on_store_failure("cannot read from the store: " + port_.described + ": " + why.text);
     recovery_->scan.reset();
     stop((is_unknown_key(why) ? "cannot decrypt " : "the store has lost ") + why.text);
   }

@@ -30,7 +30,8 @@ recalled_requests::recalled_requests(parts queue) : queue_{std::move(queue)} {
   const auto& node = queue_.port.origin->node;
   const auto stored = node.store.replicas().record(queue_.port.id, recalls_key);
   if (!stored)
-    node.on_fatal("cannot read from the store: " + queue_.port.described + ": " + stored.error().text);
+    node.on_store_failure("cannot read from the store: " + queue_.port.described + ": " +
+                          stored.error().text);
   std::istringstream lines{*stored};
   std::string correlation;
   for (recall one; lines >> std::quoted(correlation) >> std::quoted(one.sender) >> one.has_removed_last;)

@@ -888,7 +888,7 @@ std::vector<delayed_id> read_due_times(const queue_port& port, const recovered_m
     const auto messages = node.store.replicas().load(
         port.id, {{next, recovered.last}, load_request::count_most, load_request::size_most, true});
     if (!messages)
-      node.on_fatal("cannot read from the store: " + port.described + ": " + messages.error().text);
+      node.on_store_failure("cannot read from the store: " + port.described + ": " + messages.error().text);
     if (!messages || messages->empty() || port.origin->journal.is_over()) break;
     for (const auto& one : *messages) out.push_back({one.expires_at, one.at});
     next = {messages->back().at.value + 1};
@@ -917,7 +917,8 @@ std::unique_ptr<mailbox_logic> rebuild_exchange_logic(queue_port& port, const st
   if (port.is_replicated()) return make_exchange_logic(port, found.mailbox, {found.delayed, {}});
   auto& node = port.origin->node;
   auto seen = node.store.read_seen(port.id);
-  if (!seen) node.on_fatal("cannot read from the store: " + port.described + ": " + seen.error().text);
+  if (!seen)
+    node.on_store_failure("cannot read from the store: " + port.described + ": " + seen.error().text);
   return make_exchange_logic(port, found.mailbox, {found.delayed, std::move(*seen)});
 }
 

@@ -89,7 +89,7 @@ void unread_queues::read_slice(const queue_ref& queue) {
           // On a full disk, the next start reads these messages again.
           if (const auto added = node.store.add_stream_spans(id, spans);
               !added && added.error().code != errc::overloaded)
-            node.on_fatal("cannot write to the store: " + added.error().text);
+            node.on_store_failure("cannot write to the store: " + added.error().text);
         }});
   }
   if (clearing->empty()) return go_on(queue);
@@ -113,7 +113,7 @@ void unread_queues::go_on(const queue_ref& queue) {
 
 void unread_queues::on_damage(const queue_ref& queue, queue_port& port, const error& why) {
   if (why.code != errc::corrupted)
-    return node_.on_fatal("cannot read from the store: " + port.described + ": " + why.text);
+    return node_.on_store_failure("cannot read from the store: " + port.described + ": " + why.text);
   queue->damage = port.described + " is damaged in the store, and has stopped: " + why.text;
   const auto vhost = port.origin->vhost.lock();
   const problem found{

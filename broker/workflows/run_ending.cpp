@@ -136,6 +136,7 @@ void run_turn::tell(const reply_address& caller, raw_turn::reply_way how) {
 
 bool run_turn::refuse_if_missing() {
   if (run_.state != run_state::none || !stop_reason(turn_).empty()) return false;
+  turn_.mark_not_found();
   refuse("there is no run " + in_quotes(turn_.self()));
   turn_.forget();
   return true;

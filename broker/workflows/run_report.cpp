@@ -122,8 +122,10 @@ std::string report_of_run(raw_turn& turn, std::span<const std::byte> query) {
   const run_history history{turn};
   const auto& run = history.record;
   const auto problem = run_turn::stop_reason(turn);
-  if (run.state == run_state::none && problem.empty())
+  if (run.state == run_state::none && problem.empty()) {
+    turn.mark_not_found();
     throw turn_error{"there is no run " + in_quotes(turn.self())};
+  }
   const auto fields = parsed_body(query);
   const auto after = std::min<std::uint64_t>(number_field(fields, "after", 0), run.step_count);
   const auto last = after + std::min<std::uint64_t>(number_field(fields, "count", 100), shown_steps_max);

@@ -74,8 +74,10 @@ actor_kind::handler signal_handler(std::shared_ptr<const workflow_definition> wo
 actor_kind::handler progress_handler(capnp::StructSchema progress) {
   return [progress](raw_turn& turn, std::span<const std::byte>, body_format) {
     const run_history history{turn};
-    if (history.record.state == run_state::none)
+    if (history.record.state == run_state::none) {
+      turn.mark_not_found();
       throw turn_error{"there is no run " + in_quotes(turn.self())};
+    }
     const auto& last = history.record.progress;
     if (last && last->type == progress.getProto().getId())
       return reply_in_format(turn, turn.caller(), progress, last->body, raw_turn::reply_way::now);

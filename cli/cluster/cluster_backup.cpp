@@ -221,8 +221,7 @@ result<void> fetch_all(cluster_moment& from, merged_store& into, std::uint64_t r
       if (parts.empty()) continue;
       has_more = true;
       auto piece = from.snapshots->fetch(members[i], parts.back(), places[i]);
-      if (!piece)
-        return error{piece.error().code, "the backup was interrupted; run it again: " + piece.error().text};
+      if (!piece) return with_context("the backup was interrupted; run it again: ", piece.error());
       total += piece->data.size();
       if (auto r = into.add(members[i].number, members[i].clock_ahead, parts.back(), std::move(piece->data));
           !r)
@@ -274,7 +273,7 @@ result<cluster_copy> back_up_cluster(const cluster_backup_request& request,
   if (auto r = check_asker(request.access); !r) return r.error();
   for (std::set<std::string> failures;;) {
     auto made = try_cluster_backup(request, on_progress);
-    if (made || made.error().text.find(damaged_replica_words) == std::string::npos) return made;
+    if (made || made.error().detail != error_detail::damaged_replica) return made;
     if (!failures.insert(made.error().text).second || failures.size() == attempts_max) return made;
   }
 }

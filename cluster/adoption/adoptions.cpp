@@ -79,7 +79,7 @@ void adoptions::take_step(group_id group) {
   if (!one.old_ports.empty()) return look_again(one.is_home ? look_interval : quiet_time);
   if (one.is_home && with_.groups.awaits_adoption(group)) {
     if (const auto listed = list_actors(group, one); !listed)
-      return with_.node.on_fatal("cannot read from the store: " + listed.error().text);
+      return with_.node.on_store_failure("cannot read from the store: " + listed.error().text);
     if (!one.kinds.empty()) return look_again({});
     const auto news = "Raft group " + std::to_string(group.value) + " has adopted " +
                       std::to_string(one.mailboxes.size()) + " of this node's queues or actors";

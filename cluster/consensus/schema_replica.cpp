@@ -3,7 +3,6 @@
 #include "base/exception_text.hpp"
 #include "base/fault_injection.hpp"
 #include "base/random.hpp"
-#include "cluster/links/dial_errors.hpp"
 
 #include <algorithm>
 
@@ -167,7 +166,7 @@ void schema_replica::on_discovered(std::vector<std::string> addresses) {
 }
 
 void schema_replica::on_dialed(const std::string& address, const result<store_id>& found) {
-  if (!found && found.error().text == nobody_listens) {
+  if (!found && found.error().detail == error_detail::connection_refused) {
     refusing_.insert(address);
   } else {
     refusing_.erase(address);

@@ -97,7 +97,7 @@ void node_leaderships::on_won(group_id group, std::uint64_t epoch) {
 
 void node_leaderships::begin(group_id group, std::uint64_t epoch, unsigned waits_left) {
   const auto stored = with_.node.store.replicas().mailboxes_of(group);
-  if (!stored) return with_.node.on_fatal("cannot read from the store: " + stored.error().text);
+  if (!stored) return with_.node.on_store_failure("cannot read from the store: " + stored.error().text);
   const bool has_seal = is_sealed(group);
   {
     const std::lock_guard guard{mutex_};
@@ -220,7 +220,7 @@ void node_leaderships::seal(group_id group) {
 
 bool node_leaderships::is_sealed(group_id group) const {
   const auto seal = with_.node.store.replicas().record(receipts_of(group), seal_key);
-  if (!seal) with_.node.on_fatal("cannot read from the store: " + seal.error().text);
+  if (!seal) with_.node.on_store_failure("cannot read from the store: " + seal.error().text);
   return !seal->empty();
 }
 

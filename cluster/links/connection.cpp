@@ -61,7 +61,8 @@ void connection::on_connected(const tcp::endpoint& to, boost::system::error_code
   if (phase_ == phase::closed) return;
   // TCP may connect a socket with itself where nobody listens.
   if (!failure && socket_.local_endpoint(failure) == to) failure = boost::asio::error::connection_refused;
-  if (failure == boost::asio::error::connection_refused) return fail({errc::unreachable, nobody_listens});
+  if (failure == boost::asio::error::connection_refused)
+    return fail({errc::unreachable, nobody_listens, error_detail::connection_refused});
   if (failure) return fail({errc::unreachable, failure.message()});
   begin_handshake();
 }

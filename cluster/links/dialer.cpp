@@ -124,7 +124,7 @@ void dialer::on_outcome(const target_ptr& at, std::size_t lane_index, const resu
     at->last_found = *outcome;
     return report(*at, outcome);
   }
-  if (outcome.error().text == nobody_listens) told_.on_refused(at->last_found);
+  if (outcome.error().detail == error_detail::connection_refused) told_.on_refused(at->last_found);
   if (!at->round_failure || outcome.error().code == errc::refused) at->round_failure = outcome.error();
   if (++at->endpoint_index % at->endpoints.size() == 0)
     report(*at, *std::exchange(at->round_failure, std::nullopt));

@@ -189,7 +189,7 @@ private:
         }
       }
       if (!letter)
-        node_.on_fatal("cannot read from the store: " + port_.described + ": " + letter.error().text);
+        node_.on_store_failure("cannot read from the store: " + port_.described + ": " + letter.error().text);
       next.letters.push_back({one.at, std::move(letter->to), std::move(letter->message)});
     }
     if (is_outbox_for_actors(port_.id) && !next.letters.empty()) address_to_first_actor(next);

@@ -207,7 +207,7 @@ receipt outbox_relay::last_receipt(const route& key, const journal& in) const {
   auto last = !kept           ? result<receipt>{kept.error()}
               : kept->empty() ? store.read_receipt(to, from)
                               : receipt_in(to, from, std::as_bytes(std::span{*kept}));
-  if (!last) way_.node.on_fatal("cannot read from the store: a receipt: " + last.error().text);
+  if (!last) way_.node.on_store_failure("cannot read from the store: a receipt: " + last.error().text);
   return std::move(*last);
 }
 

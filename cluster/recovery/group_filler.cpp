@@ -65,7 +65,7 @@ void group_filler::go_on() {
       return self->with_->back->post(
           [self] { self->with_->network.after(std::chrono::seconds{1}, [self] { self->go_on(); }); });
     }
-    if (!read) return self->with_->node.on_fatal("cannot read from the store: " + read.error().text);
+    if (!read) return self->with_->node.on_store_failure("cannot read from the store: " + read.error().text);
     self->with_->back->post([self] { self->take(); });
   }});
 }

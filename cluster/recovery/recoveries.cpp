@@ -402,7 +402,7 @@ void recoveries::end_if_hopeless(group_id group) {
 // The group's dead letters that were still on their way go on by this node's own journal. A crash meanwhile doubles them.
 void recoveries::empty_outboxes(group_id group, replica_end end) {
   const auto stored = with_.node.store.replicas().mailboxes_of(group);
-  if (!stored) return with_.node.on_fatal("cannot read from the store: " + stored.error().text);
+  if (!stored) return with_.node.on_store_failure("cannot read from the store: " + stored.error().text);
   group_filler::order what{.sources = {}, .end = std::move(end)};
   for (const auto& one : *stored) {
     if (is_between_journals(one.id) && one.may_have_messages) what.sources.push_back({one.id});
@@ -418,7 +418,8 @@ void recoveries::pass_on(const std::vector<loaded_message>& letters,
   auto sent = std::make_shared<outgoing>();
   for (const auto& one : letters) {
     const auto letter = decrypt_addressed(one.message, node.store.keys());
-    if (!letter) return node.on_fatal("cannot read from the store: an outbox: " + letter.error().text);
+    if (!letter)
+      return node.on_store_failure("cannot read from the store: an outbox: " + letter.error().text);
     const auto queue = address_on(letter->to);
     auto to = queue ? with_.addresses.port_at(with_.addresses.latest(*queue)) : nullptr;
     if (!to) to = node.actors->find(letter->to);

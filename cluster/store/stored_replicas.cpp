@@ -172,7 +172,7 @@ public:
   [[nodiscard]] std::map<group_id, std::string> damaged_groups() const override {
     // The groups must not begin to erase and refill in a file whose pages are damaged.
     if (const auto page = writer_.scrub().damaged_page())
-      node_.on_fatal("cannot read from the store: " + *page);
+      node_.on_store_failure("cannot read from the store: " + *page);
     return writer_.scrub().damaged_groups();
   }
   void mark_damaged(group_id group, std::string why) override {
@@ -232,7 +232,7 @@ private:
         [&node = node_, back = back_, work = std::move(work), then = std::move(then)]() mutable {
           auto made = work(node);
           if (!made && made.error().code == errc::corrupted)
-            return node.on_fatal("cannot keep the replicas in the store: " + made.error().text);
+            return node.on_store_failure("cannot keep the replicas in the store: " + made.error().text);
           back->post([answer = std::move(then), outcome = std::move(made)]() mutable { answer(outcome); });
         }});
   }
@@ -319,7 +319,7 @@ private:
   }
 
   void on_flushed(const result<flush_report>& report) {
-    if (!report) return node_.on_fatal("cannot write to the store: " + report.error().text);
+    if (!report) return node_.on_store_failure("cannot write to the store: " + report.error().text);
     is_flushing_ = false;
     has_more_ = has_more_ || report->has_more;
     lacked_room_ = report->lacked_room;

@@ -130,7 +130,15 @@ void session::start_consumer(link_endpoint& link, const std::string& attach, uns
                                    .no_ack = link.end.browses,
                                    .exclusive = link.end.is_exclusive,
                                    .uses_credit = true};
-  const auto started = broker_.consume(channel_, link.end.queue, std::move(wanted), on_started);
+  // Permissions are checked at once. If the queue itself refuses access, another consumer has it exclusively.
+  const auto* const queue = broker_.snapshot().find_queue(link.end.queue);
+  const auto on_reply = [on_started,
+                         is_actor = queue != nullptr && (*queue)->of_actor](const reply& response) {
+    const auto* const why = std::get_if<refusal>(&response.what);
+    if (why == nullptr || why->why != refusal::kind::access_refused || is_actor) return on_started(response);
+    on_started(reply{0, refusal{refusal::kind::resource_locked, why->text}});
+  };
+  const auto started = broker_.consume(channel_, link.end.queue, std::move(wanted), on_reply);
   if (const auto* why = std::get_if<refusal>(&started)) return on_started(reply{0, *why});
   remember(std::get<consumer_id>(started));
 }

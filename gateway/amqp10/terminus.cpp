@@ -178,10 +178,7 @@ void echo_node(const terminus& end, Echoed& out) {
 std::string_view condition_of_refusal(const refusal& why) noexcept {
   switch (why.why) {
     case refusal::kind::not_found: return condition::not_found;
-    case refusal::kind::access_refused:
-      // AMQP 0-9-1 has one code for both.
-      return why.text.ends_with(" in exclusive use") ? condition::resource_locked
-                                                     : condition::unauthorized_access;
+    case refusal::kind::access_refused: return condition::unauthorized_access;
     case refusal::kind::resource_locked: return condition::resource_locked;
     case refusal::kind::precondition_failed: return condition::precondition_failed;
     case refusal::kind::command_invalid: return condition::invalid_field;

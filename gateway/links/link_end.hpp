@@ -20,6 +20,12 @@ public:
   using std::runtime_error::runtime_error;
 };
 
+// The source is not involved, so the link may keep its messages.
+class destination_failure : public link_failure {
+public:
+  using link_failure::link_failure;
+};
+
 class link_end {
 public:
   // Each may be null. The message is valid during the call.
@@ -35,7 +41,9 @@ public:
   virtual std::size_t on_input(std::span<const std::byte> input) = 0;
   [[nodiscard]] std::string& out() noexcept { return out_; }
   [[noreturn]] void fail(std::string_view reason) const {
-    throw link_failure{one_line(title_ + ": " + std::string{reason})};
+    const auto text = one_line(title_ + ": " + std::string{reason});
+    if (is_destination_) throw destination_failure{text};
+    throw link_failure{text};
   }
   // Sends a heartbeat if the peer expects one after this time without output.
   virtual void keep_alive(std::chrono::milliseconds silence) = 0;
@@ -63,10 +71,12 @@ public:
 
 protected:
   // `role` begins each error text: "source".
-  link_end(link_uri uri, const std::string& role) : uri_{std::move(uri)}, title_{role + ' ' + uri_.shown()} {}
+  link_end(link_uri uri, const std::string& role)
+      : uri_{std::move(uri)}, title_{role + ' ' + uri_.shown()}, is_destination_{role == "destination"} {}
 
   const link_uri uri_;
   const std::string title_;
+  const bool is_destination_;
   std::string out_, blocked_by_;
   std::string rejection_ = "a queue there is full or unavailable";
   std::uint64_t reply_count_ = 0;

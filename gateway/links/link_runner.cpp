@@ -113,8 +113,10 @@ void link_runner::run(const std::function<void()>& work) {
   try {
     work();
     if (session_) step();
+  } catch (const destination_failure& failure) {
+    on_failure(with_size_advice(failure.what()), /*is_at_destination=*/true);
   } catch (const link_failure& failure) {
-    on_failure(with_size_advice(failure.what()));
+    on_failure(failure.what());
   } catch (...) {
     on_failure("an internal error: " + current_exception_text());
   }
@@ -246,13 +248,12 @@ bool link_runner::disconnect_destination() {
 }
 
 // A link that was working tries all of its URIs at once, because a node at either end may have failed over.
-void link_runner::on_failure(const std::string& reason) {
+void link_runner::on_failure(const std::string& reason, bool is_at_destination) {
   constexpr std::int64_t working_time_min = 1000, clean_up_delay = 2000;
   const auto now = node_.now();
   if (session_ && (session_->counts().forwarded != forwarded_at_connect_ ||
                    (session_->has_started() && now - connected_at_ >= working_time_min)))
     quick_retries_ = uri_count();
-  const bool is_at_destination = reason.starts_with("destination");
   ++(is_at_destination ? destination_index_ : source_index_);
   if (!is_at_destination || !disconnect_destination()) disconnect();
   ++report_.failures;

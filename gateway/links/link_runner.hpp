@@ -51,7 +51,7 @@ private:
   [[nodiscard]] bool wants_messages(const topology& local) const;
   void disconnect();
   [[nodiscard]] bool disconnect_destination();
-  void on_failure(const std::string& reason);
+  void on_failure(const std::string& reason, bool is_at_destination = false);
   void delete_parameter();
   [[nodiscard]] std::optional<std::uint64_t> local_backlog() const;
   void update_report();

@@ -93,7 +93,8 @@ private:
   void on_response(std::int64_t now) {
     constexpr std::int64_t delay_min = 10, delay_max = 500;
     const auto accepted = destination_.at().total - std::exchange(total_, destination_.at().total);
-    if (accepted > sent_count_) throw link_failure{"destination: it accepted more messages than were sent"};
+    if (accepted > sent_count_)
+      throw destination_failure{"destination: it accepted more messages than were sent"};
     batches_.front().next += accepted;
     counts_.pending -= accepted;
     counts_.forwarded += accepted;

@@ -46,7 +46,10 @@ std::size_t session::on_input(gateway::bytes input) {
     if (size && *size == 0) break;
     receipt_ = frame_.headers.find("receipt");
     if (!size) {
-      fail("Malformed frame", size.error().text);
+      end(error_frame{.message = "Malformed frame",
+                      .detail = size.error().text,
+                      .receipt = receipt_,
+                      .quotes_input = true});
       continue;
     }
     if (!frame_.command.empty()) on_frame();
@@ -164,7 +167,7 @@ void session::close_with(const error_frame& why) {
   if (client_.is_closing()) return;
   write_error(why);
   // A malformed CONNECT may contain the password anywhere.
-  const bool is_secret = !broker_.is_open() && why.message == "Malformed frame";
+  const bool is_secret = !broker_.is_open() && why.quotes_input;
   client_.close_for_error(is_secret ? why.message : why.message + ": " + one_line(why.detail));
 }
 

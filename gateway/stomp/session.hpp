@@ -45,6 +45,7 @@ private:
     std::string message, detail;
     std::optional<std::string> receipt{};
     std::string subscription{};
+    bool quotes_input = false;
   };
   struct subscription {
     std::string destination;                // as the client wrote it

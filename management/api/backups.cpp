@@ -31,7 +31,10 @@ void pass_backup_step(backup_step::action what, const call& asked, const respond
   backup_step step{what, *id, parameter_in(query, "part").value_or(""),
                    parameter_in(query, "place").value_or(""), *offset};
   cluster->back_up(who->number, std::move(step), [answer, what](result<std::string> told) {
-    if (!told) return answer(error_response(503, told.error().text));
+    if (!told)
+      return answer(
+          error_response(503, told.error().text,
+                         told.error().detail == error_detail::damaged_replica ? "damaged_replica" : ""));
     if (told->empty()) return answer(done());
     answer({200,
             what == backup_step::action::read ? "application/octet-stream" : "application/json",

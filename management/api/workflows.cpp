@@ -68,8 +68,7 @@ actor_request request_to_run(const call& asked, std::string_view type, const boo
 std::optional<response> failure_of_run(const std::optional<typed_json>& reply) {
   if (!reply) return error_response(504, "the run did not reply in time; the request may still take effect");
   if (reply->type != "posthorn.error") return std::nullopt;
-  const auto text = text_of_error(*reply);
-  return error_response(text.starts_with("there is no run") ? 404 : 409, text);
+  return error_response(reply->detail == error_detail::not_found ? 404 : 409, text_of_error(*reply));
 }
 
 void command_run(const call& asked, std::string_view type, const boost::json::object& fields,

@@ -169,8 +169,9 @@ void node_cluster::state::on_backup_step(wire::Management::BackupStep::Reader as
                          asked.getOffset()};
   source_of_backups().on(std::move(step), [reply](result<std::string> outcome) {
     reply([told = std::move(outcome)](auto root) {
-      if (!told) return root.setFailure(cluster::as_data(told.error().text));
-      root.setBackupAnswer(cluster::as_data(*told));
+      if (told) return root.setBackupAnswer(cluster::as_data(*told));
+      root.setFailure(cluster::as_data(told.error().text));
+      root.setFailureDetail(static_cast<std::uint8_t>(told.error().detail));
     });
   });
 }
@@ -327,7 +328,7 @@ void node_cluster::back_up(node_number at, http::backup_step step,
       return state_->source_of_backups().on(
           step, [answer, name = state_->running.node_name()](result<std::string> told) {
             if (told) return answer(std::move(told));
-            answer(error{told.error().code, "the node " + in_quotes(name) + ' ' + told.error().text});
+            answer(with_context("the node " + in_quotes(name) + ' ', told.error()));
           });
     }
     const auto fill = [&step](wire::Management::Builder root) {

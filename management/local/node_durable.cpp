@@ -8,6 +8,7 @@
 #include "broker/durable/history.hpp"
 #include "broker/durable/internal_actors.hpp"
 #include "broker/durable/patient_read.hpp"
+#include "broker/durable/requests.hpp"
 #include "broker/metrics_text.hpp"
 #include "broker/queues/queue_port.hpp"
 #include "broker/workflows/run_history.hpp"
@@ -343,7 +344,13 @@ result<std::string> node_durable::await_answer(std::chrono::milliseconds within,
   node_context* const node = node_;
   if (node == nullptr) return not_yet();
   return answers_->add(*node, within, [node, take = std::move(take)](const envelope_ptr& message) {
-    take(message ? std::optional{in_words(*node, nullptr, message)} : std::nullopt);
+    if (!message) return take(std::nullopt);
+    auto reply = in_words(*node, nullptr, message);
+    // An older member does not send the header.
+    if (requests::options::of(message->properties()).is_not_found ||
+        (!node->members_support_identities() && reply.json.starts_with("\"there is no run")))
+      reply.detail = error_detail::not_found;
+    take(std::move(reply));
   });
 }
 

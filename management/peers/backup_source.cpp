@@ -122,7 +122,7 @@ error report_unreadable_part(node_context& node, std::string_view part, const er
   std::from_chars(part.data(), part.data() + part.size(), group.value);
   if (why.code != errc::corrupted || group == group_id{}) return {why.code, "cannot read that: " + why.text};
   node.store.replicas().writer().scrub().note(group, why);
-  return corrupted(std::string{damaged_replica_words} + ": " + why.text);
+  return {errc::corrupted, "has a damaged replica: " + why.text, error_detail::damaged_replica};
 }
 
 error backup_is_gone() {

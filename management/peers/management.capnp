@@ -40,6 +40,7 @@ struct Management {  # topic management: a question, or the answer with its id
     backupStep @10 :BackupStep;
     backupAnswer @11 :Data;
   }
+  failureDetail @12 :UInt8;  # an error_detail
 
   struct BackupStep {  # management/views/backup_step.hpp
     action @0 :UInt8;

@@ -78,19 +78,22 @@ void peer_requests::take_answer(node_number from, wire::Management::Reader told)
   if (found == open_.end() || found->second.what.to != from) return;
   if (told.which() != found->second.what.expected)
     return fail(told.getId(),
-                told.isFailure() ? cluster::text_of(told.getFailure()) : "could not parse the request");
+                told.isFailure() ? cluster::text_of(told.getFailure()) : "could not parse the request",
+                static_cast<error_detail>(told.getFailureDetail()));
   found->second.what.on_answer(told);
   open_.erase(found);
 }
 
-void peer_requests::fail(std::uint64_t id, const std::string& why) {
+void peer_requests::fail(std::uint64_t id, const std::string& why, error_detail detail) {
   const auto found = open_.extract(id);
   if (!found) return;
   const auto& what = found.mapped().what;
   const auto members = part_.group().members();
   const auto* const who = members->find(what.to);
-  what.on_failure(overloaded(who == nullptr ? "the node is no longer a member of the cluster"
-                                            : "the node " + in_quotes(who->name) + ' ' + why));
+  what.on_failure(error{errc::overloaded,
+                        who == nullptr ? "the node is no longer a member of the cluster"
+                                       : "the node " + in_quotes(who->name) + ' ' + why,
+                        detail});
 }
 
 void peer_requests::end_all(std::optional<node_number> to, const std::string& why) {

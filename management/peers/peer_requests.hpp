@@ -56,7 +56,7 @@ private:
   void send(node_number to, std::uint64_t id, bool is_answer, const filler& fill);
   void take(node_number from, const std::shared_ptr<cluster::frame>& what, clock::time_point at_latest);
   void take_answer(node_number from, wire::Management::Reader told);
-  void fail(std::uint64_t id, const std::string& why);
+  void fail(std::uint64_t id, const std::string& why, error_detail detail = error_detail::none);
 
   cluster::cluster_node& part_;
   const std::shared_ptr<peer_executor> desk_;

@@ -30,7 +30,8 @@ namespace posthorn::http {
 // A message or an event with the name of its struct.
 struct typed_json {
   std::string type;
-  std::string json;  // empty if this program cannot decode it
+  std::string json;                          // empty if this program cannot decode it
+  error_detail detail = error_detail::none;  // of an error reply
 };
 
 struct kind_summary {

@@ -66,7 +66,8 @@ public:
         walk_tree(at->first, at->second);
       }
     }
-    if (!report_.damage.empty()) return corrupted(report_.damage.front().text);
+    if (!report_.damage.empty())
+      return error{errc::corrupted, report_.damage.front().text, error_detail::damaged_page};
     position = paused_at_ ? page_position{table_, *paused_at_} : page_position{};
     return paused_at_.has_value();
   }

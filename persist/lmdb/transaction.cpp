@@ -159,8 +159,9 @@ result<void> cursor::check_page_of(const MDB_val& key) {
   if (begin == checked_page_) return {};
   const page_layout page{{begin, page_size_}};
   if (const auto* const fault = page.fault()) {
-    return corrupted(std::string{page_damage_words} + ": page " + std::to_string(page.number()) + ": " +
-                     fault);
+    return error{errc::corrupted,
+                 std::string{page_damage_words} + ": page " + std::to_string(page.number()) + ": " + fault,
+                 error_detail::damaged_page};
   }
   checked_page_ = begin;
   return {};

@@ -41,7 +41,7 @@ result<void> dissolve_exchanges(write_transaction& txn, const store_tables& tabl
   auto item = c->first();
   for (; item && *item; item = c->next()) {
     const auto stored = read_plain_record((*item)->value, seed_of(0));
-    if (!stored) return corrupted("in table exchanges: " + stored.error().text);
+    if (!stored) return corrupted_by("in table exchanges: ", stored.error());
     auto exchange = decode_exchange(*stored);
     if (!exchange) return exchange.error();
     if (std::exchange(exchange->second.group, {}) == group_id{}) continue;
@@ -153,7 +153,7 @@ result<void> replica_transaction::dissolve_definitions() {
     if ((*item)->key.size() != 8) return corrupted("a key in table queues has an invalid size");
     const auto id = id_key::read((*item)->key);
     const auto stored = read_plain_record((*item)->value, seed_of(id));
-    if (!stored) return corrupted("in table queues: " + stored.error().text);
+    if (!stored) return corrupted_by("in table queues: ", stored.error());
     auto queue = decode_queue(*stored);
     if (!queue) return queue.error();
     if (std::exchange(queue->second.group, {}) == group_id{}) continue;

@@ -9,11 +9,6 @@
 #include <algorithm>
 
 namespace posthorn {
-namespace {
-
-bool names_a_segment_file(std::string_view failure) { return failure.find(".seg") != std::string_view::npos; }
-
-}  // namespace
 
 replica_scrub::~replica_scrub() {
   {
@@ -48,9 +43,8 @@ std::map<group_id, group_digest> replica_scrub::take_digests() {
 void replica_scrub::note(group_id group, const error& failure) {
   if (failure.code != errc::corrupted) return;
   const std::lock_guard guard{mutex_};
-  if (!damaged_page_ && failure.text.find(page_damage_words) != std::string::npos)
-    damaged_page_ = failure.text;
-  if (group != group_id{}) damaged_.try_emplace(group, failure.text);
+  if (!damaged_page_ && failure.detail == error_detail::damaged_page) damaged_page_ = failure.text;
+  if (group != group_id{}) damaged_.try_emplace(group, failure);
 }
 
 void replica_scrub::forget(group_id group) {
@@ -61,13 +55,15 @@ void replica_scrub::forget(group_id group) {
 
 std::map<group_id, std::string> replica_scrub::damaged_groups() const {
   const std::lock_guard guard{mutex_};
-  return damaged_;
+  std::map<group_id, std::string> out;
+  for (const auto& [group, failure] : damaged_) out.emplace(group, failure.text);
+  return out;
 }
 
 bool replica_scrub::has_damaged_segment(group_id group) const {
   const std::lock_guard guard{mutex_};
   const auto found = damaged_.find(group);
-  return found != damaged_.end() && names_a_segment_file(found->second);
+  return found != damaged_.end() && found->second.detail == error_detail::segment_file;
 }
 
 std::optional<std::string> replica_scrub::damaged_page() const {
@@ -118,7 +114,7 @@ bool replica_scrub::read_on(group_id group, group_read& progress) {
                                 progress.skips_segments ? INT64_MIN : begun_max);
   if (!next) {
     // A segment may have been dropped after the snapshot was taken. Damage fails in the same way again.
-    const bool may_be_dropped = names_a_segment_file(next.error().text);
+    const bool may_be_dropped = next.error().detail == error_detail::segment_file;
     if (may_be_dropped && std::exchange(progress.last_failure, next.error().text) != next.error().text)
       return true;
     note(group, next.error());

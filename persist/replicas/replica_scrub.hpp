@@ -85,7 +85,7 @@ private:
   bool is_stopping_ = false;
   std::map<group_id, bool> requested_;  // true: it is urgent
   std::map<group_id, group_digest> digests_;
-  std::map<group_id, std::string> damaged_;
+  std::map<group_id, error> damaged_;
   std::optional<std::string> damaged_page_;
 };
 

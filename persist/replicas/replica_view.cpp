@@ -153,8 +153,9 @@ result<void> replica_view::walk(sequence_range where, const sequence_set& erased
       ahead.on_value((*item)->value);
       auto message = read_message(*c, **item);
       if (!message) {
-        return corrupted("message " + std::to_string(at.value) + " of mailbox " + std::to_string(id_.value) +
-                         ": " + message.error().text);
+        return corrupted_by(
+            "message " + std::to_string(at.value) + " of mailbox " + std::to_string(id_.value) + ": ",
+            message.error());
       }
       if (!visit(at, *message)) return {};
     }

@@ -89,7 +89,8 @@ error segment_failure(int code, std::string_view verb, const fs::path& path) {
   const bool may_pass =
       code == ENOSPC || code == EDQUOT || code == EMFILE || code == ENFILE || code == ENOMEM;
   return {may_pass ? errc::overloaded : errc::corrupted,
-          "cannot " + std::string{verb} + ' ' + path.string() + ": " + std::generic_category().message(code)};
+          "cannot " + std::string{verb} + ' ' + path.string() + ": " + std::generic_category().message(code),
+          error_detail::segment_file};
 }
 
 fs::path segment_path(const fs::path& directory, const segment_id& id) {

@@ -18,8 +18,10 @@ segment_scan::segment_scan(const std::filesystem::path& directory, mailbox_id pa
       end_{segment.size} {}
 
 error segment_scan::damage(std::string_view what) const {
-  return corrupted("the segment " + path_.string() + " is damaged at byte " + std::to_string(position_) +
-                   ": " + std::string{what});
+  return {errc::corrupted,
+          "the segment " + path_.string() + " is damaged at byte " + std::to_string(position_) + ": " +
+              std::string{what},
+          error_detail::segment_file};
 }
 
 // One system call reads many small records, or a large one and the next header.

@@ -25,7 +25,7 @@ std::string segment_key(mailbox_id partition, segment_row kind, kafka::segment_n
 
 result<segment_state> read_segment_row(const cursor::item& item) {
   const auto content = read_plain_record(item.value, seed_of_key(item.key));
-  if (!content) return corrupted("in table segments: " + content.error().text);
+  if (!content) return corrupted_by("in table segments: ", content.error());
   if (item.key.size() < segment_key_size || content->size() != segment_value_size)
     return corrupted("in table segments: a record has an invalid size");
   auto rest = item.key.subspan(segment_name_at);

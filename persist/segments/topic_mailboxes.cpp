@@ -31,7 +31,7 @@ result<std::optional<queue_definition>> stored_queue(MDB_txn* txn, const store_t
   if (!found) return found.error();
   if (!*found) return std::optional<queue_definition>{};
   const auto stored = read_plain_record(**found, seed_of(mailbox.value));
-  if (!stored) return corrupted("in table queues: " + stored.error().text);
+  if (!stored) return corrupted_by("in table queues: ", stored.error());
   const auto queue = decode_queue(*stored);
   if (!queue) return queue.error();
   return std::optional{queue->second};

@@ -54,7 +54,7 @@ result<void> for_each_definition(const read_transaction& txn, table_id table, st
       return corrupted("a key in table " + std::string{name} + " has an invalid size");
     const auto id = key == keyed_by::id ? id_key::read((*item)->key) : 0;
     const auto r = read_record((*item)->value, seed_of(id));
-    if (!r) return corrupted("in table " + std::string{name} + ": " + r.error().text);
+    if (!r) return corrupted_by("in table " + std::string{name} + ": ", r.error());
     if (auto taken = take(id, r->bytes); !taken) return taken;
   }
   if (!item) return item.error();

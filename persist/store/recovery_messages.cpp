@@ -167,8 +167,9 @@ private:
       }
       const auto r = read_decrypted_message(c, **item, keys_);
       if (!r) {
-        return corrupted("message " + std::to_string(at.value) + " of mailbox " +
-                         std::to_string(mailbox.value) + ": " + r.error().text);
+        return corrupted_by(
+            "message " + std::to_string(at.value) + " of mailbox " + std::to_string(mailbox.value) + ": ",
+            r.error());
       }
       count_records(part_count(*r->message));
       if (covers(erasures_, mailbox, at)) continue;

@@ -115,7 +115,7 @@ result<journal_batch> store::read_on(unread_mailbox& what) const {
     // Parts without a record in front of them belong to a message that was never finished.
     const bool is_finished = key.size() == message_key::size;
     const auto message = is_finished ? read_decrypted_message(*c, **item, keys()) : message_record{};
-    if (!message) return corrupted("message " + std::to_string(at.value) + ": " + message.error().text);
+    if (!message) return corrupted_by("message " + std::to_string(at.value) + ": ", message.error());
     const bool clears = !is_finished || message->transient;
     if (!clears) {
       count_unread(what, at, *message);

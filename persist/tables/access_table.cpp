@@ -36,7 +36,7 @@ result<std::vector<access_record>> access_table::read(MDB_txn* txn) const {
   auto item = c->first();
   for (; item && *item; item = c->next()) {
     auto r = read_access_record((*item)->key, (*item)->value);
-    if (!r) return corrupted("in table access: " + r.error().text);
+    if (!r) return corrupted_by("in table access: ", r.error());
     out.push_back(std::move(*r));
   }
   if (!item) return item.error();

@@ -381,7 +381,7 @@ result<std::optional<mailbox_owner>> actor_tables::owner_of(MDB_txn* txn, mailbo
   if (!*found) return std::optional<mailbox_owner>{};
   auto owner = read_owner_record(key, **found);
   if (!owner) {
-    return corrupted("the actor of mailbox " + std::to_string(mailbox.value) + ": " + owner.error().text);
+    return corrupted_by("the actor of mailbox " + std::to_string(mailbox.value) + ": ", owner.error());
   }
   return std::optional{std::move(*owner)};
 }
@@ -410,7 +410,7 @@ result<std::optional<actor_state>> actor_tables::state_of(MDB_txn* txn, std::str
   if (!found) return found.error();
   if (!*found) return std::optional<actor_state>{};
   auto state = read_state_record(as_key(path), **found);
-  if (!state) return corrupted("the state of actor " + std::string{path} + ": " + state.error().text);
+  if (!state) return corrupted_by("the state of actor " + std::string{path} + ": ", state.error());
   const auto owner = owner_of(txn, state->mailbox);
   if (!owner) return owner.error();
   if (*owner && (*owner)->path == path) state->used = std::max(state->used, (*owner)->used);
@@ -530,7 +530,7 @@ result<std::vector<actor_event>> actor_tables::history(MDB_txn* txn, std::string
   auto item = c->seek(as_key(actor_keys::event(path, from)));
   for (; item && *item && starts_with((*item)->key, prefix) && out.size() < count_max; item = c->next()) {
     auto event = read_event_record((*item)->key, (*item)->value);
-    if (!event) return corrupted("an event of actor " + std::string{path} + ": " + event.error().text);
+    if (!event) return corrupted_by("an event of actor " + std::string{path} + ": ", event.error());
     out.push_back(std::move(*event));
   }
   if (!item) return item.error();

@@ -25,7 +25,7 @@ result<void> put_entry_record(write_transaction& txn, table_id table, std::strin
 
 result<entry_write> read_entry_record(const cursor::item& item) {
   const auto content = read_plain_record(item.value, seed_of_key(item.key));
-  if (!content) return corrupted("an entry of an actor: " + content.error().text);
+  if (!content) return corrupted_by("an entry of an actor: ", content.error());
   const auto key = as_text(item.key);
   const auto end = key.find('\0');
   if (end == std::string_view::npos) return corrupted("an entry of an actor has an invalid key");
@@ -128,7 +128,7 @@ result<std::vector<std::string>> entry_tables::paths_in_index(MDB_txn* txn,
   for (; item && *item && as_text((*item)->key).starts_with(prefix) && out.size() < which.count_max;
        item = rows->next()) {
     if (const auto r = read_plain_record((*item)->value, seed_of_key((*item)->key)); !r)
-      return corrupted("a row of the index '" + which.index + "': " + r.error().text);
+      return corrupted_by("a row of the index '" + which.index + "': ", r.error());
     auto path = kind + std::string{as_text((*item)->key).substr(head.size())};
     if (path != which.after && (!which.accepts || which.accepts(path))) out.push_back(std::move(path));
   }

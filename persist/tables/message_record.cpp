@@ -115,7 +115,7 @@ result<envelope_ptr> read_shared(cursor& messages, sequence place) {
   if (!item) return item.error();
   if (!*item) return corrupted("the body that it shares with other mailboxes is missing");
   auto found = read_message(messages, **item);
-  if (!found) return corrupted("the body that it shares with other mailboxes: " + found.error().text);
+  if (!found) return corrupted_by("the body that it shares with other mailboxes: ", found.error());
   return std::move(found->message);
 }
 
@@ -221,7 +221,7 @@ result<message_record> read_message(cursor& messages, const cursor::item& own) {
     }
     ahead.on_value((*item)->value);
     const auto bytes = read_plain_record((*item)->value, seed_of(mailbox, at, number));
-    if (!bytes) return corrupted("its part " + std::to_string(number) + ": " + bytes.error().text);
+    if (!bytes) return corrupted_by("its part " + std::to_string(number) + ": ", bytes.error());
     if (bytes->empty() || bytes->size() > total - size) {
       return corrupted("its part " + std::to_string(number) + " has an invalid size");
     }
@@ -250,8 +250,8 @@ result<message_record> read_decrypted_message(cursor& messages, const cursor::it
 }
 
 error error_of_message(const error& failure, mailbox_id mailbox, sequence at) {
-  return {failure.code, "message " + std::to_string(at.value) + " of mailbox " +
-                            std::to_string(mailbox.value) + ": " + failure.text};
+  return with_context(
+      "message " + std::to_string(at.value) + " of mailbox " + std::to_string(mailbox.value) + ": ", failure);
 }
 
 result<erased_records> erase_messages(cursor& messages, mailbox_id mailbox, sequence_range which,

@@ -161,14 +161,14 @@ result<past_deliveries_table::content> past_deliveries_table::read(MDB_txn* txn)
   auto item = c->first();
   for (; item && *item; item = c->next()) {
     auto known = read_past_deliveries((*item)->key, (*item)->value);
-    if (!known) return corrupted("in table deliveries: " + known.error().text);
+    if (!known) return corrupted_by("in table deliveries: ", known.error());
     const auto key = id_key::read((*item)->key);
     if ((key & is_message) == 0) {
       out.emplace(mailbox_id{key}, std::move(*known));
       continue;
     }
     const auto one = as_noted(*known);
-    if (!one) return corrupted("in table deliveries: " + one.error().text);
+    if (!one) return corrupted_by("in table deliveries: ", one.error());
     noted[one->mailbox].returned.push_back(one->counts);
   }
   if (!item) return item.error();

@@ -120,7 +120,7 @@ result<std::vector<seen_messages::change>> seen_table::read(MDB_txn* txn, mailbo
   auto item = c->seek(id_key{exchange.value});
   for (; item && *item; item = c->next()) {
     const auto one = read_seen_record((*item)->key, (*item)->value);
-    if (!one) return corrupted("in table seen: " + one.error().text);
+    if (!one) return corrupted_by("in table seen: ", one.error());
     if (one->exchange != exchange) break;
     out.push_back(one->what);
   }
@@ -135,7 +135,7 @@ result<std::map<mailbox_id, std::vector<seen_messages::change>>> seen_table::rea
   auto item = c->first();
   for (; item && *item; item = c->next()) {
     auto r = read_seen_record((*item)->key, (*item)->value);
-    if (!r) return corrupted("in table seen: " + r.error().text);
+    if (!r) return corrupted_by("in table seen: ", r.error());
     out[r->exchange].push_back(r->what);
   }
   if (!item) return item.error();

@@ -30,8 +30,7 @@ result<void> load_stored_keys(const std::filesystem::path& directory, key_ring& 
   if (!txn) return txn.error();
   const auto loaded = load_stored_keys(txn->handle(), ring);
   if (loaded) return {};
-  return error{loaded.error().code,
-               "the store in " + directory.string() + " was left unchanged: " + loaded.error().text};
+  return with_context("the store in " + directory.string() + " was left unchanged: ", loaded.error());
 }
 
 }  // namespace posthorn

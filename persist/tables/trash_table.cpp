@@ -150,7 +150,7 @@ result<std::vector<trash_entry>> trash_table::read_parts(MDB_txn* txn,
   auto item = mailbox ? c->seek(as_key(begin)) : c->first();
   for (; item && *item && as_text((*item)->key).starts_with(begin); item = c->next()) {
     auto part = read_bin_record(**item);
-    if (!part) return corrupted("in table bin: " + part.error().text);
+    if (!part) return corrupted_by("in table bin: ", part.error());
     out.push_back(std::move(*part));
   }
   if (!item) return item.error();

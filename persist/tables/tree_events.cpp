@@ -89,7 +89,7 @@ result<std::vector<tree_event>> tree_event_table::read(MDB_txn* txn, std::uint64
   }
   for (; item && *item && out.size() < count_max; item = c->previous()) {
     auto event = read_tree_event((*item)->key, (*item)->value);
-    if (!event) return corrupted("an event of the tree of actors: " + event.error().text);
+    if (!event) return corrupted_by("an event of the tree of actors: ", event.error());
     out.push_back(std::move(*event));
   }
   if (!item) return item.error();

@@ -88,7 +88,7 @@ std::optional<std::size_t> size_of_backup_piece(std::string_view beginning) noex
 result<backup_piece> open_backup_piece(std::string_view sealed, std::string_view part,
                                        std::string_view place) {
   const auto content = read_plain_record(as_key(sealed), seed_of_piece(part, place));
-  if (!content) return corrupted("a backup chunk was damaged in transit: " + content.error().text);
+  if (!content) return corrupted_by("a backup chunk was damaged in transit: ", content.error());
   if (content->size() < 2) return corrupted("a backup chunk is too short");
   const std::size_t next_size = big_endian::load<std::uint16_t>(content->data());
   const auto rest = as_text(content->subspan(2));

@@ -25,8 +25,6 @@
 namespace posthorn {
 
 inline constexpr std::string_view definitions_part = "definitions", notes_part = "notes", own_part = "0";
-// An error contains this if the node has marked its replica as damaged, so that another one will lead.
-inline constexpr std::string_view damaged_replica_words = "has a damaged replica";
 
 [[nodiscard]] result<std::string> read_backup_piece(const store_snapshot& from, std::string_view part,
                                                     std::string_view place, std::int64_t clock_ahead);

@@ -84,7 +84,7 @@ result<void> copied_definitions::add(std::string_view data) {
     }
     const auto id = table == "exchanges" || item.key.size() != 8 ? 0 : id_key::read(item.key);
     const auto bytes = read_plain_record(item.value, seed_of(id));
-    if (!bytes) return corrupted("in table " + std::string{table} + ": " + bytes.error().text);
+    if (!bytes) return corrupted_by("in table " + std::string{table} + ": ", bytes.error());
     auto added = table == "exchanges"
                      ? add_definition(decode_exchange(*bytes), {}, vhosts, &recovered_vhost::exchanges)
                  : table == "queues"

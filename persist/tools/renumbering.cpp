@@ -132,8 +132,9 @@ private:
       ++progress.read;
       const auto content = read_record(value, seed_of(ids.from, at, part));
       if (!content) {
-        return corrupted("message " + std::to_string(at.value) + " of mailbox " +
-                         std::to_string(ids.from.value) + ": " + content.error().text);
+        return corrupted_by(
+            "message " + std::to_string(at.value) + " of mailbox " + std::to_string(ids.from.value) + ": ",
+            content.error());
       }
       if (auto r = c->erase(); !r) return r.error();
       const part_key key{ids.to, at, part};

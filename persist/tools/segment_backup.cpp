@@ -31,7 +31,7 @@ result<void> copy_segment(const std::filesystem::path& directory, const segment_
     chunk.resize(chunk_header_size + std::min<std::uint64_t>(chunk_content_max, from.size - position));
     const auto size =
         read_full(file.get(), std::as_writable_bytes(std::span{chunk}).subspan(chunk_header_size));
-    if (!size) return corrupted("cannot copy " + path.string() + ": " + size.error().text);
+    if (!size) return corrupted_by("cannot copy " + path.string() + ": ", size.error());
     if (*size == 0) break;
     if (auto r = take(as_key(chunk).first(chunk_header_size + *size)); !r) return r;
     position += *size;

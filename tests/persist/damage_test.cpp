@@ -82,6 +82,7 @@ TEST_CASE("no read passes a record that a damaged page hides", "[persist]") {
   }
   CHECK(last_failed >= 1000);
   CHECK(has_words(load_from(*s, 1).error().text, page_damage_words));
+  CHECK(load_from(*s, 1).error().detail == error_detail::damaged_page);
 }
 
 TEST_CASE("a damaged page with data that no other node has stops the start, and nothing is changed",
