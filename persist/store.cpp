@@ -111,7 +111,25 @@ result<void> store::end_write(write_transaction txn, result<void> written) {
   return with_full_disk_named(std::move(written));
 }
 
+namespace {
+
+// An entry of the log is confirmed before the tables see it, so a later check would only fail at the next start.
+void expect_valid_writes(std::span<const mailbox_write> writes) {
+  for (const auto& write : writes) {
+    if (write.batch == nullptr) continue;
+    expects(write.batch->appends.empty() || write.mailbox != mailbox_id{},
+            "a batch with messages has a mailbox");
+    for (const auto& one : write.batch->appends)
+      expects(one.at != sequence{} && one.message != nullptr, "a message has a sequence and content");
+    for (const auto& range : write.batch->erasures)
+      expects(range.first <= range.last, "an erased range does not run backwards");
+  }
+}
+
+}  // namespace
+
 result<void> store::commit(const commit_request& request) {
+  expect_valid_writes(request.mailboxes);
   if (write_into_log(request)) return {};
   return commit_within({}, request);
 }

@@ -186,6 +186,8 @@ message_handler::answer actor_handler::commit(const request& asked, raw_turn& tu
                   "turn.record: record an event, or let the state be written");
   }
   if (kind_->is_query(asked.type)) return end_if_unborn(sent, asked.when);
+  expects(state_.mailbox == port_.id, "a state is written with the acknowledgements of its own mailbox");
+  expects(!turn.forgets() || !turn.stashed(), "a turn does not both forget its actor and keep its message");
   if (turn.forgets()) return forget(sent, asked.when, !turn.asked().empty());
   auto event = last_event_;
   for (const auto& e : turn.events()) {

@@ -211,6 +211,8 @@ bool turn_runner::take_message(effects& fx, outgoing& to, turn_buffers& buffers,
   auto& sent = buffers.sent;
   const auto message = std::move(to_take_.front());
   to_take_.pop_front();
+  expects(message.at != sequence{} && message.message != nullptr, "a turn gets a message of the mailbox");
+  expects(sent.parcels.empty() && sent.writes.transfers.empty(), "a turn sends nothing of an earlier one");
   const sequence_range which[] = {{message.at, message.at}};
   const bool others_wait =
       box_.ready_count() + box_.held_count() + box_.delayed_count() > 1 || !timers_.empty();

@@ -144,6 +144,8 @@ result<void> schema_replica::apply_committed(consensus& raft) {
     if (auto restored = restore(raft.snapshot()); !restored) return restored;
   }
   while (applied_ < raft.commit_index()) {
+    expects(applied_ >= raft.snapshot().index && applied_ < raft.last_index(),
+            "the log has each committed entry after its snapshot");
     const auto entry = raft.entry(++applied_);
     const auto events = table_.apply(*entry);
     if (!events) return events.error();

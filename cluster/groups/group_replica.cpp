@@ -277,9 +277,11 @@ void group_replica::work_on_copy() {
 
 // The store gets nothing that the own log lacks, so a start finds the term of the store's index there.
 void group_replica::carry_out() {
+  expects(carried_ <= joined_, "a change is applied after all its entries");
   const auto begin = joined_;
   while (joined_ < std::min(raft_.commit_index(), raft_.written_index())) {
     if (raft_.size_between(begin, joined_) > node_.settings.in_flight_size_max) return node_.wake(group_.id);
+    expects(joined_ >= raft_.snapshot().index, "the log keeps each entry until it is applied");
     const auto entry = raft_.entry(++joined_);
     auto change = joiner_.add(entry, leader_ ? leader_->take_spread(joined_) : nullptr);
     carried_size_ += entry->data.size();

@@ -9,11 +9,14 @@
 namespace posthorn {
 
 void write_record(std::span<std::byte> buffer, const record& r, std::uint64_t seed) noexcept {
+  expects(buffer.size() == record::header_size + r.bytes.size(), "a record fills its buffer");
   if (!r.bytes.empty()) std::memcpy(buffer.data() + record::header_size, r.bytes.data(), r.bytes.size());
   seal_record(buffer, r.flags, seed);
 }
 
 void seal_record(std::span<std::byte> buffer, std::uint32_t flags, std::uint64_t seed) noexcept {
+  expects(buffer.size() - record::header_size <= UINT32_MAX,
+          "a record has a header, and its size fits there");
   const auto size = static_cast<std::uint32_t>(buffer.size() - record::header_size);
   std::memcpy(buffer.data() + 8, &flags, 4);
   std::memcpy(buffer.data() + 12, &size, 4);

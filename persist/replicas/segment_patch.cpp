@@ -60,6 +60,8 @@ void segment_patch::move_to(const segment_id& next) {
 
 // A failed write leaves the record damaged, which the next check finds.
 void segment_patch::write(segment_files& files, std::uint64_t segment_size, std::string_view received) {
+  expects(damaged_at_ == checked_.size && checked_.size <= segment_size,
+          "a patch begins at the damaged record");
   auto bytes = std::exchange(partial_, {});
   bytes += received;
   std::size_t valid_size = 0;

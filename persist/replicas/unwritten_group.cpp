@@ -19,6 +19,8 @@ void erase_equal_items(Map& from, const Map& written) {
 }  // namespace
 
 void unwritten_group::add(std::uint64_t index, change_serial serial, decoded_change change) {
+  expects(held_.empty() || held_.rbegin()->first < serial,
+          "changes are applied in the order of their serials");
   std::size_t count = 0;
   for (const auto& batch : change.batches) count += batch.messages.size();
   if (count != 0) {

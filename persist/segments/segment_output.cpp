@@ -35,6 +35,7 @@ int write_buffers(int file, std::span<iovec> buffers, off_t position) noexcept {
 }  // namespace
 
 result<std::uint64_t> segment_output::add(mailbox_id partition, const segment_record& next) {
+  expects(partition != mailbox_id{}, "a segment belongs to a partition");
   const segment_id id{partition, next.segment};
   if (run_.empty() || id != run_of_ || next.position != run_end_ || run_.size() == run_count_max ||
       run_end_ - run_begin_ >= run_size_max) {

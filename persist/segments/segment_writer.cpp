@@ -70,6 +70,7 @@ result<void> segment_writer::drop_all(write_transaction& txn, mailbox_id partiti
 }
 
 result<void> segment_writer::link_all(write_transaction& txn, mailbox_id from, mailbox_id to) {
+  expects(from != to, "segments are linked into another partition");
   const segment_table table{txn.handle(), tables_.segments};
   const auto all = table.list(from);
   if (!all) return all.error();

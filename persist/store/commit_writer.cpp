@@ -134,6 +134,7 @@ result<void> commit_writer::write_change(const std::string& vhost, const queue_a
   if (queue.group != group_id{}) {
     if (auto r = put_group_index(txn_, tables_, {}, 0); !r) return r;
   }
+  expects(queue.id != mailbox_id{}, "a stored queue has an id");
   return put_definition(tables_.queues, id_key{queue.id.value}, queue.id.value, encode(vhost, queue));
 }
 
@@ -162,6 +163,7 @@ result<void> commit_writer::erase_removed(mailbox_id mailbox) {
 result<void> commit_writer::write_change(const std::string& vhost, const binding_added& change) {
   const auto& binding = *change.binding;
   if (!binding.durable) return {};
+  expects(binding.id.value != 0, "a stored binding has an id");
   return put_definition(tables_.bindings, id_key{binding.id.value}, binding.id.value, encode(vhost, binding));
 }
 

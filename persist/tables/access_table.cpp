@@ -17,6 +17,7 @@ result<void> access_table::open(const write_transaction& txn) {
 
 result<void> access_table::write(write_transaction& txn, std::span<const access_record> records) const {
   for (const auto& r : records) {
+    expects(!r.name.empty(), "a record of the catalog has a name");
     const auto key = as_key(r.name);
     if (!r.text) {
       if (auto erased = txn.erase(table_, key); !erased) return erased;

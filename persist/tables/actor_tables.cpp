@@ -247,6 +247,7 @@ result<void> actor_tables::write_timers_and_events(write_transaction& txn,
 }
 
 result<void> actor_tables::put_state(write_transaction& txn, const actor_state& now) const {
+  expects(!now.path.empty() && now.mailbox != mailbox_id{}, "a state has a path and a mailbox");
   if (auto r = claim_mailbox(txn, now); !r) return r;
   std::size_t size = now.state.size();
   for (const auto& question : now.questions) size += question.size() + 16;
@@ -313,6 +314,7 @@ result<void> actor_tables::forget(write_transaction& txn, const actor_state& gon
 }
 
 result<void> actor_tables::set_timer(write_transaction& txn, const timer_record& timer) const {
+  expects(!timer.path.empty(), "a timer belongs to an actor");
   if (auto r = cancel_timer(txn, timer.path, timer.name); !r) return r;
   const auto message = timer.message ? timer.message->bytes() : std::span<const std::byte>{};
   auto put =
@@ -355,6 +357,7 @@ result<void> actor_tables::cancel_timers(write_transaction& txn, std::string_vie
 }
 
 result<void> actor_tables::append_event(write_transaction& txn, const actor_event& event) const {
+  expects(!event.path.empty(), "an event belongs to an actor");
   return put_plain(txn, history_, as_key(actor_keys::event(event.path, event.number)), event.bytes);
 }
 

@@ -61,6 +61,7 @@ result<std::optional<actor_entry>> entry_tables::index_entry(MDB_txn* txn, const
 
 result<void> entry_tables::write(write_transaction& txn, const entry_write& change) const {
   const auto& [path, entry, what] = change;
+  expects(!path.empty(), "an entry belongs to an actor");
   if (what == entry_write::action::erase_prefix) return erase(txn, {path, entry.key});
   const auto key = name_key(path, entry.key);
   const bool puts = what == entry_write::action::put;

@@ -162,6 +162,7 @@ std::uint32_t part_count(const envelope& message) noexcept {
 
 result<void> put_message(cursor& messages, mailbox_id mailbox, sequence at, const message_record& m,
                          bool parts_are_there) {
+  expects(mailbox != mailbox_id{} && m.message != nullptr, "a stored message has a mailbox and content");
   if (is_stored_once(*m.message)) return put_shared(messages, mailbox, at, m);
   return put_whole(messages, mailbox, at, m, parts_are_there);
 }
@@ -178,7 +179,9 @@ std::optional<sequence> place_referred_to(const cursor::item& item) {
 result<void> put_parts(cursor& messages, mailbox_id mailbox, sequence at, const envelope& message,
                        std::uint32_t first, std::uint32_t count) {
   for (auto number = first; number < first + count; ++number) {
-    const auto rest = message.bytes().subspan(own_size + std::size_t{number - 1} * part_size);
+    const auto offset = own_size + std::size_t{number - 1} * part_size;
+    expects(number != 0 && offset < message.bytes().size(), "a part is within its message");
+    const auto rest = message.bytes().subspan(offset);
     const auto bytes = rest.first(std::min(rest.size(), part_size));
     const auto buffer = messages.reserve(part_key{mailbox, at, number}, record::header_size + bytes.size());
     if (!buffer) return buffer.error();

@@ -107,6 +107,7 @@ result<void> trash_table::open(const write_transaction& txn) {
 }
 
 result<void> trash_table::write(write_transaction& txn, const trash_entry& part) const {
+  expects(part.mailbox != mailbox_id{}, "an entry of the trash has a mailbox");
   auto key = bin_key_begin(part.mailbox, part.id);
   big_endian::append(key, part.sequences.last().value);
   constexpr std::size_t usual_size = 512;
