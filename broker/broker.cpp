@@ -170,6 +170,8 @@ result<std::unique_ptr<broker>> broker::start(broker_settings settings) {
   if (auto known = make_own_types_known(); !known) return known.error();
   if (auto checked = check_otlp_settings(settings.otlp); !checked) return checked.error();
   std::unique_ptr<broker> made{new broker{std::move(settings)}};
+  if (const auto unsafe = made->durability_problem())
+    made->settings_.log(node_context::severity::error, unsafe->reason + "; " + remedy_of(*unsafe));
   auto keys = open_key_ring(made->settings_.keys);
   if (!keys) return keys.error();
   made->keys_ = std::move(*keys);

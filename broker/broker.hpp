@@ -192,6 +192,7 @@ private:
   void watch_clock();
   void watch_memory();
   void ensure_scram_key();
+  [[nodiscard]] std::optional<problem> durability_problem() const;
   [[nodiscard]] const node_context& shared() const noexcept;
 
   std::atomic<bool> awaits_scram_key_{false};

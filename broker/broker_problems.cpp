@@ -115,6 +115,16 @@ void broker::note_problem(const supervision_event& event) {
   }
 }
 
+std::optional<problem> broker::durability_problem() const {
+  const auto& faults = settings_.faults;
+  // A simulated node has no power to lose.
+  if (settings_.simulated != nullptr || (!faults.skip_fsync && !faults.confirm_before_commit))
+    return std::nullopt;
+  return problem{problem_kind::not_durable, "/journal",
+                 std::string{"CONFIRMED MESSAGES CAN BE LOST: faults."} +
+                     (faults.skip_fsync ? "skip_fsync" : "confirm_before_commit") + " is set"};
+}
+
 std::vector<problem> broker::problems() const {
   const auto& node = context();
   auto out = actor_problems();
@@ -138,6 +148,7 @@ std::vector<problem> broker::problems() const {
   find_key_problems(node, out);
   std::stable_sort(out.begin(), out.end(),
                    [](const problem& a, const problem& b) { return a.what < b.what; });
+  if (auto worst = durability_problem()) out.insert(out.begin(), std::move(*worst));
   return out;
 }
 

@@ -63,7 +63,7 @@ struct broker_settings {
   password_hash::scheme password_scheme = password_hash::scheme::argon2id;
   // Called once, when the store is new; an error aborts the start. If unset, the user is guest.
   std::function<result<first_user>()> find_first_user{};
-  fault_plan faults{};  // for tests: where the node fails on purpose
+  fault_plan faults{};  // Not part of the API: Posthorn's own tests plant defects with it.
   // Called on any thread. If unset, important lines go to standard error.
   std::function<void(log_severity, const std::string&)> log{};
   // Called repeatedly while the store is read at startup, on the thread that starts the broker.

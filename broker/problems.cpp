@@ -42,6 +42,7 @@ std::string_view to_string(problem_kind what) noexcept {
     case problem_kind::filling: return "filling";
     case problem_kind::growing: return "growing";
     case problem_kind::unchecked_sends: return "unchecked_sends";
+    case problem_kind::not_durable: return "not_durable";
     case problem_kind::outbox: return "outbox";
     case problem_kind::discarded: return "discarded";
     case problem_kind::subscription_refused: return "subscription_refused";
@@ -115,6 +116,8 @@ std::string remedy_of(const problem& which) {
              "workflows skip`";
     case problem_kind::unchecked_sends:
       return "give each sender write permission on the name, then set access.strict_sends = true";
+    case problem_kind::not_durable:
+      return "remove `faults` from the settings of the node: it is only for tests";
     case problem_kind::journal: return "free some disk space before you stop the node";
     case problem_kind::restarts_low: return "posthorn actors tree " + path;
     case problem_kind::nobody_takes: return "start a consumer for this queue";

@@ -53,6 +53,7 @@ enum class problem_kind : std::uint8_t {
   subscription_refused,  // a client stays connected without one of its subscriptions
   topic_setting,         // a setting of a Kafka topic has no effect
   unchecked_sends,       // a user sends to an actor or topic without write permission on its name
+  not_durable,           // a fault for tests makes the node confirm what is not on disk
 };
 inline constexpr std::array all_problem_kinds{problem_kind::journal,
                                               problem_kind::memory,
@@ -83,7 +84,8 @@ inline constexpr std::array all_problem_kinds{problem_kind::journal,
                                               problem_kind::discarded,
                                               problem_kind::subscription_refused,
                                               problem_kind::topic_setting,
-                                              problem_kind::unchecked_sends};
+                                              problem_kind::unchecked_sends,
+                                              problem_kind::not_durable};
 // Returns the enumerator's name, such as "given_up".
 [[nodiscard]] std::string_view to_string(problem_kind) noexcept;
 
