@@ -12,6 +12,7 @@
 #include "broker/durable/actor_order.hpp"
 #include "broker/durable/kind_stats.hpp"
 #include "broker/durable/router.hpp"
+#include "broker/interfaces/actor_directory.hpp"
 #include "broker/queues/queue.hpp"
 
 #include <filesystem>
@@ -35,25 +36,20 @@ class kind_sweeps;
 struct key_epochs;
 struct reminder_port;
 
-// An actor's mailbox as an exchange is bound to it. Its port leads to the actor whether it sleeps or not.
-[[nodiscard]] queue_ptr actor_definition(node_context& node, mailbox_id id, std::string name);
-// The same with an id that follows from the name, and so outlasts a forgotten actor and holds on every node.
-[[nodiscard]] queue_ptr actor_definition(node_context& node, std::string name);
-
-class actor_registry {
+class actor_registry final : public actor_directory {
 public:
   // `with_messages`: the actors that have messages in the store; those of a kind wake when it is added.
   actor_registry(node_context& node, std::map<mailbox_id, std::string> with_messages,
                  std::map<mailbox_id, recovered_mailbox> mailboxes,
                  const std::filesystem::path& data_directory);
-  ~actor_registry();
+  ~actor_registry() override;
   actor_registry(const actor_registry&) = delete;
   actor_registry& operator=(const actor_registry&) = delete;
 
   // The supervisor of all kinds, to stand in the tree; and the actor of the reminders.
-  [[nodiscard]] const std::shared_ptr<supervisor>& tree() const noexcept { return tree_; }
+  [[nodiscard]] const std::shared_ptr<supervisor>& tree() const noexcept override { return tree_; }
   // The supervisor of the mailboxes in which clients of this process wait for answers.
-  [[nodiscard]] const std::shared_ptr<supervisor>& clients() const noexcept { return clients_; }
+  [[nodiscard]] const std::shared_ptr<supervisor>& clients() const noexcept override { return clients_; }
 
   // Error: a kind of this name is there, or its name cannot be one.
   // All of them or none; actors of theirs that have messages wake when all are there.
@@ -62,19 +58,19 @@ public:
   result<void> add_empty_shard(const std::string& kind);
   // The mailbox of "kind/id", awake; or the forwarding_port of a router. Null: there is no such kind, or the name cannot be
   // one. In a cluster, an actor's is a proxy port.
-  [[nodiscard]] std::shared_ptr<queue_port> find(std::string_view name);
+  [[nodiscard]] std::shared_ptr<queue_port> find(std::string_view name) override;
   // The mailbox itself, if it is awake on this node; wakes nobody.
-  [[nodiscard]] std::shared_ptr<queue_port> find_awake(std::string_view name) const;
+  [[nodiscard]] std::shared_ptr<queue_port> find_awake(std::string_view name) const override;
   // There is such a kind, and the name can be one. Wakes nobody.
-  [[nodiscard]] bool knows(std::string_view name) const;
+  [[nodiscard]] bool knows(std::string_view name) const override;
   // The same for the actor of this name; null: there is no such kind, or the name cannot be one.
-  [[nodiscard]] queue_ptr definition_of(std::string_view name);
+  [[nodiscard]] queue_ptr definition_of(std::string_view name) override;
   // The mailbox that takes what is for this queue, which may be an actor's; null: that actor cannot be reached.
-  [[nodiscard]] std::shared_ptr<queue_port> port_for(const queue_definition& queue);
+  [[nodiscard]] std::shared_ptr<queue_port> port_for(const queue_definition& queue) override;
   // Where a message goes: to the queues that the topology says, or, by the default exchange, to an actor or to whom a
   // router chooses. Of a bound actor that cannot be reached, the forwarding_port, which refuses.
   [[nodiscard]] std::vector<std::shared_ptr<queue_port>> route(const topology& where, const envelope& message,
-                                                               const passage& with);
+                                                               const passage& with) override;
   // Error: this is the name of an actor whose kind does not handle the type.
   [[nodiscard]] result<void> check_type(std::string_view name, std::string_view type) const;
   // Returns true if the name is that of an actor, and this program does not know that its kind handles the type.
@@ -115,7 +111,7 @@ public:
   [[nodiscard]] std::vector<std::shared_ptr<activity_threads>> activities() const;
 
   // The queues where the kinds' dead letters are kept, as far as they are there.
-  [[nodiscard]] std::vector<std::shared_ptr<queue_port>> dead_letter_queues() const;
+  [[nodiscard]] std::vector<std::shared_ptr<queue_port>> dead_letter_queues() const override;
 
   // The cluster's thread calls these two. They do not wait: the actors that have messages wake a moment later.
   void on_lead_opened(const std::shared_ptr<journal>& lead);
@@ -153,14 +149,21 @@ public:
 
   // Actors that are awake.
   [[nodiscard]] std::size_t awake_count() const;
-  void each_awake(const std::function<void(const std::string& name, const queue_port& port)>& visit) const;
+  void each_awake(
+      const std::function<void(const std::string& name, const queue_port& port)>& visit) const override;
+
+  // The rest of `actor_directory` is in actor_directory.cpp.
+  [[nodiscard]] bool has_kind(std::string_view kind) const override;
+  [[nodiscard]] ports route_by_router(const envelope& message) override;
+  void each_meter(
+      const std::function<void(const std::string& kind, kind_meter& meter)>& visit) const override;
+  void add_metrics(metrics_text& out) const override;
+  void find_problems(std::vector<problem>& out) const override;
+  void stop_threads() override;
 
   // A group has this record in `receipts_of(group)`: the last mailbox id that it had given out when it last removed
   // an actor.
   static constexpr std::string_view last_id_key = "ids";
-
-  static std::string path_of(std::string_view name) { return "/actors/" + std::string{name}; }
-  static std::string_view name_of(std::string_view path) { return path.substr(path_of("").size()); }
 
 private:
   struct kind_entry {

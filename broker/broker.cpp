@@ -10,13 +10,12 @@
 #include "base/memory.hpp"
 #include "base/processors.hpp"
 #include "base/readable_text.hpp"
-#include "broker/actor_registry.hpp"
 #include "broker/auth/auth_chain.hpp"
 #include "broker/broker_events.hpp"
-#include "broker/durable/activity_calls.hpp"
 #include "broker/event_exchange.hpp"
 #include "broker/former_member.hpp"
 #include "broker/health_history.hpp"
+#include "broker/interfaces/actor_directory.hpp"
 #include "broker/journal/committer.hpp"
 #include "broker/kafka/reader_threads.hpp"
 #include "broker/load_history.hpp"
@@ -110,6 +109,7 @@ struct broker::runtime {
     vhosts.reset();
     context.access.reset();
     context.on_reminders = nullptr;
+    context.durable = nullptr;
     context.actors.reset();
     context.committer.reset();
     if (context.simulated != nullptr) context.simulated->detach();
@@ -370,11 +370,10 @@ result<void> broker::start_tree(recovered_store recovered) {
   }
   node.actors_vhost = *ports.find("/");
   vhosts_ = std::make_shared<const vhost_map>(std::move(ports));
-  node.actors = std::make_shared<actor_registry>(node, std::move(recovered.actors),
-                                                 std::move(recovered.mailboxes), settings_.data_directory);
+  open_actor_directory(node, recovered, settings_.data_directory);
   child_definition all_actors;
   all_actors.spec.name = "actors";
-  all_actors.as_supervisor = node.actors->tree();
+  all_actors.as_supervisor = node.durable->tree();
   child_definition all_vhosts;
   all_vhosts.spec.name = "vhosts";
   all_vhosts.as_supervisor = supervisor::make(node.system, {.intensity = node_context::restart_limit},
@@ -414,7 +413,7 @@ void broker::stop(std::string_view how) {
     expects(simulated->advance_until(stop_timeout, is_finished), "a node that is told to stop stops");
   }
   finished.wait();
-  for (const auto& threads : runtime_->context.actors->activities()) threads->stop();
+  runtime_->context.durable->stop_threads();
   if (auto kept = store_->write_clock(runtime_->context.clock.to_keep()); !kept) {
     settings_.log(
         node_context::severity::warning,
@@ -432,9 +431,9 @@ void broker::abandon() {
   if (!runtime_) return;
   if (runtime_->load) runtime_->load->stop();
   drop_unfinished_effects();
-  auto& registry = runtime_->context.actors;
+  const auto* const registry = runtime_->context.durable;
   std::vector<std::shared_ptr<queue_port>> ports;
-  if (registry) {
+  if (registry != nullptr) {
     std::vector<std::string> names;
     registry->each_awake([&](const std::string& name, const queue_port&) { names.push_back(name); });
     for (const auto& name : names) ports.push_back(registry->find_awake(name));

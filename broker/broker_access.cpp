@@ -3,8 +3,9 @@
 
 #include "broker/access_registry.hpp"
 #include "broker/auth/auth_chain.hpp"
-#include "broker/durable/actor_owners.hpp"
+#include "broker/interfaces/actor_directory.hpp"
 #include "broker/password_checker.hpp"
+#include "broker/queues/queue_port.hpp"
 #include "broker/quota_registry.hpp"
 #include "broker/schema_log.hpp"
 #include "broker/vhost_keys.hpp"

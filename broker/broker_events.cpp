@@ -1,7 +1,8 @@
 #include "broker/broker_events.hpp"
 
-#include "broker/actor_registry.hpp"
+#include "broker/interfaces/actor_directory.hpp"
 #include "broker/node_events.hpp"
+#include "broker/queues/queue_port.hpp"
 #include "broker/queues/vhost.hpp"
 #include "mailbox/message/properties.hpp"
 
@@ -144,7 +145,7 @@ struct event_of_command {
 
 bool has_event_listeners(const node_context& node) {
   const auto vhost = node.actors_vhost.lock();
-  if (!vhost || !node.actors) return false;
+  if (!vhost || node.durable == nullptr) return false;
   const auto where = vhost->snapshot();
   const auto* const exchange = where->find_exchange(broker_event_exchange);
   return exchange != nullptr && !exchange->bindings.empty();
@@ -152,7 +153,7 @@ bool has_event_listeners(const node_context& node) {
 
 void tell_event(node_context& node, std::string_view key, field_table about) {
   const auto vhost = node.actors_vhost.lock();
-  if (!vhost || !node.actors) return;
+  if (!vhost || node.durable == nullptr) return;
   const auto now = node.clock.date();
   about.add("timestamp_in_ms", field_value::of_long(now));
   basic_properties properties;
@@ -163,7 +164,7 @@ void tell_event(node_context& node, std::string_view key, field_table about) {
   const auto message =
       make_envelope(broker_event_exchange, key, std::as_bytes(std::span{encoded}), false, {});
   const auto where = vhost->snapshot();
-  for (const auto& to : node.actors->route(*where, *message, {.chance = node.next_chance()})) {
+  for (const auto& to : node.durable->route(*where, *message, {.chance = node.next_chance()})) {
     arrived one;  // nobody waits for a confirm
     one.unstored.push_back({message, {}, 0});
     to->post(std::move(one));

@@ -1,8 +1,8 @@
 // All that a node counts and measures.
-#include "broker/actor_registry.hpp"
 #include "broker/auth/auth_chain.hpp"
 #include "broker/broker.hpp"
 #include "broker/connection_failures.hpp"
+#include "broker/interfaces/actor_directory.hpp"
 #include "broker/load_history.hpp"
 #include "broker/metrics_text.hpp"
 #include "broker/otlp/span_exporter.hpp"
@@ -85,15 +85,6 @@ broker_totals broker::totals() const {
 
 namespace {
 
-void add_led_shards(const actor_registry& actors, metrics_text& lines) {
-  std::vector<std::string> kinds;
-  actors.each_kind([&kinds](const actor_kind& kind, const kind_stats&) { kinds.push_back(kind.name); });
-  if (kinds.empty()) return;
-  lines.begin("posthorn_actor_shards_led", "gauge",
-              "Shards of a kind of durable actors that this node leads.");
-  for (const auto& kind : kinds) lines.add(actors.led_shard_count(kind), {{"kind", kind}});
-}
-
 class metric_lines {
 public:
   explicit metric_lines(metrics_text& out) : out_{out} {}
@@ -145,7 +136,7 @@ void add_bin(const message_trash& bin, metric_lines& lines) {
   lines.gauge("posthorn_bin_bytes", "Total body size of the messages in the trash.", size);
 }
 
-void add_mailboxes(const std::vector<std::shared_ptr<vhost_port>>& vhosts, const actor_registry& actors,
+void add_mailboxes(const std::vector<std::shared_ptr<vhost_port>>& vhosts, const actor_directory& actors,
                    std::int64_t now, metric_lines& lines) {
   mailbox_totals all;
   std::uint64_t queues = 0, exchanges = 0, bindings = 0, in_exchanges = 0, blocked = 0, awake = 0;
@@ -219,29 +210,6 @@ void add_publishes(const node_context& node, metric_lines& lines) {
 }
 
 // How many messages each kind of actors has to handle, and how long the slowest of its actors has stood still with some.
-void add_kinds(const node_context& node, metrics_text& out) {
-  struct figures {
-    std::uint64_t waiting = 0;
-    std::int64_t longest = 0;  // milliseconds
-  };
-  std::map<std::string, figures, std::less<>> kinds;
-  const auto now = node.now();
-  node.actors->each_awake([&](const std::string& name, const queue_port& port) {
-    if (!port.durable) return;
-    auto& its = kinds[name.substr(0, name.find('/'))];
-    its.waiting += port.ready.load(std::memory_order_relaxed) + port.held.load(std::memory_order_relaxed) +
-                   port.delayed.load(std::memory_order_relaxed);
-    const auto since = port.stands_since.load(std::memory_order_relaxed);
-    if (since != 0) its.longest = std::max(its.longest, now - since);
-  });
-  out.begin("posthorn_actor_messages_waiting", "gauge",
-            "Messages waiting in the mailboxes of durable actors.");
-  for (const auto& [kind, its] : kinds) out.add(its.waiting, {{"kind", kind}});
-  out.begin("posthorn_actor_standstill_seconds", "gauge",
-            "Longest time that an actor with waiting messages has made no progress, per kind.");
-  for (const auto& [kind, its] : kinds)
-    out.add(static_cast<std::uint64_t>(its.longest / 1000), {{"kind", kind}});
-}
 
 }  // namespace
 
@@ -249,11 +217,10 @@ std::string broker::metrics() const {
   metrics_text out;
   out.add_all(shared().system.metrics());
   metric_lines lines{out};
-  add_mailboxes(vhosts(), *shared().actors, shared().now(), lines);
+  add_mailboxes(vhosts(), *shared().durable, shared().now(), lines);
   add_publishes(shared(), lines);
   add_bin(shared().bin, lines);
-  add_kinds(shared(), out);
-  add_led_shards(*shared().actors, out);
+  shared().durable->add_metrics(out);
   shared().quotas->add_metrics(out);
   load().add_metrics(out);
   add_key_metrics(shared(), out);

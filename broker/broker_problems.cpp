@@ -1,12 +1,10 @@
 // The broker gathers the problems of a node for its operators.
 #include "actors/supervisor.hpp"
 #include "base/readable_text.hpp"
-#include "broker/actor_registry.hpp"
 #include "broker/auth/auth_chain.hpp"
 #include "broker/broker.hpp"
-#include "broker/durable/activity_calls.hpp"
-#include "broker/durable/poison_problems.hpp"
 #include "broker/failure_streak.hpp"
+#include "broker/interfaces/actor_directory.hpp"
 #include "broker/kafka/topic_problems.hpp"
 #include "broker/queue_problems.hpp"
 #include "broker/queues/queue.hpp"
@@ -16,7 +14,6 @@
 #include "broker/quota_registry.hpp"
 #include "broker/send_rights.hpp"
 #include "broker/vhost_keys.hpp"
-#include "broker/workflows/run_problems.hpp"
 #include "persist/lmdb/lock_file.hpp"
 #include "persist/replicas/replica_writer.hpp"
 
@@ -161,12 +158,8 @@ std::vector<problem> broker::actor_problems() const {
     }
   }
   auto out = node.problems.by_reason();
-  for (const auto& threads : node.actors->activities()) {
-    for (auto& one : threads->overdue()) out.push_back(std::move(one));
-  }
-  for (auto& one : find_poison_problems(node, *node.actors->crashes())) out.push_back(std::move(one));
-  workflows::find_failed_compensations(node, out);
-  for (const auto& port : node.actors->dead_letter_queues()) {
+  node.durable->find_problems(out);
+  for (const auto& port : node.durable->dead_letter_queues()) {
     const working_port queue{*port};
     const auto count = std::min(queue->ready.load(), queue->unhandled_max.load());
     if (count == 0 || queue->is_proxy()) continue;

@@ -2,7 +2,8 @@
 
 #include "actors/supervisor.hpp"
 #include "base/readable_text.hpp"
-#include "broker/actor_registry.hpp"
+#include "broker/interfaces/actor_directory.hpp"
+#include "broker/queues/queue_port.hpp"
 #include "broker/queues/vhost.hpp"
 #include "mailbox/message/properties.hpp"
 
@@ -25,7 +26,7 @@ std::string event_key(std::string_view path) {
 
 void publish_event(node_context& node, const supervision_event& event) {
   const auto vhost = node.actors_vhost.lock();
-  if (!vhost || !node.actors) return;
+  if (!vhost || node.durable == nullptr) return;
   const auto where = vhost->snapshot();
   if (where->find_exchange(event_exchange) == nullptr) return;
   const boost::json::object body{{"path", utf8_text(event.path)},
@@ -41,7 +42,7 @@ void publish_event(node_context& node, const supervision_event& event) {
   encode_properties(properties, encoded);
   const auto message = make_envelope(event_exchange, event_key(event.path), std::as_bytes(std::span{encoded}),
                                      false, std::as_bytes(std::span{text}));
-  for (const auto& to : node.actors->route(*where, *message, {.chance = node.next_chance()})) {
+  for (const auto& to : node.durable->route(*where, *message, {.chance = node.next_chance()})) {
     arrived one;  // nobody waits for a confirm
     one.unstored.push_back({message, {}, 0});
     to->post(std::move(one));

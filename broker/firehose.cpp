@@ -1,6 +1,6 @@
 #include "broker/firehose.hpp"
 
-#include "broker/actor_registry.hpp"
+#include "broker/interfaces/actor_directory.hpp"
 #include "broker/queues/queue_port.hpp"
 #include "mailbox/message/properties.hpp"
 
@@ -61,7 +61,7 @@ void copy_to_firehose(const client_identity& client, std::uint16_t channel, cons
   const auto where = client.vhost.snapshot();
   const auto copy = make_envelope(trace_exchange, key.substr(0, envelope::name_size_max),
                                   std::as_bytes(std::span{encoded}), false, message.body());
-  for (const auto& to : node.actors->route(*where, *copy, {.chance = node.next_chance()})) {
+  for (const auto& to : node.durable->route(*where, *copy, {.chance = node.next_chance()})) {
     arrived one;  // nobody waits for a confirm
     one.unstored.push_back({copy, {}, 0});
     to->post(std::move(one));

@@ -1,7 +1,6 @@
 #include "broker/flow_meter.hpp"
 
 #include "broker/durable/internal_actors.hpp"
-#include "broker/queues/queue_port.hpp"
 
 #include <chrono>
 #include <cmath>
@@ -21,23 +20,6 @@ flow_end flow_end::of_mailbox(std::string_view mailbox, bool is_actor) {
 void flow_batch::add(flow_meter& meter, flow_edge edge, std::uint64_t count) {
   meter_ = &meter;
   counts_.emplace_back(std::move(edge), count);
-}
-
-void flow_batch::add_route(flow_meter& meter, const std::string& vhost, flow_end from,
-                           std::string_view exchange,
-                           const std::vector<std::shared_ptr<queue_port>>& targets) {
-  if (!exchange.empty()) {
-    flow_end through{flow_role::exchange, std::string{exchange}};
-    add(meter, {vhost, from, through});
-    from = std::move(through);
-  }
-  for (const auto& to : targets) {
-    if (to->described == mqtt_subscribers_queue) add(meter, {vhost, from, {flow_role::queue, to->described}});
-    if (to->is_forwarding_port() || to->exchange || to->origin->name.empty()) continue;
-    const bool is_actor = !to->path.empty();
-    if (is_actor && to->origin->name.starts_with("clients/")) continue;
-    add(meter, {vhost, from, flow_end::of_mailbox(to->origin->name, is_actor)});
-  }
 }
 
 void flow_batch::append(flow_batch&& later) {

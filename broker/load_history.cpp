@@ -1,10 +1,11 @@
 #include "broker/load_history.hpp"
 
-#include "broker/actor_registry.hpp"
 #include "broker/broker.hpp"
 #include "broker/failure_streak.hpp"
+#include "broker/interfaces/actor_directory.hpp"
 #include "broker/load_meters.hpp"
 #include "broker/metrics_text.hpp"
+#include "broker/queues/queue_port.hpp"
 #include "broker/queues/working_port.hpp"
 
 #include <pthread.h>
@@ -139,12 +140,11 @@ void load_history::sample_queue(const queue_definition& queue, std::int64_t tick
 }
 
 void load_history::sample_kinds(std::int64_t tick, load_sample& total) {
-  node_.context().actors->each_kind([&](const actor_kind& kind, const kind_stats& stats) {
-    auto& meter = stats.meter();
+  node_.context().durable->each_meter([&](const std::string& kind, kind_meter& meter) {
     const load_sample change{meter.in.exchange(0), meter.out.exchange(0),
                              static_cast<std::uint64_t>(std::max<std::int64_t>(0, meter.depth.load())),
                              take_latencies(meter.latency)};
-    auto& series = kinds_.try_emplace(kind.name, tick, 0).first->second;
+    auto& series = kinds_.try_emplace(kind, tick, 0).first->second;
     if (change.in != 0 || change.out != 0 || change.depth != series.depth()) {
       series.add(tick, change);
     } else {

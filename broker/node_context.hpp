@@ -86,6 +86,7 @@ struct link_reports;
 struct supervision_event;
 class direct_answers;
 class simulation;
+class actor_directory;
 class actor_registry;
 class committer_logic;
 class schema_log;
@@ -189,8 +190,9 @@ struct node_context {
 
   // The virtual host that routes messages to durable actors, and the registry of these actors.
   std::weak_ptr<vhost_port> actors_vhost;
-  std::shared_ptr<actor_registry> actors;
-  std::function<void()> on_reminders;  // some were set or cancelled; in the committer
+  std::shared_ptr<actor_registry> actors;  // for the layers above the broker
+  actor_directory* durable = nullptr;      // the same object, for the broker
+  std::function<void()> on_reminders;      // some were set or cancelled; in the committer
 
   // Called for each event of the actors' tree, in the supervisors' actors.
   std::function<void(const supervision_event&)> on_supervision_event;

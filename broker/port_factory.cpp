@@ -3,8 +3,6 @@
 #include "access/definitions/unlimited_queues.hpp"
 #include "actors/supervisor.hpp"
 #include "broker/access_registry.hpp"
-#include "broker/durable/actor_mailbox.hpp"
-#include "broker/durable/message_handler.hpp"
 #include "broker/kafka/coordinator.hpp"
 #include "broker/kafka/partition.hpp"
 #include "broker/queues/leadership_guard.hpp"
@@ -52,24 +50,6 @@ std::unique_ptr<mailbox_logic> make_logic(queue_port& port, const recovered_mail
   return rebuildable(port, make_bare_logic(port, recovered));
 }
 
-std::unique_ptr<mailbox_logic> make_actor_logic(queue_port& port, const recovered_mailbox& recovered,
-                                                const backoff& pause, std::unique_ptr<message_handler> first,
-                                                handler_maker make_handler) {
-  return rebuilt_after_failure(
-      port, make_actor_mailbox(port, recovered, pause, std::move(first)),
-      [pause, make = std::move(make_handler)](queue_port& same, const stored_content& found) {
-        return make_actor_mailbox(same, found.mailbox, pause, make(same));
-      });
-}
-
-template <class T>
-T read_or_stop(const queue_port& port, result<T> read) {
-  if (!read)
-    port.origin->node.on_store_failure("cannot read from the store: " + port.described + ": " +
-                                       read.error().text);
-  return std::move(*read);
-}
-
 // A led port begins with what earlier leads have committed. It has no room for outboxes until that is counted.
 std::unique_ptr<mailbox_logic> make_led_logic(queue_port& port) {
   return within_lead(port, [&port, used = sequence{port.last_sequence}, claim = port.claim_all_room()] {
@@ -79,19 +59,6 @@ std::unique_ptr<mailbox_logic> make_led_logic(queue_port& port) {
     if (rules->stream) empty.segments = std::make_shared<stream_segments>(rules->stream->segment_size_max);
     if (rules->deduplicates) empty.keys = std::make_shared<recovered_keys>();
     return make_logic(port, read_or_stop(port, port.origin->journal.survey(port.id, std::move(empty))));
-  });
-}
-
-std::unique_ptr<mailbox_logic> make_led_actor(queue_port& port, const backoff& pause,
-                                              std::unique_ptr<message_handler> handler,
-                                              handler_maker make_handler) {
-  const auto used = std::max(sequence{port.last_sequence},
-                             read_or_stop(port, port.origin->node.store.replicas().used(port.id)));
-  port.last_sequence = used.value;
-  const auto kept = std::make_shared<std::unique_ptr<message_handler>>(std::move(handler));
-  return within_lead(port, [&port, pause, used, kept, make = std::move(make_handler)] {
-    const auto found = read_or_stop(port, port.lead->survey(port.id, {.used = used}));
-    return make_actor_logic(port, found, pause, *kept ? std::move(*kept) : make(port), make);
   });
 }
 
@@ -108,10 +75,22 @@ caf::actor start(node_context& node, const std::shared_ptr<queue_port>& port, ru
   return start_worker<queue_port, caf::detached, program_shell<queue_port>>(node.system, port);
 }
 
-// A mailbox's actor as its supervisor has to know it.
+// The rules that the queue's arguments and the policies that apply to it give it [amqp 20].
+mailbox_rules rules_now(const queue_definition& queue, const std::string& vhost, node_context& node) {
+  field_table arguments;
+  if (!queue.arguments.empty()) {
+    if (auto decoded = decode_table(std::as_bytes(std::span{queue.arguments})))
+      arguments = std::move(*decoded);
+  }
+  const auto vhost_rules = node.access->snapshot()->find_vhost(vhost);
+  return vhost_rules ? queue_rules_in(*vhost_rules, queue.name, arguments) : rules_of(arguments);
+}
+
+}  // namespace
+
 child_definition child_of(node_context& node, const std::shared_ptr<queue_port>& port,
                           const child_spec& supervision, const std::string& name, const char* kind,
-                          runs what = runs::own_code) {
+                          runs what) {
   child_definition child;
   child.spec = supervision;
   child.spec.name = path_part(name);
@@ -137,19 +116,6 @@ child_definition child_of(node_context& node, const std::shared_ptr<queue_port>&
   };
   return child;
 }
-
-// The rules that the queue's arguments and the policies that apply to it give it [amqp 20].
-mailbox_rules rules_now(const queue_definition& queue, const std::string& vhost, node_context& node) {
-  field_table arguments;
-  if (!queue.arguments.empty()) {
-    if (auto decoded = decode_table(std::as_bytes(std::span{queue.arguments})))
-      arguments = std::move(*decoded);
-  }
-  const auto vhost_rules = node.access->snapshot()->find_vhost(vhost);
-  return vhost_rules ? queue_rules_in(*vhost_rules, queue.name, arguments) : rules_of(arguments);
-}
-
-}  // namespace
 
 std::unique_ptr<mailbox_logic> rebuildable(queue_port& port, std::unique_ptr<mailbox_logic> first) {
   return rebuilt_after_failure(port, std::move(first), [](queue_port& same, const stored_content& found) {
@@ -256,37 +222,6 @@ void apply_policies_to(const queue_definition& queue, const std::string& vhost, 
   port.set_rules(std::move(next));
   // A queue that nobody has used yet looks at its rules when it begins.
   if (may_end || port.is_wanted) port.post(change_rules{});
-}
-
-std::shared_ptr<queue_port> add_actor(node_context& node, supervisor& under, const actor_mailbox_spec& spec,
-                                      const recovered_mailbox& recovered, handler_maker make_handler) {
-  auto port = std::make_shared<queue_port>();
-  port->id = spec.id;
-  port->durable = spec.durable;
-  port->set_rules(spec.rules);
-  port->path = spec.path;
-  port->is_new = spec.is_new;
-  port->described = "actor '" + spec.name + "'";
-  port->last_sequence = std::max(recovered.last, recovered.used).value;
-  port->origin = std::make_unique<const queue_origin>(
-      queue_origin{node, spec.lead ? *spec.lead : *node.journal, node.actors_vhost, spec.name});
-  port->lead = spec.lead;
-  port->group = port->origin->journal.group();
-  auto handler = make_handler(*port);
-  const auto& pause = spec.supervision.back_off;
-  port->state = spec.lead
-                    ? make_led_actor(*port, pause, std::move(handler), std::move(make_handler))
-                    : make_actor_logic(*port, recovered, pause, std::move(handler), std::move(make_handler));
-  auto supervision = spec.supervision;
-  supervision.back_off = {};
-  const auto id_in_kind = spec.path.substr(spec.path.rfind('/') + 1);
-  auto child = child_of(node, port, supervision, id_in_kind, "durable actor", spec.what);
-  child.has_worked = [weak = std::weak_ptr<queue_port>{port}] {
-    const auto alive = weak.lock();
-    return alive && alive->has_worked.exchange(false, std::memory_order_relaxed);
-  };
-  under.add(std::move(child));
-  return port;
 }
 
 std::shared_ptr<queue_port> make_forwarding_port(mailbox_id id, const std::string& actor,

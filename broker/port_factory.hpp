@@ -1,4 +1,4 @@
-// Makes the port of a queue or a durable actor, and tells a supervisor to start the actor behind it.
+// Makes the port of a queue, and tells a supervisor to start the actor behind it.
 #pragma once
 
 #include "broker/queues/queue_port.hpp"
@@ -10,8 +10,8 @@
 
 namespace posthorn {
 
-class message_handler;
 class supervisor;
+struct child_definition;
 
 // Messages may be posted at once. `vhost` outlives its queues.
 [[nodiscard]] std::shared_ptr<queue_port> add_queue(node_context& node,
@@ -43,24 +43,19 @@ enum class runs : std::uint8_t {
   waiting_handlers,  // the same, and they may wait: each on a thread of its own
 };
 
-struct actor_mailbox_spec {
-  mailbox_id id{};
-  std::string name, path;
-  mailbox_rules rules;
-  child_spec supervision;
-  bool durable = true;
-  runs what = runs::own_code;
-  // With a lead, the actor reads its messages itself, and only `recovered.used` counts.
-  std::shared_ptr<journal> lead{};
-  bool is_new = false;  // see `queue_port::is_new`
-};
-using handler_maker = std::function<std::unique_ptr<message_handler>(queue_port&)>;
-// The mailbox of a durable actor. `under` is the supervisor of its kind. `make_handler` is called at once, and is kept: the
-// actor calls it again whenever its mailbox is rebuilt after a failure.
-[[nodiscard]] std::shared_ptr<queue_port> add_actor(node_context& node, supervisor& under,
-                                                    const actor_mailbox_spec& spec,
-                                                    const recovered_mailbox& recovered,
-                                                    handler_maker make_handler);
+// Describes the actor of a mailbox for its supervisor.
+[[nodiscard]] child_definition child_of(node_context& node, const std::shared_ptr<queue_port>& port,
+                                        const child_spec& supervision, const std::string& name,
+                                        const char* kind, runs what = runs::own_code);
+
+// Ends the node if a read for this port has failed.
+template <class T>
+T read_or_stop(const queue_port& port, result<T> read) {
+  if (!read)
+    port.origin->node.on_store_failure("cannot read from the store: " + port.described + ": " +
+                                       read.error().text);
+  return std::move(*read);
+}
 
 // A way to a durable actor that stays when the actor falls asleep: what is posted here goes to whoever has its name. No
 // sequence can be reserved in it.

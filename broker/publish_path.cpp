@@ -1,8 +1,7 @@
 #include "broker/publish_path.hpp"
 
-#include "broker/actor_registry.hpp"
-#include "broker/durable/actor_owners.hpp"
 #include "broker/durable/internal_actors.hpp"
+#include "broker/interfaces/actor_directory.hpp"
 #include "broker/queues/queue_port.hpp"
 #include "broker/queues/scheduled_delivery.hpp"
 
@@ -39,13 +38,13 @@ std::optional<publish_block> find_publish_block(broker& node, const vhost_port& 
 
 queue_ptr find_actor_mailbox(node_context& node, const vhost_port& vhost, std::string_view name) {
   if (node.actors_vhost.lock().get() != &vhost || is_internal_actor(name)) return nullptr;
-  auto port = node.actors->find(name);
+  auto port = node.durable->find(name);
   return port ? definition_of_actor(name, std::move(port)) : nullptr;
 }
 
 std::shared_ptr<queue_port> receiving_port(node_context& node, const queue_definition& queue) {
   if (queue.of_actor && port_of(queue).is_forwarding_port()) {
-    if (auto own = node.actors->port_for(queue)) return own;
+    if (auto own = node.durable->port_for(queue)) return own;
   }
   return std::static_pointer_cast<queue_port>(queue.port);
 }
@@ -83,10 +82,10 @@ std::optional<refusal> publish_path::route(const topology& where, const exchange
 
 void publish_path::route_to_actors(const envelope& message, std::string_view name,
                                    std::vector<queue_ptr>& out) {
-  if (kind_ == publisher_kind::connection || !router_table::is_name(name)) {
+  if (kind_ == publisher_kind::connection || !is_name_of_router(name)) {
     if (auto actor = find_actor_mailbox(node_, client_.vhost, name)) out.push_back(std::move(actor));
   } else if (node_.actors_vhost.lock().get() == &client_.vhost) {
-    for (const auto& port : node_.actors->routers().choose(message))
+    for (const auto& port : node_.durable->route_by_router(message))
       out.push_back(definition_of_actor(port->origin ? port->origin->name : port->described, port));
   }
 }

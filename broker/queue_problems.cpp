@@ -2,7 +2,7 @@
 
 #include "base/readable_text.hpp"
 #include "broker/access_registry.hpp"
-#include "broker/actor_registry.hpp"
+#include "broker/interfaces/actor_directory.hpp"
 #include "broker/queues/queue_port.hpp"
 #include "broker/queues/vhost.hpp"
 #include "broker/queues/working_port.hpp"
@@ -251,7 +251,7 @@ std::vector<problem> queue_problems::find(const node_context& node,
   const auto now = node.now();
   if (now < good_until_) return found_;
   std::set<const queue_port*> told;  // the actors' problems have these
-  for (const auto& port : node.actors->dead_letter_queues()) told.insert(port.get());
+  for (const auto& port : node.durable->dead_letter_queues()) told.insert(port.get());
   std::vector<topology_ptr> snapshots;
   piled_queues piled;
   std::size_t queue_count = 0;

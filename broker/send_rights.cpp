@@ -1,11 +1,9 @@
 #include "broker/send_rights.hpp"
 
 #include "base/readable_text.hpp"
-#include "broker/actor_registry.hpp"
-#include "broker/durable/actor_owners.hpp"
 #include "broker/durable/internal_actors.hpp"
 #include "broker/durable/requests.hpp"
-#include "broker/durable/turn.hpp"
+#include "broker/interfaces/actor_directory.hpp"
 #include "broker/node_context.hpp"
 #include "broker/queues/vhost.hpp"
 #include "mailbox/message/properties.hpp"
@@ -20,9 +18,6 @@ namespace {
 
 constexpr std::int64_t send_advice_interval = 60'000, send_advice_retention = 3'600'000;
 constexpr std::string_view reserved_name_prefix = "posthorn.";
-
-// The mailbox of a library's client takes only replies.
-bool is_guarded_actor(std::string_view name) { return !is_internal_actor(name) && !is_name_of_client(name); }
 
 bool is_run_command(std::string_view type) {
   return type == requests::cancel_type || type == requests::retry_type || type == requests::skip_type ||
@@ -48,42 +43,6 @@ send_rights::answer add_mark_header(envelope_ptr& message, std::string_view head
 }
 
 }  // namespace
-
-guarded_receivers guarded_among(const std::vector<queue_ptr>& queues, std::string_view exchange) {
-  guarded_receivers out;
-  for (const auto& queue : queues) {
-    if (queue->of_actor && is_guarded_actor(queue->name)) out.push_back({queue->name});
-    if (queue->role == stream_role::partition && exchange.empty())
-      out.push_back({queue->name.substr(0, queue->name.rfind('-')), true});
-  }
-  return out;
-}
-
-guarded_receivers find_guarded(const node_context& node, const topology& where, std::string_view exchange,
-                               std::string_view key, std::span<const std::byte> properties) {
-  constexpr std::array<std::byte, 2> no_flags{};
-  const auto* const source = where.find_exchange(exchange);
-  if (source == nullptr) return {};
-  std::vector<queue_ptr> queues;
-  where.route(*source, key, properties.empty() ? no_flags : properties, queues,
-              {.is_first = true, .is_trial = true});
-  if (!queues.empty() || !exchange.empty()) return guarded_among(queues, exchange);
-  const auto vhost = node.actors_vhost.lock();
-  if (!vhost || vhost->name() != where.vhost() || key.find('/') == std::string_view::npos) return {};
-  if (!is_guarded_actor(key) || !(router_table::is_name(key) || node.actors->knows(key))) return {};
-  return {{std::string{key}}};
-}
-
-envelope_ptr without_private_key(const envelope_ptr& message) {
-  if (!requests::options::of(message->properties()).key.starts_with(requests::private_key_prefix))
-    return message;
-  auto headers = decode_table(headers_of(message->properties())).value();
-  headers.erase(requests::key_header);  // It may occur several times.
-  std::string properties;
-  expects(static_cast<bool>(rewrite_properties(message->properties(), {.headers = &headers}, properties)),
-          "readable properties can be rewritten");
-  return copy_envelope(*message, {.properties = std::as_bytes(std::span{properties})});
-}
 
 send_rights::answer send_rights::admit(const guarded_receivers& receivers, envelope_ptr& message) const {
   if (receivers.empty()) return std::nullopt;

@@ -4,9 +4,9 @@
 #include "access/group_record.hpp"
 #include "access/policy.hpp"
 #include "actors/node_clock.hpp"
-#include "broker/actor_registry.hpp"
-#include "broker/durable/actor_owners.hpp"
+#include "broker/interfaces/actor_directory.hpp"
 #include "broker/outbox_order.hpp"
+#include "broker/queues/queue_port.hpp"
 #include "mailbox/message/addressed_message.hpp"
 #include "mailbox/message/encrypted_envelope.hpp"
 #include "mailbox/message/outbox_ids.hpp"
@@ -162,7 +162,7 @@ private:
     if (is_name_of_client(name)) return mailbox_id{};
     const auto [known, is_new] = actors_.try_emplace(name);
     if (!is_new) return known->second;
-    const auto path = actor_registry::path_of(name);
+    const auto path = actor_directory::path_of(name);
     auto state = store_.read_stored_state(path);
     if (!state) return state.error();
     if (!*state) {

@@ -4,7 +4,7 @@
 // Threads   its actor writes; anyone reads.
 #pragma once
 
-#include "broker/durable/volatile_timers.hpp"
+#include "broker/durable/timer_change.hpp"
 
 #include <atomic>
 #include <cstdint>
@@ -30,7 +30,7 @@ public:
     if (change.message) list->all.emplace(change.name, change);
   }
   // The timer was set earlier, and its message is being handled now.
-  void on_timer_taken(const volatile_timers::due_message& taken) {
+  void on_timer_taken(const due_timer& taken) {
     const auto list = timers_.load();
     const std::lock_guard guard{list->mutex};
     auto& timer = list->all.at(taken.timer);

@@ -54,10 +54,6 @@ void log_other_shard_counts(const node_context& node, const std::map<std::string
 }  // namespace
 
 // The hash fills the bits of the home, too: a connection tells its actors apart by this id alone.
-mailbox_id id_of_actor(std::string_view name) noexcept {
-  return {lasting_hash(name) | mailbox_at({}, id_source::name, 0).value};
-}
-
 actor_owners::actor_owners(node_context& node, supervisor& tree,
                            const std::map<mailbox_id, recovered_mailbox>& recovered)
     : node_{node}, tree_{tree} {

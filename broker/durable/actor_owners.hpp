@@ -8,6 +8,7 @@
 
 #include "access/access_registry.hpp"
 #include "base/string_map.hpp"
+#include "broker/interfaces/actor_directory.hpp"
 #include "broker/queues/queue_port.hpp"
 
 #include <map>
@@ -54,24 +55,8 @@ private:
   string_map<std::shared_ptr<queue_port>> proxies_;  // those that were used recently
 };
 
-// A client mailbox receives the replies for a program's client, and ends with its process.
-[[nodiscard]] inline bool is_name_of_client(std::string_view name) noexcept {
-  return name.starts_with("clients/");
-}
-
-[[nodiscard]] inline std::string_view kind_in_name(std::string_view name) noexcept {
-  return name.substr(0, name.find('/'));
-}
-
-// Returns an id that is the same on every node.
-[[nodiscard]] mailbox_id id_of_actor(std::string_view name) noexcept;
-
 // A standalone node stores the rules for the time when it founds a cluster. This does not wait for the disk.
 void store_shard_rules(node_context& node, std::map<std::string, shard_rule> kinds);
-
-// Makes a formerly standalone node the owner of the kinds that have actors in its store.
-result<void> claim_stored_kinds(const node_context& node, access_registry& access,
-                                access_registry::touched& touched);
 
 using actor_homes [[deprecated("use actor_owners")]] = actor_owners;
 

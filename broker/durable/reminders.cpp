@@ -3,7 +3,7 @@
 #include "base/cron_schedule.hpp"
 #include "base/fault_injection.hpp"
 #include "broker/actor_registry.hpp"
-#include "broker/durable/turn.hpp"
+#include "broker/durable/requests.hpp"
 #include "broker/failure_streak.hpp"
 #include "broker/queues/outgoing.hpp"
 #include "mailbox/message/field_table.hpp"

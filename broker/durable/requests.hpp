@@ -9,6 +9,15 @@
 #include <string>
 #include <string_view>
 
+namespace posthorn {
+
+// The header of a reminder that comes again by a schedule.
+inline constexpr std::string_view schedule_header = "x-schedule";
+// A request that fails gets a reply of this type, whose body is the reason as a JSON string.
+inline constexpr std::string_view error_reply_type = "posthorn.error";
+
+}  // namespace posthorn
+
 namespace posthorn::requests {
 
 // With this header (true), each request gets a reply: `done_type` if its handler neither replies nor defers the

@@ -23,6 +23,7 @@
 #pragma once
 
 #include "broker/durable/router_definition.hpp"
+#include "broker/interfaces/actor_names.hpp"
 #include "broker/queues/queue.hpp"
 
 #include <chrono>
@@ -65,7 +66,7 @@ public:
   [[nodiscard]] error why_nowhere(std::string_view name) const;
 
 private:
-  static constexpr std::string_view prefix = "routers/";
+  static constexpr std::string_view prefix = router_prefix;
 
   [[nodiscard]] std::shared_ptr<router_place> find(std::string_view name) const;
   [[nodiscard]] result<void> check(const std::string& router,

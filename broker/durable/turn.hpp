@@ -10,6 +10,7 @@
 #pragma once
 
 #include "broker/durable/actor_kind.hpp"
+#include "broker/durable/requests.hpp"
 #include "broker/durable/timer_change.hpp"
 #include "broker/durable/trace_context.hpp"
 #include "mailbox/message/reply_address.hpp"
@@ -70,10 +71,6 @@ struct typed_message {
   body_format format = body_format::capnp;  // what the body is written in
 };
 
-// The header of a reminder that comes again by a schedule.
-inline constexpr std::string_view schedule_header = "x-schedule";
-// A request that fails gets a reply of this type, whose body is the reason as a JSON string.
-inline constexpr std::string_view error_reply_type = "posthorn.error";
 // Returns the reason in such a reply.
 [[nodiscard]] std::string error_in(const envelope& reply);
 // The correlation ids of this actor's questions begin with this.

@@ -25,12 +25,7 @@ class volatile_timers {
 public:
   static constexpr std::size_t count_max = 1000;
 
-  struct due_message {
-    std::string timer;
-    envelope_ptr message;
-    std::int64_t due = 0;
-    sequence behind{};  // the last message of the mailbox that is older
-  };
+  using due_message = due_timer;
 
   // Sets a timer, in the place of one of the same name, or cancels it. What waits of the one before is gone.
   void apply(timer_change change);

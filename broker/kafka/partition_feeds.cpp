@@ -2,8 +2,9 @@
 
 #include "actors/supervisor.hpp"
 #include "base/backoff.hpp"
-#include "broker/actor_registry.hpp"
 #include "broker/durable/internal_actors.hpp"
+#include "broker/interfaces/actor_directory.hpp"
+#include "broker/queues/queue_port.hpp"
 #include "broker/queues/target_capacity.hpp"
 #include "mailbox/kafka/feed.hpp"
 
@@ -145,7 +146,7 @@ std::optional<partition_feeds::obstacle> partition_feeds::forward_record(const f
                                                                          const envelope_ptr& message,
                                                                          outgoing& write,
                                                                          const topology& where) {
-  auto& actors = *of_.node.actors;
+  auto& actors = *of_.node.durable;
   std::shared_ptr<queue_port> target;
   if (const auto* const queue = where.find_queue(one.destination)) {
     if ((*queue)->port) target = actors.port_for(**queue);
@@ -185,7 +186,7 @@ std::optional<partition_feeds::obstacle> partition_feeds::dead_letter(const feed
   if (queues.empty())
     return obstacle{cause + ", and exchange " + quoted_name(event.exchange) + " routes it to no queue"};
   for (const auto& queue : queues) {
-    const auto target = of_.node.actors->port_for(*queue);
+    const auto target = of_.node.durable->port_for(*queue);
     if (!target) return obstacle{"no node runs the actor " + quoted_name(queue->name)};
     if (!has_capacity(*target, **letter)) return obstacle{};
   }
@@ -193,7 +194,7 @@ std::optional<partition_feeds::obstacle> partition_feeds::dead_letter(const feed
   for (const auto& queue : queues) {
     // An actor that falls asleep just now is awake at the second try.
     for (int tries = 0; tries < 2; ++tries) {
-      const auto target = of_.node.actors->port_for(*queue);
+      const auto target = of_.node.durable->port_for(*queue);
       if (!target || !send(*target, *letter, write)) continue;
       is_sent = true;
       break;

@@ -1,9 +1,9 @@
 #include "broker/queues/dead_letter_sender.hpp"
 
-#include "broker/actor_registry.hpp"
+#include "broker/interfaces/actor_directory.hpp"
+#include "broker/queues/guarded_receivers.hpp"
 #include "broker/queues/target_capacity.hpp"
 #include "broker/queues/vhost.hpp"
-#include "broker/send_rights.hpp"
 #include "mailbox/message/amqp10_annotations.hpp"
 #include "mailbox/queue/dead_letter.hpp"
 
@@ -145,7 +145,7 @@ bool dead_letter_sender::send_copies(dead_letter& dead, const mailbox_rules& rul
   };
   for (const auto& to : queues) {
     if (would_cycle(**copy, to->name, dead.why)) continue;
-    const auto target = node_.actors->port_for(*to);
+    const auto target = node_.durable->port_for(*to);
     if (!target && !all_or_none && !std::exchange(has_told_of_kind_, true)) {
       node_.log(node_context::severity::warning,
                 "dead letters of " + port_.described + " for actor '" + to->name +
@@ -157,8 +157,8 @@ bool dead_letter_sender::send_copies(dead_letter& dead, const mailbox_rules& rul
       !would_cycle(**copy, (*copy)->routing_key(), dead.why)) {
     // The default exchange leads to durable actors, too, but not to the node's own, which have no definition.
     const auto name = (*copy)->routing_key();
-    const bool is_internal = node_.actors->knows(name) && !node_.actors->definition_of(name);
-    if (const auto actor = is_internal ? nullptr : node_.actors->find(name)) add(actor);
+    const bool is_internal = node_.durable->knows(name) && !node_.durable->definition_of(name);
+    if (const auto actor = is_internal ? nullptr : node_.durable->find(name)) add(actor);
   }
   if (all_or_none && (targets.empty() || !all_take)) return false;
   // A durable actor logs its own dead letters.

@@ -1,6 +1,6 @@
 #include "broker/queues/exchange_histories.hpp"
 
-#include "broker/actor_registry.hpp"
+#include "broker/interfaces/actor_directory.hpp"
 #include "broker/queues/queue.hpp"
 
 #include <memory>
@@ -44,7 +44,7 @@ void exchange_histories::replay(const binding_definition& to, const topology& wh
     }
     for (const auto& queue : targets) {
       if (!queue->port) continue;
-      if (auto target = node_.actors->port_for(*queue)) {
+      if (auto target = node_.durable->port_for(*queue)) {
         parcels[std::move(target)].unstored.push_back({message, {}, 0});
       }
     }

@@ -1,5 +1,6 @@
 #include "broker/queues/outgoing.hpp"
 
+#include "broker/durable/internal_actors.hpp"
 #include "broker/queues/batch_encryption.hpp"
 #include "broker/queues/vhost.hpp"
 #include "broker/replication.hpp"
@@ -150,6 +151,24 @@ void outgoing::hand_over() {
   for (const auto& answer : std::exchange(answers, {})) answers_to->answer(answer->routing_key(), answer);
   if (passed.empty()) return;
   if (const auto vhost = histories.lock()) vhost->post(remember{std::exchange(passed, {})});
+}
+
+// This part of a flow batch is here, because it reads the ports of queues.
+void flow_batch::add_route(flow_meter& meter, const std::string& vhost, flow_end from,
+                           std::string_view exchange,
+                           const std::vector<std::shared_ptr<queue_port>>& targets) {
+  if (!exchange.empty()) {
+    flow_end through{flow_role::exchange, std::string{exchange}};
+    add(meter, {vhost, from, through});
+    from = std::move(through);
+  }
+  for (const auto& to : targets) {
+    if (to->described == mqtt_subscribers_queue) add(meter, {vhost, from, {flow_role::queue, to->described}});
+    if (to->is_forwarding_port() || to->exchange || to->origin->name.empty()) continue;
+    const bool is_actor = !to->path.empty();
+    if (is_actor && to->origin->name.starts_with("clients/")) continue;
+    add(meter, {vhost, from, flow_end::of_mailbox(to->origin->name, is_actor)});
+  }
 }
 
 std::vector<queue_ptr> route_of(const topology& where, const envelope& message, const passage& with) {

@@ -3,7 +3,7 @@
 #include "actors/simulation.hpp"
 #include "base/fault_injection.hpp"
 #include "base/key_ring.hpp"
-#include "broker/actor_registry.hpp"
+#include "broker/interfaces/actor_directory.hpp"
 #include "broker/message_spans.hpp"
 #include "broker/queues/channel_limit.hpp"
 #include "broker/queues/claims.hpp"
@@ -156,7 +156,7 @@ private:
   void count_unhandled(std::int64_t now) {
     if (!unhandled_) {
       const auto kind = std::string_view{origin_.name}.substr(0, origin_.name.rfind('.'));
-      if (!node_.actors || !node_.actors->find_kind(kind)) return;
+      if (node_.durable == nullptr || !node_.durable->has_kind(kind)) return;
       unhandled_ = std::make_unique<unhandled_letters>();
     }
     arm_expiry(now, unhandled_->update(box_, reader(), now));

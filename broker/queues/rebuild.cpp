@@ -2,8 +2,8 @@
 
 #include "actors/supervisor.hpp"
 #include "base/key_ring.hpp"
-#include "broker/actor_registry.hpp"
 #include "broker/failure_streak.hpp"
+#include "broker/interfaces/actor_directory.hpp"
 #include "broker/queues/mailbox_actor.hpp"
 #include "broker/queues/removed_queue.hpp"
 #include "broker/queues/salvaged_state.hpp"
@@ -33,7 +33,7 @@ std::string tree_path_of(const queue_port& port) {
   if (!port.path.empty()) return port.path;
   const auto& origin = *port.origin;
   const auto vhost = origin.vhost.lock();
-  auto under = origin.node.actors->clients();
+  auto under = origin.node.durable->clients();
   if (vhost && source_of(port.id) != id_source::outbox) {
     const auto where = vhost->snapshot();
     const auto* exchange = where->find_exchange(origin.name);

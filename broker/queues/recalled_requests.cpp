@@ -1,6 +1,6 @@
 #include "broker/queues/recalled_requests.hpp"
 
-#include "broker/actor_registry.hpp"
+#include "broker/interfaces/actor_directory.hpp"
 #include "broker/node_context.hpp"
 #include "mailbox/message/outbox_ids.hpp"
 #include "mailbox/message/properties.hpp"
@@ -107,7 +107,7 @@ bool recalled_requests::confirm(const std::string& correlation, const recall& do
     return true;
   // Beyond this many, the runs wait for their time limits instead.
   constexpr std::size_t unconfirmed_max = 10'000;
-  if (!origin.node.actors->knows(done.sender)) return open_.size() > unconfirmed_max;
+  if (!origin.node.durable->knows(done.sender)) return open_.size() > unconfirmed_max;
   basic_properties properties;
   properties.delivery_mode = std::uint8_t{2};
   properties.type = std::string{done.has_removed_last ? removed_type : absent_type};
@@ -117,7 +117,7 @@ bool recalled_requests::confirm(const std::string& correlation, const recall& do
   const auto message = make_envelope("", done.sender, std::as_bytes(std::span{encoded}), true, {});
   // The actor may fall asleep after it was found.
   for (int tries = 0; tries < 3; ++tries) {
-    const auto sender = origin.node.actors->find(done.sender);
+    const auto sender = origin.node.durable->find(done.sender);
     if (!sender || queue_.next.add(origin.journal, *sender, message, origin.node.now())) break;
   }
   queue_.letters.note(queue_.next, {});

@@ -3,7 +3,7 @@
 #include "actors/supervisor.hpp"
 #include "base/backoff.hpp"
 #include "base/fault_injection.hpp"
-#include "broker/actor_registry.hpp"
+#include "broker/interfaces/actor_directory.hpp"
 #include "broker/port_factory.hpp"
 #include "broker/queues/batch_encryption.hpp"
 #include "broker/queues/batch_writer.hpp"
@@ -290,7 +290,7 @@ private:
                   .message = message.get()});
     for (const auto& queue : queues) {
       if (queue->port == nullptr) continue;
-      if (auto port = node_.actors->port_for(*queue)) {
+      if (auto port = node_.durable->port_for(*queue)) {
         out.ports.push_back(std::move(port));
       } else {
         out.without_kind = queue->name;
@@ -298,7 +298,7 @@ private:
     }
     // The default exchange leads to durable actors, too.
     if (queues.empty() && exchange->definition.name.empty() && node_.actors_vhost.lock() == vhost)
-      out.ports = node_.actors->route(*where, *message, {});
+      out.ports = node_.durable->route(*where, *message, {});
     return out;
   }
 
@@ -352,7 +352,7 @@ private:
     bool lacks = false;
     if (!vhost) return lacks;
     vhost->snapshot()->for_each_queue([&](const queue_ptr& queue) {
-      lacks = lacks || (queue->of_actor && !node_.actors->knows(queue->name));
+      lacks = lacks || (queue->of_actor && !node_.durable->knows(queue->name));
     });
     return lacks;
   }

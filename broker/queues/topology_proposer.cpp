@@ -2,7 +2,7 @@
 
 #include "base/fault_injection.hpp"
 #include "broker/access_registry.hpp"
-#include "broker/actor_registry.hpp"
+#include "broker/interfaces/actor_directory.hpp"
 #include "broker/queues/consumer_selection.hpp"
 #include "broker/queues/queue_port.hpp"
 #include "broker/queues/vhost.hpp"
@@ -148,7 +148,7 @@ queue_ptr topology_proposer::actor_named(const std::string& name) const {
   if (node_.actors_vhost.lock().get() != &port_) return nullptr;
   const auto where = port_.snapshot();
   if (const auto* found = where->find_queue(name)) return (*found)->of_actor ? *found : nullptr;
-  return node_.actors->definition_of(name);
+  return node_.durable->definition_of(name);
 }
 
 void topology_proposer::complete(topology_command& command) const {

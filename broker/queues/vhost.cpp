@@ -4,9 +4,9 @@
 #include "actors/supervisor.hpp"
 #include "base/fault_injection.hpp"
 #include "broker/access_registry.hpp"
-#include "broker/actor_registry.hpp"
 #include "broker/broker_events.hpp"
 #include "broker/failure_streak.hpp"
+#include "broker/interfaces/actor_directory.hpp"
 #include "broker/queues/alternate_exchanges.hpp"
 #include "broker/queues/exchange_histories.hpp"
 #include "broker/queues/late_erasure.hpp"
@@ -263,7 +263,7 @@ private:
     if (node_.actors_vhost.lock().get() != port_ || port_->snapshot()->find_queue(name) != nullptr) {
       return nullptr;
     }
-    return node_.actors->definition_of(name);
+    return node_.durable->definition_of(name);
   }
 
   void handle(queue_removal& message) {

@@ -1,7 +1,7 @@
 // How a virtual host comes to life: from what the store held, its topology, its queues, and the supervisors of all.
 #include "actors/supervisor.hpp"
 #include "broker/access_registry.hpp"
-#include "broker/actor_registry.hpp"
+#include "broker/interfaces/actor_directory.hpp"
 #include "broker/queues/alternate_exchanges.hpp"
 #include "broker/queues/queue.hpp"
 #include "broker/queues/scheduled_delivery.hpp"

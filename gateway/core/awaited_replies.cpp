@@ -1,8 +1,8 @@
 #include "gateway/core/awaited_replies.hpp"
 
 #include "broker/actor_registry.hpp"
+#include "broker/durable/actor_port.hpp"
 #include "broker/durable/message_handler.hpp"
-#include "broker/port_factory.hpp"
 #include "gateway/core/requester.hpp"
 
 #include <random>
