@@ -323,6 +323,7 @@ result<void> broker::join_cluster(const recovered_store& recovered) {
 void broker::listen_to_actors() {
   auto& node = runtime_->context;
   node.log = settings_.log;
+  node.node_name = settings_.node_name;
   node.has_strict_sends = settings_.strict_sends;
   node.on_fatal = [log = settings_.log, simulated = settings_.simulated,
                    directory = settings_.data_directory](const std::string& what) {

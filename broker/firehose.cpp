@@ -10,7 +10,15 @@
 namespace posthorn {
 namespace {
 
-constexpr std::string_view trace_exchange = "amq.rabbitmq.trace";
+struct firehose_source {
+  node_context& node;
+  const vhost_port& vhost;
+  std::string_view connection, user;
+};
+
+firehose_source firehose_source_of(const client_identity& client) {
+  return {client.node.context(), client.vhost, client.connection, client.user};
+}
 
 field_table traced_properties(const basic_properties& p) {
   field_table out;
@@ -40,15 +48,17 @@ field_value array_of_texts(const std::vector<std::string>& texts) {
   return field_value::of_array(std::move(out));
 }
 
-void copy_to_firehose(const client_identity& client, std::uint16_t channel, const envelope& message,
-                      const std::string& key, field_table about) {
+// Returns the function that sends the copy.
+std::function<void()> prepare_traced_copy(const firehose_source& client, std::uint16_t channel,
+                                          const envelope& message, const std::string& key,
+                                          field_table about) {
   // What is traced is not traced again.
-  if (message.exchange() == trace_exchange) return;
+  if (message.exchange() == firehose_exchange) return [] {};
   const auto properties = decode_properties(message.properties());
   about.add("exchange_name", field_value::of_string(message.exchange()));
   about.add("routing_keys", array_of_texts({std::string{message.routing_key()}}));
   about.add("properties", field_value::of_table(properties ? traced_properties(*properties) : field_table{}));
-  about.add("node", field_value::of_string(client.node.node_name()));
+  about.add("node", field_value::of_string(client.node.node_name));
   about.add("connection", field_value::of_string(client.connection));
   about.add("vhost", field_value::of_string(client.vhost.name()));
   about.add("channel", field_value::of_int(channel));
@@ -57,15 +67,25 @@ void copy_to_firehose(const client_identity& client, std::uint16_t channel, cons
   own.headers = std::move(about);
   std::string encoded;
   encode_properties(own, encoded);
-  auto& node = client.node.context();
+  auto& node = client.node;
   const auto where = client.vhost.snapshot();
-  const auto copy = make_envelope(trace_exchange, key.substr(0, envelope::name_size_max),
+  const auto copy = make_envelope(firehose_exchange, key.substr(0, envelope::name_size_max),
                                   std::as_bytes(std::span{encoded}), false, message.body());
-  for (const auto& to : node.durable->route(*where, *copy, {.chance = node.next_chance()})) {
-    arrived one;  // nobody waits for a confirm
-    one.unstored.push_back({copy, {}, 0});
-    to->post(std::move(one));
-  }
+  return [copy, targets = node.durable->route(*where, *copy, {.chance = node.next_chance()})] {
+    for (const auto& to : targets) {
+      arrived one;  // nobody waits for a confirm
+      one.unstored.push_back({copy, {}, 0});
+      to->post(std::move(one));
+    }
+  };
+}
+
+std::function<void()> prepare_publish_copy(const firehose_source& from, std::uint16_t channel,
+                                           const envelope& message, const std::vector<std::string>& queues) {
+  field_table about;
+  about.add("routed_queues", array_of_texts(queues));
+  return prepare_traced_copy(from, channel, message, "publish." + std::string{message.exchange()},
+                             std::move(about));
 }
 
 }  // namespace
@@ -73,17 +93,26 @@ void copy_to_firehose(const client_identity& client, std::uint16_t channel, cons
 void copy_publish_to_firehose(const client_identity& client, std::uint16_t channel, const envelope& message,
                               const std::vector<queue_ptr>& queues) {
   std::vector<std::string> names;
+  names.reserve(queues.size());
   for (const auto& queue : queues) names.push_back(queue->name);
-  field_table about;
-  about.add("routed_queues", array_of_texts(names));
-  copy_to_firehose(client, channel, message, "publish." + std::string{message.exchange()}, std::move(about));
+  prepare_publish_copy(firehose_source_of(client), channel, message, names)();
+}
+
+std::function<void()> prepare_firehose_copy(node_context& node, const vhost_port& vhost,
+                                            std::string_view sender, const envelope& message,
+                                            const std::vector<std::shared_ptr<queue_port>>& targets) {
+  std::vector<std::string> names;
+  names.reserve(targets.size());
+  for (const auto& port : targets) names.push_back(port->origin ? port->origin->name : port->described);
+  return prepare_publish_copy({node, vhost, sender, ""}, 0, message, names);
 }
 
 void copy_delivery_to_firehose(const client_identity& client, std::uint16_t channel, const delivery& what,
                                std::string_view queue) {
   field_table about;
   about.add("redelivered", field_value::of_int(what.redelivered ? 1 : 0));
-  copy_to_firehose(client, channel, *what.message, "deliver." + std::string{queue}, std::move(about));
+  prepare_traced_copy(firehose_source_of(client), channel, *what.message, "deliver." + std::string{queue},
+                      std::move(about))();
 }
 
 }  // namespace posthorn

@@ -119,6 +119,7 @@ struct node_context {
   caf::actor_system& system;
   posthorn::store& store;                      // only the committer writes to it
   std::unique_ptr<posthorn::journal> journal;  // of every mailbox; fixed before the first one
+  std::string node_name;                       // fixed before the first actor
   node_counters counters;
   node_stats figures;
   fault_plan faults;

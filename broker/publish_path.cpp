@@ -2,6 +2,7 @@
 
 #include "broker/durable/internal_actors.hpp"
 #include "broker/interfaces/actor_directory.hpp"
+#include "broker/queues/outgoing.hpp"
 #include "broker/queues/queue_port.hpp"
 #include "broker/queues/scheduled_delivery.hpp"
 
@@ -20,6 +21,37 @@ queue_ptr definition_of_actor(std::string_view name, std::shared_ptr<queue_port>
   out->durable = out->of_actor = true;
   out->port = std::move(port);
   return out;
+}
+
+actor_directory::ports route_to_accepted(const turn_publisher& by, const envelope& message, passage with) {
+  std::vector<queue_ptr> queues;
+  with.is_first = true;
+  if (const auto* const exchange = by.where.find_exchange(message.exchange()))
+    by.where.route(*exchange, by.key, message.properties(), queues, with);
+  actor_directory::ports out;
+  for (const auto& queue : queues) {
+    if (!queue->port || !(*by.accepts)(*queue)) continue;
+    auto port = by.node.durable->port_for(*queue);
+    out.push_back(port ? std::move(port) : port_of(*queue).shared_from_this());
+  }
+  return out;
+}
+
+void trace_in_turn(const turn_publisher& by, const envelope_ptr& message,
+                   const actor_directory::ports& targets) {
+  auto& node = by.node;
+  if (node.flows.is_on() && !by.kind.empty())
+    by.sent.flows.add_route(node.flows, by.where.vhost(), {flow_role::actor, std::string{by.kind}},
+                            message->exchange(), targets);
+  if (by.name.empty()) return;
+  if (node.tracer.is_watching()) {
+    by.sent.traces.emplace_back(
+        [&node, message, targets, vhost = by.where.vhost(), name = std::string{by.name}] {
+          node.tracer.on_published(vhost, *message, targets, name);
+        });
+  }
+  if (by.vhost->is_traced)
+    by.sent.traces.push_back(prepare_firehose_copy(node, *by.vhost, by.name, *message, targets));
 }
 
 }  // namespace
@@ -78,6 +110,24 @@ std::optional<refusal> publish_path::route(const topology& where, const exchange
     out.guarded = guarded_among(out.queues, exchange.definition.name);
   }
   return std::nullopt;
+}
+
+actor_directory::ports publish_path::route_in_turn(const turn_publisher& by, envelope_ptr& message) {
+  auto& node = by.node;
+  std::vector<std::string_view> histories;
+  const passage with{.chance = node.next_chance(), .histories = &histories};
+  auto targets = by.accepts == nullptr ? node.durable->route(by.where, *message, with)
+                                       : route_to_accepted(by, *message, with);
+  node.mark_fan_out(message, targets.size());
+  if (by.is_recorded || !by.vhost) return targets;
+  by.sent.note_passage(by.vhost, histories, message);
+  // The exchange counts this publish even if the turn fails later.
+  if (const auto* const exchange =
+          message->exchange().empty() ? nullptr : by.where.find_exchange(message->exchange()))
+    exchange->figures->add(node.now(), 1, targets.size(), targets.empty() ? 1 : 0);
+  if (node.tracer.is_watching() || node.flows.is_on() || by.vhost->is_traced) [[unlikely]]
+    trace_in_turn(by, message, targets);
+  return targets;
 }
 
 void publish_path::route_to_actors(const envelope& message, std::string_view name,

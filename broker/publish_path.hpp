@@ -1,4 +1,4 @@
-// The steps of a publish that are the same for all protocols, the HTTP API and the library: routing, scheduled delivery,
+// The steps of a publish that are the same for all protocols, the HTTP API, the library and turns: routing, scheduled delivery,
 // exchange histories, quota usage, metrics, the flow map and tracing. The caller checks permissions before, and hands the
 // message to its queues afterwards.
 //
@@ -36,6 +36,20 @@ struct publish_details {
   bool wants_confirm = false;
   bool mandatory = false;  // The publisher is told if the message reaches no queue.
   bool is_reply = false;   // It goes to a direct reply-to address, so it needs no queue.
+};
+
+// The turn of a durable actor as a publisher. It also publishes MQTT's wills.
+struct turn_publisher {
+  node_context& node;
+  const std::shared_ptr<vhost_port>& vhost;  // null while the node stops
+  const topology& where;
+  outgoing& sent;
+  std::string_view name;     // for traces; empty if the message must not appear there
+  std::string_view kind{};   // for the flow map; empty to leave the message out
+  bool is_recorded = false;  // A connection has already counted and traced the message.
+  // If set, the message is routed by `key`, which may be of any length, and only to the queues that this accepts.
+  const std::function<bool(const queue_definition&)>* accepts = nullptr;
+  std::string_view key{};
 };
 
 struct publish_block {
@@ -81,6 +95,11 @@ public:
     if (queues.empty() && !details.is_reply) [[unlikely]]
       count_unroutable(details.mandatory);
   }
+
+  // Does `route`, `record` and `flush` for a turn, and returns the receivers. Histories, flows and traces wait in `by.sent`
+  // until the turn is durable. A turn's message is never scheduled, and alarms and quotas do not block it.
+  [[nodiscard]] static std::vector<std::shared_ptr<queue_port>> route_in_turn(const turn_publisher& by,
+                                                                              envelope_ptr& message);
 
   // Passes counts and histories on, and returns the number of publishes since the last call.
   std::uint64_t flush() { return counts_.exchange_in == 0 && passed_.empty() ? 0 : flush_all(); }

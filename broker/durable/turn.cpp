@@ -11,6 +11,7 @@
 #include "broker/durable/recorded_replies.hpp"
 #include "broker/durable/requests.hpp"
 #include "broker/node_context.hpp"
+#include "broker/publish_path.hpp"
 #include "broker/queues/outgoing.hpp"
 #include "broker/queues/vhost.hpp"
 #include "mailbox/message/field_table.hpp"
@@ -151,19 +152,12 @@ envelope_ptr raw_turn::make(std::string_view exchange, std::string_view key, con
 }
 
 void raw_turn::deliver(envelope_ptr message, bool must_exist, std::string_view to) {
-  std::vector<std::string_view> histories;
-  const auto targets =
-      p_.node.actors->route(p_.where, *message, {.chance = p_.node.next_chance(), .histories = &histories});
-  p_.node.mark_fan_out(message, targets.size());
-  p_.sent.note_passage(p_.node.actors_vhost.lock(), histories, message);
-  // The exchange counts this publish even if the turn fails later.
-  if (const auto* const through =
-          message->exchange().empty() ? nullptr : p_.where.find_exchange(message->exchange()))
-    through->figures->add(p_.node.now(), 1, targets.size(), targets.empty() ? 1 : 0);
-  if (p_.node.flows.is_on()) [[unlikely]] {
-    const flow_end self{flow_role::actor, p_.kind.name};
-    p_.sent.flows.add_route(p_.node.flows, p_.where.vhost(), self, message->exchange(), targets);
-  }
+  // The node's own actors reply with the data of any virtual host. An actor that reads the firehose must not feed it.
+  const auto& cause = p_.message.message;
+  const bool is_hidden = is_internal_actor(p_.kind.name) || (cause && cause->exchange() == firehose_exchange);
+  const auto targets = publish_path::route_in_turn({p_.node, p_.node.actors_vhost.lock(), p_.where, p_.sent,
+                                                    is_hidden ? std::string_view{} : p_.name, p_.kind.name},
+                                                   message);
   if (p_.is_unstored) {
     for (const auto& port : targets) p_.sent.pass(*port, message);
     return;

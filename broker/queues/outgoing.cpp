@@ -132,6 +132,7 @@ void outgoing::append(outgoing&& later) {
   move_all(parcels, later.parcels);
   move_all(passed, later.passed);
   move_all(answers, later.answers);
+  move_all(traces, later.traces);
   flows.append(std::move(later.flows));
   if (!answers_to) answers_to = std::move(later.answers_to);
   if (histories.expired()) histories = std::move(later.histories);
@@ -146,6 +147,8 @@ void outgoing::note_passage(const std::shared_ptr<vhost_port>& vhost,
 
 void outgoing::hand_over() {
   flows.commit();
+  for (const auto& trace : traces) trace();
+  traces.clear();
   for (auto& p : parcels) p.to->post(std::move(p.messages));
   parcels.clear();
   for (const auto& answer : std::exchange(answers, {})) answers_to->answer(answer->routing_key(), answer);

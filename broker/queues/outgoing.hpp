@@ -11,6 +11,7 @@
 #include "broker/queues/queue_port.hpp"
 #include "persist/tables/actor_records.hpp"
 
+#include <functional>
 #include <memory>
 #include <span>
 #include <string_view>
@@ -48,10 +49,11 @@ struct outgoing {
   // Answers to clients that wait for them without a queue, and who takes these.
   std::vector<envelope_ptr> answers;
   std::shared_ptr<const direct_answers> answers_to;
-  flow_batch flows;  // is counted when the messages are handed over
+  flow_batch flows;                           // is counted when the messages are handed over
+  std::vector<std::function<void()>> traces;  // These run when the messages are handed over.
 
   [[nodiscard]] bool empty() const noexcept {
-    return parcels.empty() && passed.empty() && answers.empty() && writes.states.empty() &&
+    return parcels.empty() && passed.empty() && answers.empty() && traces.empty() && writes.states.empty() &&
            writes.timers.empty() && writes.events.empty() && writes.prune_events.empty() &&
            writes.uses.empty() && writes.seen.empty() && writes.binned.empty() && writes.unbinned.empty() &&
            writes.receipts.empty() && writes.records.empty() && writes.entries.empty() && writes.logs.empty();

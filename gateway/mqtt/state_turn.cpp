@@ -3,6 +3,7 @@
 #include "broker/actor_registry.hpp"
 #include "broker/broker.hpp"
 #include "broker/durable/message_handler.hpp"
+#include "broker/publish_path.hpp"
 #include "broker/queues/delivery_watch.hpp"
 #include "broker/queues/vhost.hpp"
 #include "broker/schema_log.hpp"
@@ -69,6 +70,28 @@ void run_share_turn(const state_turn& turn, const state_request& request) {
   turn.respond({});
 }
 
+// A message other than a will has passed the publish path of its connection.
+void publish_in_turn(const state_turn& turn, const std::string& vhost, envelope_ptr message, bool is_will) {
+  const auto port = turn.owner.find_vhost(vhost);
+  if (!port) return;
+  const auto view = view_of(*message).value();
+  const std::function<bool(const queue_definition&)> accepts =
+      [qos = view.qos, size = view.topic().size()](const auto& queue) {
+        return is_destination(queue, qos, size);
+      };
+  const auto name = is_will ? "the will of " + std::string{view.publisher} : std::string{};
+  const auto targets = publish_path::route_in_turn({.node = turn.owner.context(),
+                                                    .vhost = port,
+                                                    .where = *port->snapshot(),
+                                                    .sent = turn.raw.context().sent,
+                                                    .name = name,
+                                                    .is_recorded = !is_will,
+                                                    .accepts = &accepts,
+                                                    .key = routing_key_of(view.topic())},
+                                                   message);
+  turn.raw.send_to(targets, message);
+}
+
 void run_turn_of_role(const state_turn& turn, const std::optional<state_request>& request) {
   const auto role = static_cast<actor_role>(turn.raw.id().front());
   if (role == actor_role::session) return run_session_turn(turn, request ? &*request : nullptr);
@@ -103,23 +126,7 @@ std::int64_t state_turn::now() const noexcept { return raw.context().when.now; }
 bool state_turn::may_route() const noexcept { return lease_of(owner.context().schema) == lease_state::held; }
 
 void state_turn::publish(const std::string& vhost, envelope_ptr message) const {
-  auto& node = owner.context();
-  const auto port = owner.find_vhost(vhost);
-  const auto where = port ? port->snapshot() : nullptr;
-  const auto* const exchange = where ? where->find_exchange(message->exchange()) : nullptr;
-  if (exchange == nullptr) return;
-  const auto view = view_of(*message).value();
-  std::vector<queue_ptr> queues;
-  where->route(*exchange, routing_key_of(view.topic()), message->properties(), queues,
-               {.chance = node.next_chance(), .is_first = true});
-  std::vector<std::shared_ptr<queue_port>> targets;
-  for (const auto& queue : queues) {
-    if (!queue->port || !is_destination(*queue, view.qos, view.topic().size())) continue;
-    auto target = node.actors->port_for(*queue);
-    targets.push_back(target ? std::move(target) : port_of(*queue).shared_from_this());
-  }
-  node.mark_fan_out(message, targets.size());
-  raw.send_to(targets, message);
+  publish_in_turn(*this, vhost, std::move(message), /*is_will=*/false);
 }
 
 void state_turn::send(std::string_view actor, state_request request, const reply_address& caller) const {
@@ -135,7 +142,7 @@ void state_turn::respond(const reply_address& caller, std::span<const std::byte>
 
 void state_turn::publish_will(const std::string& vhost, envelope_ptr will,
                               std::span<const std::byte> response) const {
-  publish(vhost, std::move(will));
+  publish_in_turn(*this, vhost, std::move(will), /*is_will=*/true);
   respond(raw.caller(), response);
   answer_after_delivery(owner.context(), raw.context().sent);
 }

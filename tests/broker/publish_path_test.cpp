@@ -1,4 +1,5 @@
 // A program's publishes obey alarms and quotas, and are traced, like those of other clients.
+#include "broker/actor_registry.hpp"
 #include "broker/durable/blocked_publishes.hpp"
 #include "broker/durable/client.hpp"
 #include "broker/test_node.hpp"
@@ -101,6 +102,29 @@ TEST_CASE_METHOD(program, "the firehose has a program's publishes", "[publish_pa
   broker().find_vhost("/")->is_traced = true;
   done(client().publish_raw("amq.fanout", "", json("2")));
   CHECK(drain() == "2");
+}
+
+TEST_CASE_METHOD(program, "the firehose and the tracer have the publishes of committed turns",
+                 "[publish_path]") {
+  auto relay = std::make_shared<actor_kind>();
+  relay->name = "relay";
+  const actor_kind::handler handler = [](raw_turn& turn, std::span<const std::byte>, body_format) {
+    turn.publish_raw("amq.fanout", "", json(turn.id()));
+    if (turn.id() == "1") throw permanent_failure{"after the publish"};
+  };
+  relay->handlers.emplace("Note", handler);
+  auto& node = broker().context();
+  REQUIRE(node.actors->add({relay}).has_value());
+  done(client().bind("q", "amq.rabbitmq.trace", "publish.amq.fanout"));
+  broker().find_vhost("/")->is_traced = true;
+  trace_watch watch;
+  watch.vhost = "/";
+  watch.exchange = "amq.fanout";
+  REQUIRE(node.tracer.start(watch, 0).has_value());
+  for (const auto* name : {"relay/1", "relay/2"}) done(client().send_raw(name, json("{}")));
+  advance(1s);
+  CHECK(drain() == "2");
+  CHECK(node.tracer.report({}).messages.size() == 1);
 }
 
 }  // namespace publish_path_test

@@ -91,6 +91,18 @@ def test_the_firehose_shows_publishes_and_deliveries(t):
         equal(sorted((each.routing_key.split(".")[0], int(each.body)) for each in channel.deliveries(2)), [("deliver", qos), ("publish", qos)])
 
 
+def test_the_firehose_and_the_tracer_show_a_will(t):
+    s = own_stage(t)
+    s.api("PUT", "vhosts/%2F", {"tracing": True}, 204)
+    channel = amqp_subscriber(s, "publish.#", "amq.rabbitmq.trace")
+    s.api("POST", "trace", {"exchange": "amq.topic"}, 201)
+    device = s.connect(will=will_of("gone", "bye"))
+    device.disconnect(0x04)
+    copy, = channel.deliveries(1)
+    equal((copy.routing_key, copy.body, copy.properties["headers"]["connection"]), ("publish.amq.topic", b"bye", f"the will of {device.id}"))
+    equal([each["routing_key"] for each in s.api("GET", "trace")["messages"]], ["gone"])
+
+
 def test_operators_see_count_and_close_connections(t):
     s = own_stage(t)
     witness = s.connect(4, s.connect().id).subscribe("will").subscribe("other", 0)
