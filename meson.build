@@ -207,7 +207,7 @@ endif
 
 # The layers, from the bottom up. A project that has this one as a subproject wants the library alone.
 is_product = not meson.is_subproject()
-layers = ['access', 'persist', 'actors', 'net', 'broker', 'cluster', 'dashboard', 'gateway', 'client', 'management', 'posthorn']
+layers = ['access', 'persist', 'actors', 'net', 'broker', 'durable', 'cluster', 'dashboard', 'gateway', 'client', 'management', 'posthorn']
 layers += is_product ? ['node', 'cli', 'deploy', 'bench', 'examples'] : ['deploy']
 foreach layer : layers
   subdir(layer)

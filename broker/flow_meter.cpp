@@ -1,6 +1,6 @@
 #include "broker/flow_meter.hpp"
 
-#include "broker/durable/internal_actors.hpp"
+#include "broker/interfaces/internal_actors.hpp"
 
 #include <chrono>
 #include <cmath>

@@ -232,7 +232,7 @@ struct repair {
   std::shared_ptr<repair_command> order;
 };
 
-// The node asks something of a durable actor, outside of its mailbox: broker/durable/actor_order.hpp.
+// The node asks something of a durable actor, outside of its mailbox: durable/kinds/actor_command.hpp.
 class actor_order;
 struct order_actor {
   std::shared_ptr<actor_order> order;

@@ -8,7 +8,6 @@
 #include "actors/worker.hpp"
 #include "base/log_rate_limiter.hpp"
 #include "broker/discards.hpp"
-#include "broker/durable/trace_context.hpp"
 #include "broker/fault_plan.hpp"
 #include "broker/flow_meter.hpp"
 #include "broker/journal.hpp"
@@ -22,6 +21,7 @@
 #include "broker/queues/publish_budget.hpp"
 #include "broker/queues/trash.hpp"
 #include "broker/shared_ciphertexts.hpp"
+#include "broker/telemetry/trace_context.hpp"
 #include "mailbox/queue/mailbox.hpp"
 #include "persist/store.hpp"
 

@@ -1,7 +1,7 @@
 #include "broker/publish_path.hpp"
 
-#include "broker/durable/internal_actors.hpp"
 #include "broker/interfaces/actor_directory.hpp"
+#include "broker/interfaces/internal_actors.hpp"
 #include "broker/queues/outgoing.hpp"
 #include "broker/queues/queue_port.hpp"
 #include "broker/queues/scheduled_delivery.hpp"

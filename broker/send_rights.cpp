@@ -1,9 +1,9 @@
 #include "broker/send_rights.hpp"
 
 #include "base/readable_text.hpp"
-#include "broker/durable/internal_actors.hpp"
-#include "broker/durable/requests.hpp"
 #include "broker/interfaces/actor_directory.hpp"
+#include "broker/interfaces/internal_actors.hpp"
+#include "broker/interfaces/requests.hpp"
 #include "broker/node_context.hpp"
 #include "broker/queues/vhost.hpp"
 #include "mailbox/message/properties.hpp"

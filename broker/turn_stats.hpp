@@ -4,7 +4,7 @@
 // Threads   its actor writes; anyone reads.
 #pragma once
 
-#include "broker/durable/timer_change.hpp"
+#include "broker/interfaces/timer_change.hpp"
 
 #include <atomic>
 #include <cstdint>

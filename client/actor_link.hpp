@@ -3,7 +3,7 @@
 #pragma once
 
 #include "base/result.hpp"
-#include "broker/durable/turn.hpp"
+#include "durable/turns/turn.hpp"
 #include "mailbox/message/envelope.hpp"
 
 #include <chrono>

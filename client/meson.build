@@ -7,6 +7,6 @@ amqp_client = static_library('amqp_client',
 amqp_client_dep = declare_dependency(link_with: amqp_client, include_directories: root_inc,
   dependencies: [amqp091_codec_dep, net_dep])
 
-client = static_library('client', 'amqp_link.cpp', include_directories: root_inc, dependencies: [amqp_client_dep, broker_dep],
+client = static_library('client', 'amqp_link.cpp', include_directories: root_inc, dependencies: [amqp_client_dep, durable_dep],
   override_options: hot_code)
-client_dep = declare_dependency(link_with: client, include_directories: root_inc, dependencies: [amqp_client_dep, broker_dep])
+client_dep = declare_dependency(link_with: client, include_directories: root_inc, dependencies: [amqp_client_dep, durable_dep])

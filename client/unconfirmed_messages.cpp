@@ -1,7 +1,7 @@
 #include "client/unconfirmed_messages.hpp"
 
-#include "broker/durable/known_senders.hpp"
 #include "client/amqp_client.hpp"
+#include "durable/state/known_senders.hpp"
 #include "gateway/amqp091/methods.hpp"
 #include "mailbox/message/properties.hpp"
 

@@ -3,7 +3,6 @@
 #include "access/access_record.hpp"
 #include "base/exception_text.hpp"
 #include "base/master_keys.hpp"
-#include "broker/actor_registry.hpp"
 #include "broker/broker.hpp"
 #include "broker/connection_failures.hpp"
 #include "cluster/actors/remote_actors.hpp"
@@ -25,6 +24,7 @@
 #include "cluster/standby/standby_watch.hpp"
 #include "cluster/store/stored_replicas.hpp"
 #include "cluster/succession/successions.hpp"
+#include "durable/actor_registry.hpp"
 #include "persist/lmdb/file_system.hpp"
 #include "persist/replicas/replicas.hpp"
 

@@ -45,7 +45,7 @@ cluster_core_dep = declare_dependency(link_with: [cluster_core, cluster_core_col
   include_directories: root_inc, dependencies: [access_dep, persist_dep, net_dep, resolver_dep])
 
 # The parts that connect the broker's actors to them.
-cluster_settings = {'include_directories': root_inc, 'dependencies': [cluster_core_dep, broker_dep]}
+cluster_settings = {'include_directories': root_inc, 'dependencies': [cluster_core_dep, durable_dep]}
 cluster = static_library('cluster',
   'node_environment.cpp', 'actors/actor_requests.cpp', 'actors/actor_session.cpp', 'actors/packed_message.cpp',
   'actors/remote_actor_proxy.cpp', 'actors/remote_actors.cpp', 'failover/attachment.cpp', 'failover/failover.cpp',
@@ -64,7 +64,7 @@ cluster_cold = static_library('cluster_cold',
   'standby/promotion.cpp', 'standby/standby_watch.cpp', 'succession/group_splitter.cpp', 'succession/successions.cpp',
   cluster_schema_headers,
   override_options: cold_code, cpp_pch: small_pch['broker'], kwargs: cluster_settings)
-cluster_dep = declare_dependency(link_with: [cluster, cluster_cold], dependencies: [cluster_core_dep, broker_dep])
+cluster_dep = declare_dependency(link_with: [cluster, cluster_cold], dependencies: [cluster_core_dep, durable_dep])
 
 # Whole nodes in one thread: `test_cluster`, and the project's own simulator tests. posthornd does not link it.
 # Its unit tests run hundreds of histories, so it is optimized.

@@ -45,9 +45,9 @@ endif
 # whole inside of it, so that such a program uses the very CAF that the runtime uses, and needs no other.
 if is_variable('actors_dep')
   posthorn_parts = [hot_libraries, amqp_client, client, posthorn_api, cluster_simulator,
-    access_cold, persist_cold, broker_cold, cluster_core_cold, cluster_cold, gateway_cold, management_api_cold, management_cold,
+    access_cold, persist_cold, broker_cold, durable_cold, cluster_core_cold, cluster_cold, gateway_cold, management_api_cold, management_cold,
     mailbox_schema, persist_schema, lease_schema, cluster_messages, link_actor_schema, mqtt_schema, management_schema]
-  header_folders = ['base', 'mailbox', 'access', 'persist', 'actors', 'net', 'broker', 'cluster', 'gateway', 'client', 'management',
+  header_folders = ['base', 'mailbox', 'access', 'persist', 'actors', 'net', 'broker', 'durable', 'cluster', 'gateway', 'client', 'management',
     'posthorn', 'dashboard/assets.hpp']
   if meson.is_subproject()
     # The project includes headers from the source tree, which does not have the paths of earlier releases. Reading the list makes

@@ -25,7 +25,7 @@ foreach folder : ['mqtt', 'stomp', 'kafka', 'amqp10', 'zmtp', 'links']
   subdir(folder)
 endforeach
 
-gateway_deps = [broker_dep, net_dep, amqp091_codec_dep, mqtt_codec_dep, stomp_codec_dep, kafka_codec_dep, amqp10_codec_dep,
+gateway_deps = [durable_dep, net_dep, amqp091_codec_dep, mqtt_codec_dep, stomp_codec_dep, kafka_codec_dep, amqp10_codec_dep,
   zmtp_codec_dep]
 gateway_settings = {'include_directories': root_inc, 'cpp_args': version_args, 'link_with': link_actor_schema,
   'dependencies': [gateway_deps, xxhash_dep]}

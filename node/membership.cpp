@@ -1,13 +1,13 @@
 #include "node/membership.hpp"
 
 #include "base/readable_text.hpp"
-#include "broker/actor_registry.hpp"
 #include "broker/node_events.hpp"
 #include "broker/other_nodes.hpp"
 #include "broker/queues/working_port.hpp"
 #include "cluster/discovery/discovery.hpp"
 #include "cluster/groups/journal_groups.hpp"
 #include "cluster/links/probe.hpp"
+#include "durable/actor_registry.hpp"
 #include "node/config/part_settings.hpp"
 
 #include <algorithm>

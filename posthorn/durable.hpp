@@ -3,8 +3,8 @@
 
 #include "posthorn/standard.hpp"
 
-#include "broker/durable/actor_kind.hpp"
-#include "broker/durable/equal_values.hpp"
-#include "broker/durable/schema_fields.hpp"
+#include "durable/encoding/equal_values.hpp"
+#include "durable/encoding/schema_fields.hpp"
+#include "durable/kinds/actor_kind.hpp"
 #include "posthorn/slim/durable.hpp"
 #include "posthorn/turn.hpp"

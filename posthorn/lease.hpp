@@ -19,7 +19,7 @@
 
 #include "posthorn/standard.hpp"
 
-#include "broker/lease.capnp.h"
+#include "durable/lease.capnp.h"
 #include "posthorn/durable.hpp"
 
 #include <algorithm>

@@ -3,5 +3,5 @@
 
 #include "posthorn/standard.hpp"
 
-#include "broker/durable/router.hpp"
+#include "durable/kinds/router.hpp"
 #include "posthorn/slim/router.hpp"

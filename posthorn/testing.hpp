@@ -4,9 +4,9 @@
 #include "posthorn/standard.hpp"
 
 #include "actors/supervisor.hpp"
-#include "broker/actor_registry.hpp"
 #include "broker/broker.hpp"
-#include "broker/test_node.hpp"
+#include "durable/actor_registry.hpp"
+#include "durable/testing/test_node.hpp"
 #include "posthorn/activity.hpp"
 #include "posthorn/durable.hpp"
 #include "posthorn/router.hpp"

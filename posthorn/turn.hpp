@@ -3,11 +3,11 @@
 
 #include "posthorn/standard.hpp"
 
-#include "broker/durable/message_handler.hpp"
-#include "broker/durable/message_tree.hpp"
-#include "broker/durable/turn.hpp"
 #include "broker/node_context.hpp"
 #include "broker/queues/outgoing.hpp"
+#include "durable/encoding/message_tree.hpp"
+#include "durable/turns/message_handler.hpp"
+#include "durable/turns/turn.hpp"
 #include "mailbox/message/properties.hpp"
 #include "posthorn/slim/actor_map.hpp"
 #include "posthorn/slim/turn.hpp"

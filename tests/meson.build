@@ -21,7 +21,7 @@ programs = [
   ['mailbox', ['base', 'mailbox'], [mailbox_dep], false, ['unit']],
   ['access', ['access'], [access_dep], false, ['unit']],
   ['persist', ['persist'], [persist_dep], false, ['unit', 'concurrency']],
-  ['actors', ['actors', 'broker'], [broker_dep], true, ['unit', 'concurrency']],
+  ['actors', ['actors', 'broker', 'durable'], [durable_dep], true, ['unit', 'concurrency']],
   ['cluster', ['cluster'], [cluster_core_dep], false, ['unit', 'concurrency']],
   ['gateway', ['net', 'gateway', 'client', 'management'], [management_dep, client_dep], true, ['unit', 'concurrency']],
   ['node', ['node', 'cli'], [node_dep, cli_dep], true, ['unit']],

@@ -4,8 +4,8 @@
 // compiles with the release 113004a, for comparisons: see bench/README.md.
 #include "counter.capnp.h"
 #include "posthorn/node.hpp"
-#if __has_include("broker/actor_registry.hpp")
-#include "broker/actor_registry.hpp"
+#if __has_include("durable/actor_registry.hpp")
+#include "durable/actor_registry.hpp"
 #else
 #include "actors/durable/actor_registry.hpp"
 #endif

@@ -1,7 +1,7 @@
 // posthornd with one sharded kind, for bench/shards.py. Each turn counts, and passes its message on to another actor.
-#include "broker/actor_registry.hpp"
 #include "broker/broker.hpp"
 #include "counter.capnp.h"
+#include "durable/actor_registry.hpp"
 #include "node/daemon.hpp"
 #include "posthorn/slim/durable.hpp"
 

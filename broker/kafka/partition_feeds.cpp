@@ -2,8 +2,8 @@
 
 #include "actors/supervisor.hpp"
 #include "base/backoff.hpp"
-#include "broker/durable/internal_actors.hpp"
 #include "broker/interfaces/actor_directory.hpp"
+#include "broker/interfaces/internal_actors.hpp"
 #include "broker/queues/queue_port.hpp"
 #include "broker/queues/target_capacity.hpp"
 #include "mailbox/kafka/feed.hpp"

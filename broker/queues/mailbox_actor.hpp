@@ -1,6 +1,6 @@
 // The common part of the actors that stand behind a `mailbox`: messages come in, the journal makes them durable, those that
 // die go to the dead-letter exchange, and those that expire do so in time. A queue hands the messages to its consumers
-// (queue.cpp), a durable actor to its own turns (broker/durable/actor_mailbox.cpp).
+// (queue.cpp), a durable actor to its own turns (durable/turns/actor_mailbox.cpp).
 //
 // Every handler ends with `run`, which hands out what can go, in the order in which it came about.
 //

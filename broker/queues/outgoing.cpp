@@ -1,6 +1,6 @@
 #include "broker/queues/outgoing.hpp"
 
-#include "broker/durable/internal_actors.hpp"
+#include "broker/interfaces/internal_actors.hpp"
 #include "broker/queues/batch_encryption.hpp"
 #include "broker/queues/vhost.hpp"
 #include "broker/replication.hpp"

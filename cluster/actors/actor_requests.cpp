@@ -1,8 +1,8 @@
 #include "cluster/actors/actor_requests.hpp"
 
-#include "broker/actor_registry.hpp"
-#include "broker/durable/forgetting.hpp"
-#include "broker/durable/history.hpp"
+#include "durable/actor_registry.hpp"
+#include "durable/kinds/forgetting.hpp"
+#include "durable/state/history.hpp"
 
 #include <boost/asio/post.hpp>
 

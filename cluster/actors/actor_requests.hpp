@@ -5,8 +5,8 @@
 // Errors    `unreachable` if the node is down, `overloaded` if it has not responded in time.
 #pragma once
 
-#include "broker/durable/history.hpp"
 #include "cluster/actors/actor_session.hpp"
+#include "durable/state/history.hpp"
 
 #include <boost/asio/thread_pool.hpp>
 

@@ -1,12 +1,12 @@
-// Shares the records of crashes (broker/durable/crash_log.hpp) among the nodes, so that a poison message need
+// Shares the records of crashes (durable/kinds/crash_log.hpp) among the nodes, so that a poison message need
 // not crash each node that may lead its group. A node sends all its records to a node that comes up, and to
 // all nodes when it changes one. Releases without this topic ignore its frames.
 //
 // Threads   the cluster's.
 #pragma once
 
-#include "broker/durable/crash_log.hpp"
 #include "cluster/actors/actor_network.hpp"
+#include "durable/kinds/crash_log.hpp"
 
 #include <memory>
 

@@ -1,7 +1,7 @@
 #include "cluster/actors/kind_leaders.hpp"
 
 #include "broker/access_registry.hpp"
-#include "broker/actor_registry.hpp"
+#include "durable/actor_registry.hpp"
 
 #include <algorithm>
 #include <utility>

@@ -2,11 +2,7 @@
 
 #include "access/group_record.hpp"
 #include "broker/access_registry.hpp"
-#include "broker/actor_registry.hpp"
 #include "broker/broker.hpp"
-#include "broker/durable/actor_owners.hpp"
-#include "broker/durable/forgetting.hpp"
-#include "broker/durable/patient_read.hpp"
 #include "broker/replication.hpp"
 #include "cluster/actors/actor_requests.hpp"
 #include "cluster/actors/crash_exchange.hpp"
@@ -16,6 +12,10 @@
 #include "cluster/actors/remote_watches.hpp"
 #include "cluster/actors/singleton_orders.hpp"
 #include "cluster/consensus/schema_group.hpp"
+#include "durable/actor_registry.hpp"
+#include "durable/kinds/actor_owners.hpp"
+#include "durable/kinds/forgetting.hpp"
+#include "durable/kinds/retried_read.hpp"
 
 #include <algorithm>
 #include <iterator>

@@ -10,7 +10,7 @@
 
 #include "actors/event_bus.hpp"
 #include "actors/plain_actors.hpp"
-#include "broker/durable/history.hpp"
+#include "durable/state/history.hpp"
 
 #include <memory>
 #include <optional>
@@ -57,7 +57,7 @@ public:
   [[nodiscard]] virtual result<std::vector<std::string>> select(const actor_selection& which) = 0;
   [[nodiscard]] virtual result<std::vector<history_event>> history(std::string_view name, std::uint64_t from,
                                                                    std::size_t count_max) = 0;
-  // Returns the names of those that existed: see broker/durable/forgetting.hpp.
+  // Returns the names of those that existed: see durable/kinds/forgetting.hpp.
   [[nodiscard]] virtual result<std::vector<std::string>> forget(const std::vector<std::string>& names) = 0;
 };
 

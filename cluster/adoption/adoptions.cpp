@@ -1,8 +1,8 @@
 #include "cluster/adoption/adoptions.hpp"
 
-#include "broker/actor_registry.hpp"
 #include "broker/broker.hpp"
 #include "broker/queues/succession.hpp"
+#include "durable/actor_registry.hpp"
 
 #include <utility>
 

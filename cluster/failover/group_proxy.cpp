@@ -2,9 +2,9 @@
 
 #include "access/group_record.hpp"
 #include "broker/access_registry.hpp"
-#include "broker/durable/forget_timer.hpp"
 #include "broker/queues/removed_queue.hpp"
 #include "cluster/queues/call_translation.hpp"
+#include "durable/timers/forget_timer.hpp"
 
 namespace posthorn::cluster {
 

@@ -1,11 +1,11 @@
 #include "cluster/leads/journal_outboxes.hpp"
 
 #include "broker/access_registry.hpp"
-#include "broker/actor_registry.hpp"
-#include "broker/durable/actor_owners.hpp"
 #include "broker/outbox_order.hpp"
 #include "broker/port_factory.hpp"
 #include "cluster/queues/traffic_transport.hpp"
+#include "durable/actor_registry.hpp"
+#include "durable/kinds/actor_owners.hpp"
 #include "mailbox/message/addressed_message.hpp"
 #include "mailbox/message/encrypted_envelope.hpp"
 #include "mailbox/message/outbox_ids.hpp"

@@ -2,11 +2,11 @@
 
 #include "access/group_record.hpp"
 #include "broker/access_registry.hpp"
-#include "broker/actor_registry.hpp"
-#include "broker/durable/actor_owners.hpp"
 #include "broker/kafka/reader_threads.hpp"
 #include "broker/queues/outgoing.hpp"
 #include "broker/replication.hpp"
+#include "durable/actor_registry.hpp"
+#include "durable/kinds/actor_owners.hpp"
 #include "mailbox/message/encrypted_envelope.hpp"
 #include "mailbox/message/outbox_ids.hpp"
 #include "mailbox/queue/sequence_set.hpp"

@@ -1,10 +1,10 @@
 #include "cluster/queues/remote_queues.hpp"
 
 #include "actors/run_here.hpp"
-#include "broker/actor_registry.hpp"
 #include "broker/broker.hpp"
 #include "broker/queues/outgoing.hpp"
 #include "cluster/schema/shared_schema.hpp"
+#include "durable/actor_registry.hpp"
 
 #include <type_traits>
 

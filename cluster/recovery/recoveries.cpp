@@ -2,11 +2,11 @@
 
 #include "access/promotion.hpp"
 #include "base/readable_text.hpp"
-#include "broker/actor_registry.hpp"
 #include "broker/broker.hpp"
 #include "broker/queues/outgoing.hpp"
 #include "broker/queues/vhost.hpp"
 #include "cluster/links/periodic_work.hpp"
+#include "durable/actor_registry.hpp"
 #include "mailbox/message/encrypted_envelope.hpp"
 #include "mailbox/message/outbox_ids.hpp"
 #include "mailbox/routing/queue_arguments.hpp"

@@ -1,8 +1,8 @@
 #include "cluster/simulator/hosted_program.hpp"
 
-#include "broker/actor_registry.hpp"
-#include "broker/durable/actor_owners.hpp"
 #include "broker/schema_log.hpp"
+#include "durable/actor_registry.hpp"
+#include "durable/kinds/actor_owners.hpp"
 
 namespace posthorn::cluster::simulated {
 

@@ -4,9 +4,9 @@
 // Ownership   made when the process is ready, and destroyed right before it crashes.
 #pragma once
 
-#include "broker/durable/client.hpp"
 #include "cluster/simulator/raw_test_cluster.hpp"
 #include "cluster/simulator/world.hpp"
+#include "durable/client/client.hpp"
 
 namespace posthorn::cluster::simulated {
 

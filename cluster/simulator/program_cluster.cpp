@@ -1,7 +1,7 @@
 #include "cluster/simulator/program_cluster.hpp"
 
-#include "broker/durable/actor_order.hpp"
 #include "broker/schema_log.hpp"
+#include "durable/kinds/actor_command.hpp"
 
 namespace posthorn::cluster::simulated {
 

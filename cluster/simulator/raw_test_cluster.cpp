@@ -1,9 +1,9 @@
 #include "cluster/simulator/raw_test_cluster.hpp"
 
-#include "broker/actor_registry.hpp"
 #include "broker/schema_log.hpp"
 #include "cluster/actors/actor_requests.hpp"
 #include "cluster/simulator/program_cluster.hpp"
+#include "durable/actor_registry.hpp"
 
 namespace posthorn {
 

@@ -7,8 +7,8 @@
 #pragma once
 
 #include "broker/problems.hpp"
-#include "broker/test_node.hpp"
 #include "cluster/simulator/test_outcome.hpp"
+#include "durable/testing/test_node.hpp"
 
 #include <chrono>
 #include <cstdint>

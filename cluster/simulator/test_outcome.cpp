@@ -1,7 +1,7 @@
 #include "cluster/simulator/test_outcome.hpp"
 
-#include "broker/durable/known_types.hpp"
-#include "broker/test_node.hpp"
+#include "durable/encoding/known_types.hpp"
+#include "durable/testing/test_node.hpp"
 #include "mailbox/message/properties.hpp"
 
 namespace posthorn {

@@ -2,8 +2,8 @@
 
 #include "base/fault_injection.hpp"
 #include "broker/access_registry.hpp"
-#include "broker/actor_registry.hpp"
 #include "cluster/recovery/recoveries.hpp"
+#include "durable/actor_registry.hpp"
 
 #include <algorithm>
 

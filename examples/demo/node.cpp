@@ -1,8 +1,8 @@
 // posthornd with the booking service of the demo. It takes the same options.
 #include "demo.capnp.h"
 
-#include "broker/actor_registry.hpp"
 #include "broker/broker.hpp"
+#include "durable/actor_registry.hpp"
 #include "node/daemon.hpp"
 #include "posthorn/slim/activity.hpp"
 #include "posthorn/slim/service.hpp"

@@ -1,8 +1,8 @@
 // A client's requests about exchanges, queues and bindings.
 #include "gateway/amqp091/session.hpp"
 
-#include "broker/actor_registry.hpp"
-#include "broker/durable/internal_actors.hpp"
+#include "broker/interfaces/internal_actors.hpp"
+#include "durable/actor_registry.hpp"
 #include "gateway/amqp091/connection.hpp"
 #include "gateway/core/names.hpp"
 

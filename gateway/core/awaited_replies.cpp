@@ -1,8 +1,8 @@
 #include "gateway/core/awaited_replies.hpp"
 
-#include "broker/actor_registry.hpp"
-#include "broker/durable/actor_port.hpp"
-#include "broker/durable/message_handler.hpp"
+#include "durable/actor_registry.hpp"
+#include "durable/turns/actor_port.hpp"
+#include "durable/turns/message_handler.hpp"
 #include "gateway/core/requester.hpp"
 
 #include <random>

@@ -1,5 +1,5 @@
 // The publishes that only shovels and federation links make.
-#include "broker/actor_registry.hpp"
+#include "durable/actor_registry.hpp"
 #include "gateway/core/broker_session.hpp"
 #include "gateway/core/connection.hpp"
 #include "gateway/core/link_actor.hpp"

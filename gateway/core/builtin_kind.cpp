@@ -1,7 +1,7 @@
 #include "gateway/core/builtin_kind.hpp"
 
-#include "broker/actor_registry.hpp"
 #include "broker/broker.hpp"
+#include "durable/actor_registry.hpp"
 
 #include <condition_variable>
 

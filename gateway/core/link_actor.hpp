@@ -4,8 +4,8 @@
 // Threads   plain functions.
 #pragma once
 
-#include "broker/durable/actor_kind.hpp"
 #include "broker/firehose.hpp"
+#include "durable/kinds/actor_kind.hpp"
 
 namespace posthorn::gateway {
 

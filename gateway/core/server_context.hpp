@@ -3,7 +3,7 @@
 
 #include "actors/supervisor.hpp"
 #include "broker/broker.hpp"
-#include "broker/durable/internal_actors.hpp"
+#include "broker/interfaces/internal_actors.hpp"
 #include "gateway/core/builtin_kind.hpp"
 #include "gateway/core/connection_counts.hpp"
 #include "gateway/core/protocol.hpp"

@@ -2,10 +2,10 @@
 
 #include "base/key_ring.hpp"
 #include "broker/broker.hpp"
-#include "broker/durable/turn.hpp"
 #include "broker/node_context.hpp"
 #include "broker/queues/vhost.hpp"
 #include "broker/schema_log.hpp"
+#include "durable/turns/turn.hpp"
 #include "persist/lmdb/keys.hpp"
 
 #include <boost/endian/arithmetic.hpp>

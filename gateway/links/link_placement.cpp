@@ -1,8 +1,8 @@
 #include "gateway/links/link_placement.hpp"
 
-#include "broker/actor_registry.hpp"
 #include "broker/queues/vhost.hpp"
 #include "broker/replication.hpp"
+#include "durable/actor_registry.hpp"
 #include "gateway/core/link_actor.hpp"
 
 namespace posthorn::gateway {

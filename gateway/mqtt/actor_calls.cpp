@@ -1,8 +1,8 @@
 #include "gateway/mqtt/actor_calls.hpp"
 
 #include "base/backoff.hpp"
-#include "broker/actor_registry.hpp"
-#include "broker/durable/internal_actors.hpp"
+#include "broker/interfaces/internal_actors.hpp"
+#include "durable/actor_registry.hpp"
 #include "gateway/core/requester.hpp"
 #include "gateway/mqtt/client_context.hpp"
 #include "gateway/mqtt/hub.hpp"

@@ -1,7 +1,7 @@
 #include "gateway/mqtt/addresses.hpp"
 
 #include "base/readable_text.hpp"
-#include "broker/durable/internal_actors.hpp"
+#include "broker/interfaces/internal_actors.hpp"
 #include "broker/queues/share_queues.hpp"
 #include "gateway/mqtt/message.hpp"
 #include "gateway/mqtt/topic.hpp"

@@ -1,9 +1,9 @@
 #include "gateway/mqtt/hub.hpp"
 
 #include "broker/access_registry.hpp"
-#include "broker/actor_registry.hpp"
 #include "broker/queues/vhost.hpp"
 #include "broker/schema_log.hpp"
+#include "durable/actor_registry.hpp"
 #include "gateway/mqtt/addresses.hpp"
 
 namespace posthorn::mqtt {

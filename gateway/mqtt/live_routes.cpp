@@ -1,11 +1,11 @@
 #include "gateway/mqtt/live_routes.hpp"
 
-#include "broker/durable/actor_owners.hpp"
-#include "broker/durable/internal_actors.hpp"
+#include "broker/interfaces/internal_actors.hpp"
 #include "broker/port_factory.hpp"
 #include "broker/queues/delivery_watch.hpp"
 #include "broker/queues/queue_port.hpp"
 #include "broker/queues/vhost.hpp"
+#include "durable/kinds/actor_owners.hpp"
 #include "gateway/mqtt/hub.hpp"
 #include "gateway/mqtt/message.hpp"
 #include "gateway/mqtt/topic_tree.hpp"

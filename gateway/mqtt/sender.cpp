@@ -1,6 +1,6 @@
 #include "gateway/mqtt/sender.hpp"
 
-#include "broker/durable/internal_actors.hpp"
+#include "broker/interfaces/internal_actors.hpp"
 #include "gateway/mqtt/addresses.hpp"
 
 namespace posthorn::mqtt {

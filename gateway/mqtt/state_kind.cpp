@@ -1,7 +1,7 @@
 #include "gateway/mqtt/state_kind.hpp"
 
-#include "broker/actor_registry.hpp"
-#include "broker/durable/internal_actors.hpp"
+#include "broker/interfaces/internal_actors.hpp"
+#include "durable/actor_registry.hpp"
 #include "gateway/mqtt/hub.hpp"
 #include "gateway/mqtt/state_turn.hpp"
 

@@ -8,7 +8,7 @@
 // Threads   the handler's.
 #pragma once
 
-#include "broker/durable/turn.hpp"
+#include "durable/turns/turn.hpp"
 #include "gateway/core/vhost_content.hpp"
 #include "gateway/mqtt/records.hpp"
 #include "gateway/mqtt/settings.hpp"

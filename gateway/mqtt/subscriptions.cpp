@@ -1,6 +1,6 @@
 #include "gateway/mqtt/subscriptions.hpp"
 
-#include "broker/durable/internal_actors.hpp"
+#include "broker/interfaces/internal_actors.hpp"
 #include "gateway/mqtt/addresses.hpp"
 #include "gateway/mqtt/client.hpp"
 #include "gateway/mqtt/topic.hpp"

@@ -2,7 +2,7 @@
 #include "gateway/zmtp/session.hpp"
 
 #include "base/readable_text.hpp"
-#include "broker/durable/requests.hpp"
+#include "broker/interfaces/requests.hpp"
 
 #include <algorithm>
 #include <bit>

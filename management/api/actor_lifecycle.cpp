@@ -5,7 +5,7 @@
 //
 // A prefix is forgotten page by page. Forgetting requires the permissions to read and to delete a queue of each name.
 #include "base/readable_text.hpp"
-#include "broker/durable/forgetting.hpp"
+#include "durable/kinds/forgetting.hpp"
 #include "management/api/actors_at_leaders.hpp"
 #include "management/api/background_request.hpp"
 #include "management/api/given_values.hpp"

@@ -2,8 +2,8 @@
 
 #include "base/json_text.hpp"
 #include "base/readable_text.hpp"
-#include "broker/durable/internal_actors.hpp"
-#include "broker/durable/requests.hpp"
+#include "broker/interfaces/internal_actors.hpp"
+#include "broker/interfaces/requests.hpp"
 
 #include <sodium.h>
 

@@ -1,5 +1,5 @@
 // A JSON message from an HTTP request to a durable actor, with the request's trace context and idempotency key.
-// broker/durable/requests.hpp has the actor's side.
+// broker/interfaces/requests.hpp has the actor's side.
 //
 // Threads   called on the HTTP server's threads; callbacks run on any.
 #pragma once

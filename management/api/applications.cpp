@@ -6,7 +6,7 @@
 //
 // The first two require the permission to write to the name KIND/ID in the virtual host "/".
 #include "base/readable_text.hpp"
-#include "broker/durable/requests.hpp"
+#include "broker/interfaces/requests.hpp"
 #include "management/api/actor_request.hpp"
 #include "management/api/given_values.hpp"
 #include "management/api/handlers.hpp"

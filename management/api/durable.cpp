@@ -9,8 +9,8 @@
 // Whoever looks inside or asks may read the queue of the actor's name. Whoever sends or asks may publish to the default exchange.
 #include "base/json_parse.hpp"
 #include "base/json_text.hpp"
-#include "broker/durable/internal_actors.hpp"
-#include "broker/durable/requests.hpp"
+#include "broker/interfaces/internal_actors.hpp"
+#include "broker/interfaces/requests.hpp"
 #include "management/api/actor_request.hpp"
 #include "management/api/durable_json.hpp"
 #include "management/api/given_values.hpp"

@@ -1,6 +1,6 @@
 #include "management/api/internal_access.hpp"
 
-#include "broker/durable/internal_actors.hpp"
+#include "broker/interfaces/internal_actors.hpp"
 #include "management/api/json_answer.hpp"
 #include "net/http/query.hpp"
 

@@ -2,7 +2,7 @@
 
 #include "base/json_text.hpp"
 #include "base/readable_text.hpp"
-#include "broker/durable/internal_actors.hpp"
+#include "broker/interfaces/internal_actors.hpp"
 #include "management/api/background_request.hpp"
 #include "management/api/json_answer.hpp"
 #include "management/api/moves.hpp"

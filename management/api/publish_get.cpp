@@ -10,7 +10,7 @@
 #include "access/definitions/topology_definitions.hpp"
 #include "base/base64.hpp"
 #include "base/readable_text.hpp"
-#include "broker/durable/internal_actors.hpp"
+#include "broker/interfaces/internal_actors.hpp"
 #include "mailbox/message/envelope.hpp"
 #include "management/api/handlers.hpp"
 #include "management/api/json_answer.hpp"

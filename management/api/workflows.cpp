@@ -12,7 +12,7 @@
 #include "base/answer_field.hpp"
 #include "base/json_text.hpp"
 #include "base/readable_text.hpp"
-#include "broker/durable/requests.hpp"
+#include "broker/interfaces/requests.hpp"
 #include "management/api/actor_request.hpp"
 #include "management/api/actors_at_leaders.hpp"
 #include "management/api/background_request.hpp"

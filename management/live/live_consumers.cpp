@@ -1,7 +1,7 @@
 #include "management/live/live_consumers.hpp"
 
 #include "base/json_text.hpp"
-#include "broker/durable/internal_actors.hpp"
+#include "broker/interfaces/internal_actors.hpp"
 #include "management/api/actor_json.hpp"
 #include "management/api/client_totals.hpp"
 #include "management/live/live_tree.hpp"

@@ -3,7 +3,7 @@
 #include "access/definitions/topology_definitions.hpp"
 #include "access/directory_admin.hpp"
 #include "base/json_text.hpp"
-#include "broker/durable/internal_actors.hpp"
+#include "broker/interfaces/internal_actors.hpp"
 #include "management/api/client_totals.hpp"
 #include "management/api/durable_json.hpp"
 #include "management/live/live_json.hpp"

@@ -1,9 +1,9 @@
 #include "management/local/led_actors.hpp"
 
 #include "broker/access_registry.hpp"
-#include "broker/actor_registry.hpp"
-#include "broker/durable/internal_actors.hpp"
-#include "broker/durable/requests.hpp"
+#include "broker/interfaces/internal_actors.hpp"
+#include "broker/interfaces/requests.hpp"
+#include "durable/actor_registry.hpp"
 
 #include <algorithm>
 #include <iterator>

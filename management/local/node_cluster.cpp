@@ -1,12 +1,12 @@
 #include "management/local/node_cluster.hpp"
 
 #include "base/readable_text.hpp"
-#include "broker/actor_registry.hpp"
 #include "broker/broker.hpp"
 #include "broker/schema_log.hpp"
 #include "cluster/actors/remote_actors.hpp"
 #include "cluster/groups/journal_groups.hpp"
 #include "cluster/succession/successions.hpp"
+#include "durable/actor_registry.hpp"
 #include "gateway/amqp091/server.hpp"
 #include "management/api/json_answer.hpp"
 #include "management/peers/backup_source.hpp"

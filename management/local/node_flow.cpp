@@ -1,11 +1,11 @@
 #include "management/local/node_flow.hpp"
 
-#include "broker/actor_registry.hpp"
 #include "broker/broker.hpp"
 #include "broker/client_flow.hpp"
-#include "broker/durable/internal_actors.hpp"
+#include "broker/interfaces/internal_actors.hpp"
 #include "broker/queues/vhost.hpp"
 #include "broker/queues/working_port.hpp"
+#include "durable/actor_registry.hpp"
 #include "gateway/core/client_report.hpp"
 #include "mailbox/routing/topic_definition.hpp"
 #include "management/views/flow_graph.hpp"

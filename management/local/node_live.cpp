@@ -3,10 +3,10 @@
 #include "actors/event_bus.hpp"
 #include "actors/supervisor.hpp"
 #include "base/memory.hpp"
-#include "broker/actor_registry.hpp"
 #include "broker/node_totals.hpp"
 #include "broker/problems.hpp"
 #include "broker/queues/vhost.hpp"
+#include "durable/actor_registry.hpp"
 #include "management/local/node_status.hpp"
 #include "net/http/query.hpp"
 

@@ -1,7 +1,7 @@
 #include "management/local/node_messages.hpp"
 
-#include "broker/actor_registry.hpp"
 #include "broker/queues/queue.hpp"
+#include "durable/actor_registry.hpp"
 #include "management/local/led_actors.hpp"
 #include "management/local/node_status.hpp"
 #include "management/repair/browse_job.hpp"

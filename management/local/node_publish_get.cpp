@@ -1,6 +1,6 @@
 #include "management/local/node_publish_get.hpp"
 
-#include "broker/durable/requests.hpp"
+#include "broker/interfaces/requests.hpp"
 #include "broker/publish_path.hpp"
 #include "broker/queues/queue_port.hpp"
 #include "broker/queues/vhost.hpp"

@@ -2,11 +2,11 @@
 
 #include "access/definitions/topology_definitions.hpp"
 #include "actors/supervisor.hpp"
-#include "broker/actor_registry.hpp"
-#include "broker/durable/internal_actors.hpp"
+#include "broker/interfaces/internal_actors.hpp"
 #include "broker/queues/queue.hpp"
 #include "broker/queues/working_port.hpp"
 #include "broker/replication.hpp"
+#include "durable/actor_registry.hpp"
 #include "mailbox/message/field_table.hpp"
 #include "management/local/queue_page.hpp"
 

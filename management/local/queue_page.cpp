@@ -1,7 +1,7 @@
 #include "management/local/queue_page.hpp"
 
-#include "broker/actor_registry.hpp"
 #include "broker/queues/working_port.hpp"
+#include "durable/actor_registry.hpp"
 
 #include <algorithm>
 #include <atomic>

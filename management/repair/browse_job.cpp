@@ -1,6 +1,6 @@
 #include "management/repair/browse_job.hpp"
 
-#include "broker/actor_registry.hpp"
+#include "durable/actor_registry.hpp"
 #include "mailbox/message/carbon_copies.hpp"
 #include "mailbox/message/properties.hpp"
 #include "mailbox/queue/dead_letter.hpp"

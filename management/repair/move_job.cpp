@@ -2,11 +2,11 @@
 
 #include "access/account_name.hpp"
 #include "broker/access_registry.hpp"
-#include "broker/actor_registry.hpp"
-#include "broker/durable/internal_actors.hpp"
+#include "broker/interfaces/internal_actors.hpp"
 #include "broker/queues/outgoing.hpp"
 #include "broker/queues/vhost.hpp"
 #include "broker/queues/working_port.hpp"
+#include "durable/actor_registry.hpp"
 #include "mailbox/message/properties.hpp"
 #include "mailbox/queue/dead_letter.hpp"
 #include "management/repair/browse_job.hpp"

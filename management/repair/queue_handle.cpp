@@ -1,8 +1,8 @@
 #include "management/repair/queue_handle.hpp"
 
-#include "broker/actor_registry.hpp"
 #include "broker/queues/vhost.hpp"
 #include "broker/queues/working_port.hpp"
+#include "durable/actor_registry.hpp"
 #include "gateway/core/requester.hpp"
 #include "management/repair/partition_reader.hpp"
 

@@ -118,7 +118,7 @@ struct workflow_summary {
   std::vector<stopped_run> stopped{};         // the first by name
 };
 
-// The failed attempts of one step: see broker/durable/failed_attempts.hpp.
+// The failed attempts of one step: see durable/turns/failed_attempts.hpp.
 struct step_attempts {
   std::string execution;
   std::uint32_t step = 0, count = 0;
@@ -159,7 +159,7 @@ public:
   virtual ~durable_view() = default;
 
   [[nodiscard]] virtual std::vector<kind_summary> list_kinds() const = 0;
-  // Returns each message type that the kind handles, with its fields as broker/durable/schema_fields.hpp
+  // Returns each message type that the kind handles, with its fields as durable/encoding/schema_fields.hpp
   // describes them.
   [[nodiscard]] virtual std::vector<typed_json> list_forms(std::string_view kind) const = 0;
   // Returns nullopt if this program has no such kind.

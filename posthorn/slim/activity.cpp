@@ -1,7 +1,7 @@
 #include "posthorn/slim/activity.hpp"
 
-#include "broker/durable/requests.hpp"
-#include "broker/workflows/worker_calls.hpp"
+#include "broker/interfaces/requests.hpp"
+#include "durable/activities/worker_calls.hpp"
 
 namespace posthorn::detail {
 

@@ -4,8 +4,8 @@
 #include "posthorn/standard.hpp"
 
 #include "base/result.hpp"
-#include "broker/durable/actor_kind.hpp"
-#include "broker/durable/router_definition.hpp"
+#include "durable/kinds/actor_kind.hpp"
+#include "durable/kinds/router_definition.hpp"
 
 #include <memory>
 #include <optional>

@@ -1,9 +1,9 @@
 #include "posthorn/slim/durable.hpp"
 
-#include "broker/durable/equal_values.hpp"
-#include "broker/durable/json_bodies.hpp"
-#include "broker/durable/message_tree.hpp"
-#include "broker/durable/schema_fields.hpp"
+#include "durable/encoding/equal_values.hpp"
+#include "durable/encoding/message_tree.hpp"
+#include "durable/encoding/schema_fields.hpp"
+#include "durable/turns/json_bodies.hpp"
 
 #include <capnp/any.h>
 #include <capnp/compat/json.h>

@@ -15,7 +15,7 @@
 
 #include "posthorn/standard.hpp"
 
-#include "broker/durable/actor_kind.hpp"
+#include "durable/kinds/actor_kind.hpp"
 #include "posthorn/slim/actor_search.hpp"
 #include "posthorn/slim/additions.hpp"
 #include "posthorn/slim/turn.hpp"

@@ -8,9 +8,9 @@
 #include "posthorn/standard.hpp"
 
 #include "base/time_span.hpp"
-#include "broker/workflows/flat_records.hpp"
-#include "broker/workflows/gcc12_note.hpp"
-#include "broker/workflows/waits.hpp"
+#include "durable/encoding/flat_records.hpp"
+#include "durable/workflows/gcc12_note.hpp"
+#include "durable/workflows/waits.hpp"
 #include "posthorn/slim/turn.hpp"
 
 #include <chrono>

@@ -3,7 +3,7 @@
 
 #include "posthorn/standard.hpp"
 
-#include "broker/durable/history.hpp"
+#include "durable/state/history.hpp"
 #include "posthorn/slim/answer.hpp"
 
 #include <memory>

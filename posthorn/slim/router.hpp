@@ -7,7 +7,7 @@
 //
 // Weights are given with the members: `.over({{"resizer/1", 3}, {"resizer/2", 1}})`. With
 // `routing::consistent_hash`, the key of a message can be part of its address:
-// `posthorn::router_address("resizers", "anna")`. broker/durable/router.hpp lists the other sources of the
+// `posthorn::router_address("resizers", "anna")`. durable/kinds/router.hpp lists the other sources of the
 // key.
 //
 // Ownership   a value, until it is added.
@@ -17,7 +17,7 @@
 
 #include "posthorn/standard.hpp"
 
-#include "broker/durable/router_definition.hpp"
+#include "durable/kinds/router_definition.hpp"
 #include "posthorn/slim/additions.hpp"
 
 #include <chrono>

@@ -14,7 +14,7 @@
 
 #include "posthorn/standard.hpp"
 
-#include "broker/durable/requests.hpp"
+#include "broker/interfaces/requests.hpp"
 #include "cluster/simulator/raw_test_cluster.hpp"
 #include "posthorn/slim/additions.hpp"
 #include "posthorn/slim/testing.hpp"

@@ -16,8 +16,8 @@
 
 #include "posthorn/standard.hpp"
 
-#include "broker/durable/requests.hpp"
-#include "broker/test_node.hpp"
+#include "broker/interfaces/requests.hpp"
+#include "durable/testing/test_node.hpp"
 #include "mailbox/message/properties.hpp"
 #include "posthorn/slim/activity.hpp"
 #include "posthorn/slim/durable.hpp"

@@ -1,8 +1,8 @@
 #include "posthorn/slim/turn.hpp"
 
-#include "broker/durable/json_bodies.hpp"
-#include "broker/durable/message_tree.hpp"
-#include "broker/durable/state_loading.hpp"
+#include "durable/encoding/message_tree.hpp"
+#include "durable/state/state_loading.hpp"
+#include "durable/turns/json_bodies.hpp"
 
 #include <array>
 #include <cstring>

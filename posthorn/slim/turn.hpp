@@ -1,6 +1,6 @@
 // The turn that a durable actor's handler gets: its state and what it sends, as Cap'n Proto types.
 //
-// See broker/durable/turn.hpp for what a turn promises. `turn<State>` adds the state:
+// See durable/turns/turn.hpp for what a turn promises. `turn<State>` adds the state:
 //
 //   [](posthorn::turn<bank::Account>& turn, bank::Deposit::Reader deposit) {
 //     turn.state().setBalance(turn.state().getBalance() + deposit.getAmount());
@@ -16,8 +16,8 @@
 #include "posthorn/standard.hpp"
 
 #include "base/result.hpp"
-#include "broker/durable/known_types.hpp"
-#include "broker/durable/turn.hpp"
+#include "durable/encoding/known_types.hpp"
+#include "durable/turns/turn.hpp"
 
 #include <capnp/common.h>
 #include <capnp/message.h>

@@ -17,7 +17,7 @@
 
 #include "posthorn/standard.hpp"
 
-#include "broker/workflows/execution.hpp"
+#include "durable/workflows/execution.hpp"
 #include "posthorn/slim/flow.hpp"
 
 #include <array>

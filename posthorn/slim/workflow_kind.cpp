@@ -1,7 +1,7 @@
 #include "posthorn/slim/workflow_kind.hpp"
 
-#include "broker/durable/message_tree.hpp"
-#include "broker/workflows/workflow_handlers.hpp"
+#include "durable/encoding/message_tree.hpp"
+#include "durable/workflows/workflow_handlers.hpp"
 
 namespace posthorn::detail {
 

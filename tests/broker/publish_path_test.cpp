@@ -1,8 +1,8 @@
 // A program's publishes obey alarms and quotas, and are traced, like those of other clients.
-#include "broker/actor_registry.hpp"
-#include "broker/durable/blocked_publishes.hpp"
-#include "broker/durable/client.hpp"
-#include "broker/test_node.hpp"
+#include "durable/actor_registry.hpp"
+#include "durable/client/blocked_publishes.hpp"
+#include "durable/client/client.hpp"
+#include "durable/testing/test_node.hpp"
 
 #include <catch2/catch_test_macros.hpp>
 

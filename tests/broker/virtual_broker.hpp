@@ -2,7 +2,7 @@
 // the test.
 #pragma once
 
-#include "broker/test_node.hpp"
+#include "durable/testing/test_node.hpp"
 #include "tests/broker/probed_broker.hpp"
 
 #include <chrono>

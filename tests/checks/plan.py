@@ -38,7 +38,7 @@ PROGRAMS = {
     "mailbox": ("base", "mailbox"),
     "access": ("access",),
     "persist": ("persist",),
-    "actors": ("actors", "broker", "bench"),
+    "actors": ("actors", "broker", "durable", "bench"),
     "cluster": ("cluster",),
     "gateway": ("net", "gateway", "client", "management"),
     "node": ("posthorn", "node", "cli"),
@@ -60,7 +60,7 @@ class Stage(NamedTuple):
 BUILD_FILES = ("meson.build", "meson_options.txt", "subprojects/")
 # The code that writes the store, or what nodes send to each other.
 FORMATS = ("persist/", "mailbox/message/", "mailbox/kafka/", "access/access_registry", "access/group_record", "access/recovery_record",
-           "broker/workflows/run_history", "cluster/", "gateway/kafka/peer", "gateway/mqtt/peer_", "gateway/mqtt/records",
+           "durable/workflows/run_history", "cluster/", "gateway/kafka/peer", "gateway/mqtt/peer_", "gateway/mqtt/records",
            "management/peers/")
 STAGES = (
     Stage("upgrades", 14, code=FORMATS, schemas=True, is_urgent=True, paths=("tests/stages/upgrades.sh", "tests/e2e/older_release.py")),
@@ -79,7 +79,8 @@ STAGES = (
           paths=(*BUILD_FILES, "CMakeLists.txt", "cmake/", "deploy/posthorn.wrap", "tests/install/from_source.sh",
                  "tests/install/outside/")),
     Stage("asan_system", 24, paths=("tests/runner/sanitized.py", "tests/e2e/sanitizer.py"),
-          code=("base/", "mailbox/", "access/", "persist/", "actors/", "net/", "broker/", "cluster/", "gateway/", "management/", "node/")),
+          code=("base/", "mailbox/", "access/", "persist/", "actors/", "net/", "broker/", "durable/", "cluster/", "gateway/",
+                "management/", "node/")),
     Stage("tsan", 42, paths=("tests/tsan.supp",), programs=("persist", "actors", "cluster", "gateway")),
     Stage("asan", 52, programs=tuple(PROGRAMS)),
 )

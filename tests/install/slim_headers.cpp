@@ -1,6 +1,6 @@
 // Uses the templates of the slim headers and includes no other header of the API, so it compiles only if they are complete.
 // check.sh also lists what it includes, which must not be CAF, Asio or Boost.JSON.
-#include <broker/lease.capnp.h>
+#include <durable/lease.capnp.h>
 #include <posthorn/slim/activity.hpp>
 #include <posthorn/slim/answer.hpp>
 #include <posthorn/slim/durable.hpp>

@@ -10,8 +10,8 @@
 // With LEDGER_NOTES=N, the node has only the kind "note", in N shards. It has a query and an index, and the number 0 forgets it.
 // With LEDGER_BOOKINGS=N, it has only the service of bookings.cpp, in N shards.
 // With LEDGER_DIARIES=1, it has only that of diaries.cpp.
-#include "broker/actor_registry.hpp"
 #include "broker/broker.hpp"
+#include "durable/actor_registry.hpp"
 #include "node/daemon.hpp"
 #include "posthorn/durable.hpp"
 #include "posthorn/lease.hpp"

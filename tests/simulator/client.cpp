@@ -1,7 +1,7 @@
 #include "tests/simulator/client.hpp"
 
-#include "broker/actor_registry.hpp"
-#include "broker/durable/turn.hpp"
+#include "durable/actor_registry.hpp"
+#include "durable/turns/turn.hpp"
 #include "mailbox/message/properties.hpp"
 #include "mailbox/routing/stream_arguments.hpp"
 

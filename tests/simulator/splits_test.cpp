@@ -2,9 +2,9 @@
 //
 // A client sends numbers to "first/ID", which passes each on to a "second/ID". Both count what breaks a promise in
 // their states, so only committed turns count.
-#include "broker/actor_registry.hpp"
-#include "broker/durable/turn.hpp"
 #include "cluster/succession/successions.hpp"
+#include "durable/actor_registry.hpp"
+#include "durable/turns/turn.hpp"
 #include "mailbox/message/properties.hpp"
 #include "tests/simulator/trial.hpp"
 

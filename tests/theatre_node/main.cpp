@@ -1,6 +1,6 @@
 // posthornd with the kinds that tests/e2e/network/applications.py calls over HTTP. Never installed.
-#include "broker/actor_registry.hpp"
 #include "broker/broker.hpp"
+#include "durable/actor_registry.hpp"
 #include "node/daemon.hpp"
 #include "posthorn/durable.hpp"
 #include "posthorn/slim/activity.hpp"

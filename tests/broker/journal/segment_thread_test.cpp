@@ -2,7 +2,7 @@
 #include "broker/broker.hpp"
 #include "broker/kafka/partition_calls.hpp"
 #include "broker/queues/vhost.hpp"
-#include "broker/test_node.hpp"
+#include "durable/testing/test_node.hpp"
 #include "mailbox/kafka/record_batch.hpp"
 #include "mailbox/routing/topics.hpp"
 

@@ -3,10 +3,10 @@
 #include "broker/queues/stateful_exchange.hpp"
 
 #include "bank.capnp.h"
-#include "broker/actor_registry.hpp"
 #include "broker/broker.hpp"
 #include "broker/queues/vhost.hpp"
-#include "broker/test_node.hpp"
+#include "durable/actor_registry.hpp"
+#include "durable/testing/test_node.hpp"
 #include "mailbox/message/properties.hpp"
 #include "mailbox/queue/deduplication.hpp"
 #include "posthorn/durable.hpp"

@@ -1,6 +1,6 @@
 // The actor of a stream: what its readers get, and what is left of it after a crash at any point, in virtual time; and what
 // it costs in memory.
-#include "broker/test_node.hpp"
+#include "durable/testing/test_node.hpp"
 #include "tests/broker/probed_broker.hpp"
 
 #include <catch2/catch_test_macros.hpp>

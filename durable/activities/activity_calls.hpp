@@ -1,0 +1,152 @@
+// Runs the calls of an activity.
+//
+// The activity's queues are mailboxes of durable actors. A call runs on one of the activity's threads while its
+// message stays in that mailbox. Then a short turn acknowledges the message and sends the result, or fails as the
+// call did. Calls end in any order, so a slow one occupies only its thread.
+//
+// A call that times out or is abandoned ends at once for its queue. Its thread is asked to stop, and whatever it
+// returns later is ignored.
+//
+// A cancellation overtakes the waiting calls by its priority. Its turn stores it in the actor's map "cancelled", and
+// the call is dropped when it reaches the front of the mailbox.
+#pragma once
+
+#include "broker/interfaces/requests.hpp"
+#include "broker/problems.hpp"
+#include "broker/queues/queue_port.hpp"
+#include "durable/kinds/actor_kind.hpp"
+
+#include <boost/asio/thread_pool.hpp>
+
+#include <atomic>
+#include <chrono>
+#include <condition_variable>
+#include <exception>
+#include <map>
+#include <memory>
+#include <mutex>
+#include <optional>
+#include <set>
+#include <stop_token>
+#include <string>
+#include <thread>
+#include <vector>
+
+namespace posthorn {
+
+class actor_entries;
+class crash_log;
+
+// Returns a short name for a call or its cancellation, made from the sender and the correlation id.
+[[nodiscard]] std::string name_of_call(const envelope& message);
+// Returns when a run stops waiting for a call that it has cancelled.
+[[nodiscard]] std::int64_t end_of_wait(std::int64_t cancelled_at, std::chrono::milliseconds time_limit);
+// Returns the same in the turn of a cancellation. Tells the run, if its program knows another time limit or none.
+std::int64_t announce_time_limit(raw_turn& turn, const requests::options& cancellation);
+
+struct running_call {
+  // fixed before the call starts
+  std::weak_ptr<queue_port> queue;
+  delivery request;
+  std::string type, idempotency_key;
+  body_format format = body_format::capnp;
+  std::int64_t deadline = 0;  // by the wall clock; 0: none
+
+  std::stop_source stop;
+  // The thread that sets `is_decided` first writes the next three, and then sets `has_ended`.
+  std::atomic<bool> is_decided{false};
+  activity_work::reply reply;
+  std::exception_ptr failure;
+  std::chrono::nanoseconds took{0};
+  std::atomic<bool> has_ended{false};
+};
+
+// The threads of one activity on this node. They serve all of its queues that the node leads.
+//
+// Threads   any. A thread of its own makes the stop requests, because they run the program's callbacks.
+class activity_threads {
+public:
+  activity_threads(node_context& node, activity_work work, std::shared_ptr<crash_log> crashes);
+
+  // Wakes the queue when the call has ended. The call is skipped if it is dropped before a thread is free.
+  void start(const std::shared_ptr<running_call>& call);
+  // Ends the call with a failure, and does not wake the queue.
+  void abandon(running_call& call);
+  // Asks the running calls to stop, waits for them, and starts no others.
+  void stop();
+  // Returns true if a thread is inside an attempt of this call, even one that has timed out or was abandoned.
+  [[nodiscard]] bool is_running(const std::string& call) const;
+  // Lists the calls that have exceeded the time limit.
+  [[nodiscard]] std::vector<problem> overdue() const;
+
+private:
+  using clock = std::chrono::steady_clock;
+  struct started_call {
+    std::shared_ptr<running_call> call;
+    std::string path;
+    std::int64_t at = 0;  // by the node's clock for durations
+    clock::time_point begun{}, stop_at = clock::time_point::max();
+  };
+
+  void run(const std::shared_ptr<running_call>& call);
+  void end(running_call& call, activity_work::reply reply, std::exception_ptr failure,
+           clock::time_point begun) const;
+  [[nodiscard]] bool await_lease(const journal& writes, const running_call& call);
+  void watch(const std::stop_token& until);
+
+  node_context& node_;
+  const activity_work work_;
+  const std::shared_ptr<crash_log> crashes_;
+  mutable std::mutex mutex_;  // guards the next three
+  std::map<const running_call*, started_call> started_;
+  bool has_news_ = false, is_stopping_ = false;
+  std::condition_variable_any news_;
+  boost::asio::thread_pool pool_;
+  std::jthread watcher_;
+};
+
+// The calls of one queue of an activity.
+//
+// Threads   the actor's.
+class queue_calls {
+public:
+  // `threads` is null on a test node, whose calls run inside their turns.
+  queue_calls(std::shared_ptr<activity_threads> threads, actor_entries& entries)
+      : threads_{std::move(threads)}, entries_{entries} {}
+  ~queue_calls();
+  queue_calls(const queue_calls&) = delete;
+  queue_calls& operator=(const queue_calls&) = delete;
+
+  [[nodiscard]] bool has_threads() const noexcept { return threads_ != nullptr; }
+  // Returns null if the message has no call.
+  [[nodiscard]] running_call* find(sequence at) const;
+  void start(std::shared_ptr<running_call> call);
+  // Returns how long the call took.
+  std::chrono::nanoseconds erase(sequence at);
+  // Abandons the call with the sender and correlation id of this message. Returns true if it was running.
+  bool cancel(const envelope& order);
+  // Keeps the cancellation beyond `on_cancel_taken`, as part of its turn.
+  void record_cancellation(const delivery& order, const mailbox& box);
+  void on_cancel_taken(const envelope& order) { cancelled_.erase(name_of_call(order)); }
+  // Call it when no call waits. Returns false if none were recorded.
+  bool erase_cancellations();
+  [[nodiscard]] bool is_cancelled(const envelope& request) const;
+  [[nodiscard]] bool is_running(const envelope& request) const {
+    return threads_ && threads_->is_running(name_of_call(request));
+  }
+
+  // True while the journal will wake the queue when it has its lease again.
+  const std::shared_ptr<std::atomic<bool>> awaits_lease = std::make_shared<std::atomic<bool>>(false);
+
+private:
+  [[nodiscard]] bool has_records() const;
+
+  const std::shared_ptr<activity_threads> threads_;
+  actor_entries& entries_;
+  std::map<sequence, std::shared_ptr<running_call>> calls_;
+  std::set<std::string> cancelled_;          // by cancellations that wait for their turn
+  mutable std::optional<bool> has_records_;  // nullopt until the store was read
+  std::size_t recorded_count_ = 0;
+};
+
+}  // namespace posthorn

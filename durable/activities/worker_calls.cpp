@@ -1,0 +1,286 @@
+#include "durable/activities/worker_calls.hpp"
+
+#include "base/backoff.hpp"
+#include "base/readable_text.hpp"
+#include "broker/interfaces/requests.hpp"
+#include "broker/queues/queue_port.hpp"
+#include "broker/queues/recalled_requests.hpp"
+#include "durable/activities/activity_calls.hpp"
+#include "durable/encoding/flat_records.hpp"
+#include "durable/encoding/known_types.hpp"
+#include "durable/turns/json_bodies.hpp"
+#include "durable/workflow.capnp.h"
+#include "mailbox/message/outbox_ids.hpp"
+#include "mailbox/message/properties.hpp"
+#include "mailbox/queue/dead_letter.hpp"
+
+#include <algorithm>
+#include <charconv>
+
+namespace posthorn::workflows {
+
+namespace {
+
+constexpr std::string_view calls_map = "calls";
+// Tells an actor that the queue has dead-lettered one of its attempts.
+constexpr std::string_view dropped_type = "posthorn.dropped";
+
+struct worker_policy {
+  std::string queue, dead_letter_queue;
+  capnp::StructSchema request, result;
+  std::uint32_t retries_max = 0;
+  std::chrono::milliseconds timeout{0}, first_delay{0}, delay_max{0};
+};
+
+// The fields of `WorkerCall` in durable/workflow.capnp.
+struct worker_call {
+  std::string caller, request, idempotency_key;
+  std::uint32_t attempts = 0;
+  std::int64_t deadline = 0;
+  bool waits_for_retry = false, is_cancelled = false, is_recalled = false;
+};
+
+class worker_turn {
+public:
+  worker_turn(raw_turn& turn, const worker_policy& policy) : turn_{turn}, policy_{policy} {}
+
+  void on_request(std::span<const std::byte> body, body_format format) {
+    const auto sender = turn_.caller();
+    if (sender.to.starts_with(policy_.queue + '/') && is_step_of(sender)) {
+      constexpr std::string_view empty = "{}";
+      return turn_.post_raw(sender.to,
+                            {std::string{dropped_type}, std::as_bytes(std::span{empty}), body_format::json},
+                            {sender.correlation}, /*must_exist=*/false);
+    }
+    call_.request = json_body_of(policy_.request, flat_body(policy_.request, body, format));
+    if (const auto& caller = turn_.defer(); !caller.to.empty()) call_.caller = caller.text();
+    call_.idempotency_key = turn_.idempotency_key();
+    call_.deadline = requests::options::of(turn_.message().properties()).deadline;
+    key_ =
+        is_step_of(sender) ? key_of_step(sender) : 'c' + std::to_string(lasting_hash(call_.idempotency_key));
+    publish();
+  }
+
+  void on_cancel() {
+    key_ = key_of_step(turn_.caller());
+    if (!turn_.supports_sagas()) return load() ? erase() : void();
+    // The call has ended, but a worker may still hold an attempt that has timed out.
+    if (!load()) call_ = {turn_.caller().text(), {}, {}, 0, 0, /*waits_for_retry=*/true};
+    if (std::exchange(call_.is_cancelled, true)) return;
+    recall();
+    const auto times = requests::options::of(turn_.message().properties());
+    if (times.cancelled_at == 0) return erase();
+    call_.deadline = announce_time_limit(turn_, times);
+    on_reply_to_cancelled(requests::due_type, /*is_current=*/false);
+  }
+
+  void on_reply() {
+    const auto rest =
+        requests::rest_of(turn_.correlation_id().value_or(""), turn_.self(), requests::step_prefix);
+    key_ = rest.substr(0, std::min(rest.find('.'), key_size_max));
+    if (key_.empty() || !load()) return;
+    const auto& reply = turn_.message();
+    const auto type = text_property(reply.properties(), property::type).value_or("");
+    const bool is_current = turn_.correlation_id() == correlation();
+    if (call_.is_cancelled) return on_reply_to_cancelled(type, is_current);
+    if (type == requests::due_type) {
+      if (!is_current) return;
+      if (call_.waits_for_retry) return publish();
+      return retry("no worker replied within " + std::to_string(policy_.timeout.count()) + " ms");
+    }
+    if (type == error_reply_type) {
+      note_failure(error_in(reply));
+      return give_up(error_in(reply), /*is_refusal=*/call_.attempts == 0 || policy_.timeout.count() == 0);
+    }
+    std::string why = "a worker rejected the request, or it expired in the queue";
+    try {
+      // A late result of an earlier attempt is as good as any.
+      if (type != dropped_type) return succeed(flat_body(policy_.result, reply.body(), body_format::json));
+    } catch (const unreadable_message& e) {
+      why = std::string{"a worker sent an unreadable reply: "} + e.what();
+    }
+    if (is_current && !call_.waits_for_retry) retry(why);
+  }
+
+private:
+  static constexpr std::size_t key_size_max = 32;
+
+  static bool is_step_of(const reply_address& sender) {
+    return requests::is_step(sender.to, sender.correlation);
+  }
+  static std::string key_of_step(const reply_address& sender) {
+    return 's' + std::to_string(lasting_hash(sender.correlation));
+  }
+  [[nodiscard]] std::string correlation() const {
+    return requests::correlation_for(turn_.self(), requests::step_prefix,
+                                     key_ + '.' + std::to_string(call_.attempts));
+  }
+  [[nodiscard]] typed_message request() const {
+    return {struct_name(policy_.request), std::as_bytes(std::span{call_.request}), body_format::json};
+  }
+
+  void on_reply_to_cancelled(std::string_view type, bool is_current) {
+    if (type == requests::due_type) {
+      if (turn_.now() >= call_.deadline) return erase();
+      turn_.remind_step(key_, std::chrono::milliseconds{call_.deadline - turn_.now()}, correlation());
+    } else if (type == recalled_requests::removed_type || type == recalled_requests::absent_type) {
+      call_.is_recalled = true;
+      call_.waits_for_retry = call_.waits_for_retry || type == recalled_requests::removed_type;
+    } else {
+      try {
+        if (type != dropped_type && type != error_reply_type)
+          return succeed(flat_body(policy_.result, turn_.message().body(), body_format::json));
+      } catch (const unreadable_message& e) {
+        note_failure(e.what());
+      }
+      call_.waits_for_retry = call_.waits_for_retry || is_current;
+    }
+    if (!call_.is_recalled || !call_.waits_for_retry) return store();
+    if (const auto caller = reply_address::parse(call_.caller))
+      turn_.reply_status(*caller, requests::withdrawn_type, raw_turn::reply_way::deferred);
+    erase();
+  }
+
+  void publish() {
+    auto time_left = policy_.timeout;
+    if (call_.deadline != 0) {
+      const std::chrono::milliseconds until_deadline{call_.deadline - turn_.now()};
+      if (until_deadline.count() <= 0) return erase();
+      time_left = time_left.count() == 0 ? until_deadline : std::min(time_left, until_deadline);
+    }
+    const auto id = correlation();
+    const field_table headers{{"x-attempts", field_value::of_long(call_.attempts)}};
+    // The mailbox accepts no expiration of more than ten years.
+    turn_.post_raw(
+        policy_.queue, request(),
+        {.correlation = id,
+         .with_reply_to = true,
+         .headers = &headers,
+         .message_id = call_.idempotency_key.size() <= envelope::name_size_max ? call_.idempotency_key : key_,
+         .expiration = std::min<std::chrono::milliseconds>(time_left, std::chrono::days{3650})});
+    if (policy_.timeout.count() != 0) turn_.remind_step(key_, policy_.timeout, id);
+    call_.waits_for_retry = false;
+    store();
+  }
+
+  void note_failure(const std::string& why) const {
+    if (const auto caller = reply_address::parse(call_.caller))
+      turn_.note_failed_attempt(caller->correlation, call_.attempts + 1, why);
+  }
+
+  void retry(const std::string& why) {
+    note_failure(why);
+    if (call_.attempts >= policy_.retries_max) return give_up(why);
+    const auto delay = backoff_delay(policy_.first_delay, std::min(call_.attempts, 20U), policy_.delay_max);
+    ++call_.attempts;
+    call_.waits_for_retry = true;
+    turn_.remind_step(key_, delay, correlation());
+    store();
+  }
+
+  void succeed(const std::vector<std::byte>& result) {
+    if (const auto caller = reply_address::parse(call_.caller))
+      reply_in_format(turn_, *caller, policy_.result, result, raw_turn::reply_way::deferred);
+    // The result may be that of an earlier attempt. The next one must not start after the call was compensated.
+    if (!call_.is_cancelled && turn_.correlation_id() != correlation() && turn_.supports_sagas()) recall();
+    erase();
+  }
+
+  void recall() {
+    const auto* const queue = turn_.context().where.find_queue(policy_.queue);
+    if (queue == nullptr || !(*queue)->port) return;
+    basic_properties properties;
+    properties.delivery_mode = std::uint8_t{2};
+    properties.priority = requests::urgent_priority;
+    properties.type = std::string{recalled_requests::recall_type};
+    properties.correlation_id = correlation();
+    properties.reply_to = std::string{turn_.self()};
+    std::string encoded;
+    encode_properties(properties, encoded);
+    const auto port = port_of(**queue).shared_from_this();
+    turn_.send_to({&port, 1}, make_envelope(recalled_requests::recall_exchange, policy_.queue,
+                                            std::as_bytes(std::span{encoded}), /*persistent=*/true, {}));
+  }
+
+  void give_up(const std::string& why, bool is_refusal = false) {
+    const auto caller = reply_address::parse(call_.caller);
+    constexpr auto way = raw_turn::reply_way::deferred;
+    if (caller) is_refusal ? turn_.reply_refusal(*caller, why, way) : turn_.reply_error(*caller, why, way);
+    field_table headers{{"x-last-death-text", field_value::of_string(why)}};
+    const bool is_for_run = caller && is_step_of(*caller) && turn_.supports_sagas();
+    if (is_for_run) headers.set(handled_header, field_value::of_string(caller->to));
+    if (!is_for_run || !turn_.context().kind.drops_handled_failures)
+      turn_.post_raw(policy_.dead_letter_queue, request(), {.headers = &headers}, /*must_exist=*/false);
+    erase();
+  }
+
+  bool load() {
+    const auto found = turn_.map_get(calls_map, key_);
+    if (!found) return false;
+    auto reader = record_reader(*found);
+    const auto in = reader.getRoot<stored_workflow::WorkerCall>();
+    call_ = {text_string(in.getCaller()),
+             text_string(in.getRequest()),
+             text_string(in.getIdempotencyKey()),
+             in.getAttempts(),
+             in.getDeadline(),
+             in.getWaitsForRetry(),
+             in.getIsCancelled(),
+             in.getIsRecalled()};
+    return true;
+  }
+
+  void store() {
+    const auto flat = flat_record<stored_workflow::WorkerCall>(call_.request.size(), [this](auto out) {
+      out.setCaller(call_.caller);
+      out.setRequest(call_.request);
+      out.setIdempotencyKey(call_.idempotency_key);
+      out.setAttempts(call_.attempts);
+      out.setDeadline(call_.deadline);
+      out.setWaitsForRetry(call_.waits_for_retry);
+      out.setIsCancelled(call_.is_cancelled);
+      out.setIsRecalled(call_.is_recalled);
+    });
+    turn_.map_put(calls_map, key_, {type_text(capnp::typeId<stored_workflow::WorkerCall>()), flat});
+  }
+
+  void erase() {
+    turn_.map_erase(calls_map, key_);
+    turn_.cancel_reminder(key_);
+  }
+
+  raw_turn& turn_;
+  const worker_policy& policy_;
+  std::string key_;  // of the call's entry and of its reminder
+  worker_call call_;
+};
+
+}  // namespace
+
+actor_kind::handler serve_by_workers(actor_kind& kind, capnp::StructSchema request,
+                                     capnp::StructSchema result) {
+  using bytes = std::span<const std::byte>;
+  const auto policy = std::make_shared<const worker_policy>(worker_policy{
+      kind.name, kind.dead_letter_queue(), request, result, kind.rules.delivery_limit.value_or(0),
+      kind.activity.timeout, kind.supervision.back_off.minimum, kind.supervision.back_off.maximum});
+  kind.handlers[std::string{requests::step_reply_type}] = [policy](raw_turn& turn, bytes, body_format) {
+    worker_turn{turn, *policy}.on_reply();
+  };
+  kind.handlers[std::string{requests::cancel_type}] = [policy](raw_turn& turn, bytes, body_format) {
+    worker_turn{turn, *policy}.on_cancel();
+  };
+  // The policy is for the workers. These turns fail only if the node has a problem.
+  kind.rules.delivery_limit = actor_kind{}.rules.delivery_limit;
+  kind.supervision = actor_kind{}.supervision;
+  auto& queue = kind.worker_queue.emplace();
+  queue.quorum = queue.at_least_once = true;
+  queue.on_overflow = mailbox_rules::overflow::reject_publish;
+  queue.dead_letter_exchange = "";
+  queue.dead_letter_routing_key = kind.name + "/0";
+  queue.delivery_limit = 20;
+  return [policy](raw_turn& turn, bytes body, body_format format) {
+    worker_turn{turn, *policy}.on_request(body, format);
+  };
+}
+
+}  // namespace posthorn::workflows

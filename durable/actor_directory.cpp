@@ -1,0 +1,84 @@
+// The part of the registry that only the broker calls: its start, metrics and problems.
+#include "broker/metrics_text.hpp"
+#include "durable/activities/activity_calls.hpp"
+#include "durable/actor_registry.hpp"
+#include "durable/kinds/poison_problems.hpp"
+#include "durable/workflows/run_problems.hpp"
+
+#include <algorithm>
+#include <utility>
+
+namespace posthorn {
+namespace {
+
+void add_led_shards(const actor_registry& actors, metrics_text& lines) {
+  std::vector<std::string> kinds;
+  actors.each_kind([&kinds](const actor_kind& kind, const kind_stats&) { kinds.push_back(kind.name); });
+  if (kinds.empty()) return;
+  lines.begin("posthorn_actor_shards_led", "gauge",
+              "Shards of a kind of durable actors that this node leads.");
+  for (const auto& kind : kinds) lines.add(actors.led_shard_count(kind), {{"kind", kind}});
+}
+
+void add_kinds(const node_context& node, metrics_text& out) {
+  struct figures {
+    std::uint64_t waiting = 0;
+    std::int64_t longest = 0;  // milliseconds
+  };
+  std::map<std::string, figures, std::less<>> kinds;
+  const auto now = node.now();
+  node.actors->each_awake([&](const std::string& name, const queue_port& port) {
+    if (!port.durable) return;
+    auto& its = kinds[name.substr(0, name.find('/'))];
+    its.waiting += port.ready.load(std::memory_order_relaxed) + port.held.load(std::memory_order_relaxed) +
+                   port.delayed.load(std::memory_order_relaxed);
+    const auto since = port.stands_since.load(std::memory_order_relaxed);
+    if (since != 0) its.longest = std::max(its.longest, now - since);
+  });
+  out.begin("posthorn_actor_messages_waiting", "gauge",
+            "Messages waiting in the mailboxes of durable actors.");
+  for (const auto& [kind, its] : kinds) out.add(its.waiting, {{"kind", kind}});
+  out.begin("posthorn_actor_standstill_seconds", "gauge",
+            "Longest time that an actor with waiting messages has made no progress, per kind.");
+  for (const auto& [kind, its] : kinds)
+    out.add(static_cast<std::uint64_t>(its.longest / 1000), {{"kind", kind}});
+}
+
+}  // namespace
+
+void open_actor_directory(node_context& node, recovered_store& recovered,
+                          const std::filesystem::path& data_directory) {
+  node.actors = std::make_shared<actor_registry>(node, std::move(recovered.actors),
+                                                 std::move(recovered.mailboxes), data_directory);
+  node.durable = node.actors.get();
+}
+
+bool actor_registry::has_kind(std::string_view kind) const { return find_kind(kind) != nullptr; }
+
+actor_directory::ports actor_registry::route_by_router(const envelope& message) {
+  return routers_.choose(message);
+}
+
+void actor_registry::each_meter(
+    const std::function<void(const std::string& kind, kind_meter& meter)>& visit) const {
+  each_kind([&visit](const actor_kind& kind, const kind_stats& stats) { visit(kind.name, stats.meter()); });
+}
+
+void actor_registry::add_metrics(metrics_text& out) const {
+  add_kinds(node_, out);
+  add_led_shards(*this, out);
+}
+
+void actor_registry::find_problems(std::vector<problem>& out) const {
+  for (const auto& threads : activities()) {
+    for (auto& one : threads->overdue()) out.push_back(std::move(one));
+  }
+  for (auto& one : find_poison_problems(node_, *crashes_)) out.push_back(std::move(one));
+  workflows::find_failed_compensations(node_, out);
+}
+
+void actor_registry::stop_threads() {
+  for (const auto& threads : activities()) threads->stop();
+}
+
+}  // namespace posthorn

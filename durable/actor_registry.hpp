@@ -1,0 +1,219 @@
+// Where the durable actors of a node live: it knows their kinds, wakes the one that a message is for, and lets those
+// sleep that have nothing to do. Who sleeps costs nothing but its state in the store.
+//
+// In a cluster, an actor belongs to a journal group, and is awake only where that leads: actor_registry_leads.cpp.
+//
+// Owns      the kinds, the ports of the actors that are awake, and the supervisor of each kind, under /actors.
+// Threads   any. Waking an actor reads its state from the store on the thread that asks.
+#pragma once
+
+#include "base/string_map.hpp"
+#include "broker/interfaces/actor_directory.hpp"
+#include "broker/queues/queue.hpp"
+#include "durable/kinds/actor_command.hpp"
+#include "durable/kinds/actor_kind.hpp"
+#include "durable/kinds/kind_stats.hpp"
+#include "durable/kinds/router.hpp"
+
+#include <filesystem>
+#include <map>
+#include <memory>
+#include <mutex>
+#include <span>
+#include <string>
+#include <string_view>
+#include <unordered_map>
+#include <vector>
+
+namespace posthorn {
+
+class supervisor;
+class activity_threads;
+class actor_owners;
+class crash_log;
+class failed_attempts;
+class kind_sweeps;
+struct key_epochs;
+struct reminder_port;
+
+class actor_registry final : public actor_directory {
+public:
+  // `with_messages`: the actors that have messages in the store; those of a kind wake when it is added.
+  actor_registry(node_context& node, std::map<mailbox_id, std::string> with_messages,
+                 std::map<mailbox_id, recovered_mailbox> mailboxes,
+                 const std::filesystem::path& data_directory);
+  ~actor_registry() override;
+  actor_registry(const actor_registry&) = delete;
+  actor_registry& operator=(const actor_registry&) = delete;
+
+  // The supervisor of all kinds, to stand in the tree; and the actor of the reminders.
+  [[nodiscard]] const std::shared_ptr<supervisor>& tree() const noexcept override { return tree_; }
+  // The supervisor of the mailboxes in which clients of this process wait for answers.
+  [[nodiscard]] const std::shared_ptr<supervisor>& clients() const noexcept override { return clients_; }
+
+  // Error: a kind of this name is there, or its name cannot be one.
+  // All of them or none; actors of theirs that have messages wake when all are there.
+  result<void> add(std::vector<std::shared_ptr<const actor_kind>> kinds);
+  // Creates a shard without actors under this kind name, unless it exists. Blocks, and only works in a cluster.
+  result<void> add_empty_shard(const std::string& kind);
+  // The mailbox of "kind/id", awake; or the forwarding_port of a router. Null: there is no such kind, or the name cannot be
+  // one. In a cluster, an actor's is a proxy port.
+  [[nodiscard]] std::shared_ptr<queue_port> find(std::string_view name) override;
+  // The mailbox itself, if it is awake on this node; wakes nobody.
+  [[nodiscard]] std::shared_ptr<queue_port> find_awake(std::string_view name) const override;
+  // There is such a kind, and the name can be one. Wakes nobody.
+  [[nodiscard]] bool knows(std::string_view name) const override;
+  // The same for the actor of this name; null: there is no such kind, or the name cannot be one.
+  [[nodiscard]] queue_ptr definition_of(std::string_view name) override;
+  // The mailbox that takes what is for this queue, which may be an actor's; null: that actor cannot be reached.
+  [[nodiscard]] std::shared_ptr<queue_port> port_for(const queue_definition& queue) override;
+  // Where a message goes: to the queues that the topology says, or, by the default exchange, to an actor or to whom a
+  // router chooses. Of a bound actor that cannot be reached, the forwarding_port, which refuses.
+  [[nodiscard]] std::vector<std::shared_ptr<queue_port>> route(const topology& where, const envelope& message,
+                                                               const passage& with) override;
+  // Error: this is the name of an actor whose kind does not handle the type.
+  [[nodiscard]] result<void> check_type(std::string_view name, std::string_view type) const;
+  // Returns true if the name is that of an actor, and this program does not know that its kind handles the type.
+  [[nodiscard]] bool may_lack_handler(std::string_view name, std::string_view type) const;
+  // Why a message by the default exchange leads nowhere, and what to do.
+  [[nodiscard]] error why_nowhere(std::string_view name) const;
+  [[nodiscard]] router_table& routers() noexcept { return routers_; }
+  [[nodiscard]] const std::shared_ptr<crash_log>& crashes() const noexcept { return crashes_; }
+  [[nodiscard]] failed_attempts& step_failures() const noexcept { return *step_failures_; }
+  // Returns false if the actor has work on its way. If `removes`, its last records are erased from the store.
+  bool go_to_sleep(queue_port& port, bool removes = false);
+  // Wakes the actor if needed. `done` is called on any thread when the order's turn is durable.
+  void order(std::string_view name, order_text::verb what, actor_order::outcome done);
+  // Called by the actor of the reminders. Returns false if it has to be called again after a pause.
+  [[nodiscard]] bool do_background_work();
+  // A mailbox that is always there, such as the one of a client's replies: "clients/…", which is no kind.
+  void keep(const std::string& name, std::shared_ptr<queue_port> port);
+  std::shared_ptr<queue_port> release(const std::string& name);
+
+  // The names of actors that begin so, whether they sleep or not, in order and behind `after`; up to `count_max`.
+  [[nodiscard]] result<std::vector<std::string>> names(std::string_view prefix, std::string_view after,
+                                                       std::size_t count_max) const;
+  // The same from the given groups, or from all if there are none. `which` has names instead of paths. Returns
+  // `unreachable` while an index is incomplete.
+  [[nodiscard]] result<std::vector<std::string>> names(actor_selection which,
+                                                       const std::vector<group_id>& groups = {}) const;
+  // Returns a test for the paths of the actors in these groups.
+  [[nodiscard]] std::function<bool(std::string_view)> is_in(const std::vector<group_id>& groups) const;
+  // Returns nullopt if the actor does not exist or is forgotten.
+  [[nodiscard]] result<std::optional<actor_state>> state_of(std::string_view name) const;
+  // A message, or the state of an actor, as JSON; empty: no kind of this program can read it.
+  [[nodiscard]] std::string print_message(std::string_view type, std::span<const std::byte> body) const;
+  // With the journal, the events that came since the state was written are applied first.
+  [[nodiscard]] std::string print_state(const actor_state& of, bool with_journal = true) const;
+
+  // Returns the activity's queue in the shard that owns the position, or its router if it is not part of a service.
+  [[nodiscard]] std::string address_of_activity(std::string_view activity, std::uint32_t position) const;
+  [[nodiscard]] std::vector<std::shared_ptr<activity_threads>> activities() const;
+
+  // The queues where the kinds' dead letters are kept, as far as they are there.
+  [[nodiscard]] std::vector<std::shared_ptr<queue_port>> dead_letter_queues() const override;
+
+  // The cluster's thread calls these two. They do not wait: the actors that have messages wake a moment later.
+  void on_lead_opened(const std::shared_ptr<journal>& lead);
+  void on_lead_ended(group_id group);
+  // Wakes those that have messages, in the groups that this node leads. There may be many.
+  void wake_led_actors();
+  // The led port of "kind/id", awake. Null: this node does not lead its group, or lacks the kind.
+  [[nodiscard]] std::shared_ptr<queue_port> find_led(std::string_view name);
+  // The name is that of an actor, or of a kind, which stands for any of its shards. 0: the kind is not replicated.
+  [[nodiscard]] group_id group_of(std::string_view name) const;
+  // Null: this node has no open lead of the group.
+  [[nodiscard]] std::shared_ptr<journal> lead_of(group_id group) const;
+  // The leads of the groups of which this program has kinds.
+  [[nodiscard]] std::map<group_id, std::shared_ptr<journal>> leads_with_kinds() const;
+  // `told` is called on the program's thread, each time that it has added kinds.
+  void on_kinds_added(std::function<void()> told);
+  // `told` is called on a handler's thread, when an actor has a state of a newer schema version than its kind.
+  using newer_state_listener = std::function<void(group_id, const std::string& kind, std::uint64_t version)>;
+  void on_newer_state(newer_state_listener told);
+  void report_newer_state(group_id group, const std::string& kind, std::uint64_t version) const;
+  // Returns how many groups with actors of the kind this node leads.
+  [[nodiscard]] std::size_t led_shard_count(std::string_view kind) const;
+  // Returns how many turns the actors of the group have had on this node since its start.
+  [[nodiscard]] std::uint64_t turns_in(group_id group) const;
+  [[nodiscard]] reminder_port& reminders() noexcept { return *reminders_; }
+
+  // The node of the cluster where the actors of a kind run now, or the actor of a name. Nothing: no node has the kind, its group
+  // has no leader, or this node is alone.
+  [[nodiscard]] std::optional<node_number> home_of_kind(std::string_view kind) const;
+  [[nodiscard]] std::optional<node_number> home_of_actor(std::string_view name) const;
+
+  // Null: this program has no kind of this name.
+  [[nodiscard]] std::shared_ptr<const actor_kind> find_kind(std::string_view kind) const;
+  void each_kind(const std::function<void(const actor_kind&, const kind_stats&)>& visit) const;
+
+  // Actors that are awake.
+  [[nodiscard]] std::size_t awake_count() const;
+  void each_awake(
+      const std::function<void(const std::string& name, const queue_port& port)>& visit) const override;
+
+  // The rest of `actor_directory` is in actor_directory.cpp.
+  [[nodiscard]] bool has_kind(std::string_view kind) const override;
+  [[nodiscard]] ports route_by_router(const envelope& message) override;
+  void each_meter(
+      const std::function<void(const std::string& kind, kind_meter& meter)>& visit) const override;
+  void add_metrics(metrics_text& out) const override;
+  void find_problems(std::vector<problem>& out) const override;
+  void stop_threads() override;
+
+  // A group has this record in `receipts_of(group)`: the last mailbox id that it had given out when it last removed
+  // an actor.
+  static constexpr std::string_view last_id_key = "ids";
+
+private:
+  struct kind_entry {
+    std::shared_ptr<const actor_kind> kind;
+    std::shared_ptr<supervisor> members;
+    mailbox_rules rules;  // of its actors' mailboxes
+    kind_stats figures;
+    std::shared_ptr<activity_threads> threads{};  // null unless it is an activity
+  };
+  struct lead_entry {
+    std::shared_ptr<journal> writes;
+    mailbox_id last_mailbox{};    // the next new actor gets the id behind it; 0: it is not read yet
+    std::size_t woken_kinds = 0;  // this many kinds existed when its actors with messages were woken
+    std::shared_ptr<const key_epochs> epochs{};  // null until it is needed
+  };
+  [[nodiscard]] std::shared_ptr<queue_port> find_in(const journal* lead, std::string_view name);
+  [[nodiscard]] std::function<bool(queue_message&)> way_within(const std::shared_ptr<journal>& lead,
+                                                               const std::string& name);
+  [[nodiscard]] mailbox_id& last_mailbox_in(group_id group);
+  std::shared_ptr<const key_epochs> epochs_for(const actor_kind& kind, journal* lead);
+  void remove(const queue_port& port);
+  void wake_actors_of(const std::shared_ptr<journal>& lead);
+  [[nodiscard]] const kind_entry* kind_of(std::string_view name) const;
+  void wake_all(const kind_entry& of);
+  std::shared_ptr<queue_port> wake(const kind_entry& of, const std::string& name, recovered_mailbox recovered,
+                                   const std::shared_ptr<journal>& lead = {});
+
+  node_context& node_;
+  std::shared_ptr<supervisor> tree_, clients_;
+  std::shared_ptr<reminder_port> reminders_;
+  router_table routers_;
+  std::shared_ptr<crash_log> crashes_;
+  std::unique_ptr<failed_attempts> step_failures_;
+  std::unique_ptr<kind_sweeps> sweeps_;
+  std::unique_ptr<actor_owners> homes_;  // null: the node is alone
+
+  mutable std::mutex mutex_;  // guards what follows
+  std::map<std::string, kind_entry, std::less<>> kinds_;
+  string_map<std::shared_ptr<queue_port>> awake_;
+  // Forgotten actors whose removal is not yet readable in the store.
+  std::map<std::string, std::pair<group_id, mailbox_id>, std::less<>> removing_;
+  std::map<mailbox_id, std::string> with_messages_;
+  std::map<mailbox_id, recovered_mailbox> mailboxes_;
+  std::map<group_id, lead_entry> leads_;
+  std::shared_ptr<const key_epochs> own_epochs_;  // those of a standalone node
+  std::map<group_id, kind_stats::turn_counter> group_turns_;
+  std::function<void()> on_kinds_added_;
+
+  mutable std::mutex listener_mutex_;
+  newer_state_listener on_newer_state_;
+};
+
+}  // namespace posthorn

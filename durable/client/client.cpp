@@ -1,0 +1,486 @@
+#include "durable/client/client.hpp"
+
+#include "actors/simulation.hpp"
+#include "actors/supervisor.hpp"
+#include "actors/woken_together.hpp"
+#include "broker/broker.hpp"
+#include "broker/queues/queue.hpp"
+#include "broker/queues/vhost.hpp"
+#include "broker/schema_log.hpp"
+#include "durable/actor_registry.hpp"
+#include "durable/client/blocked_publishes.hpp"
+#include "durable/encoding/known_types.hpp"
+#include "durable/encoding/message_tree.hpp"
+#include "durable/turns/message_handler.hpp"
+#include "mailbox/message/properties.hpp"
+#include "mailbox/routing/queue_arguments.hpp"
+#include "mailbox/routing/topic_arguments.hpp"
+
+#include <boost/container/small_vector.hpp>
+#include <caf/actor_companion.hpp>
+#include <caf/logger.hpp>
+
+#include <algorithm>
+#include <map>
+#include <mutex>
+#include <optional>
+#include <random>
+#include <unordered_map>
+
+namespace posthorn {
+
+namespace {
+
+constexpr request_token deadlines_token = 0;  // of a message that the client sends itself
+constexpr request_token unblock_token = 1;    // the same
+
+template <class T>
+std::future<result<T>> at_once(result<T> what) {
+  std::promise<result<T>> made;
+  made.set_value(std::move(what));
+  return made.get_future();
+}
+
+using property_bytes = boost::container::small_vector<char, 128>;
+
+// Writes the same bytes as `encode_properties`, without its strings: they took 1,000 instructions for each message.
+void encode_own_properties(const typed_message& m, std::string_view reply_to, std::string_view correlation,
+                           property_bytes& out) {
+  constexpr char persistent = 2;
+  unsigned flags = flag_of(property::delivery_mode);
+  const auto add = [&](property which, std::string_view text) {
+    expects(text.size() <= UINT8_MAX, "a property is a short string");
+    flags |= flag_of(which);
+    out.push_back(static_cast<char>(text.size()));
+    out.insert(out.end(), text.begin(), text.end());
+  };
+  out.resize(2);
+  add(property::content_type, m.format == body_format::json ? "application/json" : "application/x-capnp");
+  out.push_back(persistent);
+  if (!correlation.empty()) add(property::correlation_id, correlation);
+  if (!reply_to.empty()) add(property::reply_to, reply_to);
+  add(property::type, m.type);
+  out[0] = static_cast<char>(flags >> 8U);
+  out[1] = static_cast<char>(flags);
+}
+
+}  // namespace
+
+struct client::state : std::enable_shared_from_this<client::state> {
+  using clock_time = caf::actor_clock::time_point;
+
+  explicit state(broker& b) : node{b} {}
+
+  struct pending {
+    std::promise<result<void>> sent;
+    std::size_t mailboxes = 1;  // that have not answered
+    bool rejected = false;
+    bool is_replicated = false;        // one of them is
+    std::string question{};            // that it asks, if it asks one
+    std::vector<node_number> homes{};  // of those mailboxes that live on other nodes
+  };
+  struct asked {
+    std::promise<result<envelope_ptr>> answered;
+    std::optional<std::multimap<clock_time, std::string>::iterator> deadline;
+    std::string to;
+    std::chrono::milliseconds timeout{};
+  };
+
+  broker& node;
+  connection_id id{};
+  publisher_id by{};
+  std::string name;         // "clients/7"
+  connection_actor handle;  // hears what becomes of publishes and requests
+
+  blocked_publishes blocked{node, [this](std::chrono::milliseconds delay) {
+                              caf::delayed_anon_send(handle, delay, reply{unblock_token, done{}});
+                            }};
+
+  // Numbers go up in each mailbox, so they are assigned and posted under this lock. It is taken before `mutex`.
+  std::mutex order_mutex;
+
+  std::mutex mutex;  // guards what follows; is never held during a post, which may call back at once
+  std::uint64_t last_number = 0, last_question = 0;
+  request_token last_token = unblock_token;
+  std::unordered_map<std::uint64_t, pending> sending;  // by number
+  std::unordered_map<std::string, asked> asking;       // by correlation id
+  std::multimap<clock_time, std::string> deadlines;    // of what is asked
+  clock_time armed_for = clock_time::max();            // the deadline that a timer is set for
+  std::unordered_map<request_token, std::function<void(reply&)>> requests;
+
+  std::future<result<void>> publish(std::string_view exchange, std::string_view key, const typed_message& m,
+                                    std::string_view reply_to = "", std::string_view correlation = "") {
+    if (exchange.size() > envelope::name_size_max || key.size() > envelope::name_size_max ||
+        m.type.size() > envelope::name_size_max) {
+      return at_once<void>(refused("a name must not exceed 255 bytes"));
+    }
+    if (m.body.size() > envelope::body_size_max) {
+      return at_once<void>(refused("a message of " + std::to_string(m.body.size()) +
+                                   " bytes exceeds the maximum message size of " +
+                                   std::to_string(envelope::body_size_max)));
+    }
+    const bool is_json = m.format == body_format::json;
+    if (const auto checked = is_json ? result<void>{} : check_tree(m.body); !checked) {
+      return at_once<void>(
+          refused("a message of type '" + readable_type(m.type) + "' " + checked.error().text));
+    }
+    if (exchange.empty()) {
+      if (const auto known = node.context().actors->check_type(key, m.type); !known)
+        return at_once<void>(known.error());
+    }
+    property_bytes properties;
+    encode_own_properties(m, reply_to, correlation, properties);
+    auto message = make_envelope(
+        exchange, key, std::as_bytes(std::span{properties.data(), properties.size()}), true, m.body);
+    pending entry;
+    entry.question = correlation;
+    auto out = entry.sent.get_future();
+    if (const auto vhost = node.context().actors_vhost.lock(); blocked.admit(*vhost)) [[likely]] {
+      send(*vhost, std::move(message), std::move(entry));
+    } else {
+      send_when_unblocked(message, std::move(entry));
+    }
+    return out;
+  }
+
+  void send_when_unblocked(const envelope_ptr& message, pending entry) {
+    const auto kept = std::make_shared<pending>(std::move(entry));
+    blocked.add(message->footprint(), [this, message, kept](const result<void>& verdict) {
+      if (!verdict) return finish(*kept, verdict);
+      const auto vhost = node.context().actors_vhost.lock();
+      if (!vhost || node.context().stopping) return finish(*kept, refused("the node is stopping"));
+      send(*vhost, message, std::move(*kept));
+    });
+  }
+
+  void finish(pending& entry, const result<void>& verdict) {
+    if (!verdict && !entry.question.empty()) answer(entry.question, verdict.error());
+    entry.sent.set_value(verdict);
+  }
+
+  void send(vhost_port& vhost, envelope_ptr message, pending&& entry) {
+    // A thread that is woken may preempt this one, which must hold no lock then.
+    const woken_together at_the_end;
+    auto& context = node.context();
+    const auto lease = lease_of(context.schema);
+    const auto where = vhost.snapshot();
+    const auto* source = where->find_exchange(message->exchange());
+    if (source == nullptr) {
+      return finish(entry, refused("there is no exchange '" + std::string{message->exchange()} +
+                                   "' to publish to: declare it first"));
+    }
+    const auto& exchange = source->definition.name;
+    if (source->definition.internal) {
+      return finish(
+          entry, refused("the exchange '" + exchange + "' is internal: publish to one that is bound to it"));
+    }
+    publish_path path{{node, vhost, "the program", "", flow_end::program}, publisher_kind::program};
+    publish_route route;
+    const auto chance = exchange.empty() ? 0 : context.next_chance();
+    if (const auto no = path.route(*where, *source, *message, message->routing_key(), chance, route))
+      return finish(entry, refused(no->text));
+    context.mark_fan_out(message, route.queues.size());
+    path.record(*message, route.queues, route.figures, {});
+    path.flush();
+    if (!route.queues.empty()) return post(message, route.queues, std::move(entry));
+    if (exchange.empty()) return finish(entry, context.actors->why_nowhere(message->routing_key()));
+    if (lease == lease_state::held) return finish(entry, {});
+    finish(entry,
+           overloaded("the message reached no queue, but this node lags or has no majority, and may not know "
+                      "all queues: publish it again"));
+  }
+
+  void post(const envelope_ptr& message, const std::vector<queue_ptr>& queues, pending&& entry) {
+    boost::container::small_vector<std::shared_ptr<queue_port>, 4> targets;
+    for (const auto& queue : queues) targets.push_back(receiving_port(node.context(), *queue));
+    entry.mailboxes = targets.size();
+    for (const auto& to : targets) {
+      entry.is_replicated = entry.is_replicated || to->is_replicated();
+      if (to->remote_home && !to->is_replicated()) entry.homes.push_back(*to->remote_home);
+    }
+    const std::lock_guard in_order{order_mutex};
+    std::unique_lock held{mutex};
+    const auto number = ++last_number;
+    sending.emplace(number, std::move(entry));
+    held.unlock();
+    for (const auto& to : targets) {
+      publish_batch batch{handle, id, {}};
+      batch.messages.push_back({message, by, number});
+      to->post(std::move(batch));
+    }
+  }
+
+  [[nodiscard]] error why_rejected(const pending& entry) const {
+    if (entry.homes.empty() && !entry.is_replicated)
+      return overloaded("the mailbox is full and rejected the message");
+    const auto& others = *node.context().others;
+    for (const auto home : entry.homes) {
+      if (others.is_up(home)) continue;
+      return {errc::unreachable,
+              "node '" + others.name_of(home) +
+                  "' is down, and may or may not have the message: send it again when it is back"};
+    }
+    return overloaded(std::string{"a mailbox has not confirmed the message: it is full, or "} +
+                      (entry.is_replicated
+                           ? "no program with its kind runs, or no majority of its replicas answers and it "
+                             "may have the message; see `posthorn cluster status`"
+                           : "its node was down for a moment and may have the message"));
+  }
+
+  void on_settled(const settled& message) {
+    boost::container::small_vector<decltype(sending)::node_type, 16> complete;
+    std::unique_lock held{mutex};
+    for (const auto& s : message.settlements) {
+      for (auto n = s.first; n <= s.last; ++n) {
+        const auto found = sending.find(n);
+        if (found == sending.end()) continue;
+        auto& entry = found->second;
+        entry.rejected = entry.rejected || s.rejected;
+        if (--entry.mailboxes == 0) complete.push_back(sending.extract(found));
+      }
+    }
+    held.unlock();
+    for (auto& one : complete) {
+      auto& entry = one.mapped();
+      finish(entry, entry.rejected ? result<void>{why_rejected(entry)} : result<void>{});
+    }
+  }
+
+  // --- questions ---
+
+  std::future<result<envelope_ptr>> ask(std::string_view to, const typed_message& m,
+                                        std::chrono::milliseconds timeout) {
+    std::string question;
+    std::future<result<envelope_ptr>> out;
+    const auto due = node.system().clock().now() + timeout;
+    {
+      const std::lock_guard guard{mutex};
+      question = std::to_string(++last_question);
+      auto& entry = asking[question];
+      entry.to = to;
+      entry.timeout = timeout;
+      out = entry.answered.get_future();
+    }
+    auto sent = publish("", to, m, name, question);
+    if (sent.wait_for(std::chrono::seconds{0}) == std::future_status::ready) {
+      if (auto done = sent.get(); !done) answer(question, done.error());
+    }
+    // The deadline is set last, so that it cannot overtake a refusal.
+    const std::lock_guard guard{mutex};
+    if (const auto open = asking.find(question); open != asking.end()) {
+      open->second.deadline = deadlines.emplace(due, question);
+      arm();
+    }
+    return out;
+  }
+
+  // Under the lock. One timer for the earliest deadline, and none for each question: they would pile up.
+  void arm() {
+    if (deadlines.empty() || armed_for <= deadlines.begin()->first) return;
+    armed_for = deadlines.begin()->first;
+    const auto left = std::max(clock_time::duration::zero(), armed_for - node.system().clock().now());
+    const auto whole =
+        std::chrono::duration_cast<std::chrono::milliseconds>(left) + std::chrono::milliseconds{1};
+    caf::delayed_anon_send(handle, whole, reply{deadlines_token, done{}});
+  }
+
+  void answer(const std::string& question, result<envelope_ptr> what) {
+    std::unique_lock held{mutex};
+    const auto open = asking.extract(question);
+    if (open.empty()) return;  // its deadline has passed
+    if (const auto& deadline = open.mapped().deadline) deadlines.erase(*deadline);
+    held.unlock();
+    open.mapped().answered.set_value(std::move(what));
+  }
+
+  void on_answer(const envelope_ptr& message) {
+    if (const auto correlation = correlation_id_of(message->properties())) {
+      answer(std::string{*correlation}, message);
+    }
+  }
+
+  void on_deadline() {
+    const std::lock_guard guard{mutex};
+    const auto now = node.system().clock().now();
+    if (now < armed_for) return;  // a later timer stands for what is left
+    armed_for = clock_time::max();
+    while (!deadlines.empty() && deadlines.begin()->first <= now) {
+      const auto found = asking.find(deadlines.begin()->second);
+      deadlines.erase(deadlines.begin());
+      auto& late = found->second;
+      late.answered.set_value(overloaded("no answer of '" + late.to + "' came within " +
+                                         std::to_string(late.timeout.count()) +
+                                         " ms; it may still come, and is then dropped"));
+      asking.erase(found);
+    }
+    arm();
+  }
+
+  // --- requests to queues and the vhost ---
+
+  // `post(token)` sends the request.
+  template <class T, class Take, class Post>
+  std::future<result<T>> request(Take take, Post post) {
+    auto promise = std::make_shared<std::promise<result<T>>>();
+    auto out = promise->get_future();
+    request_token token = 0;
+    {
+      const std::lock_guard guard{mutex};
+      token = ++last_token;
+      requests[token] = [promise, take](reply& what) {
+        const auto* no = std::get_if<refusal>(&what.what);
+        promise->set_value(no != nullptr ? result<T>{refused(no->text)} : take(what));
+      };
+    }
+    post(token);
+    return out;
+  }
+
+  template <class Command>
+  std::future<result<void>> change(Command command) {
+    if constexpr (requires { command.by; }) command.by = id;
+    return request<void>([](reply&) { return result<void>{}; },
+                         [&](request_token token) {
+                           topology_request asked_for{handle, token, std::move(command)};
+                           node.context().actors_vhost.lock()->post(std::move(asked_for));
+                         });
+  }
+
+  void on_reply(reply& what) {
+    if (what.token == deadlines_token) return on_deadline();
+    if (what.token == unblock_token) return blocked.retry();
+    std::function<void(reply&)> take;
+    {
+      const std::lock_guard guard{mutex};
+      const auto found = requests.find(what.token);
+      if (found == requests.end()) return;
+      take = std::move(found->second);
+      requests.erase(found);
+    }
+    take(what);
+  }
+};
+
+client::client(broker& node) : state_{std::make_shared<state>(node)} {
+  auto& context = node.context();
+  auto& s = *state_;
+  s.id = node_context::next_id<connection_id>(context.last_connection);
+  s.by = {s.id.value << 16 | 1};
+  // An answer to a question of an earlier run must not be taken for one to a question of this one.
+  std::random_device entropy;
+  const auto run = context.simulated != nullptr ? context.simulated->choose(UINT64_MAX)
+                                                : std::uint64_t{entropy()} << 32 | entropy();
+  s.name = "clients/" + std::to_string(s.id.value) + "-" + std::to_string(run);
+  // Confirms are handled on the thread that sends them. An actor would cost each a thread switch, and use only one core.
+  s.handle = caf::actor_cast<connection_actor>(node.system().spawn<caf::actor_companion, caf::hidden>());
+  caf::actor_cast<caf::actor_companion*>(s.handle)->on_enqueue([&s](caf::mailbox_element_ptr element) {
+    auto& content = element->content();
+    if (content.match_elements<settled>()) return s.on_settled(content.get_as<settled>(0));
+    if (content.match_elements<reply>()) s.on_reply(content.get_mutable_as<reply>(0));
+  });
+  // CAF keeps the system for the thread that spawns, and the system would wait for this thread to end.
+  caf::logger::set_current_actor_system(nullptr);
+  child_spec rules;
+  rules.restart = restart_kind::transient;
+  actor_mailbox_spec spec;
+  spec.name = s.name;
+  spec.path = actor_registry::path_of(s.name);
+  spec.supervision = rules;
+  spec.durable = false;
+  auto port = add_actor(context, *context.actors->clients(), spec, {},
+                        [weak = std::weak_ptr<state>{state_}](queue_port&) {
+                          return std::make_unique<message_forwarder>([weak](const envelope_ptr& m) {
+                            if (const auto alive = weak.lock()) alive->on_answer(m);
+                          });
+                        });
+  port->is_brief = true;
+  context.actors->keep(s.name, std::move(port));
+}
+
+client::~client() {
+  auto& s = *state_;
+  s.blocked.release_all();
+  auto* const companion = caf::actor_cast<caf::actor_companion*>(s.handle);
+  companion->on_exit();  // waits for the callbacks that are running
+  companion->cleanup(caf::exit_reason::user_shutdown, s.node.system().dummy_execution_unit());
+  if (auto port = s.node.context().actors->release(s.name)) port->post(queue_removed_now{port});
+}
+
+std::future<result<void>> client::send_raw(std::string_view to, const typed_message& m) {
+  return state_->publish("", to, m);
+}
+
+std::future<result<void>> client::publish_raw(std::string_view exchange, std::string_view key,
+                                              const typed_message& m) {
+  return state_->publish(exchange, key, m);
+}
+
+std::future<result<envelope_ptr>> client::ask_raw(std::string_view to, const typed_message& m,
+                                                  std::chrono::milliseconds deadline) {
+  return state_->ask(to, m, deadline);
+}
+
+std::future<result<void>> client::declare_exchange(std::string_view name, exchange_type type,
+                                                   const field_table& arguments) {
+  posthorn::declare_exchange command;
+  command.name = name;
+  command.type = to_string(type);
+  command.arguments = kafka::encode_arguments(arguments);
+  command.durable = true;
+  return state_->change(std::move(command));
+}
+
+std::future<result<void>> client::declare_queue(std::string_view name, const mailbox_rules& rules) {
+  posthorn::declare_queue command;
+  command.name = name;
+  command.durable = true;
+  std::string arguments;
+  encode_table(arguments_of(rules), arguments);
+  command.arguments = arguments.substr(4);  // without its length
+  return state_->change(std::move(command));
+}
+
+std::future<result<void>> client::delete_exchange(std::string_view name) {
+  return state_->change(posthorn::delete_exchange{std::string{name}, false});
+}
+
+std::future<result<void>> client::bind(std::string_view to, std::string_view exchange,
+                                       std::string_view routing_key, const field_table& arguments) {
+  posthorn::bind command;
+  command.source = exchange;
+  command.destination = to;
+  command.routing_key = routing_key;
+  command.arguments = kafka::encode_arguments(arguments);
+  return state_->change(std::move(command));
+}
+
+std::future<result<void>> client::unbind(std::string_view from, std::string_view exchange,
+                                         std::string_view routing_key, const field_table& arguments) {
+  posthorn::unbind command;
+  command.source = exchange;
+  command.destination = from;
+  command.routing_key = routing_key;
+  command.arguments = kafka::encode_arguments(arguments);
+  return state_->change(std::move(command));
+}
+
+std::future<result<envelope_ptr>> client::take(std::string_view queue) {
+  auto& s = *state_;
+  auto& context = s.node.context();
+  const auto where = context.actors_vhost.lock()->snapshot();
+  auto found = where->access_queue(queue, s.id);
+  if (const auto* no = std::get_if<refusal>(&found)) return at_once<envelope_ptr>(refused(no->text));
+  auto& port = port_of(*std::get<queue_ptr>(found));
+  return s.request<envelope_ptr>(
+      [&context, name = std::string{queue}](reply& what) -> result<envelope_ptr> {
+        auto& one = std::get<fetched>(what.what).message;
+        if (one) context.tracer.on_delivered(*one, name, "the program", false);
+        return one ? one->message : envelope_ptr{};
+      },
+      [&](request_token token) {
+        const auto holder = node_context::next_id<consumer_id>(context.last_consumer);
+        port.post(fetch_message{s.handle, s.id, token, holder, false});
+      });
+}
+
+}  // namespace posthorn

@@ -1,0 +1,145 @@
+// The handler of a durable actor's mailbox. Four files implement it: durable_actor.cpp runs turns and queries,
+// durable_actor_calls.cpp starts and cancels the calls of an activity,
+// durable_actor_requests.cpp decides which requests need a turn and how they end, and durable_actor_orders.cpp
+// forgets the actor and follows the node's orders.
+//
+// Threads   the actor's.
+#pragma once
+
+#include "broker/interfaces/requests.hpp"
+#include "durable/activities/activity_calls.hpp"
+#include "durable/state/actor_entries.hpp"
+#include "durable/state/known_callers.hpp"
+#include "durable/state/known_senders.hpp"
+#include "durable/timers/forget_timer.hpp"
+#include "durable/turns/message_handler.hpp"
+#include "durable/turns/recorded_replies.hpp"
+#include "durable/turns/turn.hpp"
+
+#include <chrono>
+#include <functional>
+#include <memory>
+#include <optional>
+#include <string>
+
+namespace posthorn {
+
+class turn_span;
+
+class actor_handler final : public message_handler {
+public:
+  actor_handler(node_context& node, queue_port& port, std::shared_ptr<const actor_kind> kind,
+                kind_stats figures, std::string name, actor_state state,
+                std::shared_ptr<activity_threads> threads,
+                std::shared_ptr<const key_epochs> epochs = nullptr);
+
+  result<void> begin() override;
+  [[nodiscard]] bool prepares() const override { return calls_ != nullptr; }
+  [[nodiscard]] bool has_independent_messages() const override { return kind_->is_activity(); }
+  bool prepare(const delivery& message) override;
+  answer take(const delivery& message, outgoing& sent, const occasion& when) override;
+  answer take_death(const dead_letter& dead, outgoing& sent, const occasion& when) override;
+  void save(outgoing& to, sequence used) override;
+  [[nodiscard]] letter_fate mark_letter(dead_letter& dead) const override;
+  void complete_batch(outgoing& to, sequence used) override;
+  void on_batch_taken() override { entries_.on_batch_taken(); }
+  void on_batch_written() override { entries_.on_batch_written(); }
+  [[nodiscard]] bool is_query(const envelope& message) const override;
+  void answer_query(const envelope_ptr& query, outgoing& sent, std::int64_t now) override;
+  [[nodiscard]] bool may_sleep_at_once() const override { return !exists() || !was_asked_; }
+  [[nodiscard]] bool is_removable(std::int64_t now) const override {
+    return state_.life == actor_life::forgotten && end_.is_removable(now);
+  }
+  [[nodiscard]] std::chrono::milliseconds idle_after() const override { return kind_->idle_after; }
+  [[nodiscard]] std::size_t turns_at_once() const override;
+  [[nodiscard]] const kind_stats* figures() const override { return &figures_; }
+  [[nodiscard]] std::string name_of_type(std::string_view type) const override;
+
+private:
+  // One message on its way through these functions.
+  struct request {
+    const delivery& message;
+    outgoing& sent;
+    const occasion& when;
+    requests::options options{};
+    std::string_view type{}, correlation{};
+    envelope_ptr reply{};  // the first that its turn gave
+
+    request(const delivery& taken, outgoing& to, const occasion& at);
+  };
+
+  static answer of(verdict what, std::string why) { return {what, std::move(why)}; }
+  static answer without_effect() { return {.why = {}, .changed = false}; }
+
+  // --- durable_actor.cpp ---
+  answer run_turn(request& asked, const actor_kind::handler& handle);
+  // Returns true if the turn changed the state of an event-sourced actor otherwise than by events. Throws.
+  bool run_handler(const request& asked, const actor_kind::handler& handle, raw_turn& turn, turn_span& span);
+  answer commit(const request& asked, raw_turn& turn, bool has_changed_directly);
+  void derive(raw_turn& turn);
+  [[nodiscard]] raw_turn::parts parts_for(const topology& where, const delivery& message, outgoing& sent,
+                                          const occasion& when);
+  [[nodiscard]] bool wants_snapshot() const;
+  [[nodiscard]] bool changed_directly(raw_turn& turn) const;
+  [[nodiscard]] std::optional<trace_context> trace_of(const delivery& message) const;
+  [[nodiscard]] bool exists() const noexcept {
+    return state_.life == actor_life::living &&
+           (state_.turn != 0 || last_event_ != 0 || !state_.state.empty());
+  }
+
+  // --- durable_actor_requests.cpp ---
+  answer take_numbered(request& asked);
+  answer take_keyed(request& asked);
+  answer take_repeated(request& asked, recorded_reply record);
+  answer take_deferred_reply(request& asked, std::string_view key);
+  answer take_new(request& asked);
+  answer without_handler(request& asked);
+  // Runs `send` as a turn that leaves the state alone.
+  answer only_send(request& asked, const std::function<void(raw_turn&)>& send);
+  void record_reply(const request& asked, std::string_view key, recorded_reply record);
+
+  // --- durable_actor_calls.cpp ---
+  void end_call(sequence at, raw_turn& turn, turn_span& span);
+  void cancel_call(const request& asked, raw_turn& turn);
+  void after_call(const request& asked, answer& out);
+  [[nodiscard]] bool has_lease();
+  [[nodiscard]] bool is_abandoned(const request& asked) const;
+
+  // --- durable_actor_orders.cpp ---
+  answer take_order(const order_text& order, const delivery& message, outgoing& sent, const occasion& when);
+  answer forget(outgoing& sent, const occasion& when, bool has_asked = false);
+  answer forget_by_order(const delivery& message, outgoing& sent, const occasion& when);
+  answer end_if_unborn(outgoing& sent, const occasion& when);
+  answer refresh(outgoing& sent, const occasion& when);
+  void plan_removal(outgoing& sent, std::int64_t now, std::int64_t retention = 0);
+  [[nodiscard]] timer_write no_deadline(std::string_view question) const;
+  [[nodiscard]] std::chrono::milliseconds forget_after() const;
+
+  // fixed after construction
+  node_context& node_;
+  queue_port& port_;  // of its mailbox
+  std::shared_ptr<crash_log> crashes_;
+  std::shared_ptr<const actor_kind> kind_;
+  std::unique_ptr<queue_calls> calls_;  // null unless this is the queue of an activity
+  kind_stats figures_;
+  std::string name_;
+  std::shared_ptr<const key_epochs> epochs_;
+
+  actor_state state_;      // last_event is what the store will have with the state that was saved last
+  known_senders senders_;  // these two are written among the state's questions
+  known_callers callers_;
+  std::uint64_t last_event_;  // of the journal
+  actor_entries entries_{node_, state_.path};
+  recorded_replies replies_{entries_, state_.path};
+  forget_timer end_{node_, state_.path};
+  std::shared_ptr<void> memory_;  // see `raw_turn::memory`; it may refer to the kind
+  bool is_indexed_ = false;       // a turn has compared its index values since it woke
+  bool was_asked_ = false;        // it has had more than orders since it woke
+  bool is_listed_ = exists();     // the state that was saved last shows a living actor
+  bool has_given_key_ = false;    // since `used` was saved
+  bool recovered_ = false;
+  bool changed_ = false;
+  bool to_be_written_ = false;  // the state itself, whatever the journal has
+};
+
+}  // namespace posthorn

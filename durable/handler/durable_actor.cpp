@@ -1,0 +1,388 @@
+#include "durable/handler/durable_actor.hpp"
+
+#include "base/exception_text.hpp"
+#include "broker/queues/vhost.hpp"
+#include "durable/actor_registry.hpp"
+#include "durable/encoding/known_types.hpp"
+#include "durable/encoding/message_tree.hpp"
+#include "durable/handler/actor_handler.hpp"
+#include "durable/kinds/crash_log.hpp"
+#include "durable/state/history.hpp"
+#include "durable/state/state_loading.hpp"
+#include "durable/turns/derived_data.hpp"
+#include "durable/turns/turn_span.hpp"
+#include "mailbox/message/properties.hpp"
+
+#include <capnp/message.h>
+
+#include <algorithm>
+#include <exception>
+
+namespace posthorn {
+
+namespace {
+
+// An unchanged state up to this size is written anyway. That touches one page, as the record of the mailbox
+// would, and keeps the actor's count of turns exact.
+constexpr std::size_t rewritten_size_max = 1024;
+
+// Lets others see which message has its turn.
+class turn_mark {
+public:
+  turn_mark(queue_port& port, const std::string* type_name) : port_{port} {
+    port_.in_turn.store(type_name, std::memory_order_relaxed);
+  }
+  ~turn_mark() { port_.in_turn.store(nullptr, std::memory_order_relaxed); }
+  turn_mark(const turn_mark&) = delete;
+  turn_mark& operator=(const turn_mark&) = delete;
+
+private:
+  queue_port& port_;
+};
+
+}  // namespace
+
+actor_handler::actor_handler(node_context& node, queue_port& port, std::shared_ptr<const actor_kind> kind,
+                             kind_stats figures, std::string name, actor_state state,
+                             std::shared_ptr<activity_threads> threads,
+                             std::shared_ptr<const key_epochs> epochs)
+    : node_{node},
+      port_{port},
+      crashes_{node.actors->crashes()},
+      kind_{std::move(kind)},
+      figures_{figures},
+      name_{std::move(name)},
+      epochs_{std::move(epochs)},
+      state_{std::move(state)},
+      senders_{state_.questions},
+      callers_{state_.questions},
+      last_event_{state_.last_event} {
+  if (kind_->activity.run) calls_ = std::make_unique<queue_calls>(std::move(threads), entries_);
+}
+
+result<void> actor_handler::begin() {
+  if (state_.schema_version > kind_->schema_version && state_.life == actor_life::living) {
+    node_.actors->report_newer_state(port_.group, kind_->name, state_.schema_version);
+    return refused("the state of actor '" + name_ + "' was written by version " +
+                   std::to_string(state_.schema_version) + " of its schema; this program knows " +
+                   std::to_string(kind_->schema_version) + ": start a newer program");
+  }
+  if (!recovered_) {
+    const auto stored_version = state_.schema_version;
+    auto migrated = migrate_state(*kind_, name_, state_);
+    to_be_written_ = to_be_written_ || state_.schema_version != stored_version;
+    if (!migrated) return migrated;
+    // A turn could not read it, and its message would go to the dead letters for that.
+    if (const auto checked = state_.state.empty() ? result<void>{} : check_tree(state_.state); !checked) {
+      return refused("the state of actor '" + name_ + "' " + checked.error().text +
+                     "; its messages are kept, and nothing was changed");
+    }
+    const auto last = port_.is_new.exchange(false) ? result<std::uint64_t>{0U}
+                                                   : replay_events(node_, *kind_, name_, state_);
+    if (!last) return last.error();
+    last_event_ = *last;
+    recovered_ = true;
+  }
+  return {};
+}
+
+message_handler::answer actor_handler::take(const delivery& message, outgoing& sent, const occasion& when) {
+  entries_.discard_turn();
+  if (const auto order = order_text::in(*message.message)) return take_order(*order, message, sent, when);
+  was_asked_ = true;
+  request asked{message, sent, when};
+  auto out = take_numbered(asked);
+  if (calls_) after_call(asked, out);
+  return out;
+}
+
+message_handler::answer actor_handler::run_turn(request& asked, const actor_kind::handler& handle) {
+  const auto& message = asked.message;
+  topology_ptr own;
+  auto& where = asked.when.where != nullptr ? *asked.when.where : own;
+  if (const auto vhost = where ? nullptr : node_.actors_vhost.lock()) where = vhost->snapshot();
+  if (!where) return of(verdict::failed, "the node is stopping");
+  const auto trace = trace_of(message);
+  auto parts = parts_for(*where, message, asked.sent, asked.when);
+  parts.trace = trace ? &*trace : nullptr;
+  parts.key = asked.options.key;
+  raw_turn turn{parts};
+  const auto named = kind_->type_names.find(asked.type);
+  const auto* type_name = named != kind_->type_names.end() ? &named->second : nullptr;
+  const auto span_name = trace ? name_of_type(asked.type) : std::string{};
+  turn_span span{node_, trace, *message.message, name_, kind_->name, span_name};
+  const crash_log::handling handling{crashes_->file_for_signals(),
+                                     port_.described,
+                                     type_name != nullptr ? std::string_view{*type_name} : asked.type,
+                                     *message.message,
+                                     message.at,
+                                     crashes_->find_key(node_.store.keys())};
+  const auto ended = [this, &span, &turn](answer out) {
+    has_given_key_ = has_given_key_ || turn.has_given_key();
+    if (!out.why.empty()) span.failed(out.why);
+    if ((out.what == verdict::failed || out.what == verdict::rejected) && turn.reply_to())
+      turn.note_failed_attempt(turn.correlation_id().value_or(""), turn.attempts() + 1, out.why);
+    return out;
+  };
+  if (const auto why = crashes_->find_poison(handling, message.attempts)) [[unlikely]] {
+    crashes_->note_dead_lettered(handling, state_.path,
+                                 port_.rules()->makes_dead_letter_queue ? kind_->dead_letter_queue() : "");
+    return ended(of(verdict::rejected, *why));
+  }
+  bool has_changed_directly = false;
+  try {
+    const turn_mark mark{port_, type_name};
+    const message_in_progress in_case_of_crash{handling};
+    has_changed_directly = run_handler(asked, handle, turn, span);
+  } catch (const unreadable_message& e) {
+    return ended(of(verdict::rejected, e.what()));
+  } catch (const permanent_failure& e) {
+    return ended(of(verdict::rejected, e.what()));
+  } catch (const run_stopped& e) {
+    return ended({.what = verdict::unknown, .why = e.what(), .problem = problem_kind::workflow_stopped});
+  } catch (const std::exception& e) {
+    return ended(of(verdict::failed, e.what()));
+  } catch (...) {
+    return ended(of(verdict::failed, "a handler threw an exception that is not a std::exception"));
+  }
+  crashes_->note_handled(handling);
+  asked.reply = turn.first_reply();
+  auto out = ended(commit(asked, turn, has_changed_directly));
+  if (out.what != verdict::done) return out;
+  out.retries_unknown = turn.retries_stopped();
+  for (const auto event : turn.run_events()) figures_.on_run(event);
+  return out;
+}
+
+bool actor_handler::run_handler(const request& asked, const actor_kind::handler& handle, raw_turn& turn,
+                                turn_span& span) {
+  if (calls_ && asked.type == requests::cancel_type) {
+    cancel_call(asked, turn);
+  } else if (calls_ && calls_->has_threads()) {
+    end_call(asked.message.at, turn, span);
+  } else {
+    handle(turn, asked.message.message->body(), turn.format());
+  }
+  const bool has_changed_directly = kind_->journal.on() && !turn.forgets() && changed_directly(turn);
+  if (turn.rejected() || turn.spoilt()) return has_changed_directly;
+  if (!kind_->is_query(asked.type)) derive(turn);
+  if (asked.options.replies_always && !turn.first_reply() && !turn.defers() && !turn.stashed())
+    turn.reply_status(turn.caller(), requests::done_type, raw_turn::reply_way::now);
+  return has_changed_directly;
+}
+
+message_handler::answer actor_handler::commit(const request& asked, raw_turn& turn,
+                                              bool has_changed_directly) {
+  auto& sent = asked.sent;
+  if (turn.rejected()) return of(verdict::rejected, *turn.rejected());
+  if (turn.spoilt()) {
+    return of(verdict::failed,
+              "an event of the turn was only partly applied: do not catch the exception from turn.record");
+  }
+  if (has_changed_directly && kind_->journal.snapshot_every == 0) {
+    return of(verdict::failed,
+              "the state of the kind '" + kind_->name +
+                  "' is never written (snapshot_every is 0), so a turn may change it only with "
+                  "turn.record: record an event, or let the state be written");
+  }
+  if (kind_->is_query(asked.type)) return end_if_unborn(sent, asked.when);
+  expects(state_.mailbox == port_.id, "a state is written with the acknowledgements of its own mailbox");
+  expects(!turn.forgets() || !turn.stashed(), "a turn does not both forget its actor and keep its message");
+  if (turn.forgets()) return forget(sent, asked.when, !turn.asked().empty());
+  auto event = last_event_;
+  for (const auto& e : turn.events()) {
+    sent.writes.events.push_back({state_.path, ++event, encode_event(e.type, e.body)});
+  }
+  if (const auto checked = check(sent.writes); !checked) return of(verdict::failed, checked.error().text);
+
+  answer out;
+  out.unstash = turn.unstashes();
+  out.timers = std::move(turn.timers());
+  auto& next = turn.new_state();
+  entries_.commit_turn(sent.writes);
+  is_indexed_ = supports_orders(node_);
+  if (turn.stashed()) {
+    out.what = verdict::stashed;
+    out.changed = !sent.empty() || (next && *next != state_.state);
+    if (!out.changed) return out;
+  } else if (!asked.correlation.empty() && std::erase(state_.questions, asked.correlation) != 0) {
+    sent.writes.timers.push_back(no_deadline(asked.correlation));
+    to_be_written_ = true;
+  }
+  if (!turn.asked().empty()) {
+    state_.questions.insert(state_.questions.end(), turn.asked().begin(), turn.asked().end());
+    to_be_written_ = true;
+  }
+  if (turn.remembers_caller() && callers_.add(turn.later_caller())) to_be_written_ = true;
+  for (const auto& client : turn.served_callers()) to_be_written_ = callers_.erase(client) || to_be_written_;
+  // The store has to show that the actor exists.
+  if (state_.life != actor_life::living || (state_.turn == 0 && event == 0)) to_be_written_ = true;
+  state_.life = actor_life::living;
+  ++state_.turn;
+  changed_ = true;
+  end_.on_turn(sent.writes, asked.when.now, forget_after());
+  last_event_ = event;
+  to_be_written_ =
+      to_be_written_ || has_changed_directly || (!kind_->journal.on() && next && *next != state_.state);
+  if (next) state_.state = std::move(*next);
+  return out;
+}
+
+void actor_handler::save(outgoing& to, sequence used) {
+  if (!std::exchange(changed_, false)) return;
+  state_.used = used;
+  has_given_key_ = false;
+  if (!wants_snapshot()) {
+    auto& uses = to.writes.uses;
+    if (uses.empty() || uses.back().path != state_.path) uses.push_back({state_.path, state_.mailbox, {}});
+    uses.back().used = used;
+    return;
+  }
+  to_be_written_ = false;
+  state_.schema_version = kind_->schema_version;
+  state_.type = kind_->state_type;
+  if (state_.last_event != last_event_ && !kind_->journal.keep_events) {
+    to.writes.prune_events.emplace_back(state_.path, last_event_);
+  }
+  state_.last_event = last_event_;
+  // When one batch has several turns, the state after the last one counts.
+  auto& states = to.writes.states;
+  if (states.empty() || states.back().now.path != state_.path) states.emplace_back().is_update = is_listed_;
+  is_listed_ = exists();
+  states.back().now = state_;
+  senders_.append_to(states.back().now.questions);
+  callers_.append_to(states.back().now.questions);
+}
+
+// A turn that is rejected saves no state. The next message must not get its sequence and its key after the actor has slept.
+void actor_handler::complete_batch(outgoing& to, sequence used) {
+  if (!std::exchange(has_given_key_, false) || used <= state_.used) return;
+  state_.used = used;
+  to.writes.uses.push_back({state_.path, state_.mailbox, used});
+}
+
+bool actor_handler::is_query(const envelope& message) const {
+  return !kind_->queries.empty() &&
+         kind_->is_query(text_property(message.properties(), property::type).value_or(""));
+}
+
+void actor_handler::answer_query(const envelope_ptr& query, outgoing& sent, std::int64_t now) {
+  const auto vhost = node_.actors_vhost.lock();
+  if (!vhost) return;
+  was_asked_ = true;
+  entries_.discard_turn();
+  delivery message;
+  message.message = query;
+  const occasion when{now};
+  const auto where = vhost->snapshot();
+  const auto trace = trace_of(message);
+  auto parts = parts_for(*where, message, sent, when);
+  parts.trace = trace ? &*trace : nullptr;
+  parts.is_unstored = true;
+  raw_turn turn{parts};
+  const auto type = text_property(query->properties(), property::type).value_or("");
+  const auto type_name = name_of_type(type);
+  turn_span span{node_, trace, *query, name_, kind_->name, type_name};
+  const crash_log::handling handling{
+      crashes_->file_for_signals(),          port_.described, type_name, *query, {},
+      crashes_->find_key(node_.store.keys())};
+  auto failure = crashes_->find_poison(handling, 0);
+  if (!failure) {
+    try {
+      const message_in_progress in_case_of_crash{handling};
+      (*kind_->find_handler(type))(turn, query->body(), turn.format());
+    } catch (...) {
+      failure = current_exception_text();
+    }
+    crashes_->note_handled(handling);
+  }
+  figures_.on_query(failure.has_value());
+  if (!failure) return;
+  span.failed(*failure);
+  turn.reply_error(*failure);
+}
+
+std::size_t actor_handler::turns_at_once() const {
+  // Each thread finds its next call waiting.
+  if (calls_) return 2 * std::size_t{kind_->activity.threads};
+  // Who waits for the end of a turn that takes long is not to wait for the next one, too.
+  return kind_->may_wait ? 1 : 256;
+}
+
+std::string actor_handler::name_of_type(std::string_view type) const {
+  const auto known = kind_->type_names.find(type);
+  return known == kind_->type_names.end() ? readable_type(type) : known->second;
+}
+
+raw_turn::parts actor_handler::parts_for(const topology& where, const delivery& message, outgoing& sent,
+                                         const occasion& when) {
+  return {.node = node_,
+          .writes = port_.origin->journal,
+          .where = where,
+          .message = message,
+          .sent = sent,
+          .name = name_,
+          .path = state_.path,
+          .state = state_.state,
+          .when = when,
+          .mailbox = state_.mailbox,
+          .kind = *kind_,
+          .number = state_.turn,
+          .questions = state_.questions.size(),
+          .entries = &entries_,
+          .exists = exists(),
+          .callers = &callers_,
+          .memory = &memory_,
+          .epochs = epochs_.get()};
+}
+
+// Throws `turn_error`.
+void actor_handler::derive(raw_turn& turn) {
+  if (turn.forgets()) return exists() ? publish_change(*kind_, {}, turn) : void();
+  if (kind_->indexes.empty() && kind_->changes.name.empty()) return;
+  const auto& next = turn.new_state();
+  const bool has_changed = next && !kind_->journal.same_state(*next, state_.state);
+  if ((has_changed || !is_indexed_) && supports_orders(node_))
+    update_indexes(*kind_, next ? *next : state_.state, entries_);
+  if (has_changed) publish_change(*kind_, *next, turn);
+}
+
+bool actor_handler::wants_snapshot() const {
+  if (!kind_->journal.on()) {
+    return to_be_written_ || state_.state.size() <= rewritten_size_max ||
+           state_.schema_version != kind_->schema_version || state_.type != kind_->state_type;
+  }
+  const auto every = kind_->journal.snapshot_every;
+  return to_be_written_ || (every != 0 && last_event_ - state_.last_event >= every);
+}
+
+bool actor_handler::changed_directly(raw_turn& turn) const {
+  const auto& next = turn.new_state();
+  if (!next || !turn.handed_out()) return false;
+  if (turn.events().empty()) return !kind_->journal.same_state(*next, state_.state);
+  capnp::MallocMessageBuilder expected;
+  kind_->journal.load_state(expected, state_.state);
+  for (const auto& e : turn.events()) kind_->journal.appliers.at(e.type)(expected, e.body);
+  return !kind_->journal.same_state(*next, flat_bytes(expected));
+}
+
+// The turn's part of the trace that its message belongs to.
+std::optional<trace_context> actor_handler::trace_of(const delivery& message) const {
+  const auto parent = trace_context::of(message.message->properties());
+  if (!parent) return std::nullopt;
+  // Queries have no sequence number, so their correlation id tells them apart.
+  const auto query = message.at.value == 0 ? correlation_id_of(message.message->properties()) : std::nullopt;
+  return parent->child(name_ + '#' + std::to_string(message.at.value) + '.' +
+                       std::to_string(message.attempts).append(query.value_or("")));
+}
+
+std::unique_ptr<message_handler> make_durable_actor(node_context& node, queue_port& port,
+                                                    std::shared_ptr<const actor_kind> kind,
+                                                    kind_stats figures, std::string name, actor_state state,
+                                                    std::shared_ptr<activity_threads> threads,
+                                                    std::shared_ptr<const key_epochs> epochs) {
+  return std::make_unique<actor_handler>(node, port, std::move(kind), figures, std::move(name),
+                                         std::move(state), std::move(threads), std::move(epochs));
+}
+
+}  // namespace posthorn

@@ -1,0 +1,136 @@
+// The part of a durable actor that forgets it, and follows the orders of its node.
+#include "broker/node_context.hpp"
+#include "broker/queues/vhost.hpp"
+#include "durable/handler/actor_handler.hpp"
+#include "durable/state/history.hpp"
+#include "durable/turns/derived_data.hpp"
+
+#include <algorithm>
+#include <exception>
+
+namespace posthorn {
+
+// The question is answered, and its time is no longer watched.
+timer_write actor_handler::no_deadline(std::string_view question) const {
+  timer_write deadline;
+  deadline.timer.path = state_.path;
+  deadline.timer.name = question;
+  deadline.cancel = true;
+  return deadline;
+}
+
+std::chrono::milliseconds actor_handler::forget_after() const {
+  return kind_->forget_after.count() != 0 && supports_orders(node_) ? kind_->forget_after
+                                                                    : std::chrono::milliseconds{0};
+}
+
+// The mailbox stays, so that waiting messages go to a fresh actor, and duplicates are still recognised. The
+// numbers of turns and events go on, because the same batch may contain turns of that actor.
+message_handler::answer actor_handler::forget(outgoing& sent, const occasion& when, bool has_asked) {
+  const bool awaits_replies = has_asked || !state_.questions.empty();
+  if (exists()) figures_.on_forgotten();
+  entries_.discard_turn();
+  entries_.erase_prefix({actor_entry::index_tag});
+  entries_.erase_prefix({actor_entry::map_tag});
+  entries_.commit_turn(sent.writes);
+  sent.writes.timers.assign({no_deadline({})});
+  replies_.set_timer(sent.writes, when.now);
+  if (last_event_ != 0) sent.writes.prune_events.emplace_back(state_.path, last_event_);
+  state_.state = {};
+  state_.questions.clear();
+  callers_.clear();
+  memory_.reset();
+  state_.life = actor_life::forgotten;
+  ++state_.turn;
+  changed_ = to_be_written_ = recovered_ = true;
+  is_indexed_ = false;
+  // A late reply must not create a fresh actor.
+  plan_removal(sent, when.now, awaits_replies ? known_senders::silence_max : 0);
+  answer out;
+  out.is_forgotten = true;
+  return out;
+}
+
+void actor_handler::plan_removal(outgoing& sent, std::int64_t now, std::int64_t retention) {
+  if (port_.is_replicated()) retention = std::max(retention, forget_timer::replicated_retention.count());
+  // The removal would erase the recorded replies.
+  if (!replies_.empty())
+    retention = std::max(retention, std::chrono::milliseconds{requests::key_retention}.count());
+  end_.on_forgotten(sent.writes, now, std::max(now + retention, senders_.needed_until()));
+}
+
+// A message that changes nothing must not leave an actor behind.
+message_handler::answer actor_handler::end_if_unborn(outgoing& sent, const occasion& when) {
+  if (exists() || state_.life == actor_life::forgotten || !supports_orders(node_)) return {};
+  auto out = forget(sent, when);
+  out.is_forgotten = false;
+  return out;
+}
+
+message_handler::answer actor_handler::take_order(const order_text& order, const delivery& message,
+                                                  outgoing& sent, const occasion& when) {
+  using verb = order_text::verb;
+  if (order.what == verb::expire_keys) {
+    replies_.erase_expired(sent.writes, when.now);
+    return end_if_unborn(sent, when);
+  }
+  const bool is_from_timer = order.what == verb::expire || order.what == verb::remove;
+  if (is_from_timer && end_.is_set(when.now)) return without_effect();
+  if (order.what == verb::remove && state_.life == actor_life::forgotten) {
+    if (replies_.empty()) {
+      end_.on_forgotten(sent.writes, when.now, when.now);
+    } else {
+      plan_removal(sent, when.now);
+    }
+    return {};
+  }
+  if (order.what == verb::forget && state_.life != actor_life::forgotten)
+    return forget_by_order(message, sent, when);
+  if (!exists()) return is_from_timer ? end_if_unborn(sent, when) : without_effect();
+  if (order.what == verb::refresh) return refresh(sent, when);
+  if (order.what != verb::expire || forget_after().count() == 0) return without_effect();
+  // A later release may keep its actors for longer.
+  const auto left = (forget_after() - order.idle_time).count();
+  if (left <= 0 && !when.others_wait) return forget_by_order(message, sent, when);
+  end_.repeat(sent.writes, when.now + (left > 0 ? left : forget_after().count()),
+              {verb::expire, forget_after()});
+  return {};
+}
+
+message_handler::answer actor_handler::forget_by_order(const delivery& message, outgoing& sent,
+                                                       const occasion& when) {
+  const auto vhost = node_.actors_vhost.lock();
+  if (!vhost) return of(verdict::failed, "the node is stopping");
+  if (!recovered_) {
+    const auto last = last_event_of(node_, name_, last_event_);
+    if (!last) return of(verdict::failed, last.error().text);
+    last_event_ = *last;
+  }
+  const auto where = vhost->snapshot();
+  raw_turn turn{parts_for(*where, message, sent, when)};
+  try {
+    turn.forget();
+    derive(turn);
+  } catch (const std::exception& e) {
+    return of(verdict::failed, e.what());
+  }
+  auto out = forget(sent, when);
+  out.retries_unknown = kind_->is_workflow;
+  return out;
+}
+
+message_handler::answer actor_handler::refresh(outgoing& sent, const occasion& when) {
+  if (!recovered_) return of(verdict::failed, port_.described + " cannot start: see `posthorn status`");
+  try {
+    erase_former_indexes(*kind_, entries_);
+    update_indexes(*kind_, state_.state, entries_);
+  } catch (const std::exception& e) {
+    return of(verdict::failed, port_.described + ": " + e.what());
+  }
+  entries_.commit_turn(sent.writes);
+  if (forget_after().count() != 0 && !end_.is_set(when.now))
+    end_.on_turn(sent.writes, when.now, forget_after());
+  return sent.empty() ? without_effect() : answer{};
+}
+
+}  // namespace posthorn

@@ -1,0 +1,250 @@
+// The part of a durable actor that decides whether a message needs a turn. Duplicates, repeated idempotency
+// keys, late and unwanted replies, and abandoned calls need none.
+#include "broker/node_context.hpp"
+#include "broker/queues/salvaged_state.hpp"
+#include "broker/queues/vhost.hpp"
+#include "durable/encoding/known_types.hpp"
+#include "durable/handler/actor_handler.hpp"
+#include "mailbox/message/properties.hpp"
+#include "mailbox/message/with_header.hpp"
+
+#include <algorithm>
+#include <exception>
+
+namespace posthorn {
+
+namespace {
+
+typed_message message_in(const recorded_reply& record) {
+  return {record.type, std::as_bytes(std::span{record.body}),
+          record.is_json ? body_format::json : body_format::capnp};
+}
+
+// Returns the key of the request's record: see `requests::private_key_prefix`.
+std::string key_of_record(const requests::options& given, recorded_replies& replies) {
+  if (given.key.starts_with(requests::private_key_prefix)) {
+    const auto digest = given.key.substr(requests::private_key_prefix.size());
+    return requests::is_digest_key(digest) && !replies.find(given.key) && replies.find(digest) ? digest
+                                                                                               : given.key;
+  }
+  if (!given.has_shared_key || !requests::is_digest_key(given.key) || replies.find(given.key))
+    return given.key;
+  return std::string{requests::shared_key_prefix} + given.key;
+}
+
+// Returns true if the node may not have known this receiver when it checked the rights of the sender.
+bool has_come_indirectly(const envelope& message) {
+  if (!message.exchange().empty()) return true;
+  const auto headers = decode_table(headers_of(message.properties()));
+  return headers && headers->find("x-death") != nullptr;
+}
+
+}  // namespace
+
+actor_handler::request::request(const delivery& taken, outgoing& to, const occasion& at)
+    : message{taken},
+      sent{to},
+      when{at},
+      options{requests::options::of(taken.message->properties())},
+      type{text_property(taken.message->properties(), property::type).value_or("")},
+      correlation{correlation_id_of(taken.message->properties()).value_or("")} {}
+
+message_handler::answer actor_handler::take_numbered(request& asked) {
+  const auto& envelope = *asked.message.message;
+  if (!has_headers(envelope.properties())) return take_new(asked);
+  // The handler of steps decides which of them are open.
+  if (asked.options.is_reply_only) {
+    const bool may_be_open =
+        requests::is_step(name_, asked.correlation)
+            ? kind_->find_handler(requests::step_reply_type) != nullptr
+            : std::ranges::find(state_.questions, asked.correlation) != state_.questions.end();
+    if (may_be_open) return take_new(asked);
+    figures_.on_reply_dropped();
+    return end_if_unborn(asked.sent, asked.when);
+  }
+  const auto numbered = sender_number_of(envelope.properties());
+  if (!numbered) return of(verdict::rejected, numbered.error().text);
+  if (*numbered && senders_.has(**numbered)) {
+    node_.counters.deduplicated->inc();
+    return without_effect();
+  }
+  if (kind_->is_query(asked.type)) asked.options.key.clear();
+  auto out = asked.options.key.empty() ? take_new(asked) : take_keyed(asked);
+  if (*numbered && out.what == verdict::done && out.changed && !kind_->is_query(asked.type)) {
+    senders_.add(**numbered, asked.when.now);
+    changed_ = to_be_written_ = true;
+    if (state_.life == actor_life::forgotten) plan_removal(asked.sent, asked.when.now);
+  }
+  return out;
+}
+
+message_handler::answer actor_handler::take_keyed(request& asked) {
+  const auto& key = asked.options.key = key_of_record(asked.options, replies_);
+  if (key.size() > requests::key_size_max)
+    return of(verdict::rejected,
+              "an idempotency key may have " + std::to_string(requests::key_size_max) + " bytes");
+  if (!supports_orders(node_))
+    return of(verdict::rejected, "an idempotency key" + std::string{orders_need_upgrade});
+  if (auto known = replies_.find(key)) return take_repeated(asked, std::move(*known));
+  if (asked.type == requests::poll_type) {
+    // The request itself may be waiting for its retry.
+    const auto status = asked.when.others_wait ? requests::pending_type : requests::unknown_type;
+    return only_send(asked, [status](raw_turn& turn) {
+      turn.reply_status(turn.caller(), status, raw_turn::reply_way::now);
+    });
+  }
+  auto out = take_new(asked);
+  if (out.what != verdict::done || !out.changed) return out;
+  const auto& envelope = *asked.message.message;
+  recorded_reply record{recorded_reply::hash_of(envelope)};
+  if (asked.reply) {
+    record.set_reply(*asked.reply);
+  } else if (const auto to = reply_to_of(envelope.properties()); to && !to->empty()) {
+    record.add_waiting({std::string{*to}, std::string{asked.correlation}});
+  }
+  record_reply(asked, key, std::move(record));
+  return out;
+}
+
+message_handler::answer actor_handler::take_repeated(request& asked, recorded_reply record) {
+  if (asked.options.key.starts_with(requests::private_key_prefix) &&
+      has_come_indirectly(*asked.message.message))
+    return without_effect();
+  const bool is_poll = asked.type == requests::poll_type;
+  if (!is_poll) figures_.on_request_repeated();
+  const bool conflicts =
+      !is_poll && record.request != 0 && record.request != recorded_reply::hash_of(*asked.message.message);
+  bool waits = false;
+  auto out = only_send(asked, [&](raw_turn& turn) {
+    constexpr auto now = raw_turn::reply_way::now;
+    auto caller = turn.caller();
+    if (conflicts) return turn.reply_status(caller, requests::conflict_type, now);
+    if (!record.type.empty()) return turn.reply_raw(caller, message_in(record), now);
+    if (is_poll) return turn.reply_status(caller, requests::pending_type, now);
+    waits = !caller.to.empty();
+    if (waits) record.add_waiting(std::move(caller));
+  });
+  if (waits && out.what == verdict::done) record_reply(asked, asked.options.key, std::move(record));
+  return out;
+}
+
+message_handler::answer actor_handler::take_deferred_reply(request& asked, std::string_view key) {
+  auto record = replies_.find(key).value_or(recorded_reply{});
+  if (!record.type.empty()) return without_effect();
+  const auto waiting = record.waiting;
+  record.set_reply(*asked.message.message);
+  auto out = only_send(asked, [&](raw_turn& turn) {
+    for (const auto& caller : waiting)
+      turn.reply_raw(caller, message_in(record), raw_turn::reply_way::deferred);
+  });
+  if (out.what == verdict::done) record_reply(asked, key, std::move(record));
+  return out;
+}
+
+message_handler::answer actor_handler::take_new(request& asked) {
+  if (const auto& message = *asked.message.message;
+      asked.type == requests::steps_type &&
+      (has_come_indirectly(message) || message.routing_key().starts_with("routers/")))
+    return of(verdict::rejected,
+              "the steps of a run must be requested by its name, through the default exchange");
+  const auto* handle = kind_->find_handler(asked.type);
+  if (!asked.correlation.empty()) {
+    if (!requests::rest_of(asked.correlation, name_, requests::step_prefix).empty())
+      handle = kind_->find_handler(requests::step_reply_type);
+    // The id may also come back with a message that the actor handles, such as the result of an activity.
+    if (const auto rest = requests::rest_of(asked.correlation, name_, requests::key_prefix);
+        rest.size() > 1 && rest.size() <= requests::key_size_max + 1 && supports_orders(node_) &&
+        (asked.options.is_deferred ||
+         (handle == nullptr && reply_to_of(asked.message.message->properties()))))
+      return take_deferred_reply(asked, rest.substr(1));
+    // A reply races with its deadline, and the other of the two has come first.
+    if (handle != nullptr && asked.correlation.starts_with(question_prefix(state_.mailbox)) &&
+        std::ranges::find(state_.questions, asked.correlation) == state_.questions.end())
+      return without_effect();
+  }
+  if (calls_ && asked.type != requests::cancel_type && is_abandoned(asked)) return without_effect();
+  return handle == nullptr ? without_handler(asked) : run_turn(asked, *handle);
+}
+
+message_handler::answer actor_handler::without_handler(request& asked) {
+  if (asked.options.is_optional) {
+    figures_.on_reply_dropped();
+    return end_if_unborn(asked.sent, asked.when);
+  }
+  if (asked.type.empty()) return of(verdict::rejected, "a message without the property `type`");
+  // Programs name their messages by numbers. One of an earlier release may have sent this one, and a later one may know it;
+  // a name that nobody knows is a slip of some client.
+  const bool is_of_program = asked.type.starts_with("0x");
+  const auto name = readable_type(asked.type);
+  return of(is_of_program ? verdict::unknown : verdict::rejected,
+            "the kind '" + kind_->name + "' does not handle messages of type '" + name + "'" +
+                (name == asked.type ? "" : " (" + std::string{asked.type} + ")"));
+}
+
+message_handler::letter_fate actor_handler::mark_letter(dead_letter& dead) const {
+  const auto properties = dead.message->properties();
+  const auto run = reply_to_of(properties).value_or("");
+  // An actor that cannot start tells no run, and an older member would not list a failed compensation.
+  if (!requests::is_step(run, correlation_id_of(properties).value_or("")) || !recovered_ ||
+      !node_.members_support_sagas())
+    return letter_fate::unhandled;
+  if (kind_->drops_handled_failures) return letter_fate::dropped;
+  dead.message = with_header(dead.message, handled_header, field_value::of_string(run));
+  return letter_fate::handled;
+}
+
+message_handler::answer actor_handler::take_death(const dead_letter& dead, outgoing& sent,
+                                                  const occasion& when) {
+  delivery message;
+  message.message = dead.message;
+  request asked{message, sent, when};
+  if (!asked.options.replies_always && !kind_->activity.reports_failures) return without_effect();
+  entries_.discard_turn();
+  auto key = key_of_record(asked.options, replies_);
+  if (key.size() > requests::key_size_max || !supports_orders(node_) || replies_.find(key)) key.clear();
+  const auto why =
+      dead.text.empty() ? "the message was dead-lettered: " + std::string{to_string(dead.why)} : dead.text;
+  asked.options.key = key;
+  const bool is_refused =
+      dead.why == death_reason::rejected && !(calls_ && calls_->is_running(*dead.message));
+  const auto out = only_send(asked, [&](raw_turn& turn) {
+    is_refused ? turn.reply_refusal(turn.caller(), why, raw_turn::reply_way::now) : turn.reply_error(why);
+  });
+  if (out.what != verdict::done) {
+    cancel_reservations(sent);
+    node_.log(node_context::severity::warning,
+              port_.described + " cannot tell a sender that its message was dead-lettered: " + out.why);
+    return without_effect();
+  }
+  if (!key.empty()) {
+    recorded_reply record{recorded_reply::hash_of(*dead.message)};
+    record.set_reply(*asked.reply);
+    record_reply(asked, key, std::move(record));
+  }
+  return out;
+}
+
+message_handler::answer actor_handler::only_send(request& asked, const std::function<void(raw_turn&)>& send) {
+  const auto vhost = node_.actors_vhost.lock();
+  if (!vhost) return of(verdict::failed, "the node is stopping");
+  const auto where = vhost->snapshot();
+  const auto trace = trace_context::of(asked.message.message->properties());
+  auto parts = parts_for(*where, asked.message, asked.sent, asked.when);
+  parts.trace = trace ? &*trace : nullptr;
+  parts.key = asked.options.key;
+  raw_turn turn{parts};
+  try {
+    send(turn);
+  } catch (const std::exception& e) {
+    return of(verdict::failed, e.what());
+  }
+  asked.reply = turn.first_reply();
+  return end_if_unborn(asked.sent, asked.when);
+}
+
+void actor_handler::record_reply(const request& asked, std::string_view key, recorded_reply record) {
+  replies_.put(key, std::move(record), asked.sent.writes, asked.when.now);
+  if (state_.life == actor_life::forgotten) plan_removal(asked.sent, asked.when.now);
+}
+
+}  // namespace posthorn

@@ -1,0 +1,60 @@
+#include "durable/kinds/actor_kind.hpp"
+
+#include <algorithm>
+#include <utility>
+
+namespace posthorn {
+
+namespace {
+
+template <class T>
+void complete(T& given, const T& known, const T& unset) {
+  if (given == unset) given = known;
+}
+
+}  // namespace
+
+child_spec completed(child_spec given, const child_spec& known) {
+  const child_spec unset;
+  complete(given.restart, known.restart, unset.restart);
+  complete(given.shutdown, known.shutdown, unset.shutdown);
+  complete(given.start_deadline, known.start_deadline, unset.start_deadline);
+  complete(given.handler_limit, known.handler_limit, unset.handler_limit);
+  complete(given.budget, known.budget, unset.budget);
+  auto& pause = given.back_off;
+  complete(pause.minimum, known.back_off.minimum, unset.back_off.minimum);
+  complete(pause.maximum, std::max(known.back_off.maximum, pause.minimum), unset.back_off.maximum);
+  complete(pause.reset_after, known.back_off.reset_after, unset.back_off.reset_after);
+  return given;
+}
+
+const actor_kind::handler* actor_kind::find_handler(std::string_view type) const {
+  const auto alias = aliases.find(type);
+  const auto found = handlers.find(alias == aliases.end() ? type : std::string_view{alias->second});
+  return found == handlers.end() ? nullptr : &found->second;
+}
+
+bool actor_kind::is_query(std::string_view type) const {
+  if (queries.empty()) return false;
+  const auto alias = aliases.find(type);
+  return queries.contains(alias == aliases.end() ? type : std::string_view{alias->second});
+}
+
+mailbox_rules actor_kind::mailbox() const {
+  auto out = rules;
+  if (!is_strictly_ordered) {
+    out.retry = mailbox_rules::delayed_retry::failed;
+    out.retry_min = supervision.back_off.minimum;
+    out.retry_max = supervision.back_off.maximum;
+    out.retry_doubles = true;
+    out.retry_jitter = supervision.back_off.jitter;
+  }
+  if (!out.dead_letter_exchange) {
+    out.dead_letter_exchange = "";
+    out.dead_letter_routing_key = dead_letter_queue();
+    out.at_least_once = out.makes_dead_letter_queue = true;
+  }
+  return out;
+}
+
+}  // namespace posthorn

@@ -1,0 +1,55 @@
+#include "durable/kinds/kind_stats.hpp"
+
+#include <caf/telemetry/metric_registry.hpp>
+
+namespace posthorn {
+
+kind_stats::kind_stats(caf::actor_system& system, const std::string& kind, bool is_workflow) {
+  auto& registry = system.metrics();
+  constexpr double bounds[] = {0.0001, 0.001, 0.01, 0.1, 1.0, 10.0, 60.0};
+  seconds_ = registry
+                 .histogram_family<double>("posthorn", "actor-turn-duration", {"kind"}, bounds,
+                                           "Time of one turn of a durable actor.", "seconds")
+                 ->get_or_add({{"kind", kind}});
+  failures_ = registry
+                  .counter_family("posthorn", "actor-turns-failed", {"kind"},
+                                  "Turns of durable actors that failed.", "1", true)
+                  ->get_or_add({{"kind", kind}});
+  forgotten_ = registry
+                   .counter_family("posthorn", "actors-forgotten", {"kind"},
+                                   "Durable actors that were forgotten.", "1", true)
+                   ->get_or_add({{"kind", kind}});
+  dropped_replies_ = registry
+                         .counter_family("posthorn", "actor-replies-dropped", {"kind"},
+                                         "Replies for which the receiving kind has no handler.", "1", true)
+                         ->get_or_add({{"kind", kind}});
+  repeated_requests_ = registry
+                           .counter_family("posthorn", "actor-requests-repeated", {"kind"},
+                                           "Requests whose idempotency key was known.", "1", true)
+                           ->get_or_add({{"kind", kind}});
+  if (is_workflow) {
+    auto* runs = registry.counter_family("posthorn", "workflow-runs", {"kind", "event"},
+                                         "Runs of workflows that started or ended.", "1", true);
+    auto counter = runs_.begin();
+    for (const std::string event : {"started", "completed", "failed", "cancelled", "terminated"})
+      *counter++ = runs->get_or_add({{"kind", kind}, {"event", event}});
+    auto* incidents = registry.counter_family(
+        "posthorn", "workflow-incidents", {"kind", "incident"},
+        "Compensations, steps and signals of runs that did not end as planned.", "1", true);
+    for (const std::string what :
+         {"compensation_failed", "compensation_skipped", "unknown_outcome", "unread_signal"})
+      *counter++ = incidents->get_or_add({{"kind", kind}, {"incident", what}});
+  }
+  auto* queries = registry.counter_family("posthorn", "actor-queries", {"kind", "outcome"},
+                                          "Queries that durable actors served without a write.", "1", true);
+  queries_ = {queries->get_or_add({{"kind", kind}, {"outcome", "answered"}}),
+              queries->get_or_add({{"kind", kind}, {"outcome", "failed"}})};
+  auto* deaths = registry.counter_family("posthorn", "actor-messages-given-up", {"kind", "reason"},
+                                         "Messages dead-lettered by durable actors.", "1", true);
+  for (const auto why :
+       {death_reason::rejected, death_reason::expired, death_reason::maxlen, death_reason::delivery_limit}) {
+    deaths_[static_cast<std::size_t>(why)] = deaths->get_or_add({{"kind", kind}, {"reason", to_string(why)}});
+  }
+}
+
+}  // namespace posthorn

@@ -1,0 +1,163 @@
+#include "durable/kinds/kind_sweeps.hpp"
+
+#include "broker/access_registry.hpp"
+#include "broker/queues/outgoing.hpp"
+#include "durable/actor_registry.hpp"
+#include "durable/kinds/actor_command.hpp"
+#include "mailbox/message/outbox_ids.hpp"
+#include "persist/replicas/replicas.hpp"
+
+#include <algorithm>
+#include <sstream>
+#include <vector>
+
+namespace posthorn {
+
+namespace {
+
+// This many actors of one journal are woken at a time, and share a commit.
+constexpr std::size_t swept_at_once_max = 128;
+constexpr std::int64_t sweep_retry_delay = 2000;
+
+std::string sweep_key(const actor_kind& kind) { return 'x' + std::to_string(lasting_hash(kind.name)); }
+
+// A new schema version may change what an index function returns.
+std::string sweep_item(const actor_kind& kind, const std::string& index) {
+  return index + '@' + std::to_string(kind.schema_version);
+}
+
+std::set<std::string> wanted_items(const actor_kind& kind) {
+  std::set<std::string> out;
+  for (const auto& [name, indexer] : kind.indexes) out.insert(sweep_item(kind, name));
+  if (kind.forget_after.count() != 0) out.insert("forget_after");
+  return out;
+}
+
+std::string lines_of(const std::set<std::string>& items) {
+  std::string out;
+  for (const auto& item : items) out += item + '\n';
+  return out;
+}
+
+}  // namespace
+
+struct kind_sweeps::sweep {
+  std::shared_ptr<const actor_kind> kind;
+  std::shared_ptr<journal> lead;
+  group_id group{};
+
+  std::mutex mutex;  // guards what follows
+  std::set<std::string> complete;
+  bool is_done = false;
+  std::string after, next_after;  // paths; the orders under way are for those in between
+  std::size_t open_count = 0;
+  std::string failure;
+  std::int64_t retry_at = 0;
+};
+
+void kind_sweeps::begin(const std::shared_ptr<const actor_kind>& kind, const std::shared_ptr<journal>& lead) {
+  const auto group = lead ? lead->group() : group_id{};
+  const std::lock_guard guard{mutex_};
+  auto& one = sweeps_[{group, kind->name}];
+  if (one) return;
+  one = std::make_shared<sweep>();
+  one->kind = kind;
+  one->lead = lead;
+  one->group = group;
+  const auto stored = node_.store.replicas().record(receipts_of(group), sweep_key(*kind));
+  if (!stored) node_.on_store_failure("cannot read from the store: " + stored.error().text);
+  const auto wanted = wanted_items(*kind);
+  one->is_done = *stored == lines_of(wanted);
+  std::istringstream lines{*stored};
+  for (std::string item; std::getline(lines, item);) {
+    if (wanted.contains(item)) one->complete.insert(item);
+  }
+  if (const auto kept = lines_of(one->complete); kept != *stored) write(*one, kept, nullptr);
+}
+
+void kind_sweeps::on_lead_ended(group_id group) {
+  const std::lock_guard guard{mutex_};
+  std::erase_if(sweeps_, [group](const auto& one) { return one.first.first == group; });
+}
+
+void kind_sweeps::write(const sweep& one, const std::string& text, std::function<void()> done) const {
+  auto with = std::make_shared<outgoing>();
+  with->writes.records.push_back({receipts_of(one.group), sweep_key(*one.kind), text});
+  (one.lead ? *one.lead : *node_.journal)
+      .write({nullptr, receipts_of(one.group), {}, std::move(with), std::move(done)});
+}
+
+bool kind_sweeps::go_on() {
+  std::vector<std::shared_ptr<sweep>> due;
+  bool some_wait = false;
+  {
+    const std::lock_guard guard{mutex_};
+    for (const auto& [key, one] : sweeps_) {
+      const std::lock_guard own{one->mutex};
+      if (one->is_done || one->open_count != 0) continue;
+      const bool waits = node_.now() < one->retry_at || !supports_orders(node_);
+      if (!waits) due.push_back(one);
+      some_wait = some_wait || waits;
+    }
+  }
+  for (const auto& one : due) step(one);
+  return !some_wait;
+}
+
+void kind_sweeps::step(const std::shared_ptr<sweep>& one) {
+  std::unique_lock held{one->mutex};
+  const auto paths = node_.store.select_actors({.prefix = actor_registry::path_of(one->kind->name) + '/',
+                                                .after = one->after,
+                                                .count_max = swept_at_once_max,
+                                                .accepts = node_.actors->is_in({one->group})});
+  if (!paths) node_.on_store_failure("cannot read the actors from the store: " + paths.error().text);
+  one->open_count = std::max<std::size_t>(paths->size(), 1);
+  one->retry_at = 0;
+  if (!paths->empty()) one->next_after = paths->back();
+  held.unlock();
+  if (paths->empty()) {
+    // The journal keeps this function, so it must not own the journal.
+    return write(*one, lines_of(wanted_items(*one->kind)), [weak = std::weak_ptr{one}] {
+      const auto done = weak.lock();
+      if (!done) return;
+      const std::lock_guard guard{done->mutex};
+      done->complete = wanted_items(*done->kind);
+      done->is_done = true;
+    });
+  }
+  const auto on_refreshed = [&node = node_, weak = std::weak_ptr{one}](const result<void>& how) {
+    const auto own = weak.lock();
+    if (!own) return;
+    std::unique_lock guard{own->mutex};
+    if (!how) {
+      own->failure = how.error().text;
+      own->retry_at = node.now() + sweep_retry_delay;
+    }
+    if (--own->open_count != 0) return;
+    if (own->retry_at == 0) {
+      own->after = own->next_after;
+      own->failure.clear();
+    }
+    guard.unlock();
+    node.on_reminders();
+  };
+  for (const auto& path : *paths)
+    node_.actors->order(actor_registry::name_of(path), order_text::verb::refresh, on_refreshed);
+}
+
+result<void> kind_sweeps::check_complete(const actor_kind& kind, group_id group,
+                                         const std::string& index) const {
+  const auto which = "the index '" + index + "' of the kind '" + kind.name + "'";
+  if (!supports_orders(node_)) return error{errc::unreachable, which + std::string{orders_need_upgrade}};
+  const std::lock_guard guard{mutex_};
+  std::string failure;
+  if (const auto found = sweeps_.find({group, kind.name}); found != sweeps_.end()) {
+    const std::lock_guard own{found->second->mutex};
+    if (found->second->complete.contains(sweep_item(kind, index))) return {};
+    failure = found->second->failure;
+  }
+  if (failure.empty()) return error{errc::unreachable, which + " is still being built: try again later"};
+  return overloaded(which + " cannot be completed: " + failure);
+}
+
+}  // namespace posthorn

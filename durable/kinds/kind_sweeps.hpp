@@ -1,0 +1,47 @@
+// Applies a kind's new indexes and its `forget_after` to the actors that existed before, in the background.
+//
+// Each journal has one record per kind, which lists what holds for all of its actors. A program that lacks an
+// index removes it from the record before its first turn, because that turn would not update the index.
+//
+// Threads   any.
+#pragma once
+
+#include "broker/journal.hpp"
+#include "durable/kinds/actor_kind.hpp"
+
+#include <map>
+#include <memory>
+#include <mutex>
+#include <string>
+#include <utility>
+
+namespace posthorn {
+
+struct node_context;
+
+class kind_sweeps {
+public:
+  explicit kind_sweeps(node_context& node) : node_{node} {}
+
+  // Call it before an actor of the kind wakes in the journal. `lead` is null for the node's own journal.
+  void begin(const std::shared_ptr<const actor_kind>& kind, const std::shared_ptr<journal>& lead);
+  void on_lead_ended(group_id group);
+  // Orders the next actors to refresh themselves. Returns false if it has to be called again after a pause.
+  // Otherwise `node_context::on_reminders` asks for the next call.
+  [[nodiscard]] bool go_on();
+
+  // Returns `unreachable` while the index lacks actors of the group.
+  [[nodiscard]] result<void> check_complete(const actor_kind& kind, group_id group,
+                                            const std::string& index) const;
+
+private:
+  struct sweep;
+  void step(const std::shared_ptr<sweep>& one);
+  void write(const sweep& one, const std::string& text, std::function<void()> done) const;
+
+  node_context& node_;
+  mutable std::mutex mutex_;  // guards the map; a sweep has its own mutex
+  std::map<std::pair<group_id, std::string>, std::shared_ptr<sweep>> sweeps_;
+};
+
+}  // namespace posthorn

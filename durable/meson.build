@@ -1,0 +1,30 @@
+# Durable actors and workflows, on top of the mailboxes and journals of the broker.
+lease_capnp = custom_target('lease.capnp', input: 'lease.capnp',
+  output: ['lease.capnp.c++', 'lease.capnp.h'], command: capnp_cpp)
+workflow_capnp = custom_target('workflow.capnp', input: 'workflow.capnp',
+  output: ['workflow.capnp.c++', 'workflow.capnp.h'], command: capnp_cpp)
+lease_schema = static_library('lease_schema', lease_capnp, workflow_capnp, include_directories: root_inc, dependencies: capnp_dep,
+  override_options: warnings_off, cpp_args: '-w')
+durable_settings = {'include_directories': root_inc, 'dependencies': broker_dep}
+durable = static_library('durable',
+  'actor_directory.cpp', 'actor_registry.cpp', 'actor_registry_leadership.cpp', 'activities/activity_calls.cpp',
+  'activities/worker_calls.cpp', 'client/blocked_publishes.cpp', 'client/client.cpp', 'client/queue_consumer.cpp',
+  'encoding/equal_values.cpp', 'encoding/known_types.cpp', 'encoding/message_tree.cpp', 'encoding/schema_fields.cpp',
+  'handler/durable_actor.cpp', 'handler/durable_actor_calls.cpp', 'handler/durable_actor_commands.cpp',
+  'handler/durable_actor_requests.cpp', 'kinds/actor_command.cpp', 'kinds/actor_kind.cpp', 'kinds/actor_owners.cpp',
+  'kinds/crash_log.cpp', 'kinds/forgetting.cpp', 'kinds/kind_stats.cpp', 'kinds/kind_sweeps.cpp', 'kinds/router.cpp',
+  'state/actor_entries.cpp', 'state/history.cpp', 'state/known_callers.cpp', 'state/known_senders.cpp',
+  'state/state_loading.cpp', 'timers/forget_timer.cpp', 'timers/reminders.cpp', 'timers/volatile_timers.cpp',
+  'turns/actor_mailbox.cpp', 'turns/actor_port.cpp', 'turns/derived_data.cpp', 'turns/failed_attempts.cpp',
+  'turns/json_bodies.cpp', 'turns/key_epochs.cpp', 'turns/pending_replies.cpp', 'turns/recorded_replies.cpp', 'turns/turn.cpp',
+  'turns/turn_maps.cpp', 'turns/turn_replies.cpp', 'turns/turn_runner.cpp', 'turns/turn_span.cpp', 'workflows/execution.cpp',
+  'workflows/run_ending.cpp', 'workflows/run_history.cpp', 'workflows/run_steps.cpp', 'workflows/run_turn.cpp',
+  'workflows/waits.cpp', 'workflows/workflow_handlers.cpp',
+  workflow_capnp[1],
+  override_options: hot_code, cpp_pch: small_pch['broker'], kwargs: durable_settings)
+durable_cold = static_library('durable_cold',
+  'kinds/poison_problems.cpp', 'testing/test_node.cpp', 'workflows/retry_plan.cpp', 'workflows/run_problems.cpp',
+  'workflows/run_report.cpp',
+  workflow_capnp[1],
+  override_options: cold_code, cpp_pch: small_pch['broker'], kwargs: durable_settings)
+durable_dep = declare_dependency(link_with: [durable, durable_cold, lease_schema], sources: lease_capnp[1], dependencies: broker_dep)

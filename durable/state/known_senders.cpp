@@ -1,0 +1,98 @@
+#include "durable/state/known_senders.hpp"
+
+#include "mailbox/message/field_table.hpp"
+#include "mailbox/message/properties.hpp"
+
+#include <algorithm>
+#include <sstream>
+#include <utility>
+
+namespace posthorn {
+
+namespace {
+
+constexpr std::string_view sender_line_start = "once ";
+
+bool is_name_of_sender(std::string_view name) {
+  return !name.empty() && name.size() <= sender_number::sender_size_max &&
+         std::all_of(name.begin(), name.end(), [](char c) { return c > ' ' && c <= '~'; });
+}
+
+}  // namespace
+
+result<std::optional<sender_number>> sender_number_of(std::span<const std::byte> properties) {
+  const std::optional<sender_number> none;
+  const auto bytes = headers_of(properties);
+  if (bytes.empty()) return none;
+  const auto headers = decode_table(bytes);
+  if (!headers) return none;
+  const auto* sender = headers->find(sender_number::sender_header);
+  const auto* number = headers->find(sender_number::number_header);
+  if (sender == nullptr && number == nullptr) return none;
+  const auto name = sender == nullptr ? "" : as_string(*sender).value_or("");
+  const auto count = number == nullptr ? 0 : as_integer(*number).value_or(0);
+  if (!is_name_of_sender(name) || count < 1) {
+    return refused("deduplication needs both headers: x-once-sender with 1 to " +
+                   std::to_string(sender_number::sender_size_max) +
+                   " ASCII characters without spaces, and x-once-number with an integer of at least 1");
+  }
+  return std::optional{sender_number{std::string{name}, static_cast<std::uint64_t>(count)}};
+}
+
+known_senders::known_senders(std::vector<std::string>& lines) {
+  const auto is_own = [](const std::string& line) { return line.starts_with(sender_line_start); };
+  for (const auto& line : lines) {
+    if (!is_own(line)) continue;
+    std::istringstream words{line.substr(sender_line_start.size())};
+    words.imbue(std::locale::classic());
+    auto& one = senders_.emplace_back();
+    words >> one.name >> one.heard_at;
+    for (run next; words >> next.first >> next.last;) one.runs.push_back(next);
+  }
+  std::erase_if(lines, is_own);
+}
+
+void known_senders::append_to(std::vector<std::string>& lines) const {
+  for (const auto& one : senders_) {
+    auto& line = lines.emplace_back(sender_line_start);
+    line += one.name + ' ' + std::to_string(one.heard_at);
+    for (const auto& r : one.runs) line += ' ' + std::to_string(r.first) + ' ' + std::to_string(r.last);
+  }
+}
+
+bool known_senders::has(const sender_number& message) const {
+  const auto from = std::find_if(senders_.rbegin(), senders_.rend(),
+                                 [&](const sender& one) { return one.name == message.sender; });
+  return from != senders_.rend() && std::any_of(from->runs.begin(), from->runs.end(), [&](const run& r) {
+           return r.first <= message.number && message.number <= r.last;
+         });
+}
+
+void known_senders::add(const sender_number& message, std::int64_t now) {
+  const auto known = std::find_if(senders_.begin(), senders_.end(),
+                                  [&](const sender& one) { return one.name == message.sender; });
+  if (known == senders_.end()) {
+    senders_.push_back({message.sender, now, {}});
+  } else {
+    std::rotate(known, known + 1, senders_.end());
+    senders_.back().heard_at = now;
+  }
+  auto& runs = senders_.back().runs;
+  const auto number = message.number;
+  auto at =
+      runs.insert(std::find_if(runs.begin(), runs.end(), [&](const run& r) { return r.first > number; }),
+                  {number, number});
+  if (at != runs.begin() && (at - 1)->last + 1 == number) {
+    (at - 1)->last = number;
+    at = runs.erase(at) - 1;
+  }
+  if (at + 1 != runs.end() && (at + 1)->first == number + 1) {
+    at->last = (at + 1)->last;
+    runs.erase(at + 1);
+  }
+  if (runs.size() > runs_max) runs.erase(runs.begin());
+  while (senders_.size() > count_max || senders_.front().heard_at < now - silence_max)
+    senders_.erase(senders_.begin());
+}
+
+}  // namespace posthorn

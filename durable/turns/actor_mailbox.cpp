@@ -1,0 +1,312 @@
+#include "durable/turns/actor_mailbox.hpp"
+
+#include "broker/queues/mailbox_actor.hpp"
+#include "durable/actor_registry.hpp"
+#include "durable/kinds/kind_share.hpp"
+#include "durable/timers/reminders.hpp"
+#include "durable/turns/message_handler.hpp"
+#include "durable/turns/pending_replies.hpp"
+#include "durable/turns/turn_runner.hpp"
+
+#include <algorithm>
+#include <chrono>
+#include <string>
+#include <utility>
+
+namespace posthorn {
+
+namespace {
+
+// Beside those of a mailbox_actor and a turn_runner.
+constexpr std::uint64_t idle_tick = 3;
+
+class actor_mailbox final : public mailbox_actor {
+public:
+  actor_mailbox(queue_port& port, const recovered_mailbox& recovered, const backoff& pause,
+                std::unique_ptr<message_handler> handler)
+      : mailbox_actor{port, recovered}, turns_{node_, port_, box_, pause, std::move(handler)} {
+    // Nobody consumes here who might be lost; and each watch would stay with the watched connection when the actor has long
+    // fallen asleep.
+    watches_peers_ = false;
+  }
+
+  void begin(worker_actor::pointer self, bool) override {
+    if (!begin_work(self)) return;
+    noted_.give_all_back(box_);  // messages that were set aside come again, and may stand before them
+    turns_.begin(self_, fx());
+    is_idle_armed_ = false;
+    run();
+  }
+
+  void on(queue_message& message) override {
+    std::visit([this](auto& m) { handle(m); }, message);
+  }
+  void on_tick(const tick& t) override {
+    switch (t.number) {
+      case batch_writer::retry_tick: writer_.on_tick(); break;
+      case expiry_tick: on_expiry_tick(); break;
+      case idle_tick: return sleep_if_idle();
+      case turn_runner::timer_tick: turns_.on_timer_tick(); break;
+      default: break;  // the next turn
+    }
+    run();
+  }
+  void on_down(const caf::down_msg&) override {}
+  void on_idle() override {
+    if (has_served_ && !removed_ && !port_.status.ending && turns_.handler().may_sleep_at_once())
+      (void)sleep();
+    // A timer that is set before the first turn is written would end too early, and need a second one.
+    if (!is_idle_armed_ && !removed_ && !writer_.is_writing()) arm_idle();
+  }
+
+  void salvage(salvaged_state& into) override {
+    mailbox_actor::salvage(into);
+    port_.in_turn = nullptr;
+    replies_.reject_all();
+    end_problems();
+  }
+
+private:
+  using mailbox_actor::handle;
+  using mailbox_actor::run;
+
+  void take_effects(std::int64_t now) override {
+    const auto before = turns_.count();
+    share_.watch(fx().deliveries, arrivals_, now);
+    if (turns_.take(fx(), next_, now)) last_used_ = now;
+    share_.on_turns(turns_.count() - before, turns_.has_failed(), box_);
+    if (turns_.count() != before) last_turn_in_ = batches_taken_ + 1;
+    if (const auto done = turns_.count() - before; done != 0) {
+      port_.figures().add(queue_event::delivered, done);
+      port_.figures().add(queue_event::acknowledged, done);
+    }
+    if (turns_.has_failed()) noted_.give_all_back(box_);
+    dispatch(now);  // dead letters, and messages for the next turns
+    take_urgent(now);
+    hold_back_noted();
+    share_.watch(fx().deliveries, arrivals_, now);
+    turns_.keep(fx());
+    for (auto& d : fx().dead_letters) give_up(d, now);
+  }
+
+  void take_urgent(std::int64_t now) {
+    while (turns_.fetch_urgent(fx(), now) || fx().load) {
+      if (fx().load) load();
+    }
+  }
+
+  void give_up(dead_letter& dead, std::int64_t now) {
+    using fate = message_handler::letter_fate;
+    if (!dead.message) dead.message = std::move(writer_.load({{dead.at, dead.at}, 1, 0}).front().message);
+    const auto how = turns_.handler().mark_letter(dead);
+    if (how != fate::dropped && !dead_letters_.send(dead, *rules_, next_, fx(), now)) return;
+    if (how == fate::dropped && dead.waits) box_.on_dead_letter_routed(dead.at, fx());
+    if (const auto* figures = turns_.handler().figures()) figures->on_death(dead.why);
+    if (how == fate::unhandled) turns_.tell_of_death(dead, *rules_);
+    turns_.reply_to_dead(dead, fx(), next_, now);
+  }
+
+  void end_run(std::int64_t now) override {
+    const auto depth = box_.ready_count() + box_.held_count() + box_.delayed_count();
+    share_.report(port_, depth);
+    const bool some_wait = depth != 0;
+    const bool has_moved = std::exchange(turns_seen_, turns_.count()) != turns_.count();
+    if (!some_wait) {
+      port_.stands_since.store(0, std::memory_order_relaxed);
+    } else if (has_moved || port_.stands_since.load(std::memory_order_relaxed) == 0) {
+      port_.stands_since.store(now, std::memory_order_relaxed);
+    }
+    const auto next_try =
+        std::max(turns_.pause_end(), box_.delayed_count() != 0 ? box_.next_expiry().value_or(0) : 0);
+    port_.next_try_at.store(next_try > now ? next_try : 0, std::memory_order_relaxed);
+    if (const auto why = turns_.failure()) {
+      if (!origin_.journal.is_over()) fail(*why);
+    } else if (turns_.wants_turn(now)) {
+      self_->send(self_, tick{turn_runner::next_turn_tick});
+    }
+    if (!replies_.empty()) serve_replies(now);
+    has_served_ = has_served_ || has_moved;
+  }
+
+  void serve_replies(std::int64_t now) {
+    const bool is_all_written = !writer_.is_writing() && !box_.has_unsent() && next_.empty();
+    const auto written = is_all_written ? UINT64_MAX : batches_written_;
+    if (replies_.run(turns_.handler(), written, last_turn_in_, now)) {
+      has_served_ = true;
+      last_used_ = now;
+    }
+    replies_.release(origin_.journal, written);
+  }
+
+  void hand_over() override {
+    share_.watch(fx().deliveries, arrivals_, node_.now());
+    turns_.keep(fx());
+  }
+
+  outgoing take_outgoing(journal_batch&) override {
+    turns_.handler().complete_batch(next_, {port_.last_sequence.load(std::memory_order_relaxed)});
+    turns_.on_batch_taken();
+    ++batches_taken_;
+    if (!next_.writes.timers.empty())
+      timers_under_way_ = node_.actors->reminders().announce(next_.writes.timers);
+    return std::exchange(next_, {});
+  }
+
+  // The next actor takes the message again. It starts at once, so that the mailbox goes on, and waits before the next turn.
+  void fail(const std::string& why) {
+    port_.status.ending = true;
+    self_->quit(caf::make_error(caf::sec::runtime_error, why));
+  }
+
+  // --- sleep ---
+
+  void arm_idle() {
+    is_idle_armed_ = true;
+    if (const auto after = turns_.idle_after(); after.count() > 0) {
+      self_->delayed_send(self_, after, tick{idle_tick});
+    }
+  }
+
+  void sleep_if_idle() {
+    const auto idle_for = std::chrono::milliseconds{node_.now() - last_used_};
+    if (idle_for < turns_.idle_after() || !sleep()) arm_idle();
+  }
+
+  // Nothing of the actor stays in memory. The store has its state, and whoever sends to its name wakes it.
+  bool sleep() {
+    const auto waiting =
+        box_.ready_count() + box_.held_count() + box_.delayed_count() + box_.waiting_dead_count();
+    const bool at_rest = waiting == 0 && !writer_.is_writing() && !box_.has_unsent() && next_.empty() &&
+                         peers_.consumers().empty() && turns_.at_rest() && replies_.empty() &&
+                         !(records_ && records_->wants_batch());
+    if (!at_rest || !node_.actors->go_to_sleep(port_, turns_.handler().is_removable(node_.now())))
+      return false;
+    removed_ = true;
+    port_.status.ending = true;
+    self_->quit();
+    return true;
+  }
+
+  // --- messages ---
+
+  void handle(publish_batch& message) {
+    const bool had_messages = !message.messages.empty();
+    if (turns_.is_able())
+      replies_.take_queries(message, turns_.handler(), last_message_in_, batches_taken_ + 1);
+    if (had_messages && message.messages.empty()) {
+      message.from = nullptr;
+      return run();
+    }
+    if (had_messages) expect_messages();
+    mailbox_actor::handle(message);
+  }
+  void handle(arrived& message) {
+    if (!message.unstored.empty()) expect_messages();
+    mailbox_actor::handle(message);
+  }
+  void expect_messages() {
+    if (last_message_in_ == 0) port_.create_actor();
+    last_message_in_ = batches_taken_ + 1;
+  }
+
+  void handle(order_actor& message) {
+    auto order = std::move(message.order);
+    const auto now = node_.now();
+    if (order->what == order_text::verb::forget) port_.create_actor();
+    if (auto taken = turns_.take_order(order_text{order->what}.as_message(origin_.name), fx(), next_, now);
+        !taken) {
+      order->report(taken);
+    } else {
+      last_turn_in_ = batches_taken_ + 1;
+      replies_.add(std::move(order), last_turn_in_);
+    }
+    has_served_ = true;
+    run(now);
+  }
+
+  // --- requests ---
+
+  // A durable actor takes its messages itself, and stays as long as it is known.
+  template <class Request>
+  void refuse_to_share(const Request& request) {
+    refuse(request, refusal::kind::access_refused,
+           port_.described + " consumes its own messages: bind a separate queue to the same exchange");
+  }
+  void handle(consume& request) { refuse_to_share(request); }
+  void handle(fetch_message& request) { refuse_to_share(request); }
+  void handle(delete_queue& request) { refuse_to_share(request); }
+
+  // Nobody consumes, so nobody holds or waits for anything.
+  void handle(answer_held&) {}
+  void handle(release_holders&) {}
+  void handle(cancel_consumer& request) { self_->send(request.from, reply{request.token, done{}}); }
+  void handle(share_limit& request) { self_->send(request.from, reply{request.token, done{}}); }
+
+  // Messages that wait for their turn or were set aside go, too.
+  void handle(purge_queue& request) {
+    noted_.give_all_back(box_);
+    turns_.give_back_all(fx());
+    turns_.give_back_unknown(fx());
+    purge(request);
+  }
+
+  // An operator may take out what waits for its turn, too. The actor may have failed on just that, and tries again at once.
+  void handle(repair& message) {
+    if (std::holds_alternative<take_messages>(message.order->what)) {
+      noted_.give_all_back(box_);
+      turns_.give_back_all(fx());
+      turns_.give_back_unknown(fx());
+      turns_.end_pause();
+    }
+    mailbox_actor::handle(message);
+  }
+
+  // A mailbox that does not outlive its node, such as a client's, is not needed any more.
+  void handle(queue_removed_now& message) {
+    const auto until_done = std::move(message.self);
+    removed_ = true;
+    port_.close_to_others();
+    remove();
+  }
+  void handle(queue_not_removed&) {}
+
+  void handle(journal_written& message) {
+    timers_under_way_.reset();
+    batches_written_ = batches_taken_;
+    turns_.handler().on_batch_written();
+    mailbox_actor::handle(message);
+  }
+  // The next leader tells of the actor's problems, if it has them, too.
+  void handle(journal_lead_lost& message) {
+    timers_under_way_.reset();
+    end_problems();
+    replies_ = {};
+    share_.report(port_, 0);
+    mailbox_actor::handle(message);
+  }
+  void end_problems() {
+    for (const auto what : {problem_kind::unable, problem_kind::failing, problem_kind::unknown_type,
+                            problem_kind::workflow_stopped})
+      node_.problems.end(what, port_.path);
+  }
+
+  turn_runner turns_;
+  kind_share share_{turns_.handler().figures(), port_};
+  reminder_port::timer_list timers_under_way_;
+  std::uint64_t turns_seen_ = 0;
+  held_replies replies_;
+  held_replies::batch_number batches_taken_ = 0, batches_written_ = 0, last_message_in_ = 0,
+                             last_turn_in_ = 0;
+  bool is_idle_armed_ = false;
+  bool has_served_ = false;  // it has had a turn, a query or an order since it woke
+};
+
+}  // namespace
+
+std::unique_ptr<mailbox_logic> make_actor_mailbox(queue_port& port, const recovered_mailbox& recovered,
+                                                  const backoff& pause,
+                                                  std::unique_ptr<message_handler> handler) {
+  return std::make_unique<actor_mailbox>(port, recovered, pause, std::move(handler));
+}
+
+}  // namespace posthorn

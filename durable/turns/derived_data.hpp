@@ -1,0 +1,20 @@
+// These functions derive an actor's index values, and its message in the change feed, from its new state.
+//
+// Threads   the actor's.
+// Errors    both functions throw `turn_error`, which fails the turn.
+#pragma once
+
+#include "durable/state/actor_entries.hpp"
+#include "durable/turns/turn.hpp"
+
+namespace posthorn {
+
+// Changes only the values that differ.
+void update_indexes(const actor_kind& kind, std::span<const std::byte> state, actor_entries& entries);
+// Erases the values of indexes that the kind no longer has.
+void erase_former_indexes(const actor_kind& kind, actor_entries& entries);
+
+// `state` is empty for an actor that is being forgotten.
+void publish_change(const actor_kind& kind, std::span<const std::byte> state, raw_turn& turn);
+
+}  // namespace posthorn

@@ -1,0 +1,81 @@
+#include "durable/turns/json_bodies.hpp"
+
+#include "durable/encoding/known_types.hpp"
+#include "durable/encoding/message_tree.hpp"
+
+#include <capnp/any.h>
+#include <capnp/compat/json.h>
+#include <capnp/dynamic.h>
+#include <capnp/serialize.h>
+
+#include <limits>
+
+namespace posthorn {
+
+namespace {
+
+// `check_tree` has passed the message. The vector's memory is aligned for words.
+capnp::FlatArrayMessageReader checked_reader(const std::vector<std::byte>& flat) {
+  return capnp::FlatArrayMessageReader{
+      {reinterpret_cast<const capnp::word*>(flat.data()), flat.size() / sizeof(capnp::word)},
+      {std::numeric_limits<std::uint64_t>::max(), std::numeric_limits<int>::max()}};
+}
+
+}  // namespace
+
+void decode_json_body(capnp::StructSchema schema, std::span<const std::byte> body,
+                      capnp::MessageBuilder& to) {
+  const std::string_view text{reinterpret_cast<const char*>(body.data()), body.size()};
+  if (const auto checked = check_json_depth(text); !checked) {
+    throw unreadable_message{"the body, JSON for '" + struct_name(schema) + "', " + checked.error().text};
+  }
+  try {
+    capnp::JsonCodec json;
+    json.setRejectUnknownFields(true);
+    json.setMaxNestingDepth(json_nesting_max + 1);
+    json.decode(kj::ArrayPtr<const char>{text.data(), text.size()},
+                to.initRoot<capnp::DynamicStruct>(schema));
+  } catch (const std::exception& e) {
+    throw unreadable_message{"the body is not valid JSON for '" + struct_name(schema) + "': " + e.what()};
+  }
+}
+
+std::vector<std::byte> flat_body(capnp::StructSchema schema, std::span<const std::byte> body,
+                                 body_format format) {
+  if (format == body_format::json) {
+    capnp::MallocMessageBuilder builder;
+    decode_json_body(schema, body, builder);
+    const auto words = capnp::messageToFlatArray(builder);
+    const auto bytes = std::as_bytes(std::span{words.begin(), words.size()});
+    return {bytes.begin(), bytes.end()};
+  }
+  std::vector<std::byte> out{body.begin(), body.end()};
+  const auto unreadable = [&](const std::string& why) {
+    return unreadable_message{"the message of type '" + struct_name(schema) + "' " + why};
+  };
+  if (const auto checked = check_tree(out); !checked) throw unreadable(checked.error().text);
+  try {
+    (void)checked_reader(out).getRoot<capnp::AnyStruct>();
+  } catch (const std::exception&) {
+    throw unreadable("has no struct as its root");
+  }
+  return out;
+}
+
+std::string json_body_of(capnp::StructSchema schema, std::span<const std::byte> flat) {
+  const std::vector<std::byte> aligned{flat.begin(), flat.end()};
+  if (const auto checked = check_tree(aligned, json_nesting_max); !checked)
+    throw turn_error{"a reply of type '" + struct_name(schema) + "' in JSON " + checked.error().text};
+  auto reader = checked_reader(aligned);
+  const capnp::DynamicValue::Reader root = reader.getRoot<capnp::DynamicStruct>(schema);
+  return capnp::JsonCodec{}.encode(root, capnp::Type{schema}).cStr();
+}
+
+void reply_in_format(raw_turn& turn, const reply_address& caller, capnp::StructSchema schema,
+                     std::span<const std::byte> flat, raw_turn::reply_way way) {
+  if (!caller.is_json) return turn.reply_raw(caller, {type_text(schema.getProto().getId()), flat}, way);
+  const auto text = json_body_of(schema, flat);
+  turn.reply_raw(caller, {struct_name(schema), std::as_bytes(std::span{text}), body_format::json}, way);
+}
+
+}  // namespace posthorn

@@ -1,0 +1,112 @@
+#include "durable/turns/key_epochs.hpp"
+
+#include "actors/simulation.hpp"
+#include "broker/interfaces/requests.hpp"
+#include "broker/node_context.hpp"
+#include "broker/queues/outgoing.hpp"
+#include "durable/turns/turn.hpp"
+#include "mailbox/message/outbox_ids.hpp"
+#include "persist/replicas/replicas.hpp"
+
+#include <sodium.h>
+
+#include <algorithm>
+#include <array>
+#include <sstream>
+
+namespace posthorn {
+
+namespace {
+
+constexpr const char* epochs_key = "epochs";
+
+// Outside systems store these digests, so the function must never change.
+std::string key_digest(const std::string& name, std::span<const std::byte> body = {}) {
+  std::array<unsigned char, 16> hash{};
+  crypto_generichash_state state;
+  crypto_generichash_init(&state, nullptr, 0, hash.size());
+  crypto_generichash_update(&state, reinterpret_cast<const unsigned char*>(name.c_str()), name.size() + 1);
+  if (!body.empty())
+    crypto_generichash_update(&state, reinterpret_cast<const unsigned char*>(body.data()), body.size());
+  crypto_generichash_final(&state, hash.data(), hash.size());
+  std::array<char, 2 * hash.size() + 1> text{};
+  return sodium_bin2hex(text.data(), text.size(), hash.data(), hash.size());
+}
+
+key_epochs stored_epochs(const node_context& node, group_id group) {
+  const auto stored = node.store.replicas().record(receipts_of(group), epochs_key);
+  if (!stored) node.on_store_failure("cannot read from the store: " + stored.error().text);
+  key_epochs out;
+  std::istringstream lines{*stored};
+  for (key_epochs::epoch one; lines >> one.after.value >> one.salt;) out.all.push_back(one);
+  return out;
+}
+
+void add_epoch(node_context& node, journal& writes, key_epochs& epochs, sequence_range waiting) {
+  auto& all = epochs.all;
+  // A test may open its directory again with the same seed.
+  auto salt = key_digest(random_key(node) + (all.empty() ? "" : all.back().salt));
+  std::erase_if(all, [&](const auto& one) { return waiting.last <= one.after; });
+  while (all.size() > 1 && all[1].after < waiting.first) all.erase(all.begin());
+  all.push_back({waiting.last, std::move(salt)});
+  std::string lines;
+  for (const auto& one : all) lines += std::to_string(one.after.value) + ' ' + one.salt + '\n';
+  auto with = std::make_shared<outgoing>();
+  with->writes.records.push_back({receipts_of(writes.group()), epochs_key, std::move(lines)});
+  writes.write({nullptr, receipts_of(writes.group()), {}, std::move(with)});
+}
+
+}  // namespace
+
+std::string key_epochs::key_of(const std::string& path, mailbox_id mailbox, const delivery& message) const {
+  // With the body, a dead letter that an operator has edited is another call.
+  if (const auto id = requests::options::of(message.message->properties()).call_id; !id.empty())
+    return key_digest(path.substr(0, path.rfind('/') + 1) + id, message.message->body());
+  auto position = idempotency_key_of(path, mailbox, message.at);
+  const auto own =
+      std::find_if(all.rbegin(), all.rend(), [&](const epoch& one) { return one.after < message.at; });
+  return own == all.rend() ? position : key_digest(own->salt + position);
+}
+
+std::shared_ptr<const key_epochs> begin_key_epoch(node_context& node, sequence_range waiting) {
+  auto out = std::make_shared<key_epochs>(stored_epochs(node, {}));
+  add_epoch(node, *node.journal, *out, waiting);
+  return out;
+}
+
+std::shared_ptr<const key_epochs> begin_key_epoch(node_context& node, journal& lead, sequence reserved) {
+  auto out = std::make_shared<key_epochs>(stored_epochs(node, lead.group()));
+  // The group may have adopted its actors from this node, when that was standalone.
+  if (out->all.empty()) *out = stored_epochs(node, {});
+  // An older leader would give the same messages other keys.
+  if (out->all.empty() && !node.members_support_sagas()) return out;
+  const auto mailboxes = node.store.replicas().mailboxes_of(lead.group());
+  if (!mailboxes) node.on_store_failure("cannot read the actors from the store: " + mailboxes.error().text);
+  // Finding the oldest message takes a read for each mailbox, so a few epochs may stay unused.
+  constexpr std::size_t unpruned_max = 16;
+  sequence_range waiting{out->all.size() < unpruned_max ? sequence{} : sequence_end, reserved};
+  for (const auto& one : *mailboxes) {
+    if (one.path.empty()) continue;
+    if (reserved == sequence{}) out->taken_over_at = node.clock.date();
+    waiting.last = std::max(waiting.last, one.used);
+    if (waiting.first == sequence{}) continue;
+    const auto first = node.store.replicas().load(one.id, {{{1}, waiting.first}, 1, 0, true});
+    if (!first || !first->empty()) waiting.first = first ? first->front().at : sequence{};
+  }
+  add_epoch(node, lead, *out, waiting);
+  return out;
+}
+
+std::uint64_t random_id(node_context& node) {
+  if (node.simulated != nullptr) return node.simulated->next_id();
+  std::uint64_t out = 0;
+  randombytes_buf(&out, sizeof out);
+  return out;
+}
+
+std::string random_key(node_context& node) {
+  const auto first = random_id(node);
+  return key_digest(std::to_string(first) + '.' + std::to_string(random_id(node)));
+}
+
+}  // namespace posthorn

@@ -1,0 +1,57 @@
+#include "durable/turns/pending_replies.hpp"
+
+#include <algorithm>
+#include <iterator>
+
+namespace posthorn {
+
+void held_replies::queries::settle(bool is_rejected) const {
+  if (!from) return;
+  settled out;
+  for (const auto& one : messages) out.settlements.push_back({one.from, one.number, one.number, is_rejected});
+  caf::anon_send(from, std::move(out));
+}
+
+void held_replies::take_queries(publish_batch& publishes, const message_handler& handler,
+                                batch_number last_message, batch_number next) {
+  auto& all = publishes.messages;
+  const auto is_other = [&handler](const arrival& one) { return !handler.is_query(*one.message); };
+  if (std::all_of(all.begin(), all.end(), is_other)) return;
+  const auto first = std::stable_partition(all.begin(), all.end(), is_other);
+  waiting_.push_back({first == all.begin() ? last_message : next,
+                      publishes.from,
+                      {std::make_move_iterator(first), std::make_move_iterator(all.end())}});
+  all.erase(first, all.end());
+}
+
+bool held_replies::run(message_handler& handler, batch_number written, batch_number last_turn,
+                       std::int64_t now) {
+  bool has_run = false;
+  while (!waiting_.empty() && waiting_.front().after <= written) {
+    auto& next = waiting_.front();
+    for (const auto& one : next.messages) handler.answer_query(one.message, next.replies, now);
+    next.after = last_turn;
+    answered_.splice(answered_.end(), waiting_, waiting_.begin());
+    has_run = true;
+  }
+  return has_run;
+}
+
+void held_replies::release(journal& of, batch_number written) {
+  for (; !answered_.empty() && answered_.front().after <= written; answered_.pop_front()) {
+    of.when_leading([done = std::make_shared<queries>(std::move(answered_.front()))] {
+      done->replies.hand_over();
+      done->settle(/*is_rejected=*/false);
+    });
+  }
+  for (; !orders_.empty() && orders_.front().first <= written; orders_.pop_front())
+    orders_.front().second->report({});
+}
+
+void held_replies::reject_all() {
+  answered_.splice(answered_.end(), waiting_);
+  for (const auto& one : std::exchange(answered_, {})) one.settle(/*is_rejected=*/true);
+  orders_.clear();
+}
+
+}  // namespace posthorn

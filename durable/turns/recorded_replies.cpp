@@ -1,0 +1,133 @@
+#include "durable/turns/recorded_replies.hpp"
+
+#include "broker/interfaces/requests.hpp"
+#include "durable/actor_registry.hpp"
+#include "durable/kinds/actor_command.hpp"
+#include "durable/turns/turn.hpp"
+#include "mailbox/message/outbox_ids.hpp"
+#include "mailbox/message/properties.hpp"
+
+namespace posthorn {
+
+namespace {
+
+// A record is under 'r' and its key. An empty entry under 'e', its expiry and its key orders the records by time.
+constexpr char record_tag = 'r', expiry_tag = 'e';
+constexpr std::size_t expiry_prefix_size = 1 + sizeof(std::uint64_t), expired_at_once_max = 1000;
+// A request may wait this long for its deferred reply.
+constexpr std::chrono::milliseconds pending_retention = std::chrono::days{30};
+// The timer is late by this much, so that one turn erases many records.
+constexpr std::int64_t expiry_slack = 60'000;
+
+std::string expiry_key(std::int64_t at, std::string_view key) {
+  std::string out{expiry_tag};
+  big_endian::append(out, static_cast<std::uint64_t>(at));
+  return out.append(key);
+}
+
+std::int64_t expiry_in(const actor_entry& entry) {
+  expects(entry.key.size() > expiry_prefix_size, "an expiry entry has a time and a key");
+  return static_cast<std::int64_t>(
+      big_endian::load<std::uint64_t>(reinterpret_cast<const std::byte*>(entry.key.data() + 1)));
+}
+
+std::string_view chars_of(std::span<const std::byte> bytes) {
+  return {reinterpret_cast<const char*>(bytes.data()), bytes.size()};
+}
+
+// A record from before encryption was enabled stays under its clear key.
+std::string stored_reply_key(const actor_entries& entries, std::string_view key) {
+  auto hash = entries.hashed_key(key);
+  if (!hash || entries.get(record_tag + std::string{key})) return std::string{key};
+  return entries.writes_hashes() || entries.get(record_tag + *hash) ? std::move(*hash) : std::string{key};
+}
+
+}  // namespace
+
+std::uint64_t recorded_reply::hash_of(const envelope& request) {
+  const auto type = text_property(request.properties(), property::type).value_or("");
+  return (lasting_hash(type) * 31 + lasting_hash(chars_of(request.body()))) | 1U;
+}
+
+void recorded_reply::set_reply(const envelope& reply) {
+  type = text_property(reply.properties(), property::type).value_or(requests::done_type);
+  body = chars_of(reply.body());
+  is_json = body_format_of(reply) == body_format::json;
+  waiting.clear();
+}
+
+void recorded_reply::add_waiting(reply_address caller) {
+  std::erase(waiting, caller);
+  if (waiting.size() == waiting_max) waiting.erase(waiting.begin());
+  waiting.push_back(std::move(caller));
+}
+
+std::optional<recorded_reply> recorded_replies::find(std::string_view key) const {
+  const auto stored = entries_.get(record_tag + stored_reply_key(entries_, key));
+  if (!stored) return std::nullopt;
+  const auto fields = decode_table(*stored);
+  expects(fields.has_value(), "a recorded reply is a field table");
+  recorded_reply out;
+  for (const auto& [name, value] : *fields) {
+    const auto text = as_string(value).value_or("");
+    if (name == "request") out.request = static_cast<std::uint64_t>(as_integer(value).value_or(0));
+    if (name == "expires") out.expires_at = as_integer(value).value_or(0);
+    if (name == "type") out.type = text;
+    if (name == "body") out.body = text;
+    if (name == "json") out.is_json = as_bool(value).value_or(true);
+    if (const auto* const callers = as_array(value)) {
+      for (const auto& one : *callers) {
+        if (auto caller = reply_address::parse(as_string(one).value_or("")))
+          out.waiting.push_back(std::move(*caller));
+      }
+    }
+  }
+  return out;
+}
+
+void recorded_replies::put(std::string_view key, recorded_reply record, atomic_writes& to, std::int64_t now) {
+  const auto first = first_expiry();
+  const auto stored_key = stored_reply_key(entries_, key);
+  if (record.expires_at != 0) entries_.set(expiry_key(record.expires_at, stored_key), std::nullopt);
+  record.expires_at = now + (record.type.empty() ? pending_retention : requests::key_retention).count();
+  field_array waiting;
+  for (const auto& one : record.waiting) waiting.push_back(field_value::of_string(one.text()));
+  std::string encoded;
+  encode_table({{"request", field_value::of_long(static_cast<std::int64_t>(record.request))},
+                {"expires", field_value::of_long(record.expires_at)},
+                {"type", field_value::of_string(std::move(record.type))},
+                {"body", field_value::of_string(std::move(record.body))},
+                {"json", field_value::of_bool(record.is_json)},
+                {"waiting", field_value::of_array(std::move(waiting))}},
+               encoded);
+  const auto table = std::as_bytes(std::span{encoded}).subspan(4);  // without its length
+  entries_.set(record_tag + stored_key, actor_entries::value{table.begin(), table.end()});
+  entries_.set(expiry_key(record.expires_at, stored_key), actor_entries::value{});
+  entries_.commit_turn(to);
+  if (!first || record.expires_at < *first) set_timer(to, now);
+}
+
+void recorded_replies::erase_expired(atomic_writes& to, std::int64_t now) {
+  for (auto& one : entries_.page({expiry_tag}, {}, expired_at_once_max)) {
+    if (expiry_in(one) > now) break;
+    entries_.set(record_tag + one.key.substr(expiry_prefix_size), std::nullopt);
+    entries_.set(std::move(one.key), std::nullopt);
+  }
+  entries_.commit_turn(to);
+  set_timer(to, now);
+}
+
+void recorded_replies::set_timer(atomic_writes& to, std::int64_t now) const {
+  const auto first = first_expiry();
+  if (!first) return;
+  to.timers.push_back(
+      {{path_, std::string{timer_name}, *first <= now ? now : *first + expiry_slack, 0,
+        order_text{order_text::verb::expire_keys}.as_message(actor_registry::name_of(path_))}});
+}
+
+std::optional<std::int64_t> recorded_replies::first_expiry() const {
+  const auto first = entries_.page({expiry_tag}, {}, 1);
+  return first.empty() ? std::nullopt : std::optional{expiry_in(first.front())};
+}
+
+}  // namespace posthorn

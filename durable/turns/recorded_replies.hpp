@@ -1,0 +1,58 @@
+// The replies that one actor has given to requests with an idempotency key, and the callers who still wait for
+// one. They are entries of the actor, so they change with its turns, but they outlive `forget`.
+//
+// Threads   the actor's. Times are by the node's clock for durations, in milliseconds.
+#pragma once
+
+#include "durable/state/actor_entries.hpp"
+#include "mailbox/message/envelope.hpp"
+#include "mailbox/message/reply_address.hpp"
+
+#include <cstdint>
+#include <optional>
+#include <string>
+#include <string_view>
+#include <vector>
+
+namespace posthorn {
+
+struct recorded_reply {
+  static constexpr std::size_t waiting_max = 16;
+
+  std::uint64_t request = 0;  // a hash of its type and body; 0 if unknown
+  std::string type{};         // empty until the actor has replied
+  std::string body{};
+  bool is_json = true;
+  std::vector<reply_address> waiting{};
+  std::int64_t expires_at = 0;
+
+  [[nodiscard]] static std::uint64_t hash_of(const envelope& request);
+  void set_reply(const envelope& reply);
+  // Beyond `waiting_max`, the caller who came first is dropped.
+  void add_waiting(reply_address caller);
+};
+
+class recorded_replies {
+public:
+  static constexpr std::string_view timer_name = "posthorn.keys";
+
+  // Both outlive it.
+  recorded_replies(actor_entries& entries, const std::string& path) : entries_{entries}, path_{path} {}
+
+  [[nodiscard]] std::optional<recorded_reply> find(std::string_view key) const;
+  // These three commit the changed entries to `to`.
+  void put(std::string_view key, recorded_reply record, atomic_writes& to, std::int64_t now);
+  // Erases a batch of expired records, and sets the timer for the next.
+  void erase_expired(atomic_writes& to, std::int64_t now);
+  // Sets the timer again, after all timers of the actor were cancelled.
+  void set_timer(atomic_writes& to, std::int64_t now) const;
+  [[nodiscard]] bool empty() const { return !first_expiry(); }
+
+private:
+  [[nodiscard]] std::optional<std::int64_t> first_expiry() const;
+
+  actor_entries& entries_;
+  const std::string& path_;
+};
+
+}  // namespace posthorn

@@ -1,0 +1,123 @@
+// The part of a turn that replies, at once or in a later turn.
+#include "base/json_parse.hpp"
+#include "broker/interfaces/requests.hpp"
+#include "broker/node_context.hpp"
+#include "broker/queues/outgoing.hpp"
+#include "durable/actor_registry.hpp"
+#include "durable/kinds/actor_owners.hpp"
+#include "durable/state/known_callers.hpp"
+#include "durable/turns/failed_attempts.hpp"
+#include "durable/turns/turn.hpp"
+#include "mailbox/message/properties.hpp"
+
+#include <boost/json/serialize.hpp>
+
+namespace posthorn {
+
+namespace {
+
+// The rest of a correlation id with `requests::key_prefix` is one of these letters, and the key.
+constexpr char json_letter = 'j', capnp_letter = 'c';
+
+}  // namespace
+
+std::string error_in(const envelope& reply) {
+  const auto text =
+      parse_json({reinterpret_cast<const char*>(reply.body().data()), reply.body().size()}).value;
+  return text.is_string() ? std::string{text.get_string()} : "the reason is unreadable";
+}
+
+reply_address raw_turn::caller() const {
+  return {std::string{reply_to().value_or("")}, std::string{correlation_id().value_or("")},
+          format() == body_format::json};
+}
+
+const reply_address& raw_turn::later_caller() {
+  if (later_caller_) return *later_caller_;
+  auto& out = later_caller_.emplace(caller());
+  if (p_.key.empty()) return out;
+  out.to = p_.name;
+  out.correlation = requests::correlation_for(
+      p_.name, requests::key_prefix, (out.is_json ? json_letter : capnp_letter) + std::string{p_.key});
+  return out;
+}
+
+const reply_address& raw_turn::defer(bool is_by_send) {
+  defers_ = true;
+  const auto& out = later_caller();
+  // `caller_at` recognises all others by their address or correlation id, and actors neither go nor ask in JSON.
+  if (is_by_send && p_.key.empty() && !out.to.empty())
+    remembers_caller_ =
+        out.is_json || p_.where.find_queue(out.to) != nullptr || out.to.find('/') == std::string::npos;
+  return out;
+}
+
+std::optional<reply_address> raw_turn::caller_at(std::string_view to, std::string_view correlation) const {
+  const auto found = [&](bool is_json) {
+    return reply_address{std::string{to}, std::string{correlation}, is_json};
+  };
+  if (const auto rest = requests::rest_of(correlation, to, requests::key_prefix); !rest.empty())
+    return found(rest.front() == json_letter);
+  if (!requests::rest_of(correlation, to, requests::step_prefix).empty()) return found(false);
+  if (remembers_caller_ && later_caller_->to == to) return found(later_caller_->is_json);
+  if (const auto* const known = p_.callers != nullptr ? p_.callers->find(to) : nullptr)
+    return found(known->is_json);
+  if (is_name_of_client(to)) return found(false);
+  const auto direct = to.starts_with("amq.") ? p_.node.answers.load() : nullptr;
+  return direct && direct->is_address(to) ? std::optional{found(false)} : std::nullopt;
+}
+
+void raw_turn::reply_raw(const typed_message& m) { reply_raw(caller(), m, reply_way::now); }
+
+void raw_turn::reply_raw(const reply_address& caller, const typed_message& m, reply_way way) {
+  const auto& to = caller.to;
+  if (to.empty() && (way != reply_way::now || p_.key.empty())) return;
+  const bool is_for_client = is_name_of_client(to);
+  field_table headers;
+  if (way == reply_way::deferred && caller.correlation.starts_with(requests::key_prefix))
+    headers.add(std::string{requests::deferred_header}, field_value::of_bool(true));
+  if (is_not_found_) headers.add(std::string{requests::not_found_header}, field_value::of_bool(true));
+  if (!is_for_client && requests::rest_of(caller.correlation, to, requests::step_prefix).empty() &&
+      p_.node.actors->may_lack_handler(to, m.type))
+    headers.add(std::string{requests::optional_header}, field_value::of_bool(true));
+  auto message =
+      make("", to, m,
+           {.correlation = caller.correlation, .with_reply_to = way == reply_way::sent, .headers = &headers});
+  if (way == reply_way::now && !first_reply_) first_reply_ = message;
+  if (way == reply_way::sent && is_for_client) served_callers_.push_back(to);
+  if (to.empty()) return;
+  if (auto direct = p_.node.answers.load(); direct && direct->is_address(to)) {
+    p_.sent.answers.push_back(std::move(message));
+    p_.sent.answers_to = std::move(direct);
+    return;
+  }
+  deliver(std::move(message), false, to);
+}
+
+void raw_turn::reply_status(const reply_address& caller, std::string_view type, reply_way way) {
+  constexpr std::string_view body = "{}";
+  reply_raw(caller, {std::string{type}, std::as_bytes(std::span{body}), body_format::json}, way);
+}
+
+void raw_turn::reply_error(const reply_address& caller, std::string_view why, reply_way way) {
+  const auto text = boost::json::serialize(boost::json::string_view{why.data(), why.size()});
+  reply_raw(caller, {std::string{error_reply_type}, std::as_bytes(std::span{text}), body_format::json}, way);
+}
+
+void raw_turn::reply_refusal(const reply_address& caller, std::string_view why, reply_way way) {
+  if (!p_.key.empty() || !requests::is_step(caller.to, caller.correlation))
+    return reply_error(caller, why, way);
+  const auto text = boost::json::serialize(boost::json::string_view{why.data(), why.size()});
+  const field_table headers{{std::string{requests::refused_header}, field_value::of_bool(true)}};
+  post_raw(caller.to, {std::string{error_reply_type}, std::as_bytes(std::span{text}), body_format::json},
+           {.correlation = caller.correlation, .headers = &headers}, /*must_exist=*/false);
+}
+
+void raw_turn::note_failed_attempt(std::string_view correlation, std::uint32_t count,
+                                   std::string_view why) const {
+  p_.node.actors->step_failures().note(correlation, count, why, now());
+}
+
+void raw_turn::reply_error(const std::string& why) { reply_error(caller(), why, reply_way::now); }
+
+}  // namespace posthorn

@@ -1,0 +1,398 @@
+#include "durable/turns/turn_runner.hpp"
+
+#include "base/backoff.hpp"
+#include "base/random.hpp"
+#include "base/readable_text.hpp"
+#include "base/result.hpp"
+#include "broker/queues/salvaged_state.hpp"
+#include "mailbox/message/properties.hpp"
+
+#include <algorithm>
+#include <vector>
+
+namespace posthorn {
+
+namespace {
+
+// So many turns may wait for the next batch.
+constexpr std::size_t unwritten_max = 4096;
+// When the disk is nearly full, the turns of one batch may send so many octets: they must fit before their messages are
+// erased.
+constexpr std::size_t sent_max_on_full_disk = std::size_t{128} << 10;
+constexpr std::int64_t plenty = std::int64_t{1} << 40;
+// A tick keeps its actor in memory after it has ended, so a timer that is further off is looked at again meanwhile.
+constexpr std::int64_t tick_delay_max = 60'000;
+// After a turn of this many nanoseconds, the next one takes a new snapshot: the handler may have waited for a
+// declaration.
+constexpr std::int64_t shared_snapshot_time = 20'000;
+
+// While one message after the other fails, the next one is tried after so long at most.
+constexpr std::chrono::milliseconds slowest_trial{1000};
+
+// If the message was given up just now, its dead letter says why.
+void note_death(effects& fx, sequence at, const std::string& why) {
+  if (!fx.dead_letters.empty() && fx.dead_letters.back().at == at) fx.dead_letters.back().text = why;
+}
+
+std::size_t size_of_sent(const outgoing& all) {
+  std::size_t size = 0;
+  for (const auto& t : all.writes.transfers) size += t.message->bytes().size();
+  return size;
+}
+
+}  // namespace
+
+turn_runner::turn_runner(node_context& node, queue_port& port, mailbox& box, const backoff& pause,
+                         std::unique_ptr<message_handler> handler)
+    : node_{node},
+      port_{port},
+      box_{box},
+      pause_{pause},
+      handler_{std::move(handler)},
+      own_{node_context::next_id<consumer_id>(node.last_consumer)},
+      aside_{node_context::next_id<consumer_id>(node.last_consumer)},
+      unknown_{node_context::next_id<consumer_id>(node.last_consumer)} {
+  consumer_spec spec;
+  spec.id = own_;
+  spec.prefetch = static_cast<std::uint32_t>(handler_->turns_at_once());
+  spec.credit = plenty;
+  spec.may_end_node = true;
+  box_.add_consumer(spec);
+}
+
+void turn_runner::begin(worker_actor::pointer self, effects& fx) {
+  self_ = self;
+  timers_.clear();
+  port_.turns.clear_timers();
+  armed_ = 0;
+  if (stashed_ != 0) give_back_all(fx);
+  if (from_ != 0) {
+    const auto left = std::max<std::int64_t>(0, from_ - node_.now());
+    self_->delayed_send(self_, std::chrono::milliseconds{left + 1}, tick{next_turn_tick});
+  }
+  if (const auto begun = handler_->begin(); !begun) {
+    // Its mailbox goes on taking messages; its supervisor hears once why nobody handles them.
+    if (std::exchange(unable_, true)) return;
+    failed_ = begun.error().text;
+    node_.problems.begin(problem_kind::unable, port_.path, *failed_, node_.clock.date());
+  }
+}
+
+void turn_runner::keep(effects& from) {
+  if (handler_->prepares()) {
+    keep_prepared(from);
+  } else {
+    for (auto& d : from.deliveries) to_take_.push_back(std::move(d));
+  }
+  if (!from.deliveries.empty())
+    node_.counters.delivered->inc(static_cast<std::int64_t>(from.deliveries.size()));
+  from.deliveries.clear();
+}
+
+bool turn_runner::fetch_urgent(effects& fx, std::int64_t now) {
+  constexpr std::size_t urgent_max = 256;
+  return handler_->prepares() && box_.has_urgent() &&
+         fx.deliveries.size() + to_take_.size() + preparing_.size() <
+             handler_->turns_at_once() + urgent_max &&
+         box_.fetch(own_, /*acknowledges=*/true, fx, now);
+}
+
+void turn_runner::keep_prepared(effects& from) {
+  for (auto& d : from.deliveries) preparing_.push_back(std::move(d));
+  if (unable_ || node_.now() < from_) return;
+  std::erase_if(preparing_, [this](const delivery& message) {
+    const bool is_prepared = handler_->prepare(message);
+    if (is_prepared) to_take_.push_back(delivery{message});
+    return is_prepared;
+  });
+}
+
+bool turn_runner::take(effects& fx, outgoing& to, std::int64_t now) {
+  keep(fx);
+  const auto sends_enough = [&] { return node_.disk_low && size_of_sent(to) >= sent_max_on_full_disk; };
+  batch_is_full_ = sends_enough();
+  if (!may_take(now)) return false;
+  if (!timers_.empty()) timers_.fall_due(now, {port_.last_sequence.load(std::memory_order_relaxed)});
+  // A turn takes no virtual time.
+  const auto clock = [this] { return node_.simulated != nullptr ? 0 : actor_status::now(); };
+  auto begun = clock();
+  turn_buffers buffers;
+  for (std::size_t taken = 0; taken < handler_->turns_at_once(); ++taken) {
+    // The mailbox has just handed out what it could; when all of that is taken, there may be more.
+    const bool timer = timer_is_next(taken == 0 || box_.ready_count() == 0);
+    if (!timer && to_take_.empty()) break;
+    if (taken != 0 && (batch_is_full_ = sends_enough())) break;
+    ++unwritten_;
+    const bool went_well = timer ? take_timer(fx, to, now) : take_message(fx, to, buffers, now);
+    // The end of one turn is the begin of the next.
+    const auto ended = clock();
+    const auto took = ended - std::exchange(begun, ended) + prepared_for_.count();
+    port_.response.note(took);
+    if (took > shared_snapshot_time) buffers.where.reset();
+    if (const auto* figures = handler_->figures())
+      figures->on_turn(std::chrono::nanoseconds{took}, !went_well);
+    last_failed_ = !went_well;
+    port_.turns.last_at.store(now, std::memory_order_relaxed);
+    if (!went_well) {
+      ++port_.turns.failures;
+      break;
+    }
+    failures_in_row_ = 0;
+    ++count_;
+    port_.has_worked.store(true, std::memory_order_relaxed);
+  }
+  tell_of_failures();
+  box_.set_credit(own_, plenty);
+  save(to);
+  node_.reached("turn.finished");
+  arm_timers(now);
+  return true;
+}
+
+void turn_runner::save(outgoing& to) {
+  if (std::exchange(changed_, false))
+    handler_->save(to, {port_.last_sequence.load(std::memory_order_relaxed)});
+}
+
+result<void> turn_runner::take_order(const envelope_ptr& order, effects& fx, outgoing& to, std::int64_t now) {
+  delivery message;
+  message.to = own_;
+  message.message = order;
+  outgoing sent;
+  auto answer = run(message, sent, {now, stashed_, &timers_});
+  if (answer.what != message_handler::verdict::done) return refused(answer.why);
+  if (answer.is_forgotten && std::exchange(unable_, false))
+    node_.problems.end(problem_kind::unable, port_.path);
+  carry_out(std::move(sent), answer, to, fx);
+  save(to);
+  return {};
+}
+
+// A message of a timer has its turn behind the messages that are older.
+bool turn_runner::timer_is_next(bool none_ready) const {
+  const auto* waiting = timers_.waiting();
+  if (waiting == nullptr) return false;
+  return to_take_.empty() ? none_ready : waiting->behind < to_take_.front().at;
+}
+
+message_handler::answer turn_runner::run(const delivery& message, outgoing& sent, const occasion& when) {
+  node_.reached("turn.taken");
+  auto answer = message.message->trace_mark() == 0 ? handler_->take(message, sent, when)
+                                                   : run_traced(message, sent, when);
+  prepared_for_ = answer.prepared_for;
+  using verdict = message_handler::verdict;
+  if (answer.what != verdict::done && answer.what != verdict::stashed) cancel_reservations(sent);
+  node_.reached("turn.handled");
+  return answer;
+}
+
+message_handler::answer turn_runner::run_traced(const delivery& message, outgoing& sent,
+                                                const occasion& when) {
+  using verdict = message_handler::verdict;
+  const auto& traced = *message.message;
+  const auto& actor = port_.origin->name;
+  const auto type = handler_->name_of_type(text_property(traced.properties(), property::type).value_or(""));
+  auto& tracer = node_.tracer;
+  tracer.note(traced, station_kind::delivered, actor,
+              message.attempts == 0 ? "" : "try " + std::to_string(message.attempts + 1));
+  auto answer = handler_->take(message, sent, when);
+  if (answer.what != verdict::done && answer.what != verdict::stashed) {
+    tracer.note(traced, answer.what == verdict::rejected ? station_kind::rejected : station_kind::failed,
+                actor, answer.why);
+    return answer;
+  }
+  tracer.note(traced, station_kind::turn, actor, answer.what == verdict::done ? type : type + ", set aside");
+  tracer.note_sent(traced, actor, sent);
+  if (answer.what == verdict::done) tracer.note(traced, station_kind::acknowledged, actor);
+  return answer;
+}
+
+bool turn_runner::take_message(effects& fx, outgoing& to, turn_buffers& buffers, std::int64_t now) {
+  auto& sent = buffers.sent;
+  const auto message = std::move(to_take_.front());
+  to_take_.pop_front();
+  expects(message.at != sequence{} && message.message != nullptr, "a turn gets a message of the mailbox");
+  expects(sent.parcels.empty() && sent.writes.transfers.empty(), "a turn sends nothing of an earlier one");
+  const sequence_range which[] = {{message.at, message.at}};
+  const bool others_wait =
+      box_.ready_count() + box_.held_count() + box_.delayed_count() > 1 || !timers_.empty();
+  auto answer = run(message, sent, {now, stashed_, &timers_, {}, 0, others_wait, &buffers.where, &box_});
+  const bool counts =
+      answer.what == message_handler::verdict::done || answer.what == message_handler::verdict::stashed;
+  if (!counts || !answer.changed) sent = {};
+  switch (answer.what) {
+    case message_handler::verdict::done:
+      // A client's mailbox needs no batch. With one, the committer would see two writers, and delay each `ask` by 1 ms.
+      if (!port_.durable && !answer.changed) {
+        box_.acknowledge(own_, which, fx);
+      } else {
+        box_.finish(own_, which, fx);
+      }
+      carry_out(std::move(sent), answer, to, fx);
+      return true;
+    case message_handler::verdict::stashed:
+      carry_out(std::move(sent), answer, to, fx);
+      box_.set_aside(own_, aside_, which);
+      ++stashed_;
+      return true;
+    case message_handler::verdict::rejected:
+      box_.reject(own_, which, fx);
+      note_death(fx, message.at, answer.why);
+      return true;
+    case message_handler::verdict::unknown:
+      box_.set_aside(own_, unknown_, which);
+      if (std::exchange(has_unknown_, true)) return true;
+      node_.log(node_context::severity::warning, port_.described + " keeps a message: " + answer.why);
+      node_.problems.begin(answer.problem, port_.path, answer.why, node_.clock.date());
+      return true;
+    case message_handler::verdict::failed: break;
+  }
+  // The messages behind it keep their order, and are not to blame.
+  give_back_untaken(fx);
+  box_.give_back(own_, which, fx, blame::yes, now);
+  note_death(fx, message.at, answer.why);
+  failed_ = std::move(answer.why);
+  wait_after_failure(now, message.attempts);
+  return false;
+}
+
+bool turn_runner::take_timer(effects& fx, outgoing& to, std::int64_t now) {
+  const auto due = timers_.take();
+  port_.turns.on_timer_taken(due);
+  delivery message;
+  message.to = own_;
+  message.message = due.message;
+  outgoing sent;
+  auto answer = run(message, sent, {now, stashed_, &timers_, due.timer, due.due});
+  switch (answer.what) {
+    case message_handler::verdict::done: carry_out(std::move(sent), answer, to, fx); return true;
+    case message_handler::verdict::rejected:
+      node_.log(node_context::severity::warning, port_.described + " rejected the message of its timer '" +
+                                                     due.timer + "', which is discarded: " + answer.why);
+      return true;
+    case message_handler::verdict::stashed:
+    case message_handler::verdict::unknown:
+      expects(false, "the message of a timer is not set aside");
+      [[fallthrough]];
+    case message_handler::verdict::failed: break;
+  }
+  failed_ = "the turn of the timer '" + due.timer + "' failed, and its message is discarded: " + answer.why;
+  wait_after_failure(now, 0);
+  return false;
+}
+
+// The turn went well: everything that it sent, changed and set is to be written.
+void turn_runner::carry_out(outgoing&& sent, message_handler::answer& answer, outgoing& to, effects& fx) {
+  if (answer.changed) {
+    to.append(std::move(sent));
+    changed_ = true;
+    box_.demand_batch();
+  }
+  for (auto& t : answer.timers) {
+    port_.turns.on_timer_changed(t);
+    timers_.apply(std::move(t));
+  }
+  if (answer.is_forgotten) {
+    timers_.clear();
+    port_.turns.clear_timers();
+  }
+  if ((answer.unstash || answer.is_forgotten) && stashed_ != 0) give_back_all(fx);
+  if (!answer.retries_unknown) return;
+  give_back_unknown(fx);
+  box_.end_delays();
+}
+
+void turn_runner::give_back_all(effects& fx) {
+  box_.release(aside_, fx, blame::no);
+  stashed_ = 0;
+  give_back_untaken(fx);
+}
+
+void turn_runner::give_back_unknown(effects& fx) {
+  if (!std::exchange(has_unknown_, false)) return;
+  box_.release(unknown_, fx, blame::no);
+  node_.problems.end(problem_kind::unknown_type, port_.path);
+  node_.problems.end(problem_kind::workflow_stopped, port_.path);
+}
+
+void turn_runner::give_back_untaken(effects& fx) {
+  // The work on these messages is done, and they have no order to keep.
+  if (handler_->prepares()) return;
+  std::vector<sequence_range> behind;
+  for (std::size_t i = 0; i < to_take_.size(); ++i) behind.push_back({to_take_[i].at, to_take_[i].at});
+  to_take_.clear();
+  box_.give_back(own_, behind, fx, blame::no);
+}
+
+// Who fails for the first time may show that nothing works just now. Who fails again has waited by himself.
+void turn_runner::wait_after_failure(std::int64_t now, std::uint32_t attempts) {
+  std::chrono::milliseconds delay{0};
+  if (port_.rules()->retry == mailbox_rules::delayed_retry::disabled) {
+    auto random = static_cast<std::uint64_t>(now) + attempts;
+    delay = std::chrono::duration_cast<std::chrono::milliseconds>(
+        with_jitter(pause_after(attempts, pause_.maximum), pause_.jitter, next_random(random)));
+  } else if (attempts == 0 && !handler_->has_independent_messages() && failures_in_row_++ != 0) {
+    delay = pause_after(failures_in_row_ - 2, slowest_trial);
+  }
+  from_ = now + delay.count();
+  self_->delayed_send(self_, delay + std::chrono::milliseconds{1}, tick{next_turn_tick});
+}
+
+std::chrono::milliseconds turn_runner::pause_after(std::uint32_t failures,
+                                                   std::chrono::milliseconds most) const {
+  return backoff_delay(pause_.minimum, std::min(failures, 20U), most);
+}
+
+void turn_runner::reply_to_dead(const dead_letter& dead, effects& fx, outgoing& to, std::int64_t now) {
+  if (unable_ || !dead.message) return;
+  outgoing sent;
+  auto answer = handler_->take_death(dead, sent, {now, stashed_, &timers_});
+  carry_out(std::move(sent), answer, to, fx);
+  save(to);
+}
+
+void turn_runner::tell_of_death(const dead_letter& dead, const mailbox_rules& rules) {
+  const auto left_out = node_.deaths.take(node_.now());
+  if (!left_out) return;
+  const auto type = dead.message ? text_property(dead.message->properties(), property::type)
+                                 : std::optional<std::string_view>{};
+  const auto tries = dead.failures + (dead.why == death_reason::rejected ? 1 : 0);
+  auto line = port_.described + " dead-lettered a message of type " +
+              in_quotes(handler_->name_of_type(type.value_or(""))) + " after " + std::to_string(tries) +
+              (tries == 1 ? " try (" : " tries (") + std::string{to_string(dead.why)} + ")";
+  if (!dead.text.empty()) line += ": " + dead.text;
+  line += rules.makes_dead_letter_queue ? "; it is kept in queue " + in_quotes(*rules.dead_letter_routing_key)
+                                        : "; it goes to exchange " + in_quotes(*rules.dead_letter_exchange);
+  if (*left_out != 0) line += "; before it, " + std::to_string(*left_out) + " more were dead-lettered";
+  node_.log(node_context::severity::warning, line);
+}
+
+void turn_runner::tell_of_failures() {
+  if (failed_) {
+    is_failing_ = true;
+    node_.problems.begin(problem_kind::failing, port_.path, *failed_, node_.clock.date());
+    return;
+  }
+  if (!is_failing_ || box_.delayed_count() != 0) return;
+  // A message that comes again is held while its delivery is written, before it can be taken.
+  const bool has_next = !to_take_.empty() || (!has_unknown_ && box_.held_count() > stashed_);
+  if (last_failed_ && has_next) return;
+  is_failing_ = false;
+  node_.problems.end(problem_kind::failing, port_.path);
+}
+
+void turn_runner::arm_timers(std::int64_t now) {
+  const auto due = timers_.next_due();
+  if (!due || (armed_ != 0 && armed_ <= *due)) return;
+  const auto wait = std::clamp<std::int64_t>(*due - now, 0, tick_delay_max);
+  armed_ = std::max<std::int64_t>(now + wait, 1);
+  self_->delayed_send(self_, std::chrono::milliseconds{wait + 1}, tick{timer_tick});
+}
+
+// While a batch is under way, the turns behind it gather for the next one, but not without end.
+bool turn_runner::may_take(std::int64_t now) const {
+  return !unable_ && !batch_is_full_ && now >= from_ &&
+         !(box_.batch_under_way() && unwritten_ >= unwritten_max);
+}
+
+}  // namespace posthorn

@@ -1,0 +1,148 @@
+// Runs the turns of a durable actor: decides which message its message_handler takes next, and what then becomes of the
+// message.
+//
+// It is a part of the actor of the mailbox (actor_mailbox.cpp), which hands it the deliveries of the mailbox, and writes what
+// the turns have changed with the mailbox's next batch. It consumes under an id of its own, and holds a message until its
+// turn is over; messages that a turn sets aside are held under a second id, so that they keep nobody waiting.
+//
+// Messages are taken one at a time and in order. When one fails, the actor ends with the failure as its reason, and its
+// successor starts at once. The message stands aside, longer each time, and those behind it go on; if the kind wants a strict
+// order, they wait. While one after the other fails, they are tried slowly, for it may be that nothing works just now. The
+// calls of an activity are exempt from that.
+//
+// A successor knows nothing of timers that are not durable, nor of messages that were set aside: these come again.
+//
+// Ownership   the actor's mailbox owns it; box, port and node outlive it.
+// Threads     the actor's.
+#pragma once
+
+#include "actors/supervisor_state.hpp"
+#include "base/ring.hpp"
+#include "broker/node_context.hpp"
+#include "broker/queues/outgoing.hpp"
+#include "broker/queues/queue_port.hpp"
+#include "durable/timers/volatile_timers.hpp"
+#include "durable/turns/message_handler.hpp"
+
+#include <cstddef>
+#include <cstdint>
+#include <memory>
+#include <optional>
+#include <string>
+#include <utility>
+#include <vector>
+
+namespace posthorn {
+
+class turn_runner {
+public:
+  // The ticks that make the mailbox's actor look for turns again.
+  static constexpr std::uint64_t next_turn_tick = 4, timer_tick = 5;
+
+  turn_runner(node_context& node, queue_port& port, mailbox& box, const backoff& pause,
+              std::unique_ptr<message_handler> handler);
+
+  // A new actor starts. When its message_handler cannot take messages, the mailbox goes on without turns, and the actor ends
+  // once, with the handler's error as its reason.
+  void begin(worker_actor::pointer self, effects& fx);
+
+  // The deliveries in `from` wait for their turns.
+  void keep(effects& from);
+  // Takes one cancellation out of the mailbox, even if calls fill the prefetch. Returns false if there is none, or if
+  // `fx.load` asks for it first.
+  bool fetch_urgent(effects& fx, std::int64_t now);
+  // Runs the turns that may run at `now` (milliseconds since 1970), and puts what is to be written into `to`. False: no turn
+  // may run yet.
+  bool take(effects& fx, outgoing& to, std::int64_t now);
+  // There is more to take at once.
+  [[nodiscard]] bool wants_turn(std::int64_t now) const {
+    return (!to_take_.empty() || timers_.waiting() != nullptr) && may_take(now);
+  }
+  void on_timer_tick() noexcept { armed_ = 0; }
+  // Gives all messages back to the mailbox, those included that were set aside, so that they are ready there.
+  void give_back_all(effects& fx);
+  // The same for those whose type nobody knows.
+  void give_back_unknown(effects& fx);
+  // No turn runs before this time.
+  [[nodiscard]] std::int64_t pause_end() const noexcept { return from_; }
+  // The next turn does not wait because of the last failure.
+  void end_pause() noexcept { from_ = 0; }
+  // A message was given up, and its dead letter is on its way.
+  void tell_of_death(const dead_letter& dead, const mailbox_rules& rules);
+  // Lets the handler tell the sender of that message.
+  void reply_to_dead(const dead_letter& dead, effects& fx, outgoing& to, std::int64_t now);
+  // Everything that the turns so far have changed is in a batch.
+  void on_batch_taken() {
+    unwritten_ = 0;
+    handler_->on_batch_taken();
+  }
+  // Runs an order of durable/kinds/actor_command.hpp as a turn, even while the actor cannot handle messages.
+  [[nodiscard]] result<void> take_order(const envelope_ptr& order, effects& fx, outgoing& to,
+                                        std::int64_t now);
+  [[nodiscard]] message_handler& handler() const noexcept { return *handler_; }
+  [[nodiscard]] bool is_able() const noexcept { return !unable_; }
+  // Turns that went well.
+  [[nodiscard]] std::uint64_t count() const noexcept { return count_; }
+  // The last turn failed, and the messages behind it have to wait.
+  [[nodiscard]] bool has_failed() const noexcept { return failed_.has_value(); }
+  // The reason why the actor has to end, given once.
+  [[nodiscard]] std::optional<std::string> failure() { return std::exchange(failed_, std::nullopt); }
+  // How long it stays awake without a message; 0: for ever.
+  [[nodiscard]] std::chrono::milliseconds idle_after() const { return handler_->idle_after(); }
+  // Nothing would be lost if it fell asleep.
+  [[nodiscard]] bool at_rest() const noexcept { return to_take_.empty() && timers_.empty(); }
+
+private:
+  [[nodiscard]] bool may_take(std::int64_t now) const;
+  [[nodiscard]] bool timer_is_next(bool none_ready) const;
+  // Turns that run in a row share these.
+  struct turn_buffers {
+    outgoing sent;  // is empty between turns
+    std::shared_ptr<const topology> where;
+  };
+  // One turn. False: it failed.
+  bool take_message(effects& fx, outgoing& to, turn_buffers& buffers, std::int64_t now);
+  bool take_timer(effects& fx, outgoing& to, std::int64_t now);
+  message_handler::answer run(const delivery& message, outgoing& sent, const occasion& when);
+  message_handler::answer run_traced(const delivery& message, outgoing& sent, const occasion& when);
+  void carry_out(outgoing&& sent, message_handler::answer& answer, outgoing& to, effects& fx);
+  void save(outgoing& to);
+  void keep_prepared(effects& from);
+  void give_back_untaken(effects& fx);
+  void wait_after_failure(std::int64_t now, std::uint32_t attempts);
+  [[nodiscard]] std::chrono::milliseconds pause_after(std::uint32_t failures,
+                                                      std::chrono::milliseconds most) const;
+  void tell_of_failures();
+  void arm_timers(std::int64_t now);
+
+  // fixed after construction
+  node_context& node_;
+  queue_port& port_;
+  mailbox& box_;
+  const backoff pause_;
+  const std::unique_ptr<message_handler> handler_;
+  const consumer_id own_;      // takes messages
+  const consumer_id aside_;    // holds those that are set aside
+  const consumer_id unknown_;  // holds those of unknown types
+
+  worker_actor::pointer self_ = nullptr;      // the actor of now
+  ring<delivery> to_take_;                    // messages that wait for their turns
+  std::vector<delivery> preparing_;           // see `message_handler::prepare`
+  std::chrono::nanoseconds prepared_for_{0};  // the last turn was prepared for this long
+  std::size_t stashed_ = 0;                   // messages that are set aside
+  volatile_timers timers_;
+  std::int64_t armed_ = 0;  // when the next timer_tick is due; 0: none is
+  bool changed_ = false;    // the message_handler has something to save
+  std::optional<std::string> failed_;
+  bool unable_ = false;           // the message_handler cannot take messages at all
+  std::int64_t from_ = 0;         // no turn before this time
+  unsigned failures_in_row_ = 0;  // of different messages
+  std::uint64_t count_ = 0;
+  bool last_failed_ = false;   // the last turn did
+  bool is_failing_ = false;    // the node's problems have it
+  bool has_unknown_ = false;   // the same
+  std::size_t unwritten_ = 0;  // turns that are in no batch yet
+  bool batch_is_full_ = false;
+};
+
+}  // namespace posthorn

@@ -1,0 +1,283 @@
+#include "durable/workflows/execution.hpp"
+
+#include "base/exception_text.hpp"
+#include "base/readable_text.hpp"
+#include "durable/encoding/known_types.hpp"
+#include "durable/turns/turn.hpp"
+
+#include <algorithm>
+#include <array>
+#include <charconv>
+
+namespace posthorn::workflows {
+
+namespace {
+
+std::uint64_t input_type_of(const step_spec& spec) { return spec.input ? spec.input->type : 0; }
+
+}  // namespace
+
+std::string step_in_words(const step_spec& spec) {
+  std::string out{to_string(spec.kind)};
+  if (!spec.name.empty()) out += ' ' + in_quotes(spec.name);
+  if (input_type_of(spec) != 0) out += " with " + readable_type(type_text(input_type_of(spec)));
+  if (spec.result_type != 0 && spec.kind != step_kind::signal)
+    out += " for " + readable_type(type_text(spec.result_type));
+  return out;
+}
+
+std::string_view to_string(step_end end) noexcept {
+  constexpr std::array<std::string_view, 7> names{"done",    "failed",  "timed_out", "withdrawn",
+                                                  "unknown", "skipped", "retried"};
+  const auto index = static_cast<std::size_t>(end);
+  return index < names.size() ? names[index] : "unknown";
+}
+
+std::string_view to_string(step_kind kind) noexcept {
+  constexpr std::array<std::string_view, 11> names{"ask",    "call",       "child",     "sleep",
+                                                   "signal", "compensate", "send",      "publish",
+                                                   "run",    "version",    "on_failure"};
+  const auto index = static_cast<std::size_t>(kind);
+  return index < names.size() ? names[index] : "unknown";
+}
+
+// The destructors in the frames may still call this object.
+execution::~execution() {
+  is_running_ = false;
+  ready_.clear();
+  unowned_.clear();
+  root_.reset();
+}
+
+void execution::replay(const body& code, std::vector<history_entry> history, std::int64_t now) {
+  expects(!history.empty() && history.front().what == history_entry::event::begun,
+          "a history starts with the input");
+  history_ = std::move(history);
+  std::erase_if(history_, [](const auto& entry) { return entry.what == history_entry::event::late; });
+  next_ = 1;
+  present_ = now;
+  resumes_losers_ = history_.front().resumes_losers;
+  now_ = history_.front().at;
+  root_ = code(*this, history_.front().spec.input);
+  root_->is_awaited_ = true;
+  ready_.push_back({root_, true});
+  run_ready();
+  while (next_ < history_.size()) {
+    const auto& entry = history_[next_];
+    const bool is_expected = entry.is_delivery() && open_.contains(entry.step);
+    if (!is_expected && (root_->has_ended() || continuation_)) {
+      (void)ending();
+      stop_at_next_entry("ends");
+    }
+    if (!is_expected)
+      stop_at_next_entry(open_.empty() ? "waits" : "waits for " + step_in_words(open_.begin()->second->spec));
+    ++next_;
+    now_ = entry.at;
+    resumes_losers_ = entry.resumes_losers;
+    end_step(entry.step, entry.outcome);
+  }
+  history_ = {};
+  next_ = 0;
+}
+
+void execution::deliver(std::uint32_t step, step_outcome outcome, std::int64_t now, bool resumes_losers) {
+  now_ = present_ = now;
+  new_entries_.push_back({history_entry::event::ended, step, now, open_.at(step)->spec, outcome});
+  new_entries_.back().resumes_losers = resumes_losers_ = resumes_losers;
+  end_step(step, std::move(outcome));
+}
+
+void execution::end_step(std::uint32_t step, step_outcome outcome) {
+  const auto which = std::move(open_.extract(step).mapped());
+  wait& base = *which;
+  base.outcome_ = std::move(outcome);
+  end(base);
+  run_ready();
+}
+
+void execution::run_ready() {
+  is_running_ = true;
+  while (!ready_.empty() && !continuation_ && !root_->has_ended()) {
+    const auto next = std::move(ready_.front());
+    ready_.pop_front();
+    // A wait that was withdrawn and resumed may have tasks from before.
+    if (next.of->has_ended() || next.is_start == next.of->has_started_) continue;
+    next.of->has_started_ = true;
+    next.is_start ? next.of->start(*this) : next.of->on_part_ended(*this);
+    if (!stop_reason_.empty()) throw run_stopped{stop_reason_};
+  }
+  is_running_ = false;
+}
+
+std::optional<step_outcome> execution::ending() {
+  if (!root_->has_ended() || continuation_) return std::nullopt;
+  try {
+    return root_->outcome();
+  } catch (const workflow_failure& failure) {
+    return step_outcome{step_end::failed, nullptr, failure.what()};
+  } catch (...) {
+    stop("its code threw an exception after step " + std::to_string(step_count_) + ": " +
+         current_exception_text());
+  }
+}
+
+void execution::await(wait& waiter, const std::shared_ptr<wait>& part) {
+  resume(*part);
+  if (part->has_ended()) return ready_.push_back({waiter.shared_from_this(), false});
+  // A loop may race the same step many times.
+  if (!part->waiters_.empty() && part->waiters_.back().expired()) part->waiters_.pop_back();
+  part->waiters_.push_back(waiter.weak_from_this());
+  if (std::exchange(part->is_awaited_, true)) return;
+  part->depth_ = waiter.depth_ + 1;
+  if (part->depth_ > depth_max)
+    stop("its coroutines are nested more than " + std::to_string(depth_max) + " deep");
+  ready_.push_back({part, true});
+}
+
+void execution::end(wait& which) {
+  which.has_ended_ = true;
+  for (const auto& weak : std::exchange(which.waiters_, {})) {
+    if (auto waiter = weak.lock()) ready_.push_back({std::move(waiter), false});
+  }
+  // Each caller owns the wait, too.
+  if (!unowned_.empty()) unowned_.erase(which.shared_from_this());
+}
+
+// The recursion is bounded by `depth_max`.
+void execution::withdraw(wait& which) {
+  if (which.has_ended()) return;
+  const auto still_waits = [](const std::weak_ptr<wait>& weak) {
+    const auto waiter = weak.lock();
+    return waiter && !waiter->has_ended();
+  };
+  if (resumes_losers_ && std::ranges::any_of(which.waiters_, still_waits)) return;
+  which.is_withdrawn_ = true;
+  which.outcome_ = {step_end::withdrawn, nullptr, "another step ended first"};
+  end(which);
+  if (which.is_awaited_) which.on_withdrawn(*this);
+}
+
+void execution::resume(wait& which) {
+  if (!resumes_losers_ || !std::exchange(which.is_withdrawn_, false)) return;
+  if (!which.has_started_ || which.resume(*this))
+    which.has_ended_ = which.is_awaited_ = which.has_started_ = false;
+  which.outcome_ = {};
+}
+
+void execution::keep_running(const std::shared_ptr<wait>& which) {
+  if (!which->has_ended()) unowned_.insert(which);
+}
+
+std::uint32_t execution::open(std::shared_ptr<step_wait> step) {
+  auto& spec = step->spec;
+  if (step->due_at_)
+    spec.limit = std::chrono::milliseconds{std::max<std::int64_t>(*step->due_at_ - present_, 1)};
+  const auto* const recorded = start_step(spec);
+  if (recorded != nullptr) {
+    // A later change of the limit must not affect a step whose reminder is already set.
+    spec.limit = recorded->spec.limit;
+    spec.receiver = recorded->spec.receiver;
+  }
+  spec.started_at = recorded != nullptr ? recorded->at : present_;
+  if (spec.kind == step_kind::sleep || spec.limit.count() > 0)
+    step->due_at_ = spec.started_at + spec.limit.count();
+  open_.emplace(step_count_, std::move(step));
+  return step_count_;
+}
+
+void execution::close(std::uint32_t step) {
+  const auto which = std::move(open_.extract(step).mapped());
+  if (next_ == history_.size())
+    return new_entries_.push_back(
+        {history_entry::event::ended, step, present_, which->spec, which->outcome()});
+  const auto& entry = history_[next_];
+  if (entry.what != history_entry::event::ended || entry.outcome.end != step_end::withdrawn ||
+      entry.step != step)
+    stop_at_next_entry("withdraws " + step_in_words(which->spec));
+  ++next_;
+}
+
+const history_entry* execution::start_step(const step_spec& spec) {
+  if (is_in_run_once_) stop("the function of a `run` step starts another step");
+  if (step_count_ == steps_max)
+    stop("it has " + std::to_string(steps_max) + " steps: use continue_as_new to bound its history");
+  if (next_ == history_.size()) {
+    new_entries_.push_back({history_entry::event::started, ++step_count_, present_, spec});
+    return nullptr;
+  }
+  const auto& entry = history_[next_];
+  if (entry.what != history_entry::event::started || entry.spec.kind != spec.kind ||
+      entry.spec.name != spec.name || input_type_of(entry.spec) != input_type_of(spec) ||
+      entry.spec.result_type != spec.result_type)
+    stop_at_next_entry("has " + step_in_words(spec));
+  ++next_;
+  ++step_count_;
+  return &entry;
+}
+
+// Frames are also destroyed when the actor falls asleep, and their destructors must not add to the history then.
+bool execution::accepts_steps() const { return is_running_ && !continuation_ && stop_reason_.empty(); }
+
+void execution::record(step_spec spec) {
+  if (accepts_steps()) start_step(spec);
+}
+
+value_ptr execution::run_once(std::string_view name, std::uint64_t type,
+                              const std::function<value_ptr()>& make) {
+  if (!accepts_steps()) return make();
+  step_spec spec{step_kind::run, std::string{name}, std::make_shared<const value>(value{type})};
+  if (next_ < history_.size() || is_in_run_once_) return start_step(spec)->spec.input;
+  is_in_run_once_ = true;
+  try {
+    spec.input = make();
+  } catch (...) {
+    // If the code caught this, a replay would take another path.
+    stop("the function of the step run " + in_quotes(name) +
+         " threw an exception: " + current_exception_text());
+  }
+  is_in_run_once_ = false;
+  start_step(spec);
+  return spec.input;
+}
+
+std::uint32_t execution::version(std::string_view change, std::uint32_t newest) {
+  if (const auto known = versions_.find(change); known != versions_.end()) return known->second;
+  auto& number = versions_[std::string{change}];
+  if (next_ < history_.size()) {
+    const auto& entry = history_[next_];
+    if (entry.what != history_entry::event::started || entry.spec.kind != step_kind::version ||
+        entry.spec.name != change)
+      return 0;
+  }
+  const auto text = std::to_string(newest);
+  const auto bytes = std::as_bytes(std::span{text});
+  const step_spec spec{step_kind::version, std::string{change},
+                       std::make_shared<const value>(value{0, {bytes.begin(), bytes.end()}})};
+  number = newest;
+  const auto* const recorded = accepts_steps() ? start_step(spec) : nullptr;
+  if (recorded == nullptr) return number;
+  const auto* const digits = reinterpret_cast<const char*>(recorded->spec.input->body.data());
+  std::from_chars(digits, digits + recorded->spec.input->body.size(), number);
+  if (number > newest) {
+    stop("its history has version " + std::to_string(number) + " of " + in_quotes(change) +
+         ", but the code has only " + text);
+  }
+  return number;
+}
+
+void execution::stop(const std::string& why) {
+  if (stop_reason_.empty()) stop_reason_ = "the run " + in_quotes(name_) + " has stopped: " + why;
+  throw run_stopped{stop_reason_};
+}
+
+void execution::stop_at_next_entry(const std::string& code_does) {
+  const auto& entry = history_[next_];
+  const auto step = "step " + std::to_string(entry.step);
+  const auto recorded = entry.what == history_entry::event::started
+                            ? step_in_words(entry.spec) + " as " + step
+                        : entry.outcome.end == step_end::withdrawn ? "the withdrawal of " + step
+                                                                   : "the end of " + step;
+  stop("its history has " + recorded + ", where the code " + code_does);
+}
+
+}  // namespace posthorn::workflows

@@ -1,0 +1,116 @@
+// The coroutines of one run, and the position that they have reached in its history. It has no effects of its own:
+// outcomes go in, and new history entries come out.
+//
+// The history has the starts and ends of steps in the order in which they happened. A replay delivers the recorded
+// outcomes in that order, and compares each step that the code starts or withdraws with the next entry. Behind the
+// last entry, the code is live.
+//
+// Threads   the handler's.
+// Errors    `run_stopped`, after which only its new entries are of use.
+#pragma once
+
+#include "durable/workflows/waits.hpp"
+
+#include <deque>
+#include <functional>
+#include <map>
+#include <memory>
+#include <optional>
+#include <set>
+#include <string>
+#include <vector>
+
+namespace posthorn::workflows {
+
+// Such as "ask 'show/s7' with Hold for Held".
+[[nodiscard]] std::string step_in_words(const step_spec& spec);
+
+class execution {
+public:
+  // Creates the outermost coroutine, which has not run yet.
+  using body = std::function<std::shared_ptr<wait>(execution& run, value_ptr input)>;
+  static constexpr std::uint32_t steps_max = 100'000;
+  static constexpr unsigned depth_max = 200;
+
+  explicit execution(std::string name) : name_{std::move(name)} {}
+  ~execution();
+  execution(const execution&) = delete;
+  execution& operator=(const execution&) = delete;
+
+  // --- for the turn ---
+
+  // `now` is the time of the steps that the code starts behind the history.
+  void replay(const body& code, std::vector<history_entry> history, std::int64_t now);
+  // Ends an open step, and runs the code until it waits again.
+  void deliver(std::uint32_t step, step_outcome outcome, std::int64_t now, bool resumes_losers = true);
+  [[nodiscard]] const std::map<std::uint32_t, std::shared_ptr<step_wait>>& open_steps() const noexcept {
+    return open_;
+  }
+  [[nodiscard]] std::vector<history_entry> take_new_entries() { return std::exchange(new_entries_, {}); }
+  [[nodiscard]] value_ptr take_progress() { return std::exchange(progress_, nullptr); }
+  // Returns how the outermost coroutine has ended, if it has.
+  [[nodiscard]] std::optional<step_outcome> ending();
+  [[nodiscard]] bool has_ended() const noexcept { return root_ && root_->has_ended(); }
+  [[nodiscard]] bool has_stopped() const noexcept { return !stop_reason_.empty(); }
+  // After a replay that has stopped: the number of entries that the code has matched.
+  [[nodiscard]] std::size_t matched_count() const noexcept { return next_; }
+  // The input of `continue_with`, or null.
+  [[nodiscard]] const value_ptr& continuation() const noexcept { return continuation_; }
+
+  // --- for the code ---
+
+  [[nodiscard]] const std::string& name() const noexcept { return name_; }
+  // The time at which the code was last resumed. It is the same in each replay.
+  [[nodiscard]] std::int64_t now() const noexcept { return now_; }
+  // Records a step that has no outcome.
+  void record(step_spec spec);
+  // Returns the recorded value, or calls `make` and records its result.
+  value_ptr run_once(std::string_view name, std::uint64_t type, const std::function<value_ptr()>& make);
+  [[nodiscard]] std::uint32_t version(std::string_view change, std::uint32_t newest);
+  void set_progress(value_ptr progress) { progress_ = std::move(progress); }
+  void continue_with(value_ptr input) { continuation_ = std::move(input); }
+
+  // --- for the waits ---
+
+  void await(wait& waiter, const std::shared_ptr<wait>& part);
+  void end(wait& which);
+  void withdraw(wait& which);
+  // Does nothing unless the wait was withdrawn.
+  void resume(wait& which);
+  void keep_running(const std::shared_ptr<wait>& which);
+  std::uint32_t open(std::shared_ptr<step_wait> step);
+  void close(std::uint32_t step);
+  // The code may catch the exception, but the run stops all the same.
+  [[noreturn]] void stop(const std::string& why);
+
+private:
+  struct task {
+    std::shared_ptr<wait> of;
+    bool is_start = false;
+  };
+
+  void run_ready();
+  void end_step(std::uint32_t step, step_outcome outcome);
+  // Returns the recorded entry, or null if the step is new.
+  const history_entry* start_step(const step_spec& spec);
+  [[noreturn]] void stop_at_next_entry(const std::string& code_does);
+  [[nodiscard]] bool accepts_steps() const;
+
+  const std::string name_;
+  std::vector<history_entry> history_;  // empty unless it is being replayed
+  std::size_t next_ = 0;
+  std::vector<history_entry> new_entries_;
+  std::uint32_t step_count_ = 0;
+  std::int64_t now_ = 0;
+  std::int64_t present_ = 0;  // the time of new entries; after a replay, it is later than `now_`
+  std::map<std::string, std::uint32_t, std::less<>> versions_;
+  value_ptr progress_, continuation_;
+  std::string stop_reason_;
+  bool is_running_ = false, is_in_run_once_ = false, resumes_losers_ = false;
+  std::map<std::uint32_t, std::shared_ptr<step_wait>> open_;
+  std::deque<task> ready_;
+  std::shared_ptr<wait> root_;
+  std::set<std::shared_ptr<wait>> unowned_;  // the losers of races, which the code may have dropped
+};
+
+}  // namespace posthorn::workflows

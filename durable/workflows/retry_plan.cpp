@@ -1,0 +1,103 @@
+#include "durable/workflows/retry_plan.hpp"
+
+#include "durable/turns/turn.hpp"
+#include "durable/workflows/step_states.hpp"
+
+#include <set>
+
+namespace posthorn::workflows {
+
+namespace {
+
+class retry_planner {
+public:
+  retry_planner(const std::string& run, const execution::body& code,
+                const std::vector<history_entry>& history)
+      : run_{run}, code_{code} {
+    for (const auto& entry : history) {
+      const bool is_by_run =
+          entry.outcome.end == step_end::withdrawn && entry.outcome.reason == run_ended_reason;
+      if (entry.what == history_entry::event::late || is_by_run) continue;
+      if (entry.is_delivery()) last_ = all_.size();
+      all_.push_back(entry);
+    }
+  }
+
+  std::vector<history_entry> plan(bool was_cancelled) {
+    if (!try_repeating({})) throw run_stopped{mismatch_};
+    if (was_cancelled) return std::move(kept_);
+    if (last_ == 0) return {all_.front()};
+    std::vector<std::size_t> failures;
+    for (auto at = last_; at != 0; --at) {
+      if (all_[at].is_delivery() && all_[at].outcome.end != step_end::done &&
+          (at == last_ || all_[at + 1].is_delivery()))
+        failures.push_back(at);
+    }
+    repeat_some(failures);
+    if (code_ends_) try_repeating({&last_, 1});
+    return std::move(kept_);
+  }
+
+private:
+  static constexpr unsigned replays_max = 100;
+
+  void repeat_some(std::span<const std::size_t> outcomes) {
+    if (outcomes.empty() || ++replay_count_ > replays_max || try_repeating(outcomes) || outcomes.size() == 1)
+      return;
+    repeat_some(outcomes.first(outcomes.size() / 2));
+    repeat_some(outcomes.subspan(outcomes.size() / 2));
+  }
+
+  // Drops these outcomes, if the code still reaches all others. Entries after the last outcome may go with them.
+  bool try_repeating(std::span<const std::size_t> outcomes) {
+    auto dropped = dropped_;
+    dropped.insert(outcomes.begin(), outcomes.end());
+    std::vector<history_entry> entries;
+    for (std::size_t at = 0; at < all_.size(); ++at) {
+      if (!dropped.contains(at)) entries.push_back(all_[at]);
+    }
+    execution probe{run_};
+    try {
+      probe.replay(code_, entries, all_[last_].at);
+    } catch (const run_stopped& stopped) {
+      mismatch_ = stopped.what();
+      if (probe.matched_count() < last_ + 1 - dropped.size()) return false;
+      entries.resize(probe.matched_count());
+    }
+    code_ends_ = probe.has_ended();
+    kept_ = std::move(entries);
+    dropped_ = std::move(dropped);
+    return true;
+  }
+
+  const std::string& run_;
+  const execution::body& code_;
+  std::vector<history_entry> all_, kept_;
+  std::size_t last_ = 0;  // the position of the last outcome in `all_`
+  std::set<std::size_t> dropped_;
+  bool code_ends_ = true;
+  unsigned replay_count_ = 0;
+  std::string mismatch_;
+};
+
+}  // namespace
+
+std::vector<history_entry> plan_retry(const std::string& run, const execution::body& code,
+                                      const std::vector<history_entry>& history, bool was_cancelled) {
+  auto kept = retry_planner{run, code, history}.plan(was_cancelled);
+  const auto before = states_of(history), after = states_of(kept);
+  std::vector<history_entry> late;
+  for (auto& entry : kept) {
+    if (entry.what != history_entry::event::started) continue;
+    const auto& step = before.at(entry.step - 1);
+    if (!after.at(entry.step - 1).is_open()) {
+      if (step.late != nullptr) late.push_back(*step.late);
+    } else if (step.end != nullptr && step.end->outcome.is_refusal) {
+      entry.spec.call_id = 0;
+    }
+  }
+  kept.insert(kept.end(), late.begin(), late.end());
+  return kept;
+}
+
+}  // namespace posthorn::workflows

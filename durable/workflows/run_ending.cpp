@@ -1,0 +1,331 @@
+// The part of a run's turn that ends the run: cancellations, compensations, retries, and an operator's commands.
+#include "base/readable_text.hpp"
+#include "broker/interfaces/requests.hpp"
+#include "broker/node_context.hpp"
+#include "durable/encoding/known_types.hpp"
+#include "durable/kinds/actor_command.hpp"
+#include "durable/kinds/kind_stats.hpp"
+#include "durable/turns/json_bodies.hpp"
+#include "durable/turns/key_epochs.hpp"
+#include "durable/workflows/retry_plan.hpp"
+#include "durable/workflows/run_turn.hpp"
+#include "durable/workflows/step_states.hpp"
+#include "mailbox/message/properties.hpp"
+
+#include <algorithm>
+
+namespace posthorn::workflows {
+
+namespace {
+
+constexpr std::string_view no_parent = "-";
+
+bool has_step(const std::vector<history_entry>& entries, step_kind kind) {
+  return std::ranges::any_of(entries, [kind](const auto& one) { return one.spec.kind == kind; });
+}
+
+std::string unresolved_in_words(const step_state& step) {
+  constexpr std::size_t reason_size_max = 300;
+  const auto which =
+      "step " + std::to_string(step.start->step) + " (" + step_in_words(step.start->spec) + ")";
+  if (step.is_unknown()) return "the outcome of " + which + " is unknown";
+  return "the compensation in " + which +
+         " has failed: " + std::string{cut_between_characters(step.end->outcome.reason, reason_size_max)};
+}
+
+}  // namespace
+
+// --- compensating ---
+
+void run_turn::fail(const std::string& why) {
+  run_.state = run_state::compensating;
+  run_.failure = why;
+  const auto entries = history_.read();
+  steps_.withdraw_all(entries);
+  for (const auto& entry : entries) {
+    if (entry.spec.kind == step_kind::on_failure) history_.push_undo(entry.spec);
+  }
+  // Nothing has to follow the end of its calls, so the caller gets a timeout on time.
+  if (run_.undo_count == 0 && !run_.is_cancelled && run_.parent == no_parent &&
+      !has_step(entries, step_kind::child)) {
+    note_unresolved();
+    return end(run_state::failed);
+  }
+  compensate_next();
+}
+
+void run_turn::compensate_next() {
+  expects(run_.state == run_state::compensating, "only a compensating run starts compensations");
+  if (!history_.closing.empty()) return;
+  while (auto spec = history_.pop_undo()) {
+    spec->kind = step_kind::compensate;
+    history_entry start{history_entry::event::started, run_.step_count + 1, 0, std::move(*spec)};
+    steps_.address(start);
+    history_.append(start);
+    steps_.send(start);
+    if (!history_.unsent.empty() || steps_.gets_reply(start.spec)) return;
+    history_.append({history_entry::event::ended, start.step, turn_.now()});
+  }
+  note_unresolved();
+  if (run_.restart != run_restart::none && !run_.has_failed_compensation && restart()) return;
+  end(run_.is_cancelled ? run_state::cancelled : run_state::failed);
+}
+
+void run_turn::end_compensation(step_outcome how) {
+  if (has_defect("failed_undo_counts")) how = {};
+  if (how.end == step_end::failed) turn_.count(run_event::compensation_failed);
+  steps_.end(
+      {history_entry::event::ended, run_.step_count, turn_.now(), {step_kind::compensate}, std::move(how)});
+  compensate_next();
+  history_.save();
+}
+
+void run_turn::note_unresolved() {
+  constexpr std::size_t named_max = 5;
+  const auto entries = history_.read();
+  std::size_t count = 0;
+  run_.warning.clear();
+  run_.has_failed_compensation = false;
+  for (const auto& step : states_of(entries)) {
+    if (!step.is_unknown() && !step.is_failed_compensation()) continue;
+    if (step.is_failed_compensation())
+      run_.has_failed_compensation = run_.state != run_state::terminated && turn_.supports_sagas();
+    if (++count <= named_max) run_.warning += (count == 1 ? "" : "; ") + unresolved_in_words(step);
+  }
+  if (count > named_max) run_.warning += "; and " + std::to_string(count - named_max) + " more";
+}
+
+void run_turn::end(run_state how) {
+  run_.state = how;
+  run_.ended_at = turn_.now();
+  run_.restart = run_restart::none;
+  run_.next_input = nullptr;
+  turn_.count(how == run_state::completed   ? run_event::completed
+              : how == run_state::failed    ? run_event::failed
+              : how == run_state::cancelled ? run_event::cancelled
+                                            : run_event::terminated);
+  for (auto left = run_.signal_count; left != 0; --left) turn_.count(run_event::unread_signal);
+  if (auto& node = turn_.context().node; !run_.warning.empty() && node.deaths.take(node.now()))
+    node.log(log_severity::warning, "the run " + in_quotes(turn_.self()) + " has ended, but " + run_.warning);
+  tell_callers();
+  turn_.remind_step(run_reminder, workflow_.retention, steps_.correlation_of(0));
+}
+
+// A parent may compensate its child as soon as it has the result, so it waits for the child's closing steps.
+void run_turn::tell_callers() {
+  std::erase_if(run_.callers, [this](const std::string& text) {
+    const auto caller = reply_address::parse(text).value();
+    if (run_.state == run_state::completed && !history_.closing.empty() && caller.to == run_.parent)
+      return false;
+    tell(caller, raw_turn::reply_way::deferred);
+    return true;
+  });
+}
+
+void run_turn::tell(const reply_address& caller, raw_turn::reply_way how) {
+  if (run_.state != run_state::completed)
+    return turn_.reply_error(caller, run_.warning.empty() ? run_.failure : run_.failure + "; " + run_.warning,
+                             how);
+  if (!run_.result) return turn_.reply_status(caller, requests::done_type, how);
+  if (const auto schema = find_type(run_.result->type))
+    return reply_in_format(turn_, caller, *schema, run_.result->body, how);
+  turn_.reply_error(caller, "the result of the run has a type that this program does not know", how);
+}
+
+// --- cancelling, skipping and terminating ---
+
+bool run_turn::refuse_if_missing() {
+  if (run_.state != run_state::none || !stop_reason(turn_).empty()) return false;
+  turn_.mark_not_found();
+  refuse("there is no run " + in_quotes(turn_.self()));
+  turn_.forget();
+  return true;
+}
+
+bool run_turn::refuse_if_mixed(const std::string& what) {
+  if (turn_.supports_sagas()) return false;
+  refuse(what + std::string{orders_need_upgrade});
+  return true;
+}
+
+void run_turn::leave_code() {
+  if (run_.state == run_state::none) {
+    run_.started_at = turn_.now();
+    begin_history(nullptr);
+  }
+  turn_.memory().reset();
+  turn_.retry_stopped();
+}
+
+void run_turn::on_cancel(const std::string& reason) {
+  if (refuse_if_missing()) return;
+  const auto why = reason.empty() ? "the run was cancelled" : "the run was cancelled: " + reason;
+  if (run_.state <= run_state::running) {
+    leave_code();
+    run_.is_cancelled = true;
+    fail(why);
+  } else if (std::exchange(run_.restart, run_restart::none) != run_restart::none) {
+    run_.is_cancelled = true;
+    run_.failure = why;
+  } else if (!run_.is_cancelled) {
+    return refuse("the run is " + std::string{to_string(run_.state)} + ", and cannot be cancelled");
+  }
+  history_.save();
+}
+
+void run_turn::on_terminate(const std::string& reason) {
+  if (refuse_if_missing() || refuse_if_mixed("terminating a run") || run_.state == run_state::terminated)
+    return;
+  if (run_.has_ended() && !run_.has_failed_compensation)
+    return refuse("the run is " + std::string{to_string(run_.state)} + ", and cannot be terminated");
+  leave_code();
+  run_.state = run_state::terminated;
+  run_.failure += run_.failure.empty() ? "the run was terminated" : "; then it was terminated";
+  if (!reason.empty()) run_.failure += ": " + reason;
+  steps_.withdraw_all(history_.read());
+  history_.clear_undo();
+  note_unresolved();
+  end(run_state::terminated);
+  history_.save();
+}
+
+void run_turn::on_skip(std::uint32_t step) {
+  if (refuse_if_missing() || refuse_if_mixed("skipping a compensation")) return;
+  const auto entries = history_.read();
+  const auto steps = states_of(entries);
+  const auto found = std::ranges::find_if(steps, [&](const step_state& one) {
+    if (step != 0 && one.start->step != step) return false;
+    if (one.is_failed_compensation()) return step != 0 || run_.has_ended();
+    return run_.state == run_state::compensating && (one.is_open() || one.is_closing());
+  });
+  if (found == steps.end()) {
+    return refuse(
+        (step == 0 ? "the run has nothing to skip" : "step " + std::to_string(step) + " cannot be skipped") +
+        ": only a failed compensation can, or a step that a compensating run waits for");
+  }
+  const auto& start = *found->start;
+  if (found->is_closing()) {
+    steps_.close(start, {step_end::unknown, nullptr, "an operator has ended the wait for it"});
+  } else if (found->is_open()) {
+    steps_.end({history_entry::event::ended, start.step, turn_.now(), start.spec, {step_end::skipped}});
+  } else {
+    history_.append({history_entry::event::late, start.step, turn_.now(), {}, {step_end::skipped}});
+  }
+  if (!found->is_closing()) turn_.count(run_event::compensation_skipped);
+  if (run_.has_ended()) {
+    note_unresolved();
+    turn_.remind_step(run_reminder, workflow_.retention, steps_.correlation_of(0));
+  } else if (!found->is_failed_compensation()) {
+    compensate_next();
+  }
+  history_.save();
+}
+
+// --- retrying ---
+
+void run_turn::on_retry() {
+  if (refuse_if_missing()) return;
+  if (!stop_reason(turn_).empty() || !history_.unsent.empty()) {
+    turn_.memory().reset();
+    return turn_.retry_stopped();
+  }
+  const auto entries = history_.read();
+  const bool owes_undo = std::ranges::any_of(states_of(entries), &step_state::is_failed_compensation);
+  if (run_.state != run_state::failed && !(run_.state == run_state::cancelled && owes_undo))
+    return refuse("the run is " + std::string{to_string(run_.state)} +
+                  ": only a failed or stopped run can be retried");
+  if ((owes_undo || has_step(entries, step_kind::child)) && has_step(entries, step_kind::compensate) &&
+      refuse_if_mixed("retrying this run"))
+    return;
+  run_.retried_at = turn_.now();
+  retry(run_.is_cancelled ? run_restart::none : run_restart::resume);
+}
+
+// Notes who starts the run. Only the parent that first started it can make it run again.
+run_restart run_turn::restart_for_parent() {
+  const auto caller = turn_.caller();
+  const bool is_step = requests::is_step(caller.to, caller.correlation);
+  if (run_.state == run_state::none) run_.parent = is_step ? caller.to : no_parent;
+  if (!is_step || (!run_.parent.empty() && run_.parent != caller.to)) return run_restart::none;
+  const auto asked = requests::options::of(turn_.message().properties());
+  const bool is_undone = asked.undone_at > run_.parent_undone_at;
+  run_.parent_undone_at = std::max(run_.parent_undone_at, asked.undone_at);
+  if (run_.state == run_state::none) run_.undone_at = asked.undone_at;
+  if (!run_.has_ended() || run_.state == run_state::terminated || !turn_.supports_sagas() ||
+      has_defect("child_not_rerun"))
+    return run_restart::none;
+  // The parent has not undone what the run did when an operator retried it later.
+  if (is_undone && run_.retried_at < asked.undone_at) return run_restart::anew;
+  return (is_undone || asked.is_retried) && run_.state != run_state::completed ? run_restart::resume
+                                                                               : run_restart::none;
+}
+
+// The run first makes up for the compensations that have failed, and waits for its closing steps.
+void run_turn::retry(run_restart how) {
+  const auto entries = history_.read();
+  const auto steps = states_of(entries);
+  for (auto step = steps.rbegin(); step != steps.rend(); ++step) {
+    if (!step->is_failed_compensation()) continue;
+    auto spec = step->start->spec;
+    if (step->end->outcome.is_refusal) spec.call_id = 0;
+    history_.push_undo(spec);
+    history_.append({history_entry::event::late, step->start->step, turn_.now(), {}, {step_end::retried}});
+  }
+  const bool is_undone = has_step(entries, step_kind::compensate);
+  if (how == run_restart::resume && (is_undone || !entries.front().spec.input)) how = run_restart::anew;
+  if (how == run_restart::anew) {
+    const auto own = !is_undone ? 0 : run_.undo_count == 0 ? run_.ended_at : turn_.now();
+    run_.undone_at = std::max({run_.undone_at + 1, run_.parent_undone_at, own});
+  }
+  run_.restart = how;
+  run_.state = run_state::compensating;
+  run_.has_failed_compensation = false;
+  run_.warning.clear();
+  run_.result = nullptr;
+  run_.ended_at = 0;
+  ++run_.retries;
+  turn_.cancel_reminder(run_reminder);
+  compensate_next();
+  history_.save();
+}
+
+// Returns false if the code does not match the history.
+bool run_turn::restart() {
+  auto entries = history_.read();
+  if (run_.restart == run_restart::anew) {
+    begin_history(run_.next_input ? run_.next_input : entries.front().spec.input);
+  } else {
+    try {
+      entries = plan_retry(turn_.self(), workflow_.code, entries, run_.is_cancelled);
+    } catch (const run_stopped& stopped) {
+      if (text_property(turn_.message().properties(), property::type) == requests::retry_type)
+        throw permanent_failure{stopped.what()};
+      run_.warning = std::string{"it cannot be retried: "} + stopped.what();
+      return false;
+    }
+    history_.clear();
+    run_.nonce = random_id(turn_.context().node);
+    const auto steps = states_of(entries);
+    for (auto& entry : entries) {
+      // Only a message that was never sent has a late entry without an outcome.
+      const auto* const step = entry.step == 0 ? nullptr : &steps.at(entry.step - 1);
+      const bool is_repeated =
+          step != nullptr && step->end == nullptr && (step->is_open() || step->late != nullptr);
+      if (is_repeated && entry.what == history_entry::event::late) continue;
+      if (is_repeated) steps_.address(entry);
+      history_.append(entry);
+      if (is_repeated) steps_.send(entry, /*is_retry=*/true);
+    }
+  }
+  run_.state = run_state::running;
+  run_.restart = run_restart::none;
+  run_.next_input = nullptr;
+  run_.is_cancelled = false;
+  run_.failure.clear();
+  run_.warning.clear();
+  turn_.memory().reset();
+  with_execution(nullptr, /*is_new=*/true);
+  return true;
+}
+
+}  // namespace posthorn::workflows

@@ -1,0 +1,313 @@
+#include "durable/workflows/run_history.hpp"
+
+#include "base/time_span.hpp"
+#include "durable/encoding/flat_records.hpp"
+#include "durable/encoding/known_types.hpp"
+#include "durable/workflow.capnp.h"
+
+#include <array>
+
+namespace posthorn::workflows {
+
+namespace {
+
+namespace stored = stored_workflow;
+
+constexpr std::string_view history_map = "history", signal_map = "signals", undo_map = "undo";
+// A record with a tail of this size still fits one page of the store. Most runs never need a chunk.
+constexpr std::size_t tail_size_max = 1536;
+
+// Keys of one length sort by their numbers.
+std::string numbered_key(std::uint64_t number) { return type_text(number).substr(2); }
+
+value_ptr value_from(std::uint64_t type, capnp::Data::Reader body) {
+  return std::make_shared<const value>(value{type, byte_vector(body)});
+}
+
+void put_value(raw_turn& turn, std::string_view map, std::string_view key, std::uint64_t type,
+               std::span<const std::byte> body) {
+  const auto flat = flat_record<stored::Value>(body.size(), [&](stored::Value::Builder out) {
+    out.setType(type);
+    out.setBody(data_reader(body));
+  });
+  turn.map_put(map, key, {type_text(capnp::typeId<stored::Value>()), flat});
+}
+
+value_ptr read_value(const std::vector<std::byte>& flat) {
+  auto reader = record_reader(flat);
+  const auto root = reader.getRoot<stored::Value>();
+  return value_from(root.getType(), root.getBody());
+}
+
+std::vector<std::byte> encode_entry(const history_entry& entry) {
+  const bool is_end = entry.what >= history_entry::event::ended;
+  const auto& carried = is_end ? entry.outcome.result : entry.spec.input;
+  return flat_record<stored::Entry>(carried ? carried->body.size() : 0, [&](stored::Entry::Builder out) {
+    out.setWhat(static_cast<std::uint8_t>(entry.what));
+    out.setStep(entry.step);
+    out.setAt(entry.at);
+    if (carried) {
+      out.setValueType(carried->type);
+      out.setValue(data_reader(carried->body));
+    }
+    if (const auto& text = is_end ? entry.outcome.reason : entry.spec.routing_key; !text.empty())
+      out.setText(text);
+    out.setIsRefusal(entry.outcome.is_refusal);
+    out.setIsClosing(entry.is_closing);
+    out.setResumesLosers(entry.resumes_losers);
+    if (is_end) return out.setEnd(static_cast<std::uint8_t>(entry.outcome.end));
+    out.setKind(static_cast<std::uint8_t>(entry.spec.kind));
+    out.setResultType(entry.spec.result_type);
+    out.setLimit(entry.spec.limit.count());
+    out.setCallId(entry.spec.call_id);
+    if (!entry.spec.receiver.empty()) out.setReceiver(entry.spec.receiver);
+    if (!entry.spec.name.empty()) out.setName(entry.spec.name);
+  });
+}
+
+void decode_entries(const std::vector<std::byte>& bytes, std::vector<history_entry>& to) {
+  for (auto words = words_in(bytes); words.size() != 0;) {
+    capnp::FlatArrayMessageReader reader{words, record_options()};
+    const auto in = reader.getRoot<stored::Entry>();
+    auto& entry = to.emplace_back();
+    entry.what = static_cast<history_entry::event>(in.getWhat());
+    entry.step = in.getStep();
+    entry.at = in.getAt();
+    auto carried = in.hasValue() ? value_from(in.getValueType(), in.getValue()) : nullptr;
+    entry.is_closing = in.getIsClosing();
+    entry.resumes_losers = in.getResumesLosers();
+    if (entry.what >= history_entry::event::ended) {
+      entry.outcome = {static_cast<step_end>(in.getEnd()), std::move(carried), text_string(in.getText()),
+                       in.getIsRefusal()};
+    } else {
+      entry.spec = {static_cast<step_kind>(in.getKind()),
+                    text_string(in.getName()),
+                    std::move(carried),
+                    in.getResultType(),
+                    time_span{std::chrono::milliseconds{in.getLimit()}}.value(),
+                    text_string(in.getText()),
+                    in.getCallId(),
+                    entry.at,
+                    text_string(in.getReceiver())};
+    }
+    words = kj::arrayPtr(reader.getEnd(), words.end());
+  }
+}
+
+history_entry entry_in(const std::vector<std::byte>& map_value) {
+  std::vector<history_entry> entries;
+  decode_entries(read_value(map_value)->body, entries);
+  return std::move(entries.at(0));
+}
+
+}  // namespace
+
+std::string_view to_string(run_state state) noexcept {
+  constexpr std::array<std::string_view, 7> names{"none",   "running",   "compensating", "completed",
+                                                  "failed", "cancelled", "terminated"};
+  const auto index = static_cast<std::size_t>(state);
+  return index < names.size() ? names[index] : "unknown";
+}
+
+// The state of an actor is a vector, and so aligned.
+run_state state_in(std::span<const std::byte> stored_record) {
+  if (stored_record.empty()) return run_state::none;
+  return static_cast<run_state>(record_reader(stored_record).getRoot<stored::Run>().getState());
+}
+
+bool has_failed_compensation(std::span<const std::byte> stored_record) {
+  return !stored_record.empty() &&
+         record_reader(stored_record).getRoot<stored::Run>().getHasFailedCompensation();
+}
+
+run_record record_in(std::span<const std::byte> stored_record) {
+  run_record record;
+  if (stored_record.empty()) return record;
+  auto reader = record_reader(stored_record);
+  const auto in = reader.getRoot<stored::Run>();
+  record.state = static_cast<run_state>(in.getState());
+  record.nonce = in.getNonce();
+  record.started_at = in.getStartedAt();
+  record.ended_at = in.getEndedAt();
+  for (const auto caller : in.getCallers()) record.callers.push_back(text_string(caller));
+  if (in.hasResult()) record.result = value_from(in.getResult().getType(), in.getResult().getBody());
+  if (in.hasProgress()) record.progress = value_from(in.getProgress().getType(), in.getProgress().getBody());
+  record.failure = text_string(in.getFailure());
+  record.is_cancelled = in.getIsCancelled();
+  record.retries = in.getRetries();
+  record.chunk_count = in.getChunkCount();
+  record.entry_count = in.getEntryCount();
+  record.history_size = in.getHistorySize();
+  record.tail = byte_vector(in.getTail());
+  record.step_count = in.getStepCount();
+  record.signal_count = in.getSignalCount();
+  record.last_signal = in.getLastSignal();
+  record.undo_count = in.getUndoCount();
+  record.unsent_count = in.getUnsentCount();
+  record.closing_count = in.getClosingCount();
+  record.has_failed_compensation = in.getHasFailedCompensation();
+  record.warning = text_string(in.getWarning());
+  record.restart = static_cast<run_restart>(in.getRestart());
+  if (in.hasNextInput())
+    record.next_input = value_from(in.getNextInput().getType(), in.getNextInput().getBody());
+  record.parent = text_string(in.getParent());
+  record.undone_at = in.getUndoneAt();
+  record.parent_undone_at = in.getParentUndoneAt();
+  record.retried_at = in.getRetriedAt();
+  return record;
+}
+
+std::optional<history_entry> step_set::find(std::uint32_t step) const {
+  const auto found = empty() ? std::nullopt : turn_.map_get(map_, numbered_key(step));
+  return found ? std::optional{entry_in(*found)} : std::nullopt;
+}
+
+std::optional<history_entry> step_set::first_after(std::uint32_t step) const {
+  if (empty()) return std::nullopt;
+  const auto page = turn_.map_page(map_, numbered_key(step), 1);
+  return page.empty() ? std::nullopt : std::optional{entry_in(page.front().value)};
+}
+
+void step_set::add(const history_entry& entry) {
+  expects(entry.what == history_entry::event::started && !find(entry.step),
+          "a set has the start of a step once");
+  put_value(turn_, map_, numbered_key(entry.step), 0, encode_entry(entry));
+  ++count_;
+}
+
+bool step_set::erase(std::uint32_t step) {
+  if (!find(step)) return false;
+  turn_.map_erase(map_, numbered_key(step));
+  --count_;
+  return true;
+}
+
+void step_set::clear() {
+  if (std::exchange(count_, 0) != 0) turn_.map_clear(map_);
+}
+
+run_history::run_history(raw_turn& turn)
+    : record{record_in(turn.state_bytes())},
+      unsent{turn, "unsent", record.unsent_count},
+      closing{turn, "closing", record.closing_count},
+      turn_{turn} {}
+
+void run_history::save() {
+  const auto set_value = [](stored::Value::Builder out, const value& from) {
+    out.setType(from.type);
+    out.setBody(data_reader(from.body));
+  };
+  turn_.set_state_bytes(flat_record<stored::Run>(record.tail.size(), [&](stored::Run::Builder out) {
+    out.setState(static_cast<stored::Run::State>(record.state));
+    out.setNonce(record.nonce);
+    out.setStartedAt(record.started_at);
+    out.setEndedAt(record.ended_at);
+    auto callers = out.initCallers(static_cast<unsigned>(record.callers.size()));
+    for (unsigned n = 0; n < callers.size(); ++n) callers.set(n, record.callers[n]);
+    if (record.result) set_value(out.initResult(), *record.result);
+    if (record.progress) set_value(out.initProgress(), *record.progress);
+    if (!record.failure.empty()) out.setFailure(record.failure);
+    out.setIsCancelled(record.is_cancelled);
+    out.setRetries(record.retries);
+    out.setChunkCount(record.chunk_count);
+    out.setEntryCount(record.entry_count);
+    out.setHistorySize(record.history_size);
+    out.setTail(data_reader(record.tail));
+    out.setStepCount(record.step_count);
+    out.setSignalCount(record.signal_count);
+    out.setLastSignal(record.last_signal);
+    out.setUndoCount(record.undo_count);
+    out.setUnsentCount(record.unsent_count);
+    out.setClosingCount(record.closing_count);
+    out.setHasFailedCompensation(record.has_failed_compensation);
+    if (!record.warning.empty()) out.setWarning(record.warning);
+    out.setRestart(static_cast<std::uint8_t>(record.restart));
+    if (record.next_input) set_value(out.initNextInput(), *record.next_input);
+    if (!record.parent.empty()) out.setParent(record.parent);
+    out.setUndoneAt(record.undone_at);
+    out.setParentUndoneAt(record.parent_undone_at);
+    out.setRetriedAt(record.retried_at);
+  }));
+}
+
+std::vector<history_entry> run_history::read() const {
+  std::vector<history_entry> out;
+  out.reserve(record.entry_count);
+  if (record.chunk_count != 0) {
+    for (const auto& chunk : turn_.map_page(history_map, {}, record.chunk_count))
+      decode_entries(read_value(chunk.value)->body, out);
+  }
+  decode_entries(record.tail, out);
+  if (out.size() != record.entry_count)
+    throw turn_error{"the history of '" + turn_.self() + "' is incomplete"};
+  return out;
+}
+
+void run_history::append(const history_entry& entry) {
+  const auto bytes = encode_entry(entry);
+  record.history_size += bytes.size();
+  // A run that is too large can still be cancelled.
+  if (record.history_size > size_max && record.state == run_state::running &&
+      entry.what != history_entry::event::late) {
+    throw run_stopped{"the run '" + turn_.self() + "' has stopped: its history exceeds " +
+                      std::to_string(size_max >> 20U) + " MiB: use continue_as_new, or smaller messages"};
+  }
+  record.tail.insert(record.tail.end(), bytes.begin(), bytes.end());
+  ++record.entry_count;
+  if (entry.what == history_entry::event::started) record.step_count = entry.step;
+  if (record.tail.size() <= tail_size_max) return;
+  put_value(turn_, history_map, numbered_key(record.chunk_count++), 0, record.tail);
+  record.tail.clear();
+}
+
+void run_history::clear() {
+  if (record.chunk_count != 0) turn_.map_clear(history_map);
+  record.chunk_count = record.entry_count = record.step_count = 0;
+  record.history_size = 0;
+  record.tail.clear();
+}
+
+void run_history::keep_signal(const value& signal) {
+  put_value(turn_, signal_map, numbered_key(signal.type) + numbered_key(++record.last_signal), signal.type,
+            signal.body);
+  ++record.signal_count;
+}
+
+value_ptr run_history::take_signal(std::uint64_t type) {
+  if (record.signal_count == 0) return nullptr;
+  const auto prefix = numbered_key(type);
+  auto& last = taken_signals_.try_emplace(type, prefix).first->second;
+  const auto first = turn_.map_page(signal_map, last, 1);
+  if (first.empty() || !first.front().key.starts_with(prefix)) return nullptr;
+  last = first.front().key;
+  turn_.map_erase(signal_map, last);
+  --record.signal_count;
+  return read_value(first.front().value);
+}
+
+std::vector<value_ptr> run_history::signals(std::size_t count_max) const {
+  std::vector<value_ptr> out;
+  if (record.signal_count == 0) return out;
+  for (const auto& one : turn_.map_page(signal_map, {}, count_max)) out.push_back(read_value(one.value));
+  return out;
+}
+
+void run_history::clear_undo() {
+  if (std::exchange(record.undo_count, 0) != 0) turn_.map_clear(undo_map);
+}
+
+void run_history::push_undo(const step_spec& spec) {
+  put_value(turn_, undo_map, numbered_key(record.undo_count++), 0,
+            encode_entry({history_entry::event::started, 0, 0, spec}));
+}
+
+std::optional<step_spec> run_history::pop_undo() {
+  if (record.undo_count == 0) return std::nullopt;
+  const auto key = numbered_key(--record.undo_count);
+  const auto found = turn_.map_get(undo_map, key);
+  if (!found) throw turn_error{"a compensation of '" + turn_.self() + "' is missing"};
+  turn_.map_erase(undo_map, key);
+  return entry_in(*found).spec;
+}
+
+}  // namespace posthorn::workflows

@@ -1,0 +1,107 @@
+// Stores one run. Its record is the actor's state, and its history, signals and compensations are in the
+// actor's maps. A turn writes only the record and what it appends, so its cost does not grow with the run.
+//
+// Ownership   lives as long as its turn.
+// Threads     the handler's.
+// Errors      `turn_error`; `run_stopped` if the history is too large.
+#pragma once
+
+#include "durable/turns/turn.hpp"
+#include "durable/workflows/step.hpp"
+
+#include <map>
+#include <optional>
+#include <span>
+#include <string>
+#include <vector>
+
+namespace posthorn::workflows {
+
+// The values are stored.
+enum class run_state : std::uint8_t { none, running, compensating, completed, failed, cancelled, terminated };
+// A compensating run then ends, continues at the steps that failed, or starts from the beginning.
+enum class run_restart : std::uint8_t { none, resume, anew };
+[[nodiscard]] std::string_view to_string(run_state state) noexcept;
+[[nodiscard]] run_state state_in(std::span<const std::byte> stored_record);
+[[nodiscard]] bool has_failed_compensation(std::span<const std::byte> stored_record);
+
+// The fields of `Run` in durable/workflow.capnp.
+struct run_record {
+  run_state state = run_state::none;
+  std::uint64_t nonce = 0;
+  std::int64_t started_at = 0, ended_at = 0;
+  std::vector<std::string> callers{};
+  value_ptr result{}, progress{};
+  std::string failure{};
+  bool is_cancelled = false;
+  std::uint32_t retries = 0, chunk_count = 0, entry_count = 0, step_count = 0, signal_count = 0,
+                undo_count = 0;
+  std::uint64_t history_size = 0, last_signal = 0;
+  std::vector<std::byte> tail{};
+  std::uint32_t unsent_count = 0, closing_count = 0;
+  bool has_failed_compensation = false;
+  std::string warning{}, parent{};
+  run_restart restart = run_restart::none;
+  value_ptr next_input{};
+  std::int64_t undone_at = 0, parent_undone_at = 0, retried_at = 0;
+
+  [[nodiscard]] bool has_ended() const noexcept { return state >= run_state::completed; }
+};
+
+// Returns an empty record if there are no bytes.
+[[nodiscard]] run_record record_in(std::span<const std::byte> stored_record);
+
+// Some `started` entries of a run, by their steps, in one of the actor's maps.
+class step_set {
+public:
+  // `count` is part of the run's record, and saves reading an empty map.
+  step_set(raw_turn& turn, std::string_view map, std::uint32_t& count)
+      : turn_{turn}, map_{map}, count_{count} {}
+
+  [[nodiscard]] bool empty() const noexcept { return count_ == 0; }
+  [[nodiscard]] std::optional<history_entry> find(std::uint32_t step) const;
+  [[nodiscard]] std::optional<history_entry> first_after(std::uint32_t step) const;
+  void add(const history_entry& entry);
+  // Returns false if the step is not in the set.
+  bool erase(std::uint32_t step);
+  void clear();
+
+private:
+  raw_turn& turn_;
+  std::string_view map_;
+  std::uint32_t& count_;
+};
+
+class run_history {
+public:
+  static constexpr std::size_t size_max = std::size_t{64} << 20;
+
+  explicit run_history(raw_turn& turn);
+  // Makes `record` the actor's new state.
+  void save();
+
+  [[nodiscard]] std::vector<history_entry> read() const;
+  void append(const history_entry& entry);
+  void clear();
+
+  // Signals of one type are taken in the order in which they came. `take_signal` returns null if there is none.
+  void keep_signal(const value& signal);
+  [[nodiscard]] value_ptr take_signal(std::uint64_t type);
+  [[nodiscard]] std::vector<value_ptr> signals(std::size_t count_max) const;
+
+  // Compensations are a stack.
+  void push_undo(const step_spec& spec);
+  [[nodiscard]] std::optional<step_spec> pop_undo();
+  void clear_undo();
+
+  run_record record;
+  step_set unsent;   // The receiver of the first is missing or full, and the others wait behind it.
+  step_set closing;  // These calls and children have ended for the code, but may still be running.
+
+private:
+  raw_turn& turn_;
+  // The last key taken in this turn, by type. A search from the start would pass all signals that were taken.
+  std::map<std::uint64_t, std::string> taken_signals_;
+};
+
+}  // namespace posthorn::workflows

@@ -1,0 +1,176 @@
+#include "durable/workflows/run_report.hpp"
+
+#include "base/json_parse.hpp"
+#include "base/json_text.hpp"
+#include "base/readable_text.hpp"
+#include "broker/interfaces/requests.hpp"
+#include "durable/encoding/known_types.hpp"
+#include "durable/turns/json_bodies.hpp"
+#include "durable/workflows/run_turn.hpp"
+#include "durable/workflows/step_states.hpp"
+
+#include <algorithm>
+#include <functional>
+
+namespace posthorn::workflows {
+
+namespace {
+
+namespace json = boost::json;
+
+constexpr std::size_t shown_size_max = std::size_t{64} << 10, shown_steps_max = 1000, shown_depth_max = 32;
+
+json::value parsed_body(std::span<const std::byte> body) {
+  return parse_json({reinterpret_cast<const char*>(body.data()), body.size()}, shown_depth_max).value;
+}
+
+std::uint64_t number_field(const json::value& from, std::string_view name, std::uint64_t otherwise) {
+  const auto* const field = from.is_object() ? from.get_object().if_contains(name) : nullptr;
+  return field != nullptr && field->is_int64() && field->get_int64() >= 0
+             ? static_cast<std::uint64_t>(field->get_int64())
+             : otherwise;
+}
+
+// The body is null if it is large or deeply nested, or if this program does not know its type.
+json::value shown_value(const value_ptr& what) {
+  if (!what) return nullptr;
+  json::object out{{"type", what->type == 0 ? "value" : readable_type(type_text(what->type))},
+                   {"body", nullptr}};
+  if (what->body.size() > shown_size_max) return out;
+  if (what->type == 0) {
+    out["body"] = std::string_view{reinterpret_cast<const char*>(what->body.data()), what->body.size()};
+  } else if (const auto schema = find_type(what->type)) {
+    try {
+      const auto text = json_body_of(*schema, what->body);
+      out["body"] = parsed_body(std::as_bytes(std::span{text}));
+    } catch (const std::exception&) {
+      out["body"] = nullptr;
+    }
+  }
+  return out;
+}
+
+json::value text_or_null(const std::string& text) {
+  return text.empty() ? json::value(nullptr) : json::value(text);
+}
+json::value time_or_null(std::int64_t at) { return at == 0 ? json::value(nullptr) : json::value(at); }
+
+json::object shown_start(const history_entry& entry) {
+  const bool waits = has_outcome(entry.spec.kind);
+  const bool is_value = entry.spec.kind == step_kind::run || entry.spec.kind == step_kind::version;
+  json::object out;
+  out["number"] = entry.step;
+  out["kind"] = to_string(entry.spec.kind);
+  out["name"] = entry.spec.kind == step_kind::sleep ? std::to_string(entry.spec.limit.count()) + " ms"
+                                                    : entry.spec.name;
+  out["state"] = waits ? "waiting" : "done";
+  out["started_at"] = entry.at;
+  out["ended_at"] = time_or_null(waits ? 0 : entry.at);
+  out["due_at"] =
+      time_or_null(waits && entry.spec.limit.count() > 0 ? entry.at + entry.spec.limit.count() : 0);
+  out["input"] = shown_value(is_value ? nullptr : entry.spec.input);
+  out["result"] = shown_value(is_value ? entry.spec.input : nullptr);
+  out["failure"] = nullptr;
+  return out;
+}
+
+json::object shown_step(const step_state& step) {
+  auto out = shown_start(*step.start);
+  out["late_outcome"] = step.is_closing() ? json::value("pending") : json::value(nullptr);
+  for (const auto* const entry : {step.end, step.late}) {
+    if (entry == nullptr) continue;
+    const bool is_late = entry == step.late && step.end != nullptr;
+    out[is_late ? "late_outcome" : "state"] =
+        is_late && entry->outcome.end == step_end::withdrawn ? "ended" : to_string(entry->outcome.end);
+    if (!is_late) out["ended_at"] = entry->at;
+    if (entry->outcome.result) out["result"] = shown_value(entry->outcome.result);
+    if (entry->outcome.reason.empty()) continue;
+    const auto* const earlier = out["failure"].if_string();
+    out["failure"] = (earlier != nullptr ? std::string{*earlier} + "; " : "") + entry->outcome.reason;
+  }
+  return out;
+}
+
+// Returns the first steps that match, whichever page they are on.
+json::array first_steps(const std::vector<step_state>& steps, std::size_t count_max,
+                        const std::function<bool(const step_state&)>& matches) {
+  json::array out;
+  for (const auto& step : steps) {
+    if (out.size() < count_max && matches(step)) out.push_back(shown_step(step));
+  }
+  return out;
+}
+
+}  // namespace
+
+std::string text_field(std::span<const std::byte> body, std::string_view name) {
+  const auto fields = parsed_body(body);
+  const auto* const field = fields.is_object() ? fields.get_object().if_contains(name) : nullptr;
+  return field != nullptr && field->is_string() ? std::string{field->get_string()} : std::string{};
+}
+
+std::uint32_t step_field(std::span<const std::byte> body) {
+  const auto fields = parsed_body(body);
+  if (body.empty() || (fields.is_object() && fields.get_object().empty())) return 0;
+  const auto step = number_field(fields, "step", 0);
+  if (step == 0 || step > UINT32_MAX)
+    throw unreadable_message{R"(the body must be {} or such as {"step": 3})"};
+  return static_cast<std::uint32_t>(step);
+}
+
+std::string report_of_run(raw_turn& turn, std::span<const std::byte> query) {
+  const run_history history{turn};
+  const auto& run = history.record;
+  const auto problem = run_turn::stop_reason(turn);
+  if (run.state == run_state::none && problem.empty()) {
+    turn.mark_not_found();
+    throw turn_error{"there is no run " + in_quotes(turn.self())};
+  }
+  const auto fields = parsed_body(query);
+  const auto after = std::min<std::uint64_t>(number_field(fields, "after", 0), run.step_count);
+  const auto last = after + std::min<std::uint64_t>(number_field(fields, "count", 100), shown_steps_max);
+  const auto entries = history.read();
+  const auto all = states_of(entries);
+  json::array steps, unread;
+  for (auto at = after; at < last && at < all.size(); ++at) {
+    auto step = shown_step(all[at]);
+    if (history.unsent.find(all[at].start->step)) {
+      step["state"] = "waiting";
+      step["ended_at"] = nullptr;
+      step["failure"] = "not sent yet: its receiver, or that of an earlier step, is missing or full";
+    }
+    steps.push_back(std::move(step));
+  }
+  constexpr std::size_t listed_max = 100, awaited_max = 10;
+  if (run.state != run_state::running) {
+    for (const auto& signal : history.signals(listed_max)) unread.push_back(shown_value(signal));
+  }
+  json::object out;
+  out["name"] = turn.self();
+  out["state"] = !problem.empty()              ? "stopped"
+                 : run.has_failed_compensation ? requests::compensation_failed
+                                               : to_string(run.state);
+  out["problem"] = text_or_null(problem.empty() ? run.warning : problem);
+  out["started_at"] = time_or_null(run.started_at);
+  out["ended_at"] = time_or_null(run.ended_at);
+  out["retries"] = run.retries;
+  out["execution"] = std::to_string(run.nonce);
+  out["step_count"] = run.step_count;
+  out["queued_signals"] = run.signal_count;
+  out["unread_signals"] = std::move(unread);
+  out["waits_for"] = first_steps(all, awaited_max, [&run](const step_state& step) {
+    return step.is_open() || (run.state == run_state::compensating && step.is_closing());
+  });
+  out["failed_compensations"] = first_steps(all, listed_max, &step_state::is_failed_compensation);
+  out["unknown_outcomes"] = first_steps(all, listed_max, &step_state::is_unknown);
+  out["late_successes"] = first_steps(all, listed_max, &step_state::is_late_success);
+  out["input"] = shown_value(entries.empty() ? nullptr : entries.front().spec.input);
+  out["result"] = shown_value(run.result);
+  out["failure"] = text_or_null(run.failure);
+  out["progress"] = shown_value(run.progress);
+  out["steps"] = std::move(steps);
+  out["next"] = last < run.step_count ? json::value(last) : json::value(nullptr);
+  return json_text(out);
+}
+
+}  // namespace posthorn::workflows

@@ -1,0 +1,225 @@
+#include "durable/workflows/run_steps.hpp"
+
+#include "base/readable_text.hpp"
+#include "broker/interfaces/requests.hpp"
+#include "broker/node_context.hpp"
+#include "broker/queues/outgoing.hpp"
+#include "durable/activities/activity_calls.hpp"
+#include "durable/actor_registry.hpp"
+#include "durable/encoding/known_types.hpp"
+#include "durable/turns/key_epochs.hpp"
+#include "durable/workflows/step_states.hpp"
+
+namespace posthorn::workflows {
+
+namespace {
+
+std::string reminder_of(std::uint32_t step) { return "step " + std::to_string(step); }
+
+bool has_reminder(const step_spec& spec) { return spec.kind == step_kind::sleep || spec.limit.count() > 0; }
+
+bool may_be_running(const history_entry& ended) {
+  const auto how = ended.outcome.end;
+  if (how == step_end::done) return false;
+  // An activity may give a call up while an attempt that has timed out goes on.
+  if (ended.spec.kind == step_kind::call) return !ended.outcome.is_refusal;
+  return ended.spec.kind == step_kind::child && how != step_end::failed;
+}
+
+}  // namespace
+
+std::string run_steps::correlation_of(std::uint32_t step) const {
+  return requests::correlation_for(turn_.self(), requests::step_prefix,
+                                   std::to_string(history_.record.nonce) + '.' + std::to_string(step));
+}
+
+// A call and its cancellation must reach the same queue of an activity, which a router would not ensure.
+std::string run_steps::receiver_of(const step_spec& spec) const {
+  if (!spec.receiver.empty()) return spec.receiver;
+  const bool may_be_activity = spec.kind == step_kind::compensate && spec.name.find('/') == std::string::npos;
+  if (spec.kind != step_kind::call && !(may_be_activity && turn_.is_actor(spec.name + "/1")))
+    return spec.name;
+  auto queue = turn_.address_of_activity(spec.name);
+  return queue.starts_with("routers/") ? spec.name + "/1" : queue;
+}
+
+bool run_steps::gets_reply(const step_spec& spec) const {
+  return spec.kind == step_kind::compensate ? turn_.is_actor(receiver_of(spec)) : has_outcome(spec.kind);
+}
+
+void run_steps::address(history_entry& start) const {
+  auto& spec = start.spec;
+  spec.started_at = start.at = turn_.now();
+  if (spec.kind != step_kind::call && spec.kind != step_kind::compensate) return;
+  if (auto receiver = receiver_of(spec); receiver != spec.name) spec.receiver = std::move(receiver);
+  // An older member would ignore the id, and so give the attempts that it runs another key.
+  if (spec.call_id == 0 && turn_.supports_sagas()) spec.call_id = random_id(turn_.context().node) | 1U;
+}
+
+// --- sending ---
+
+void run_steps::send(const history_entry& start, bool is_retry) {
+  const auto& spec = start.spec;
+  if (spec.kind > step_kind::publish) return;
+  if (has_reminder(spec)) turn_.remind_step(reminder_of(start.step), spec.limit, correlation_of(start.step));
+  if (!spec.input) return;
+  if (history_.unsent.empty()) {
+    if (try_post(start, is_retry)) return;
+    ask_for_resend();
+  }
+  history_.unsent.add(start);
+}
+
+void run_steps::send_omitted() {
+  for (const auto& [number, start] : std::exchange(omitted_, {})) send(start);
+}
+
+bool run_steps::try_post(const history_entry& start, bool is_retry) {
+  const auto& sent = turn_.context().sent;
+  const auto count = [&sent] {
+    return sent.parcels.size() + sent.writes.transfers.size() + sent.passed.size();
+  };
+  const auto before = count();
+  try {
+    post(start, is_retry);
+    return true;
+  } catch (const turn_error&) {
+    // Only a failed turn takes back a publish that has reached some of its queues.
+    if (count() != before || !turn_.supports_sagas()) throw;
+    return false;
+  }
+}
+
+void run_steps::post(const history_entry& start, bool is_retry) {
+  const auto& spec = start.spec;
+  const typed_message message{type_text(spec.input->type), spec.input->body};
+  if (spec.kind == step_kind::publish) return turn_.publish_raw(spec.name, spec.routing_key, message);
+  if (!gets_reply(spec)) return turn_.post_raw(spec.name, message, {});
+  const auto receiver = receiver_of(spec);
+  if (spec.kind == step_kind::call && !turn_.is_actor(receiver))
+    throw turn_error{"there is no activity " + in_quotes(spec.name) + ": add it"};
+  field_table headers;
+  if (spec.kind != step_kind::call) {
+    headers.set(requests::reply_always_header, field_value::of_bool(true));
+  } else if (has_reminder(spec)) {
+    headers.set(requests::deadline_header, field_value::of_long(start.at + spec.limit.count()));
+  }
+  if (spec.call_id != 0)
+    headers.set(requests::call_id_header,
+                field_value::of_string(turn_.self() + '#' + std::to_string(spec.call_id)));
+  if (spec.kind == step_kind::child && history_.record.undone_at != 0)
+    headers.set(requests::undone_header, field_value::of_long(history_.record.undone_at));
+  if (spec.kind == step_kind::child && is_retry)
+    headers.set(requests::retried_header, field_value::of_bool(true));
+  turn_.post_raw(receiver, message,
+                 {.correlation = correlation_of(start.step), .with_reply_to = true, .headers = &headers});
+}
+
+void run_steps::ask_for_resend() {
+  turn_.post_status(turn_.self(), requests::due_type,
+                    {requests::correlation_for(turn_.self(), requests::step_prefix, resend_id)});
+}
+
+void run_steps::resend() {
+  for (std::uint32_t sent = 0; const auto next = history_.unsent.first_after(sent); sent = next->step) {
+    const bool is_retry = next->at == history_.record.retried_at;
+    if (sent == 0) {
+      post(*next, is_retry);
+    } else if (!try_post(*next, is_retry)) {
+      return ask_for_resend();
+    }
+    history_.unsent.erase(next->step);
+  }
+}
+
+// --- ending ---
+
+void run_steps::end(history_entry entry) {
+  if (omitted_.erase(entry.step) != 0) return history_.append(entry);
+  const auto& spec = entry.spec;
+  const auto how = entry.outcome.end;
+  const bool was_due = how == step_end::timed_out || (spec.kind == step_kind::sleep && how == step_end::done);
+  if (has_reminder(spec) && !was_due) turn_.cancel_reminder(reminder_of(entry.step));
+  if (history_.unsent.erase(entry.step)) {
+    // The steps behind it need not wait for the back-off.
+    turn_.retry_stopped();
+  } else if (may_be_running(entry)) {
+    entry.is_closing = turn_.supports_sagas();
+    cancel(entry);
+  } else if (spec.kind == step_kind::compensate && how > step_end::failed && receiver_of(spec) != spec.name) {
+    cancel(entry);
+  }
+  history_.append(entry);
+}
+
+void run_steps::cancel(const history_entry& ended) {
+  const auto& spec = ended.spec;
+  if (ended.is_closing)
+    history_.closing.add({history_entry::event::started,
+                          ended.step,
+                          ended.at,
+                          {spec.kind, spec.name, nullptr, spec.result_type}});
+  if (spec.kind == step_kind::child) {
+    // The child confirms with its reply to the step.
+    constexpr std::string_view body = R"({"reason":"its parent no longer waits for it"})";
+    return turn_.post_raw(
+        spec.name, {std::string{requests::cancel_type}, std::as_bytes(std::span{body}), body_format::json},
+        {}, /*must_exist=*/false);
+  }
+  field_table headers;
+  if (ended.is_closing) {
+    const auto activity = turn_.context().node.actors->find_kind(spec.name);
+    const auto deadline =
+        end_of_wait(turn_.now(), activity && activity->is_activity() ? activity->activity.time_limit
+                                                                     : std::chrono::minutes{1});
+    wait_for_closing(ended.step, deadline);
+    headers.set(requests::started_header, field_value::of_long(spec.started_at));
+    headers.set(requests::cancelled_header, field_value::of_long(turn_.now()));
+    headers.set(requests::deadline_header, field_value::of_long(deadline));
+  }
+  turn_.post_status(receiver_of(spec), requests::cancel_type,
+                    {.correlation = correlation_of(ended.step),
+                     .with_reply_to = true,
+                     .headers = &headers,
+                     .is_urgent = true});
+}
+
+void run_steps::withdraw_all(const std::vector<history_entry>& entries) {
+  for (const auto& step : states_of(entries)) {
+    const auto number = step.start->step;
+    if (step.is_open()) {
+      end({history_entry::event::ended,
+           number,
+           turn_.now(),
+           step.start->spec,
+           {step_end::withdrawn, nullptr, std::string{run_ended_reason}}});
+    } else if (history_.unsent.erase(number)) {
+      history_.append({history_entry::event::late,
+                       number,
+                       turn_.now(),
+                       {},
+                       {step_end::withdrawn, nullptr, "the message was never sent"}});
+      turn_.retry_stopped();
+    }
+  }
+}
+
+void run_steps::wait_for_closing(std::uint32_t step, std::int64_t until) {
+  turn_.remind_step(reminder_of(step), std::chrono::milliseconds{std::max(until, turn_.now()) - turn_.now()},
+                    correlation_of(step).append(overdue_suffix));
+}
+
+void run_steps::close(const history_entry& closing, step_outcome how) {
+  history_.closing.erase(closing.step);
+  if (closing.spec.kind == step_kind::call) turn_.cancel_reminder(reminder_of(closing.step));
+  if (how.end == step_end::unknown) turn_.count(run_event::unknown_outcome);
+  history_.append({history_entry::event::late, closing.step, turn_.now(), {}, std::move(how)});
+}
+
+void run_steps::forget_closing() {
+  for (auto one = history_.closing.first_after(0); one; one = history_.closing.first_after(one->step))
+    turn_.cancel_reminder(reminder_of(one->step));
+  history_.closing.clear();
+}
+
+}  // namespace posthorn::workflows

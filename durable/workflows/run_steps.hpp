@@ -1,0 +1,67 @@
+// Records the starts and ends of a run's steps, and sends their messages, reminders and cancellations.
+//
+//   started --> unsent --> open --> ended
+//                                   ended --> closing --> late outcome
+//
+// A step is *unsent* while its receiver, or that of an earlier step, is missing or full. A message from the run to
+// itself then tries again; it fails like any turn, and so has a back-off and is a listed problem. A call or a child
+// is *closing* from its cancellation until its receiver confirms that it has ended.
+//
+// Ownership   lives as long as its turn.
+// Threads     the handler's.
+#pragma once
+
+#include "durable/workflows/run_history.hpp"
+
+#include <map>
+#include <string>
+#include <string_view>
+
+namespace posthorn::workflows {
+
+class run_steps {
+public:
+  // The rest of the correlation id of the message that tries the unsent steps again.
+  static constexpr std::string_view resend_id = "resend";
+  // It follows the correlation id of a closing call when its time limit has passed.
+  static constexpr std::string_view overdue_suffix = ".overdue";
+
+  run_steps(raw_turn& turn, run_history& history) : turn_{turn}, history_{history} {}
+
+  [[nodiscard]] std::string correlation_of(std::uint32_t step) const;
+  // Gives a step its time and its receiver, and a call id unless it has one.
+  void address(history_entry& start) const;
+  // Sends a step that is recorded. `is_retry` makes a child that has failed retry itself.
+  void send(const history_entry& start, bool is_retry = false);
+  // Does not send a step that is about to be withdrawn in this turn.
+  void omit(history_entry start) { omitted_.emplace(start.step, std::move(start)); }
+  // Sends those that stay open after all.
+  void send_omitted();
+  // Records the end of a step, and cancels what may still be running. The entry must have its `spec`.
+  void end(history_entry entry);
+  // Withdraws all open and unsent steps.
+  void withdraw_all(const std::vector<history_entry>& entries);
+  // Returns false for a compensation to a queue, from which no reply comes.
+  [[nodiscard]] bool gets_reply(const step_spec& spec) const;
+
+  // The turn of the message with `resend_id`. Throws if the first unsent step still cannot be sent.
+  void resend();
+
+  // Records what became of a closing step.
+  void close(const history_entry& closing, step_outcome how);
+  void wait_for_closing(std::uint32_t step, std::int64_t until);
+  void forget_closing();
+
+private:
+  void post(const history_entry& start, bool is_retry);
+  [[nodiscard]] bool try_post(const history_entry& start, bool is_retry);
+  void cancel(const history_entry& ended);
+  void ask_for_resend();
+  [[nodiscard]] std::string receiver_of(const step_spec& spec) const;
+
+  raw_turn& turn_;
+  run_history& history_;
+  std::map<std::uint32_t, history_entry> omitted_;
+};
+
+}  // namespace posthorn::workflows

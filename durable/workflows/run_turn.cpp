@@ -1,0 +1,315 @@
+#include "durable/workflows/run_turn.hpp"
+
+#include "base/readable_text.hpp"
+#include "broker/interfaces/requests.hpp"
+#include "broker/node_context.hpp"
+#include "durable/encoding/known_types.hpp"
+#include "durable/kinds/actor_command.hpp"
+#include "durable/kinds/kind_stats.hpp"
+#include "durable/turns/json_bodies.hpp"
+#include "durable/turns/key_epochs.hpp"
+#include "mailbox/message/properties.hpp"
+
+#include <algorithm>
+#include <charconv>
+#include <set>
+
+namespace posthorn::workflows {
+
+struct run_turn::kept_execution {
+  std::unique_ptr<execution> code;
+  std::uint64_t nonce = 0;
+  std::uint32_t entry_count = 0;
+  std::string stop_reason;
+};
+
+std::string run_turn::stop_reason(const raw_turn& turn) {
+  return turn.memory() ? static_cast<const kept_execution*>(turn.memory().get())->stop_reason : std::string{};
+}
+
+bool run_turn::has_defect(std::string_view name) const {
+  return turn_.context().node.faults.in_workflows == name;
+}
+
+void run_turn::with_execution(const std::function<void(execution&)>& work, bool is_new) {
+  auto& memory = turn_.memory();
+  if (!memory) memory = std::make_shared<kept_execution>();
+  const auto kept = std::static_pointer_cast<kept_execution>(memory);
+  // A later message must not overtake the one that waits.
+  if (!kept->stop_reason.empty()) throw run_stopped{kept->stop_reason};
+  auto code = std::move(kept->code);
+  const auto goes_on = [this, nonce = run_.nonce] {
+    return run_.state == run_state::running && run_.nonce == nonce;
+  };
+  bool has_taken_message = is_new;
+  try {
+    if (!code || kept->nonce != run_.nonce || kept->entry_count != run_.entry_count) {
+      code = std::make_unique<execution>(turn_.self());
+      code->replay(workflow_.code, history_.read(), turn_.now());
+      advance(*code);
+    }
+    has_taken_message = true;
+    if (work && goes_on()) work(*code);
+  } catch (const run_stopped& stopped) {
+    const bool records = has_taken_message && code->has_stopped() && !has_defect("outcome_lost");
+    if (records) record_before_stop(*code);
+    kept->stop_reason = stopped.what();
+    if (records) return;
+    throw;
+  }
+  history_.save();
+  if (!goes_on()) return memory.reset();
+  *kept = {std::move(code), run_.nonce, run_.entry_count, {}};
+}
+
+// A cancellation needs the outcome and the compensations. Steps after them are left out, so that a fix may change them.
+void run_turn::record_before_stop(execution& code) {
+  auto entries = code.take_new_entries();
+  while (!entries.empty() && entries.back().what != history_entry::event::ended &&
+         entries.back().spec.kind != step_kind::on_failure)
+    entries.pop_back();
+  carry_out(code, std::move(entries));
+  history_.save();
+  // This message waits in the place of the one that was taken. It lists the problem, and wakes the run under a new program.
+  turn_.post_status(turn_.self(), requests::due_type, {steps_.correlation_of(0)});
+}
+
+void run_turn::on_start(value input) {
+  const auto again = restart_for_parent();
+  if (run_.has_ended() && again == run_restart::none) {
+    tell(turn_.caller(), raw_turn::reply_way::now);
+    return history_.save();
+  }
+  if (!add_caller()) return;
+  if (again != run_restart::none) {
+    run_.next_input = std::make_shared<const value>(std::move(input));
+    return retry(again);
+  }
+  if (run_.state != run_state::none) return history_.save();
+  if (!turn_.supports_maps()) throw turn_error{"a workflow" + std::string{orders_need_upgrade}};
+  run_.state = run_state::running;
+  run_.started_at = turn_.now();
+  turn_.count(run_event::started);
+  begin_history(std::make_shared<const value>(std::move(input)));
+  with_execution(nullptr, /*is_new=*/true);
+}
+
+bool run_turn::add_caller() {
+  auto& callers = run_.callers;
+  if (callers.size() >= callers_max) {
+    // Clients that have given up and asked again are the likely cause.
+    const auto oldest =
+        std::ranges::find_if(callers, [](const auto& one) { return one.find(" clients/") != one.npos; });
+    if (oldest == callers.end()) {
+      refuse(std::to_string(callers_max) + " callers already wait for the run " + in_quotes(turn_.self()));
+      return false;
+    }
+    callers.erase(oldest);
+  }
+  if (const auto& caller = turn_.defer(); !caller.to.empty()) {
+    if (auto text = caller.text(); std::ranges::find(callers, text) == callers.end())
+      callers.push_back(std::move(text));
+  }
+  return true;
+}
+
+void run_turn::begin_history(value_ptr input) {
+  expects(history_.unsent.empty(), "no unsent step is lost with its history");
+  steps_.forget_closing();
+  history_.clear();
+  run_.nonce = random_id(turn_.context().node);
+  history_.append(
+      {.at = turn_.now(), .spec = {.input = std::move(input)}, .resumes_losers = turn_.supports_sagas()});
+}
+
+void run_turn::on_signal(value signal) {
+  if (run_.state == run_state::none) {
+    // The start may be waiting, because its first turn has stopped the run.
+    if (const auto why = stop_reason(turn_); !why.empty()) throw run_stopped{why};
+    return turn_.reject("there is no run " + in_quotes(turn_.self()) + ": start it before you signal it");
+  }
+  if (run_.state != run_state::running &&
+      requests::options::of(turn_.message().properties()).replies_always) {
+    refuse("the run has ended");
+    if (turn_.reply_to()) return;
+  }
+  if (run_.signal_count >= signals_max)
+    return turn_.reject(std::to_string(signals_max) + " signals already wait for the run " +
+                        in_quotes(turn_.self()));
+  history_.keep_signal(signal);
+  if (run_.state == run_state::running) return with_execution([this](execution& code) { advance(code); });
+  if (run_.has_ended()) turn_.count(run_event::unread_signal);
+  history_.save();
+}
+
+void run_turn::on_reply() {
+  if (run_.state == run_state::none) return stop_reason(turn_).empty() ? turn_.forget() : void();
+  auto correlation = turn_.correlation_id().value_or("");
+  const bool is_overdue = correlation.ends_with(run_steps::overdue_suffix);
+  if (is_overdue) correlation.remove_suffix(run_steps::overdue_suffix.size());
+  const auto rest = requests::rest_of(correlation, turn_.self(), requests::step_prefix);
+  // A sender that may only reply can end no step but a request to a queue, which a router may have chosen.
+  const bool is_reply_only = requests::options::of(turn_.message().properties()).is_reply_only;
+  const auto may_end = [&](const step_spec& spec) {
+    return !is_reply_only ||
+           (spec.kind == step_kind::ask && (spec.name.starts_with("routers/") || !turn_.is_actor(spec.name)));
+  };
+  if (is_reply_only && (is_overdue || rest == run_steps::resend_id)) return;
+  if (rest == run_steps::resend_id) return on_resend();
+  std::uint32_t step = 0;
+  const auto digits = rest.substr(rest.find('.') + 1);
+  std::from_chars(digits.data(), digits.data() + digits.size(), step);
+  if (correlation != steps_.correlation_of(step)) return;
+  if (run_.state == run_state::running && !is_overdue && !history_.closing.find(step)) {
+    bool was_open = false;
+    with_execution([&](execution& code) {
+      const auto found = code.open_steps().find(step);
+      was_open = found != code.open_steps().end();
+      if (!was_open || !may_end(found->second->spec)) return;
+      code.deliver(step, outcome_of_reply(found->second->spec), turn_.now(), turn_.supports_sagas());
+      advance(code);
+    });
+    // Otherwise, changed code may have withdrawn the step at the end of its replay.
+    if (was_open || correlation != steps_.correlation_of(step)) return;
+  }
+  if (const auto closing = history_.closing.find(step))
+    return may_end(closing->spec) ? on_late_reply(*closing, is_overdue) : void();
+  if (is_reply_only) return;
+  if (run_.has_ended() && step == 0) return forget_if_due();
+  if (run_.state == run_state::compensating && history_.closing.empty() && step == run_.step_count)
+    end_compensation(outcome_of_reply({step_kind::compensate}));
+}
+
+void run_turn::forget_if_due() {
+  if (run_.has_failed_compensation || !run_.callers.empty()) return;
+  // The reminder of a continuation may arrive after a cancellation.
+  const auto left = std::chrono::milliseconds{run_.ended_at - turn_.now()} + workflow_.retention;
+  if (left.count() <= 0) return turn_.forget();
+  turn_.remind_step(run_reminder, left, steps_.correlation_of(0));
+}
+
+void run_turn::on_resend() {
+  const auto first = history_.unsent.first_after(0);
+  if (!first) return;
+  steps_.resend();
+  history_.save();
+  if (run_.state == run_state::running) return with_execution([this](execution& code) { advance(code); });
+  if (!steps_.gets_reply(first->spec)) end_compensation({});
+}
+
+void run_turn::on_late_reply(const history_entry& closing, bool is_overdue) {
+  const auto properties = turn_.message().properties();
+  const auto type = text_property(properties, property::type);
+  if (type == requests::due_type && !is_overdue) return;
+  if (type == requests::pending_type)
+    return steps_.wait_for_closing(closing.step, requests::options::of(properties).deadline);
+  // The entry means nothing to the code, which therefore needs no replay.
+  auto* const kept = static_cast<kept_execution*>(turn_.memory().get());
+  if (kept != nullptr && kept->entry_count == run_.entry_count) ++kept->entry_count;
+  if (is_overdue) {
+    steps_.close(closing,
+                 {step_end::unknown, nullptr, "it had not ended when the activity's time limit passed"});
+  } else {
+    steps_.close(closing, type == requests::withdrawn_type ? step_outcome{step_end::withdrawn}
+                                                           : outcome_of_reply(closing.spec));
+  }
+  if (run_.state == run_state::compensating) {
+    compensate_next();
+  } else if (run_.has_ended()) {
+    if (is_overdue) note_unresolved();
+    if (!run_.callers.empty()) turn_.remind_step(run_reminder, workflow_.retention, steps_.correlation_of(0));
+    tell_callers();
+  }
+  history_.save();
+}
+
+step_outcome run_turn::outcome_of_reply(const step_spec& spec) const {
+  const auto& reply = turn_.message();
+  const auto type = text_property(reply.properties(), property::type).value_or("");
+  const auto failed = [](std::string why) { return step_outcome{step_end::failed, nullptr, std::move(why)}; };
+  if (type == requests::due_type) {
+    if (spec.kind == step_kind::sleep) return {};
+    const auto missing = spec.kind == step_kind::signal ? "no signal " : "no reply from ";
+    return {step_end::timed_out, nullptr,
+            missing + in_quotes(spec.name) + " within " + std::to_string(spec.limit.count()) + " ms"};
+  }
+  if (type == error_reply_type)
+    return {step_end::failed, nullptr, error_in(reply), requests::options::of(reply.properties()).is_refused};
+  if (spec.result_type == 0) return {};
+  if (type == requests::done_type)
+    return failed(in_quotes(spec.name) + " handled the request, but did not reply");
+  const auto schema = find_type(spec.result_type).value();
+  if (!type.empty() && type != type_text(spec.result_type) && type != struct_name(schema)) {
+    return failed(in_quotes(spec.name) + " replied with " + in_quotes(readable_type(type)) + ", not with " +
+                  struct_name(schema));
+  }
+  try {
+    return {step_end::done, std::make_shared<const value>(
+                                value{spec.result_type, flat_body(schema, reply.body(), turn_.format())})};
+  } catch (const unreadable_message& e) {
+    return failed(in_quotes(spec.name) + " sent an unreadable reply: " + e.what());
+  }
+}
+
+void run_turn::advance(execution& code) {
+  std::optional<step_outcome> ending;
+  std::set<std::uint64_t> absent_types;
+  for (bool has_signal = true; has_signal;) {
+    ending = code.ending();
+    if (code.continuation() && code.continuation()->type != workflow_.input_type)
+      code.stop("continue_as_new needs the workflow's own type of input");
+    carry_out(code, code.take_new_entries());
+    has_signal = false;
+    if (run_.signal_count == 0 || ending || code.continuation()) break;
+    for (const auto& [number, step] : code.open_steps()) {
+      if (step->spec.kind != step_kind::signal || absent_types.contains(step->spec.result_type)) continue;
+      if (auto signal = history_.take_signal(step->spec.result_type)) {
+        code.deliver(number, {step_end::done, std::move(signal)}, turn_.now(), turn_.supports_sagas());
+        has_signal = true;
+        break;
+      }
+      absent_types.insert(step->spec.result_type);
+    }
+  }
+  if (auto progress = code.take_progress()) run_.progress = std::move(progress);
+  if (!ending && !code.continuation()) return;
+  // A send must not get lost with the end of its run.
+  for (auto one = history_.unsent.first_after(0); one; one = history_.unsent.first_after(one->step)) {
+    if (!has_outcome(one->spec.kind)) return steps_.send_omitted();
+  }
+  if (ending && ending->end != step_end::done) return fail(ending->reason);
+  if (!code.open_steps().empty()) steps_.withdraw_all(history_.read());
+  if (ending) {
+    run_.result = ending->result;
+    return end(run_state::completed);
+  }
+  begin_history(code.continuation());
+  turn_.remind_step(run_reminder, {}, steps_.correlation_of(0));
+}
+
+void run_turn::carry_out(execution& code, std::vector<history_entry> entries) {
+  std::set<std::uint32_t> ended;
+  for (const auto& entry : entries) {
+    if (entry.what == history_entry::event::ended && !entry.is_delivery()) ended.insert(entry.step);
+  }
+  const bool ends_run = code.has_ended() && !code.has_stopped();
+  for (auto& entry : entries) {
+    if (entry.what == history_entry::event::ended) {
+      steps_.end(std::move(entry));
+      continue;
+    }
+    steps_.address(entry);
+    history_.append(entry);
+    if (const auto open = code.open_steps().find(entry.step); open != code.open_steps().end())
+      open->second->spec.receiver = entry.spec.receiver;
+    // A call or a child that is withdrawn in the turn of its start is never sent, because a retry could not repeat it safely.
+    const bool is_cancellable = entry.spec.kind == step_kind::call || entry.spec.kind == step_kind::child;
+    if (is_cancellable && (ends_run || ended.contains(entry.step))) {
+      steps_.omit(std::move(entry));
+    } else {
+      steps_.send(entry);
+    }
+  }
+}
+
+}  // namespace posthorn::workflows

@@ -1,0 +1,101 @@
+// One turn of a workflow's run. It passes a message to the run's execution, carries out the steps that the code
+// starts, and records them. A failed or cancelled run is compensated from its history alone, without its code.
+//
+//   none --start--> running --the code returns--> completed
+//                   running --the code fails, or cancel--> compensating --> failed or cancelled
+//                   failed --retry--> compensating, for the compensations that have failed --> running
+//                   running or compensating --terminate--> terminated
+//
+// A compensating run first waits for its closing steps, and then for one compensation at a time, which is its last
+// step. run_turn.cpp implements the state `running`, and run_ending.cpp the others.
+//
+// The execution stays in the actor's memory between turns. It is taken out of there while a turn uses it, and
+// rebuilt from the history if it is missing or does not fit the record.
+//
+// Threads   the handler's.
+// Errors    `turn_error` fails the turn, and `run_stopped` keeps its message.
+#pragma once
+
+#include "durable/workflows/execution.hpp"
+#include "durable/workflows/run_history.hpp"
+#include "durable/workflows/run_steps.hpp"
+
+#include <chrono>
+#include <functional>
+#include <memory>
+#include <string>
+
+namespace posthorn::workflows {
+
+struct workflow_definition {
+  std::uint64_t input_type = 0;
+  execution::body code{};
+  std::chrono::milliseconds retention = std::chrono::days{7};
+};
+
+class run_turn {
+public:
+  static constexpr std::size_t callers_max = 100, signals_max = 10'000;
+
+  run_turn(raw_turn& turn, const workflow_definition& workflow)
+      : turn_{turn}, workflow_{workflow}, history_{turn} {}
+
+  // Each turn calls one of these.
+  void on_start(value input);
+  void on_signal(value signal);
+  // A reply to a step, or its reminder.
+  void on_reply();
+  void on_cancel(const std::string& reason);
+  void on_retry();
+  // 0 stands for whatever the run waits for, or its first failed compensation.
+  void on_skip(std::uint32_t step);
+  void on_terminate(const std::string& reason);
+
+  // Returns why the run has stopped, or an empty text.
+  [[nodiscard]] static std::string stop_reason(const raw_turn& turn);
+
+private:
+  struct kept_execution;
+
+  // Its step is 0. It starts the code after a continuation, and forgets a run that has ended.
+  static constexpr std::string_view run_reminder = "run";
+
+  // --- run_turn.cpp ---
+  // `is_new` says that this turn has begun or rewritten the history.
+  void with_execution(const std::function<void(execution&)>& work, bool is_new = false);
+  void record_before_stop(execution& code);
+  void begin_history(value_ptr input);
+  void advance(execution& code);
+  void carry_out(execution& code, std::vector<history_entry> entries);
+  [[nodiscard]] bool add_caller();
+  void on_resend();
+  void on_late_reply(const history_entry& closing, bool is_overdue);
+  void forget_if_due();
+  [[nodiscard]] step_outcome outcome_of_reply(const step_spec& spec) const;
+  [[nodiscard]] bool has_defect(std::string_view name) const;
+
+  // --- run_ending.cpp ---
+  void fail(const std::string& why);
+  void compensate_next();
+  void end_compensation(step_outcome how);
+  void note_unresolved();
+  void end(run_state how);
+  void tell_callers();
+  void tell(const reply_address& caller, raw_turn::reply_way way);
+  [[nodiscard]] run_restart restart_for_parent();
+  void retry(run_restart how);
+  [[nodiscard]] bool restart();
+  void leave_code();
+  // These two return true if they have refused the request.
+  [[nodiscard]] bool refuse_if_missing();
+  [[nodiscard]] bool refuse_if_mixed(const std::string& what);
+  void refuse(const std::string& why) { turn_.reply_error(why); }
+
+  raw_turn& turn_;
+  const workflow_definition& workflow_;
+  run_history history_;
+  run_record& run_ = history_.record;
+  run_steps steps_{turn_, history_};
+};
+
+}  // namespace posthorn::workflows

@@ -1,0 +1,44 @@
+// Joins the entries of a history by their steps.
+#pragma once
+
+#include "durable/workflows/step.hpp"
+
+#include <span>
+#include <vector>
+
+namespace posthorn::workflows {
+
+// It points into the history.
+struct step_state {
+  const history_entry* start = nullptr;
+  const history_entry *end = nullptr, *late = nullptr;  // may be null
+
+  [[nodiscard]] bool is_open() const noexcept { return has_outcome(start->spec.kind) && end == nullptr; }
+  [[nodiscard]] bool is_closing() const noexcept {
+    return end != nullptr && end->is_closing && late == nullptr;
+  }
+  [[nodiscard]] bool is_unknown() const noexcept {
+    return late != nullptr && late->outcome.end == step_end::unknown;
+  }
+  [[nodiscard]] bool is_late_success() const noexcept {
+    return late != nullptr && late->outcome.end == step_end::done;
+  }
+  // It was given up, and neither retried nor skipped since.
+  [[nodiscard]] bool is_failed_compensation() const noexcept {
+    return start->spec.kind == step_kind::compensate && end != nullptr &&
+           end->outcome.end == step_end::failed && late == nullptr;
+  }
+};
+
+// Step n is at the index n - 1.
+[[nodiscard]] inline std::vector<step_state> states_of(std::span<const history_entry> history) {
+  std::vector<step_state> out;
+  for (const auto& entry : history) {
+    if (entry.what == history_entry::event::started) out.push_back({&entry});
+    if (entry.what == history_entry::event::ended) out.at(entry.step - 1).end = &entry;
+    if (entry.what == history_entry::event::late) out.at(entry.step - 1).late = &entry;
+  }
+  return out;
+}
+
+}  // namespace posthorn::workflows

@@ -1,0 +1,91 @@
+#include "durable/workflows/workflow_handlers.hpp"
+
+#include "base/readable_text.hpp"
+#include "broker/interfaces/requests.hpp"
+#include "durable/encoding/flat_records.hpp"
+#include "durable/turns/json_bodies.hpp"
+#include "durable/workflow.capnp.h"
+#include "durable/workflows/run_report.hpp"
+
+#include <capnp/dynamic.h>
+
+#include <algorithm>
+
+namespace posthorn::workflows {
+
+capnp::StructSchema run_schema() { return capnp::Schema::from<stored_workflow::Run>(); }
+
+void add_run_handlers(actor_kind& kind, const std::shared_ptr<const workflow_definition>& workflow) {
+  using bytes = std::span<const std::byte>;
+  const auto add = [&kind](std::string_view type, actor_kind::handler handle) {
+    kind.handlers[std::string{type}] = std::move(handle);
+  };
+  add(requests::step_reply_type, [workflow](raw_turn& turn, bytes, body_format) {
+    run_turn{turn, *workflow}.on_reply();
+  });
+  static constexpr std::size_t reason_size_max = 1000;
+  add(requests::cancel_type, [workflow](raw_turn& turn, bytes body, body_format) {
+    run_turn{turn, *workflow}.on_cancel(text_field(body, "reason").substr(0, reason_size_max));
+  });
+  add(requests::terminate_type, [workflow](raw_turn& turn, bytes body, body_format) {
+    run_turn{turn, *workflow}.on_terminate(text_field(body, "reason").substr(0, reason_size_max));
+  });
+  add(requests::skip_type, [workflow](raw_turn& turn, bytes body, body_format) {
+    run_turn{turn, *workflow}.on_skip(step_field(body));
+  });
+  add(requests::retry_type, [workflow](raw_turn& turn, bytes, body_format) {
+    run_turn{turn, *workflow}.on_retry();
+  });
+  add(requests::steps_type, [](raw_turn& turn, bytes body, body_format) {
+    const auto text = report_of_run(turn, body);
+    turn.reply_raw({std::string{requests::steps_type}, std::as_bytes(std::span{text}), body_format::json});
+  });
+  kind.queries.emplace(requests::steps_type);
+  kind.indexes[std::string{requests::run_state_index}] = [](bytes record) -> std::optional<std::string> {
+    const auto state = state_in(record);
+    return state == run_state::none ? std::nullopt : std::optional{std::string{to_string(state)}};
+  };
+  kind.indexes[std::string{requests::run_problem_index}] = [](bytes record) {
+    return has_failed_compensation(record) ? std::optional{std::string{requests::compensation_failed}}
+                                           : std::nullopt;
+  };
+  kind.journal.same_state = [](bytes a, bytes b) { return std::ranges::equal(a, b); };
+  kind.is_workflow = true;
+  // A run that lost a reply to the dead letters would wait for ever. Deliveries are counted only up to 65535.
+  kind.rules.delivery_limit = 100'000;
+}
+
+actor_kind::handler start_handler(std::shared_ptr<const workflow_definition> workflow,
+                                  capnp::StructSchema input) {
+  return [workflow = std::move(workflow), input](raw_turn& turn, std::span<const std::byte> body,
+                                                 body_format format) {
+    run_turn{turn, *workflow}.on_start({workflow->input_type, flat_body(input, body, format)});
+  };
+}
+
+actor_kind::handler signal_handler(std::shared_ptr<const workflow_definition> workflow,
+                                   capnp::StructSchema signal) {
+  return [workflow = std::move(workflow), signal](raw_turn& turn, std::span<const std::byte> body,
+                                                  body_format format) {
+    run_turn{turn, *workflow}.on_signal({signal.getProto().getId(), flat_body(signal, body, format)});
+  };
+}
+
+actor_kind::handler progress_handler(capnp::StructSchema progress) {
+  return [progress](raw_turn& turn, std::span<const std::byte>, body_format) {
+    const run_history history{turn};
+    if (history.record.state == run_state::none) {
+      turn.mark_not_found();
+      throw turn_error{"there is no run " + in_quotes(turn.self())};
+    }
+    const auto& last = history.record.progress;
+    if (last && last->type == progress.getProto().getId())
+      return reply_in_format(turn, turn.caller(), progress, last->body, raw_turn::reply_way::now);
+    capnp::MallocMessageBuilder defaults;
+    defaults.initRoot<capnp::DynamicStruct>(progress);
+    reply_in_format(turn, turn.caller(), progress, byte_vector(capnp::messageToFlatArray(defaults).asBytes()),
+                    raw_turn::reply_way::now);
+  };
+}
+
+}  // namespace posthorn::workflows

@@ -1,0 +1,222 @@
+// Requests that always end: replies in a later turn, unwanted replies, failed activities, and idempotency keys.
+#include "broker/interfaces/requests.hpp"
+#include "broker/queues/vhost.hpp"
+#include "durable/actor_registry.hpp"
+#include "tests/durable/workflows/saga.hpp"
+
+#include <catch2/generators/catch_generators.hpp>
+
+namespace replies_test {
+
+using namespace saga;
+using note_turn = turn<Announce>;
+
+// An AMQP client whose replies go to the queue "back".
+struct client_world : world {
+  client_world() {
+    node.declare_queue("back");
+    node.add(durable<Announce>("note")
+                 .on<Remind>([](note_turn& t, Remind::Reader m) {
+                   const bool defers = m.getPeriod() != 0;
+                   t.state().setExchange(defers ? t.defer() : std::string{t.reply_to()});
+                   t.state().setKey(defers ? "deferred" : std::string{t.correlation()});
+                   t.remind<Fail>("due", 1h);
+                 })
+                 .on<Fail>([](note_turn& t, Fail::Reader) {
+                   const auto kept = t.state().asReader();
+                   if (kept.getKey() == "deferred") {
+                     t.reply<Balance>(kept.getExchange(), amount(7));
+                   } else {
+                     t.send<Balance>(kept.getExchange().cStr(), amount(7), kept.getKey().cStr());
+                   }
+                   t.forget();
+                 }));
+  }
+
+  void publish(const std::string& to, const std::string& type, const std::string& body,
+               const std::string& key = "", const std::string& correlation = "q") {
+    basic_properties properties;
+    properties.content_type = "application/json";
+    properties.delivery_mode = std::uint8_t{2};
+    properties.correlation_id = correlation;
+    properties.reply_to = "back";
+    properties.type = type;
+    if (!key.empty())
+      properties.headers = field_table{{std::string{requests::key_header}, field_value::of_string(key)}};
+    std::string encoded;
+    encode_properties(properties, encoded);
+    publish_batch batch;
+    batch.messages.push_back(
+        {make_envelope("", to, std::as_bytes(std::span{encoded}), true, std::as_bytes(std::span{body}))});
+    node.broker().context().actors->find(to)->post(std::move(batch));
+    node.advance(200ms);
+  }
+  // Returns "CORRELATION TYPE BODY", or an empty text.
+  std::string next(const char* queue = "back") {
+    last = node.take(queue);
+    if (!last) return {};
+    return std::string{correlation_id_of(last->properties()).value_or("")} + ' ' +
+           std::string{text_property(last->properties(), property::type).value_or("")} + ' ' +
+           std::string{reinterpret_cast<const char*>(last->body().data()), last->body().size()};
+  }
+  std::size_t stored(const char* name) {
+    return node.broker().context().store.read_entries({actor_registry::path_of(name), "", "", 100})->size();
+  }
+
+  envelope_ptr last;
+};
+
+constexpr auto seven = R"(q Balance {"amount":"7","transfers":"0"})";
+
+TEST_CASE_METHOD(client_world, "a reply in a later turn has the format of the request", "[replies]") {
+  const auto* const body = GENERATE("{}", R"({"period":1})");
+  const auto* const key = GENERATE("", "k");
+  publish("note/1", "Remind", body, key);
+  CHECK(next().empty());
+  node.crash_and_restart(2h);
+  node.advance(1s);
+  CHECK(next() == seven);
+  CHECK(next().empty());
+}
+
+TEST_CASE_METHOD(client_world, "a caller that has gone does not fail the turn that replies", "[replies]") {
+  publish("note/1", "Remind", GENERATE("{}", R"({"period":1})"));
+  const auto vhost = node.broker().context().actors_vhost.lock();
+  port_of(**vhost->snapshot()->find_queue("back")).post(delete_queue{});
+  node.advance(2h);
+  REQUIRE(vhost->snapshot()->find_queue("back") == nullptr);
+  CHECK(!node.has_state("note/1"));
+  CHECK(node.broker().problems().empty());
+}
+
+TEST_CASE_METHOD(world, "a reply that the sender's kind does not handle is dropped", "[replies]") {
+  node.add(durable<Account>("order").on<Ask>(
+      [](turn<Account>& t, Ask::Reader) { t.send<Deposit>("seat/1", amount(1)); }));
+  node.send<Ask>("order/1");
+  node.advance(24h);
+  CHECK(balance() == 1);
+  CHECK(node.broker().problems().empty());
+  CHECK(node.broker().context().actors->find_awake("order/1") == nullptr);
+}
+
+TEST_CASE_METHOD(world, "the starter of an activity hears that it was given up", "[replies]") {
+  const auto [charged, attempts, reason] = GENERATE(
+      table<std::int64_t, unsigned, std::string>({{-1, 3, "the bank is down"}, {500, 1, "card declined"}}));
+  node.add(durable<Announce>("payer")
+               .on<Deposit>([](note_turn& t, Deposit::Reader m) {
+                 t.start<Deposit>("card", amount(m.getAmount()), "mine");
+               })
+               .on_error([](note_turn& t, const std::string& why) {
+                 t.state().setKey(std::string{t.correlation()} + ": " + why);
+               }));
+  node.send<Deposit>("payer/1", amount(charged));
+  node.advance(1min);
+  CHECK(std::string{node.state<Announce>("payer/1")->getKey()} == "mine: " + reason);
+  CHECK(charges == attempts);
+  CHECK(node.take("card.dead") != nullptr);
+}
+
+TEST_CASE_METHOD(client_world, "a repeated key gets the first reply for a day, and has no effect",
+                 "[replies]") {
+  publish("seat/1", "posthorn.poll", "{}", "k");
+  CHECK(next() == "q posthorn.unknown {}");
+  for (int n = 0; n < 3; ++n) {
+    publish("seat/1", "Deposit", R"({"amount":7})", "k");
+    CHECK(next() == seven);
+    node.crash_and_restart(7h);
+  }
+  publish("seat/1", "Deposit", R"({"amount":8})", "k");
+  CHECK(next() == "q posthorn.conflict {}");
+  CHECK(balance() == 7);
+  node.advance(4h);
+  CHECK(stored("seat/1") == 0);
+  publish("seat/1", "Deposit", R"({"amount":7})", "k");
+  CHECK(balance() == 14);
+}
+
+TEST_CASE_METHOD(client_world, "a request with a key ends even without a reply, or as a dead letter",
+                 "[replies]") {
+  for (int n = 0; n < 2; ++n) {
+    publish("seat/1", "Announce", "{}", "silent");
+    CHECK(next() == "q posthorn.done {}");
+    publish("seat/1", "Fail", "{}", "rejected");
+    CHECK(next() == R"(q posthorn.error "no such seat")");
+  }
+  CHECK(!next("seat.dead").empty());
+  CHECK(next("seat.dead").empty());
+  publish("seat/1", "Announce", "{}", std::string(201, 'k'));
+  CHECK_THAT(next(), ContainsSubstring("may have 200 bytes"));
+}
+
+TEST_CASE_METHOD(client_world, "repetitions wait for a deferred reply, which outlives its actor",
+                 "[replies]") {
+  publish("note/1", "Remind", R"({"period":1})", "k", "first");
+  publish("note/1", "Remind", R"({"period":1})", "k");
+  publish("note/1", "posthorn.poll", "{}", "k");
+  CHECK(next() == "q posthorn.pending {}");
+  node.advance(2h);
+  CHECK(next().starts_with("first Balance"));
+  CHECK(next() == seven);
+  CHECK(!node.has_state("note/1"));
+  node.advance(20h);
+  publish("note/1", "Remind", R"({"period":1})", "k");
+  CHECK(next() == seven);
+  node.advance(72h);
+  CHECK(!node.broker().context().store.read_state("/actors/note/1").value().has_value());
+}
+
+TEST_CASE_METHOD(client_world, "workers get JSON, and the caller gets one result or one failure",
+                 "[replies]") {
+  node.add(activity<Deposit, Balance>("pay").by_workers().timeout(1min).retry(
+      {.attempts_max = 3, .first_delay = 1s}));
+  add([](workflow& w, Deposit::Reader in) -> flow<Balance> {
+    co_return co_await w.call<Deposit, Balance>("pay", amount(in.getAmount()));
+  });
+  const auto answer = [this](const envelope_ptr& request, const std::string& type, const std::string& body) {
+    publish(std::string{*reply_to_of(request->properties())}, type, body, "",
+            std::string{*correlation_id_of(request->properties())});
+  };
+  start(7);
+  CHECK(next("pay").ends_with(R"( Deposit {"amount":"7"})"));
+  const auto first = last;
+  SECTION("a late and a repeated reply") {
+    node.crash_and_restart(62s);
+    node.advance(2s);
+    REQUIRE(!next("pay").empty());
+    CHECK(message_id_of(last->properties()) == message_id_of(first->properties()));
+    answer(first, "", R"({"amount":8})");
+    answer(last, "Balance", R"({"amount":9})");
+    CHECK(result() == 8);
+  }
+  SECTION("a worker gives up") {
+    answer(first, "posthorn.error", R"("card declined")");
+    CHECK(field("failure") == "card declined");
+    CHECK(!next("pay.dead").empty());
+  }
+  SECTION("garbage, and then nobody") {
+    answer(first, "", "{");
+    node.advance(10min);
+    CHECK(field("state") == "failed");
+    CHECK(next("pay").empty());
+    CHECK(next("pay.dead").ends_with(R"(Deposit {"amount":"7"})"));
+  }
+  CHECK(stored("pay/1") == 0);
+}
+
+TEST_CASE_METHOD(world, "named kinds take setters, and errors name types", "[replies]") {
+  auto kind = durable<Account>("named");
+  kind.on<Ask>([](turn<Account>& t, Ask::Reader) { t.send<Remind>("seat/1"); });
+  kind.delivery_limit(0);
+  const auto copy = kind.idle_after(1s);
+  node.add(kind);
+  CHECK(copy.kind() == kind.kind());
+  node.send<Ask>("named/1");
+  node.advance(1s);
+  const auto dead = node.take("named.dead");
+  REQUIRE(dead);
+  CHECK_THAT(to_string(*decode_table(headers_of(dead->properties()))),
+             ContainsSubstring("does not handle messages of type 'Remind'"));
+  CHECK_THROWS_WITH(node.add(activity<Ask, Ask>("idle")), ContainsSubstring("has no callback"));
+}
+
+}  // namespace replies_test

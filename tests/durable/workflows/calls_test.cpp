@@ -1,0 +1,111 @@
+// The calls of workflows during an outage: back-off, cancellation and dead letters.
+#include "durable/actor_registry.hpp"
+#include "tests/durable/workflows/outage.hpp"
+
+#include <catch2/generators/catch_generators.hpp>
+
+namespace calls_test {
+
+using namespace saga;
+
+TEST_CASE_METHOD(outage, "calls that fail delay no other call", "[workflow]") {
+  add([](workflow& w, Deposit::Reader in) -> flow<Balance> {
+    const auto* const what = in.getAmount() == 0 ? "bad" : "good";
+    co_return co_await act(w, what);
+  });
+  down = {"bad"};
+  for (int n = 2; n < 50; ++n) node.send<Deposit>("run/" + std::to_string(n));
+  node.run();
+  start();
+  CHECK(done == "good");
+}
+
+TEST_CASE_METHOD(outage, "cancelled calls are not made, also after a restart", "[workflow]") {
+  add(charge_and_ship);
+  down = {"charge"};
+  for (int n = 1; n <= 150; ++n) node.send<Deposit>("run/" + std::to_string(n));
+  node.advance(10s);
+  for (int n = 1; n <= 150; ++n) node.cancel_run("run/" + std::to_string(n));
+  node.advance(10ms);
+  CHECK(keys["refund"].size() == 150);
+  if (GENERATE(false, true)) node.crash_and_restart();
+  down = {};
+  node.advance(1h);
+  CHECK_THAT(done, !ContainsSubstring("charge"));
+  CHECK(problems().empty());
+  CHECK(node.broker().context().store.read_entries({"/actors/act/1", "m", "m", 1})->empty());
+}
+
+TEST_CASE_METHOD(outage, "a cancelled call whose dead letter has no queue yet is not made after a crash",
+                 "[workflow]") {
+  add(charge_and_ship);
+  refuses = {"charge"};
+  node.send<Deposit>("run/1");
+  node.run();
+  node.cancel_run("run/1");
+  node.run();
+  refuses = {};
+  node.crash_and_restart();
+  node.advance(1min);
+  CHECK(done == "refund");
+}
+
+TEST_CASE_METHOD(outage, "a cancelled call leaves the workers' queue, or is awaited up to the time limit",
+                 "[workflow]") {
+  node.add(activity<Transfer, Balance>("remote").by_workers().time_limit(5min));
+  add([](workflow& w, Deposit::Reader) -> flow<Balance> {
+    w.on_failure<Transfer>("act", job("refund"));
+    co_return co_await w.call<Transfer, Balance>("remote");
+  });
+  start();
+  REQUIRE(node.take("remote"));
+  start(1, "run/2");
+  node.cancel_run("run/1");
+  node.cancel_run("run/2");
+  node.advance(4min);
+  node.crash_and_restart();
+  CHECK_FALSE(node.take("remote"));
+  CHECK(field("state", "run/2") == "cancelled");
+  CHECK(field("problem", "run/2").empty());
+  CHECK(field("state") == "compensating");
+  CHECK(done == "refund");
+  SECTION("the time passes") { node.advance(61s); }
+  SECTION("an operator ends the wait") { node.skip_compensation("run/1"), node.run(); }
+  CHECK(done == "refund refund");
+  CHECK(field("problem") == "the outcome of step 2 (call 'remote' with Transfer for Balance) is unknown");
+}
+
+TEST_CASE_METHOD(outage, "a failure that a run was told of needs no attention", "[workflow]") {
+  add(charge_only);
+  refuses = {"charge"};
+  start();
+  CHECK(problems().empty());
+  node.send<Transfer>("act/1", job("charge"));
+  start(1, "run/2");
+  CHECK(problems() == "dead_letters 1");
+  node.crash_and_restart();
+  node.advance(1s);
+  CHECK(problems() == "dead_letters 1");
+  CHECK(is_handled(*node.take("act.dead")));
+  node.advance(1s);
+  CHECK(problems() == "dead_letters 1");
+  CHECK_FALSE(is_handled(*node.take("act.dead")));
+  node.advance(1h);
+  CHECK(problems().empty());
+}
+
+TEST_CASE_METHOD(outage, "an option drops only the dead letters that are handled", "[workflow]") {
+  node.add(provider("quiet").drop_handled_failures());
+  add([](workflow& w, Deposit::Reader) -> flow<Balance> {
+    w.on_failure<Transfer>("quiet", job("refund"));
+    co_return co_await w.call<Transfer, Balance>("quiet", job("charge"));
+  });
+  refuses = {"charge", "refund"};
+  node.send<Transfer>("quiet/1", job("charge"));
+  start();
+  CHECK(node.take("quiet.dead"));
+  CHECK_FALSE(node.take("quiet.dead"));
+  CHECK(problems() == "compensation_failed 1");
+}
+
+}  // namespace calls_test
