@@ -1,6 +1,6 @@
 // The access registry of a node: its users and virtual hosts, with their permissions, limits and policies.
 //
-// A plain value that is cheap to copy. Its owner (broker/access_registry.hpp) applies commands to a copy, makes the
+// A plain value that is cheap to copy. Its owner (broker/interfaces/catalog_port.hpp) applies commands to a copy, makes the
 // records that they touched durable, and publishes the copy as the new snapshot; if they cannot be made
 // durable, it drops the copy, and nothing has happened.
 //
@@ -169,7 +169,7 @@ struct put_shard_rules {
 struct forget_kinds {
   node_number home{};
 };
-// Replaces the wrapped keys of virtual hosts: broker/vhost_keys.hpp.
+// Replaces the wrapped keys of virtual hosts: broker/catalog/vhost_keys.hpp.
 struct edit_keys {
   std::function<result<wrapped_key>(const wrapped_key* present)> edit;  // gets null if there is none yet
   std::optional<std::string> vhost{};                                   // nullopt: all of them

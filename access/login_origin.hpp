@@ -1,5 +1,5 @@
 // Where a login comes from. Password checks are slow on purpose, so the node shares them fairly among client addresses and
-// skips those whose client has disconnected (broker/password_checker.hpp).
+// skips those whose client has disconnected (broker/auth/password_checker.hpp).
 //
 // Threads   a plain value. `is_gone` may be called on any thread, and does not block.
 #pragma once

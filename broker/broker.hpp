@@ -8,9 +8,9 @@
 #include "access/login_origin.hpp"
 #include "access/password.hpp"
 #include "base/persistent_map.hpp"
-#include "broker/access_registry.hpp"
-#include "broker/alarms.hpp"
 #include "broker/broker_settings.hpp"
+#include "broker/interfaces/catalog_port.hpp"
+#include "broker/limits/alarms.hpp"
 #include "broker/node_context.hpp"
 #include "broker/queues/vhost.hpp"
 

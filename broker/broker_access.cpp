@@ -1,14 +1,14 @@
 // The broker's part in who may come in: the first users of a store, logins, changes of the access registry, and evictions.
 #include "broker/broker.hpp"
 
-#include "broker/access_registry.hpp"
 #include "broker/auth/auth_chain.hpp"
+#include "broker/auth/password_checker.hpp"
+#include "broker/catalog/vhost_keys.hpp"
 #include "broker/interfaces/actor_directory.hpp"
-#include "broker/password_checker.hpp"
+#include "broker/interfaces/catalog_port.hpp"
+#include "broker/interfaces/metadata_log.hpp"
+#include "broker/limits/quota_registry.hpp"
 #include "broker/queues/queue_port.hpp"
-#include "broker/quota_registry.hpp"
-#include "broker/schema_log.hpp"
-#include "broker/vhost_keys.hpp"
 
 namespace posthorn {
 

@@ -1,15 +1,15 @@
 // All that a node counts and measures.
 #include "broker/auth/auth_chain.hpp"
 #include "broker/broker.hpp"
-#include "broker/connection_failures.hpp"
+#include "broker/catalog/vhost_keys.hpp"
 #include "broker/interfaces/actor_directory.hpp"
-#include "broker/load_history.hpp"
-#include "broker/metrics_text.hpp"
+#include "broker/limits/quota_registry.hpp"
+#include "broker/monitoring/load_history.hpp"
 #include "broker/otlp/span_exporter.hpp"
 #include "broker/queues/queue.hpp"
 #include "broker/queues/working_port.hpp"
-#include "broker/quota_registry.hpp"
-#include "broker/vhost_keys.hpp"
+#include "broker/telemetry/connection_failures.hpp"
+#include "broker/telemetry/metrics_text.hpp"
 #include "persist/replicas/replica_writer.hpp"
 
 #include <algorithm>

@@ -66,7 +66,7 @@ using connection_actor =
 [[nodiscard]] result<void> make_own_types_known();
 
 // A port is the address and the state of an actor, and outlives it: broker/queues/queue.hpp, broker/queues/vhost.hpp,
-// broker/access_registry.hpp.
+// broker/interfaces/catalog_port.hpp.
 struct queue_port;
 class vhost_port;
 class access_port;
@@ -374,7 +374,7 @@ struct apply_policies {
   std::shared_ptr<void> until_applied{};
 };
 
-// The cluster has decided these changes: broker/schema_log.hpp.
+// The cluster has decided these changes: broker/interfaces/metadata_log.hpp.
 struct follow_topology {
   struct decided {
     topology_change change;

@@ -1,7 +1,7 @@
 #include "broker/node_context.hpp"
 
 #include "actors/simulation.hpp"
-#include "broker/schema_log.hpp"
+#include "broker/interfaces/metadata_log.hpp"
 
 #include <cstdlib>
 

@@ -7,20 +7,20 @@
 #include "actors/supervisor_state.hpp"
 #include "actors/worker.hpp"
 #include "base/log_rate_limiter.hpp"
-#include "broker/discards.hpp"
 #include "broker/fault_plan.hpp"
-#include "broker/flow_meter.hpp"
-#include "broker/journal.hpp"
+#include "broker/interfaces/journal.hpp"
+#include "broker/interfaces/other_nodes.hpp"
 #include "broker/log_severity.hpp"
-#include "broker/message_tracer.hpp"
 #include "broker/messages.hpp"
-#include "broker/node_stats.hpp"
-#include "broker/other_nodes.hpp"
-#include "broker/problems.hpp"
+#include "broker/publishing/message_tracer.hpp"
 #include "broker/queues/deferred_writes.hpp"
 #include "broker/queues/publish_budget.hpp"
+#include "broker/queues/shared_ciphertexts.hpp"
 #include "broker/queues/trash.hpp"
-#include "broker/shared_ciphertexts.hpp"
+#include "broker/telemetry/discards.hpp"
+#include "broker/telemetry/flow_meter.hpp"
+#include "broker/telemetry/node_stats.hpp"
+#include "broker/telemetry/problems.hpp"
 #include "broker/telemetry/trace_context.hpp"
 #include "mailbox/queue/mailbox.hpp"
 #include "persist/store.hpp"
@@ -186,7 +186,7 @@ struct node_context {
   // The reason to give a client that asks for one of these, such as "MQTT", too early.
   [[nodiscard]] static refusal needs_upgrade(std::string_view feature);
 
-  // Users, permissions and policies: broker/access_registry.hpp. Fixed before the first actor.
+  // Users, permissions and policies: broker/interfaces/catalog_port.hpp. Fixed before the first actor.
   std::shared_ptr<access_port> access;
 
   // The virtual host that routes messages to durable actors, and the registry of these actors.
@@ -233,11 +233,11 @@ struct node_context {
   // Null until the Kafka gateway has started.
   std::atomic<std::shared_ptr<const kafka::topic_defaults>> topic_defaults;
 
-  // Null while no shovel or federation link runs here: broker/link_reports.hpp.
+  // Null while no shovel or federation link runs here: broker/telemetry/link_reports.hpp.
   std::atomic<std::shared_ptr<const link_reports>> links;
 
   problem_list problems;  // with the actors
-  // For broker/send_rights.hpp. Health checks ignore the advice.
+  // For broker/publishing/send_rights.hpp. Health checks ignore the advice.
   bool has_strict_sends = false;  // fixed before the first actor
   problem_list advice;
   std::atomic<std::int64_t> advised_at{0};

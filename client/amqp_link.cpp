@@ -1,7 +1,7 @@
 #include "client/amqp_link.hpp"
 
 #include "base/json_parse.hpp"
-#include "broker/event_exchange.hpp"
+#include "broker/publishing/event_exchange.hpp"
 #include "client/light_link.hpp"
 #include "mailbox/message/properties.hpp"
 

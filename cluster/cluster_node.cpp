@@ -4,7 +4,7 @@
 #include "base/exception_text.hpp"
 #include "base/master_keys.hpp"
 #include "broker/broker.hpp"
-#include "broker/connection_failures.hpp"
+#include "broker/telemetry/connection_failures.hpp"
 #include "cluster/actors/remote_actors.hpp"
 #include "cluster/adoption/adoptions.hpp"
 #include "cluster/clock/clock_watch.hpp"

@@ -1,9 +1,9 @@
 // Carries the frames of gateways over the links between nodes.
 //
-// Threads   see broker/gateway_links.hpp. It is constructed before the links serve.
+// Threads   see broker/interfaces/gateway_links.hpp. It is constructed before the links serve.
 #pragma once
 
-#include "broker/gateway_links.hpp"
+#include "broker/interfaces/gateway_links.hpp"
 #include "cluster/links/links.hpp"
 
 #include <cstring>

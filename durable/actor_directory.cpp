@@ -1,5 +1,5 @@
 // The part of the registry that only the broker calls: its start, metrics and problems.
-#include "broker/metrics_text.hpp"
+#include "broker/telemetry/metrics_text.hpp"
 #include "durable/activities/activity_calls.hpp"
 #include "durable/actor_registry.hpp"
 #include "durable/kinds/poison_problems.hpp"

@@ -1,10 +1,10 @@
 #include "durable/actor_registry.hpp"
 
 #include "actors/supervisor.hpp"
-#include "broker/access_registry.hpp"
+#include "broker/interfaces/catalog_port.hpp"
 #include "broker/interfaces/internal_actors.hpp"
+#include "broker/interfaces/replication.hpp"
 #include "broker/queues/vhost.hpp"
-#include "broker/replication.hpp"
 #include "durable/activities/activity_calls.hpp"
 #include "durable/encoding/known_types.hpp"
 #include "durable/handler/durable_actor.hpp"

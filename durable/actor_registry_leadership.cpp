@@ -1,7 +1,7 @@
 // The part of the registry that follows the leads of journal groups.
 #include "durable/actor_registry.hpp"
 
-#include "broker/access_registry.hpp"
+#include "broker/interfaces/catalog_port.hpp"
 #include "durable/kinds/actor_owners.hpp"
 #include "durable/kinds/kind_sweeps.hpp"
 #include "durable/timers/reminders.hpp"

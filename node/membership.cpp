@@ -1,9 +1,9 @@
 #include "node/membership.hpp"
 
 #include "base/readable_text.hpp"
-#include "broker/node_events.hpp"
-#include "broker/other_nodes.hpp"
+#include "broker/interfaces/other_nodes.hpp"
 #include "broker/queues/working_port.hpp"
+#include "broker/telemetry/node_events.hpp"
 #include "cluster/discovery/discovery.hpp"
 #include "cluster/groups/journal_groups.hpp"
 #include "cluster/links/probe.hpp"

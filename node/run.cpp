@@ -2,8 +2,8 @@
 
 #include "base/allocator.hpp"
 #include "broker/broker.hpp"
-#include "broker/connection_failures.hpp"
-#include "broker/node_events.hpp"
+#include "broker/telemetry/connection_failures.hpp"
+#include "broker/telemetry/node_events.hpp"
 #include "gateway/amqp091/server.hpp"
 #include "management/api/management.hpp"
 #include "management/api/pages.hpp"

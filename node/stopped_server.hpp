@@ -12,7 +12,7 @@
 // Threads   those of its io_context, and one for passwords. Commands are handed over on either.
 #pragma once
 
-#include "broker/password_checker.hpp"
+#include "broker/auth/password_checker.hpp"
 #include "net/http/server.hpp"
 #include "node/admin_socket.hpp"
 #include "node/config/log.hpp"

@@ -7,8 +7,8 @@
 
 #include "broker/auth/auth_backend.hpp"
 #include "broker/auth/auth_settings.hpp"
-#include "broker/metrics_text.hpp"
-#include "broker/problems.hpp"
+#include "broker/telemetry/metrics_text.hpp"
+#include "broker/telemetry/problems.hpp"
 
 #include <array>
 #include <atomic>

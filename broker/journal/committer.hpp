@@ -18,7 +18,7 @@
 #pragma once
 
 #include "actors/supervisor.hpp"
-#include "broker/journal.hpp"
+#include "broker/interfaces/journal.hpp"
 #include "broker/node_context.hpp"
 
 #include <vector>

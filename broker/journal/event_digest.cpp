@@ -1,6 +1,6 @@
 #include "broker/journal/event_digest.hpp"
 
-#include "broker/problems.hpp"
+#include "broker/telemetry/problems.hpp"
 
 #include <utility>
 

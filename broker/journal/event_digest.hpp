@@ -38,7 +38,7 @@ private:
   std::map<key, known> known_;  // of this second
 };
 
-// Merges equal node-wide events (broker/node_events.hpp) within one minute. When one kind and source has
+// Merges equal node-wide events (broker/telemetry/node_events.hpp) within one minute. When one kind and source has
 // reached its `share` of distinct events, one more event counts the rest.
 class node_event_digest {
 public:

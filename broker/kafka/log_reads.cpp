@@ -1,7 +1,7 @@
 #include "broker/kafka/log_reads.hpp"
 
 #include "base/key_ring.hpp"
-#include "broker/schema_log.hpp"
+#include "broker/interfaces/metadata_log.hpp"
 #include "persist/segments/segment_reader.hpp"
 
 #include <algorithm>

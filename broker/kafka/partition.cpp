@@ -1,18 +1,18 @@
 #include "broker/kafka/partition.hpp"
 
 #include "base/fault_injection.hpp"
+#include "broker/interfaces/metadata_log.hpp"
 #include "broker/kafka/partition_cleaner.hpp"
 #include "broker/kafka/partition_consumers.hpp"
 #include "broker/kafka/partition_feeds.hpp"
 #include "broker/kafka/partition_intake.hpp"
 #include "broker/kafka/partition_queries.hpp"
+#include "broker/limits/quota_account.hpp"
 #include "broker/queues/leader_records.hpp"
-#include "broker/queues/quota_account.hpp"
 #include "broker/queues/removed_queue.hpp"
 #include "broker/queues/salvaged_state.hpp"
 #include "broker/queues/succession.hpp"
 #include "broker/queues/vhost.hpp"
-#include "broker/schema_log.hpp"
 #include "persist/segments/segment_reader.hpp"
 
 #include <algorithm>

@@ -1,7 +1,7 @@
 #include "broker/kafka/topic_problems.hpp"
 
 #include "base/readable_text.hpp"
-#include "broker/gateway_links.hpp"
+#include "broker/interfaces/gateway_links.hpp"
 #include "broker/kafka/mailbox_call.hpp"
 #include "broker/queues/vhost.hpp"
 #include "mailbox/routing/topic_config.hpp"

@@ -4,7 +4,7 @@
 // Limits    one entry for each setting and virtual host. It names one topic, and counts all.
 #pragma once
 
-#include "broker/problems.hpp"
+#include "broker/telemetry/problems.hpp"
 
 #include <memory>
 #include <vector>

@@ -3,8 +3,8 @@
 #include "base/backoff.hpp"
 #include "base/exception_text.hpp"
 #include "base/random.hpp"
-#include "broker/metrics_text.hpp"
 #include "broker/otlp/otlp_collector.hpp"
+#include "broker/telemetry/metrics_text.hpp"
 
 #include <pthread.h>
 

@@ -5,7 +5,7 @@
 // Threads   the mailbox's actor.
 #pragma once
 
-#include "broker/shared_ciphertexts.hpp"
+#include "broker/queues/shared_ciphertexts.hpp"
 #include "mailbox/queue/mailbox_effects.hpp"
 
 #include <cstddef>

@@ -7,6 +7,7 @@
 // Ownership   stands in the port, outlives the actor, and is used in its handlers only.
 #pragma once
 
+#include "broker/limits/quota_account.hpp"
 #include "broker/queues/batch_writer.hpp"
 #include "broker/queues/dead_letter_sender.hpp"
 #include "broker/queues/head_timestamp.hpp"
@@ -16,7 +17,6 @@
 #include "broker/queues/outgoing.hpp"
 #include "broker/queues/queue_peers.hpp"
 #include "broker/queues/queue_port.hpp"
-#include "broker/queues/quota_account.hpp"
 #include "broker/queues/salvaged_state.hpp"
 #include "broker/queues/shared_limits.hpp"
 #include "broker/queues/waiting_letters.hpp"

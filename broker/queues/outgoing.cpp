@@ -1,9 +1,9 @@
 #include "broker/queues/outgoing.hpp"
 
 #include "broker/interfaces/internal_actors.hpp"
+#include "broker/interfaces/replication.hpp"
 #include "broker/queues/batch_encryption.hpp"
 #include "broker/queues/vhost.hpp"
-#include "broker/replication.hpp"
 #include "mailbox/message/addressed_message.hpp"
 #include "mailbox/routing/delayed.hpp"
 #include "mailbox/routing/topology.hpp"

@@ -7,8 +7,8 @@
 // Ownership   a plain value of the actor that sends; shared with the committer, and not changed, while it is written.
 #pragma once
 
-#include "broker/flow_meter.hpp"
 #include "broker/queues/queue_port.hpp"
+#include "broker/telemetry/flow_meter.hpp"
 #include "persist/tables/actor_records.hpp"
 
 #include <functional>

@@ -22,7 +22,7 @@
 // Stops     when it has finished, or was removed; and for good when the lead of a replicated queue is over.
 #pragma once
 
-#include "broker/port_factory.hpp"
+#include "broker/queues/port_factory.hpp"
 #include "broker/queues/queue_port.hpp"
 
 #include <memory>

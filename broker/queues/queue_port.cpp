@@ -2,11 +2,11 @@
 
 #include "actors/run_here.hpp"
 #include "actors/supervisor.hpp"
+#include "broker/interfaces/replication.hpp"
 #include "broker/queues/merged_messages.hpp"
 #include "broker/queues/removed_queue.hpp"
 #include "broker/queues/succession.hpp"
 #include "broker/queues/vhost.hpp"
-#include "broker/replication.hpp"
 
 namespace posthorn {
 

@@ -9,7 +9,7 @@
 #include "actors/worker.hpp"
 #include "broker/node_context.hpp"
 #include "broker/queues/queue_stats.hpp"
-#include "broker/turn_stats.hpp"
+#include "broker/telemetry/turn_stats.hpp"
 
 #include <atomic>
 #include <cstdint>
@@ -167,7 +167,7 @@ struct queue_port final : mailbox_port, std::enable_shared_from_this<queue_port>
   std::unique_ptr<stream_figures> stream;               // null: it is none
   std::string described;                                // "queue 'q' in vhost '/'"
 
-  // The mailbox lives on this other node, and the actor behind the port is its outbox (broker/other_nodes.hpp).
+  // The mailbox lives on this other node, and the actor behind the port is its outbox (broker/interfaces/other_nodes.hpp).
   std::optional<node_number> remote_home;
   [[nodiscard]] bool is_proxy() const noexcept { return remote_home.has_value(); }
   std::shared_ptr<queue_port> shared_outbox;  // the proxy of a durable actor has no outbox of its own
@@ -177,7 +177,7 @@ struct queue_port final : mailbox_port, std::enable_shared_from_this<queue_port>
   std::atomic<bool> is_replaced{false};
 
   // A replicated mailbox has a proxy port on every node, which stays, and whose `remote_home` is only where it began. Its
-  // leader also has a *led port* with the actor behind it, which ends with the lead (broker/replication.hpp).
+  // leader also has a *led port* with the actor behind it, which ends with the lead (broker/interfaces/replication.hpp).
   group_id group{};
   [[nodiscard]] bool is_replicated() const noexcept { return group != group_id{}; }
   std::atomic<std::shared_ptr<queue_port>> led;  // a proxy port has this while its node leads

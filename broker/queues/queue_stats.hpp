@@ -4,8 +4,8 @@
 #pragma once
 
 #include "base/recent_change.hpp"
-#include "broker/load_meters.hpp"
-#include "broker/node_stats.hpp"
+#include "broker/telemetry/load_meters.hpp"
+#include "broker/telemetry/node_stats.hpp"
 
 #include <array>
 #include <atomic>

@@ -2,12 +2,12 @@
 
 #include "actors/supervisor.hpp"
 #include "base/key_ring.hpp"
-#include "broker/failure_streak.hpp"
 #include "broker/interfaces/actor_directory.hpp"
 #include "broker/queues/mailbox_actor.hpp"
 #include "broker/queues/removed_queue.hpp"
 #include "broker/queues/salvaged_state.hpp"
 #include "broker/queues/vhost.hpp"
+#include "broker/telemetry/failure_streak.hpp"
 
 #include <algorithm>
 #include <cstdint>

@@ -1,6 +1,6 @@
 #include "broker/queues/scheduled_delivery.hpp"
 
-#include "broker/port_factory.hpp"
+#include "broker/queues/port_factory.hpp"
 #include "broker/queues/queue_port.hpp"
 #include "broker/queues/removed_queue.hpp"
 

@@ -1,6 +1,6 @@
 #include "broker/queues/target_capacity.hpp"
 
-#include "broker/replication.hpp"
+#include "broker/interfaces/replication.hpp"
 
 namespace posthorn {
 

@@ -1,8 +1,8 @@
 #include "broker/queues/topology_proposer.hpp"
 
 #include "base/fault_injection.hpp"
-#include "broker/access_registry.hpp"
 #include "broker/interfaces/actor_directory.hpp"
+#include "broker/interfaces/catalog_port.hpp"
 #include "broker/queues/consumer_selection.hpp"
 #include "broker/queues/queue_port.hpp"
 #include "broker/queues/vhost.hpp"

@@ -1,12 +1,12 @@
 // Handles requests for a virtual host's topology in a cluster. Requests that change nothing are answered from
 // the snapshot, so that a node without a majority keeps serving them. The others are proposed to the cluster
-// metadata (broker/schema_log.hpp).
+// metadata (broker/interfaces/metadata_log.hpp).
 //
 // Threads   none: it belongs to the virtual host's actor.
 #pragma once
 
+#include "broker/interfaces/metadata_log.hpp"
 #include "broker/node_context.hpp"
-#include "broker/schema_log.hpp"
 
 #include <cstddef>
 #include <deque>

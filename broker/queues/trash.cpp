@@ -1,11 +1,11 @@
 #include "broker/queues/trash.hpp"
 
 #include "broker/broker.hpp"
-#include "broker/node_events.hpp"
 #include "broker/queues/outgoing.hpp"
 #include "broker/queues/repair_command.hpp"
 #include "broker/queues/vhost.hpp"
 #include "broker/queues/working_port.hpp"
+#include "broker/telemetry/node_events.hpp"
 
 #include <algorithm>
 #include <string>

@@ -1,14 +1,14 @@
 // How a virtual host comes to life: from what the store held, its topology, its queues, and the supervisors of all.
 #include "actors/supervisor.hpp"
-#include "broker/access_registry.hpp"
 #include "broker/interfaces/actor_directory.hpp"
+#include "broker/interfaces/catalog_port.hpp"
+#include "broker/limits/quota_registry.hpp"
 #include "broker/queues/alternate_exchanges.hpp"
 #include "broker/queues/queue.hpp"
 #include "broker/queues/scheduled_delivery.hpp"
 #include "broker/queues/stateful_exchange.hpp"
 #include "broker/queues/succession.hpp"
 #include "broker/queues/vhost.hpp"
-#include "broker/quota_registry.hpp"
 
 #include <map>
 #include <utility>

@@ -1,6 +1,6 @@
 #include "cluster/actors/kind_leaders.hpp"
 
-#include "broker/access_registry.hpp"
+#include "broker/interfaces/catalog_port.hpp"
 #include "durable/actor_registry.hpp"
 
 #include <algorithm>

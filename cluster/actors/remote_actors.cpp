@@ -1,9 +1,9 @@
 #include "cluster/actors/remote_actors.hpp"
 
 #include "access/group_record.hpp"
-#include "broker/access_registry.hpp"
 #include "broker/broker.hpp"
-#include "broker/replication.hpp"
+#include "broker/interfaces/catalog_port.hpp"
+#include "broker/interfaces/replication.hpp"
 #include "cluster/actors/actor_requests.hpp"
 #include "cluster/actors/crash_exchange.hpp"
 #include "cluster/actors/hosted_children.hpp"

@@ -1,7 +1,7 @@
 #include "cluster/actors/singleton_host.hpp"
 
 #include "access/group_record.hpp"
-#include "broker/access_registry.hpp"
+#include "broker/interfaces/catalog_port.hpp"
 
 namespace posthorn::cluster {
 

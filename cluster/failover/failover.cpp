@@ -3,7 +3,7 @@
 #include "access/group_record.hpp"
 #include "actors/run_here.hpp"
 #include "actors/woken_together.hpp"
-#include "broker/access_registry.hpp"
+#include "broker/interfaces/catalog_port.hpp"
 #include "broker/queues/merged_messages.hpp"
 #include "cluster/failover/group_proxy.hpp"
 #include "cluster/failover/leader_sessions.hpp"

@@ -5,7 +5,7 @@
 // Threads   the cluster's, unless a function says otherwise.
 #pragma once
 
-#include "broker/other_nodes.hpp"
+#include "broker/interfaces/other_nodes.hpp"
 
 #include <functional>
 #include <memory>

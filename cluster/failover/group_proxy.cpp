@@ -1,7 +1,7 @@
 #include "cluster/failover/group_proxy.hpp"
 
 #include "access/group_record.hpp"
-#include "broker/access_registry.hpp"
+#include "broker/interfaces/catalog_port.hpp"
 #include "broker/queues/removed_queue.hpp"
 #include "cluster/queues/call_translation.hpp"
 #include "durable/timers/forget_timer.hpp"

@@ -6,7 +6,7 @@
 // Threads   the cluster's. It has a timer only while something is pending.
 #pragma once
 
-#include "broker/other_nodes.hpp"
+#include "broker/interfaces/other_nodes.hpp"
 #include "cluster/failover/group_holders.hpp"
 #include "cluster/failover/kept_publishes.hpp"
 

@@ -1,8 +1,8 @@
 #include "cluster/leads/journal_outboxes.hpp"
 
-#include "broker/access_registry.hpp"
-#include "broker/outbox_order.hpp"
-#include "broker/port_factory.hpp"
+#include "broker/interfaces/catalog_port.hpp"
+#include "broker/interfaces/outbox_order.hpp"
+#include "broker/queues/port_factory.hpp"
 #include "cluster/queues/traffic_transport.hpp"
 #include "durable/actor_registry.hpp"
 #include "durable/kinds/actor_owners.hpp"

@@ -5,7 +5,7 @@
 // Threads   one at a time.
 #pragma once
 
-#include "broker/replication.hpp"
+#include "broker/interfaces/replication.hpp"
 #include "cluster/queues/address_registry.hpp"
 
 #include <map>

@@ -1,9 +1,9 @@
 #include "cluster/leads/node_leaderships.hpp"
 
 #include "access/group_record.hpp"
-#include "broker/access_registry.hpp"
-#include "broker/port_factory.hpp"
+#include "broker/interfaces/catalog_port.hpp"
 #include "broker/queues/outgoing.hpp"
+#include "broker/queues/port_factory.hpp"
 #include "cluster/links/periodic_work.hpp"
 #include "cluster/schema/shared_schema.hpp"
 #include "durable/actor_registry.hpp"

@@ -4,7 +4,7 @@
 // Threads   as documented for the two base classes.
 #pragma once
 
-#include "broker/replication.hpp"
+#include "broker/interfaces/replication.hpp"
 #include "cluster/leads/group_leaderships.hpp"
 #include "cluster/leads/journal_outboxes.hpp"
 #include "cluster/leads/leader_journal.hpp"

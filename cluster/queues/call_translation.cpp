@@ -1,6 +1,6 @@
 #include "cluster/queues/call_translation.hpp"
 
-#include "broker/other_nodes.hpp"
+#include "broker/interfaces/other_nodes.hpp"
 #include "broker/queues/channel_limit.hpp"
 
 #include <caf/actor_companion.hpp>

@@ -5,7 +5,7 @@
 #pragma once
 
 #include "base/fault_injection.hpp"
-#include "broker/other_nodes.hpp"
+#include "broker/interfaces/other_nodes.hpp"
 
 #include <caf/send.hpp>
 

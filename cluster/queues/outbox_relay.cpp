@@ -1,10 +1,10 @@
 #include "cluster/queues/outbox_relay.hpp"
 
 #include "access/group_record.hpp"
-#include "broker/access_registry.hpp"
+#include "broker/interfaces/catalog_port.hpp"
+#include "broker/interfaces/replication.hpp"
 #include "broker/kafka/reader_threads.hpp"
 #include "broker/queues/outgoing.hpp"
-#include "broker/replication.hpp"
 #include "durable/actor_registry.hpp"
 #include "durable/kinds/actor_owners.hpp"
 #include "mailbox/message/encrypted_envelope.hpp"

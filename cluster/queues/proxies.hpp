@@ -7,7 +7,7 @@
 // Threads   the cluster's.
 #pragma once
 
-#include "broker/other_nodes.hpp"
+#include "broker/interfaces/other_nodes.hpp"
 #include "cluster/queues/remote_holders.hpp"
 #include "cluster/queues/traffic_transport.hpp"
 #include "cluster/queues/unconfirmed_publishes.hpp"

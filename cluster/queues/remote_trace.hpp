@@ -4,8 +4,8 @@
 // Threads   any.
 #pragma once
 
+#include "broker/interfaces/other_nodes.hpp"
 #include "broker/node_context.hpp"
-#include "broker/other_nodes.hpp"
 #include "broker/queues/queue_port.hpp"
 
 #include <memory>

@@ -4,8 +4,8 @@
 // Limits    `named_max` receivers are named, the longest backlog first; the last entry counts the others.
 #pragma once
 
-#include "broker/problems.hpp"
 #include "broker/queues/queue_port.hpp"
+#include "broker/telemetry/problems.hpp"
 #include "cluster/queues/traffic.hpp"
 
 #include <cstddef>

@@ -2,8 +2,8 @@
 
 #include "base/key_ring.hpp"
 #include "base/master_keys.hpp"
-#include "broker/access_registry.hpp"
-#include "broker/schema_log.hpp"
+#include "broker/interfaces/catalog_port.hpp"
+#include "broker/interfaces/metadata_log.hpp"
 #include "cluster/links/periodic_work.hpp"
 #include "cluster/schema/shared_schema.capnp.h"
 

@@ -6,7 +6,7 @@
 // Threads   the cluster's; `list` from any.
 #pragma once
 
-#include "broker/vhost_keys.hpp"
+#include "broker/catalog/vhost_keys.hpp"
 #include "cluster/consensus/schema_group.hpp"
 
 #include <map>

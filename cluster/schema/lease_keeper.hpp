@@ -4,7 +4,7 @@
 // Threads   the cluster's, except for `state`.
 #pragma once
 
-#include "broker/schema_log.hpp"
+#include "broker/interfaces/metadata_log.hpp"
 #include "cluster/consensus/schema_group.hpp"
 #include "cluster/schema/absent_members.hpp"
 #include "cluster/schema/metadata_leases.hpp"

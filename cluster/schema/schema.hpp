@@ -161,7 +161,7 @@ using schema_change =
 struct schema_effects {
   std::map<std::string, topology::changes> topologies{};
   std::vector<access_record> records{};
-  // See broker/schema_log.hpp for the meaning of an outcome.
+  // See broker/interfaces/metadata_log.hpp for the meaning of an outcome.
   result<std::vector<command_outcome>> outcomes = std::vector<command_outcome>{};
   bool records_come_first = false;  // set if the records contain the group of a new queue
 };

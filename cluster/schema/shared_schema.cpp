@@ -3,7 +3,7 @@
 #include "access/access_record.hpp"
 #include "base/master_keys.hpp"
 #include "broker/broker.hpp"
-#include "broker/schema_log.hpp"
+#include "broker/interfaces/metadata_log.hpp"
 #include "cluster/schema/lease_keeper.hpp"
 #include "cluster/schema/protocol_level.hpp"
 #include "cluster/schema/schema_codec.hpp"

@@ -1,6 +1,6 @@
 #include "cluster/simulator/hosted_program.hpp"
 
-#include "broker/schema_log.hpp"
+#include "broker/interfaces/metadata_log.hpp"
 #include "durable/actor_registry.hpp"
 #include "durable/kinds/actor_owners.hpp"
 

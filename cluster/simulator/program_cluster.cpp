@@ -1,6 +1,6 @@
 #include "cluster/simulator/program_cluster.hpp"
 
-#include "broker/schema_log.hpp"
+#include "broker/interfaces/metadata_log.hpp"
 #include "durable/kinds/actor_command.hpp"
 
 namespace posthorn::cluster::simulated {

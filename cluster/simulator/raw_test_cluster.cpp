@@ -1,6 +1,6 @@
 #include "cluster/simulator/raw_test_cluster.hpp"
 
-#include "broker/schema_log.hpp"
+#include "broker/interfaces/metadata_log.hpp"
 #include "cluster/actors/actor_requests.hpp"
 #include "cluster/simulator/program_cluster.hpp"
 #include "durable/actor_registry.hpp"

@@ -6,7 +6,7 @@
 // Errors      `test_failure`, whose text ends with the seed.
 #pragma once
 
-#include "broker/problems.hpp"
+#include "broker/telemetry/problems.hpp"
 #include "cluster/simulator/test_outcome.hpp"
 #include "durable/testing/test_node.hpp"
 

@@ -1,7 +1,7 @@
 #include "cluster/succession/group_splitter.hpp"
 
 #include "base/fault_injection.hpp"
-#include "broker/access_registry.hpp"
+#include "broker/interfaces/catalog_port.hpp"
 
 #include <algorithm>
 

@@ -1,7 +1,7 @@
 #include "cluster/succession/successions.hpp"
 
 #include "base/fault_injection.hpp"
-#include "broker/access_registry.hpp"
+#include "broker/interfaces/catalog_port.hpp"
 #include "cluster/recovery/recoveries.hpp"
 #include "durable/actor_registry.hpp"
 

@@ -12,8 +12,8 @@
 #pragma once
 
 #include "broker/interfaces/requests.hpp"
-#include "broker/problems.hpp"
 #include "broker/queues/queue_port.hpp"
+#include "broker/telemetry/problems.hpp"
 #include "durable/kinds/actor_kind.hpp"
 
 #include <boost/asio/thread_pool.hpp>

@@ -6,7 +6,7 @@
 #pragma once
 
 #include "base/ring.hpp"
-#include "broker/publish_path.hpp"
+#include "broker/publishing/publish_path.hpp"
 
 #include <atomic>
 #include <chrono>

@@ -1,8 +1,8 @@
 #include "durable/kinds/actor_command.hpp"
 
 #include "access/shard_rule.hpp"
+#include "broker/interfaces/metadata_log.hpp"
 #include "broker/node_context.hpp"
-#include "broker/schema_log.hpp"
 #include "mailbox/message/properties.hpp"
 
 #include <array>

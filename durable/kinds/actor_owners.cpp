@@ -1,9 +1,9 @@
 #include "durable/kinds/actor_owners.hpp"
 
 #include "actors/supervisor.hpp"
-#include "broker/access_registry.hpp"
-#include "broker/port_factory.hpp"
-#include "broker/schema_log.hpp"
+#include "broker/interfaces/catalog_port.hpp"
+#include "broker/interfaces/metadata_log.hpp"
+#include "broker/queues/port_factory.hpp"
 #include "durable/actor_registry.hpp"
 #include "mailbox/message/outbox_ids.hpp"
 #include "persist/replicas/replicas.hpp"

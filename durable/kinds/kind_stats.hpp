@@ -4,7 +4,7 @@
 // Threads     any.
 #pragma once
 
-#include "broker/load_meters.hpp"
+#include "broker/telemetry/load_meters.hpp"
 #include "mailbox/queue/dead_letter.hpp"
 
 #include <caf/actor_system.hpp>

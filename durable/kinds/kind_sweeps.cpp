@@ -1,6 +1,6 @@
 #include "durable/kinds/kind_sweeps.hpp"
 
-#include "broker/access_registry.hpp"
+#include "broker/interfaces/catalog_port.hpp"
 #include "broker/queues/outgoing.hpp"
 #include "durable/actor_registry.hpp"
 #include "durable/kinds/actor_command.hpp"

@@ -6,7 +6,7 @@
 // Threads   any.
 #pragma once
 
-#include "broker/journal.hpp"
+#include "broker/interfaces/journal.hpp"
 #include "durable/kinds/actor_kind.hpp"
 
 #include <map>

@@ -2,9 +2,9 @@
 
 #include "base/cron_schedule.hpp"
 #include "base/fault_injection.hpp"
-#include "broker/failure_streak.hpp"
 #include "broker/interfaces/requests.hpp"
 #include "broker/queues/outgoing.hpp"
+#include "broker/telemetry/failure_streak.hpp"
 #include "durable/actor_registry.hpp"
 #include "mailbox/message/field_table.hpp"
 #include "mailbox/message/properties.hpp"

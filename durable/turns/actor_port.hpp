@@ -1,7 +1,7 @@
 // Makes the port of a durable actor, and tells a supervisor to start the actor behind it.
 #pragma once
 
-#include "broker/port_factory.hpp"
+#include "broker/queues/port_factory.hpp"
 
 namespace posthorn {
 

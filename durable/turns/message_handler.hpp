@@ -4,8 +4,8 @@
 // is started again.
 #pragma once
 
-#include "broker/problems.hpp"
 #include "broker/queues/outgoing.hpp"
+#include "broker/telemetry/problems.hpp"
 #include "durable/kinds/kind_stats.hpp"
 #include "durable/timers/volatile_timers.hpp"
 #include "mailbox/queue/mailbox.hpp"

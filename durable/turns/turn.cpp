@@ -4,7 +4,7 @@
 #include "broker/interfaces/internal_actors.hpp"
 #include "broker/interfaces/requests.hpp"
 #include "broker/node_context.hpp"
-#include "broker/publish_path.hpp"
+#include "broker/publishing/publish_path.hpp"
 #include "broker/queues/outgoing.hpp"
 #include "broker/queues/vhost.hpp"
 #include "durable/actor_registry.hpp"

@@ -1,9 +1,9 @@
 #include "durable/turns/turn_span.hpp"
 
 #include "base/readable_text.hpp"
-#include "broker/message_spans.hpp"
 #include "broker/node_context.hpp"
 #include "broker/otlp/span_exporter.hpp"
+#include "broker/queues/message_spans.hpp"
 
 #include <utility>
 

@@ -3,7 +3,7 @@
 // Threads   any.
 #pragma once
 
-#include "broker/problems.hpp"
+#include "broker/telemetry/problems.hpp"
 
 #include <vector>
 

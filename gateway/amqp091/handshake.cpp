@@ -3,7 +3,7 @@
 #include "access/access_registry.hpp"
 #include "base/readable_text.hpp"
 #include "base/version.hpp"
-#include "broker/schema_log.hpp"
+#include "broker/interfaces/metadata_log.hpp"
 #include "gateway/amqp091/connection.hpp"
 #include "mailbox/message/field_table.hpp"
 #include "mailbox/message/link_parcel.hpp"

@@ -1,7 +1,7 @@
 #include "gateway/amqp10/management.hpp"
 
-#include "broker/other_nodes.hpp"
-#include "broker/replication.hpp"
+#include "broker/interfaces/other_nodes.hpp"
+#include "broker/interfaces/replication.hpp"
 #include "gateway/amqp10/management_messages.hpp"
 
 namespace posthorn::amqp10 {

@@ -1,8 +1,8 @@
 // A session's login, its channels and its end.
 #include "gateway/core/broker_session.hpp"
 
-#include "broker/broker_events.hpp"
-#include "broker/node_events.hpp"
+#include "broker/queues/broker_events.hpp"
+#include "broker/telemetry/node_events.hpp"
 #include "gateway/core/session_activity.hpp"
 
 #include <utility>

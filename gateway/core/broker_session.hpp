@@ -14,7 +14,7 @@
 
 #include "access/account_name.hpp"
 #include "broker/broker.hpp"
-#include "broker/schema_log.hpp"
+#include "broker/interfaces/metadata_log.hpp"
 #include "gateway/core/client_permissions.hpp"
 #include "gateway/core/protocol.hpp"
 #include "gateway/core/session_channel.hpp"

@@ -8,7 +8,7 @@
 #include "access/identity.hpp"
 #include "access/permissions.hpp"
 #include "access/user.hpp"
-#include "broker/send_rights.hpp"
+#include "broker/publishing/send_rights.hpp"
 #include "mailbox/message/envelope.hpp"
 #include "mailbox/routing/topology.hpp"
 

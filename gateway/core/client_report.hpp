@@ -3,7 +3,7 @@
 // Threads   plain values.
 #pragma once
 
-#include "broker/node_totals.hpp"
+#include "broker/telemetry/node_totals.hpp"
 
 #include <array>
 #include <cstdint>

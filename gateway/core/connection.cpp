@@ -1,7 +1,7 @@
 #include "gateway/core/connection.hpp"
 
 #include "base/fault_injection.hpp"
-#include "broker/connection_failures.hpp"
+#include "broker/telemetry/connection_failures.hpp"
 
 #include <boost/asio/post.hpp>
 #include <boost/asio/steady_timer.hpp>

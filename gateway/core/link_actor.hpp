@@ -4,7 +4,7 @@
 // Threads   plain functions.
 #pragma once
 
-#include "broker/firehose.hpp"
+#include "broker/publishing/firehose.hpp"
 #include "durable/kinds/actor_kind.hpp"
 
 namespace posthorn::gateway {

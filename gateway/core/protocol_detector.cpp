@@ -2,7 +2,7 @@
 
 #include "base/exception_text.hpp"
 #include "base/fault_injection.hpp"
-#include "broker/connection_failures.hpp"
+#include "broker/telemetry/connection_failures.hpp"
 #include "gateway/core/lingering_close.hpp"
 #include "net/http/cross_origin.hpp"
 #include "net/proxy_protocol.hpp"

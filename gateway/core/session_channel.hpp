@@ -3,8 +3,8 @@
 // Threads   a plain value of one connection's thread.
 #pragma once
 
-#include "broker/node_totals.hpp"
-#include "broker/publish_path.hpp"
+#include "broker/publishing/publish_path.hpp"
+#include "broker/telemetry/node_totals.hpp"
 #include "gateway/core/client_report.hpp"
 #include "gateway/core/queue_traffic.hpp"
 #include "gateway/core/reply_to.hpp"

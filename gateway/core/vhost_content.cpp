@@ -2,9 +2,9 @@
 
 #include "base/key_ring.hpp"
 #include "broker/broker.hpp"
+#include "broker/interfaces/metadata_log.hpp"
 #include "broker/node_context.hpp"
 #include "broker/queues/vhost.hpp"
-#include "broker/schema_log.hpp"
 #include "durable/turns/turn.hpp"
 #include "persist/lmdb/keys.hpp"
 

@@ -1,6 +1,6 @@
 #include "gateway/kafka/call.hpp"
 
-#include "broker/connection_failures.hpp"
+#include "broker/telemetry/connection_failures.hpp"
 #include "gateway/kafka/hub.hpp"
 
 namespace posthorn::kafka {

@@ -5,7 +5,7 @@
 // Limits    Callers limit their open requests. Those to a node fail when its link goes down.
 #pragma once
 
-#include "broker/gateway_links.hpp"
+#include "broker/interfaces/gateway_links.hpp"
 #include "gateway/kafka/peer_frame.hpp"
 
 #include <map>

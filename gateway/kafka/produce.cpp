@@ -1,7 +1,7 @@
 #include "gateway/kafka/produce.hpp"
 
 #include "broker/kafka/reader_threads.hpp"
-#include "broker/quota_registry.hpp"
+#include "broker/limits/quota_registry.hpp"
 #include "gateway/kafka/handlers.hpp"
 #include "gateway/kafka/hub.hpp"
 #include "gateway/kafka/partitions.hpp"

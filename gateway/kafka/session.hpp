@@ -10,7 +10,7 @@
 // Limits    64 open requests, of which only Produce requests overlap. Large requests count against the node's budgets.
 #pragma once
 
-#include "broker/quota_registry.hpp"
+#include "broker/limits/quota_registry.hpp"
 #include "gateway/kafka/call.hpp"
 #include "gateway/kafka/sasl.hpp"
 

@@ -1,7 +1,7 @@
 #include "gateway/links/link_placement.hpp"
 
+#include "broker/interfaces/replication.hpp"
 #include "broker/queues/vhost.hpp"
-#include "broker/replication.hpp"
 #include "durable/actor_registry.hpp"
 #include "gateway/core/link_actor.hpp"
 

@@ -2,9 +2,9 @@
 
 #include "actors/supervisor.hpp"
 #include "base/exception_text.hpp"
-#include "broker/access_registry.hpp"
+#include "broker/interfaces/catalog_port.hpp"
+#include "broker/interfaces/metadata_log.hpp"
 #include "broker/queues/vhost.hpp"
-#include "broker/schema_log.hpp"
 #include "gateway/links/link_placement.hpp"
 #include "gateway/links/link_runner.hpp"
 #include "gateway/links/wanted_links.hpp"

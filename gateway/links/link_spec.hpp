@@ -4,7 +4,7 @@
 #pragma once
 
 #include "access/links/link_definitions.hpp"
-#include "broker/link_reports.hpp"
+#include "broker/telemetry/link_reports.hpp"
 #include "mailbox/routing/topology.hpp"
 
 namespace posthorn::gateway {

@@ -1,8 +1,8 @@
 #include "gateway/mqtt/hub.hpp"
 
-#include "broker/access_registry.hpp"
+#include "broker/interfaces/catalog_port.hpp"
+#include "broker/interfaces/metadata_log.hpp"
 #include "broker/queues/vhost.hpp"
-#include "broker/schema_log.hpp"
 #include "durable/actor_registry.hpp"
 #include "gateway/mqtt/addresses.hpp"
 

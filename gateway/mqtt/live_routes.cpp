@@ -1,8 +1,8 @@
 #include "gateway/mqtt/live_routes.hpp"
 
 #include "broker/interfaces/internal_actors.hpp"
-#include "broker/port_factory.hpp"
 #include "broker/queues/delivery_watch.hpp"
+#include "broker/queues/port_factory.hpp"
 #include "broker/queues/queue_port.hpp"
 #include "broker/queues/vhost.hpp"
 #include "durable/kinds/actor_owners.hpp"

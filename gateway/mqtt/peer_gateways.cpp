@@ -1,6 +1,6 @@
 #include "gateway/mqtt/peer_gateways.hpp"
 
-#include "broker/other_nodes.hpp"
+#include "broker/interfaces/other_nodes.hpp"
 #include "gateway/mqtt/hub.hpp"
 
 namespace posthorn::mqtt {

@@ -5,7 +5,7 @@
 // Threads   any. It calls no other part while it holds its lock.
 #pragma once
 
-#include "broker/gateway_links.hpp"
+#include "broker/interfaces/gateway_links.hpp"
 #include "gateway/mqtt/completion.hpp"
 #include "gateway/mqtt/records.hpp"
 

@@ -1,6 +1,6 @@
 // The turn of the actor that has a virtual host's retained messages, in a map that is ordered by topic.
 #include "broker/broker.hpp"
-#include "broker/queues/quota_account.hpp"
+#include "broker/limits/quota_account.hpp"
 #include "broker/queues/vhost.hpp"
 #include "gateway/mqtt/addresses.hpp"
 #include "gateway/mqtt/message.hpp"

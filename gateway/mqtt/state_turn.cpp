@@ -1,10 +1,10 @@
 #include "gateway/mqtt/state_turn.hpp"
 
 #include "broker/broker.hpp"
-#include "broker/publish_path.hpp"
+#include "broker/interfaces/metadata_log.hpp"
+#include "broker/publishing/publish_path.hpp"
 #include "broker/queues/delivery_watch.hpp"
 #include "broker/queues/vhost.hpp"
-#include "broker/schema_log.hpp"
 #include "durable/actor_registry.hpp"
 #include "durable/turns/message_handler.hpp"
 #include "gateway/mqtt/addresses.hpp"

@@ -91,7 +91,7 @@ public:
   // Returns true if more than one pointer refers to it.
   [[nodiscard]] bool is_shared() const noexcept { return references_.load(std::memory_order_acquire) > 1; }
 
-  // A trace follows the message if this is not 0 (broker/message_tracer.hpp). The mark is in memory only.
+  // A trace follows the message if this is not 0 (broker/publishing/message_tracer.hpp). The mark is in memory only.
   [[nodiscard]] std::uint16_t trace_mark() const noexcept {
     return trace_mark_.load(std::memory_order_relaxed);
   }

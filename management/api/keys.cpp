@@ -1,7 +1,7 @@
 // The keys of encryption at rest. Responses contain their ids, and never a key, not even a wrapped one.
 #include "base/master_keys.hpp"
 #include "base/wrapped_key.hpp"
-#include "broker/vhost_keys.hpp"
+#include "broker/catalog/vhost_keys.hpp"
 #include "management/api/handlers.hpp"
 #include "management/api/json_answer.hpp"
 

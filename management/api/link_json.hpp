@@ -3,7 +3,7 @@
 // Threads   pure functions.
 #pragma once
 
-#include "broker/link_reports.hpp"
+#include "broker/telemetry/link_reports.hpp"
 
 #include <boost/json/object.hpp>
 

@@ -5,7 +5,7 @@
 //   GET    /api/bin;  POST /api/bin/ID/undo;  DELETE /api/bin, /api/bin/ID
 #include "management/api/moves.hpp"
 
-#include "broker/send_rights.hpp"
+#include "broker/publishing/send_rights.hpp"
 #include "management/api/background_request.hpp"
 #include "management/api/handlers.hpp"
 #include "management/api/json_answer.hpp"

@@ -1,6 +1,6 @@
 #include "management/live/live_nodes.hpp"
 
-#include "broker/node_totals.hpp"
+#include "broker/telemetry/node_totals.hpp"
 
 #include <cmath>
 #include <cstddef>

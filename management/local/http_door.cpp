@@ -1,7 +1,7 @@
 #include "management/local/http_door.hpp"
 
 #include "broker/broker.hpp"
-#include "broker/connection_failures.hpp"
+#include "broker/telemetry/connection_failures.hpp"
 #include "gateway/amqp091/server.hpp"
 #include "management/api/management.hpp"
 #include "management/api/pages.hpp"

@@ -1,6 +1,6 @@
 #include "management/local/led_actors.hpp"
 
-#include "broker/access_registry.hpp"
+#include "broker/interfaces/catalog_port.hpp"
 #include "broker/interfaces/internal_actors.hpp"
 #include "broker/interfaces/requests.hpp"
 #include "durable/actor_registry.hpp"

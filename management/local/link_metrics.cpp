@@ -1,6 +1,6 @@
 #include "management/local/link_metrics.hpp"
 
-#include "broker/metrics_text.hpp"
+#include "broker/telemetry/metrics_text.hpp"
 #include "management/views/link_words.hpp"
 
 #include <algorithm>

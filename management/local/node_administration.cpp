@@ -1,12 +1,12 @@
 #include "management/local/node_administration.hpp"
 
 #include "base/key_ring.hpp"
-#include "broker/node_events.hpp"
-#include "broker/queues/quota_account.hpp"
+#include "broker/catalog/vhost_keys.hpp"
+#include "broker/limits/quota_account.hpp"
 #include "broker/queues/stateful_exchange.hpp"
 #include "broker/queues/vhost.hpp"
 #include "broker/queues/working_port.hpp"
-#include "broker/vhost_keys.hpp"
+#include "broker/telemetry/node_events.hpp"
 #include "management/local/node_status.hpp"
 #include "persist/store.hpp"
 

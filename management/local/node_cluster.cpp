@@ -2,7 +2,7 @@
 
 #include "base/readable_text.hpp"
 #include "broker/broker.hpp"
-#include "broker/schema_log.hpp"
+#include "broker/interfaces/metadata_log.hpp"
 #include "cluster/actors/remote_actors.hpp"
 #include "cluster/groups/journal_groups.hpp"
 #include "cluster/succession/successions.hpp"

@@ -1,10 +1,10 @@
 #include "management/local/node_flow.hpp"
 
 #include "broker/broker.hpp"
-#include "broker/client_flow.hpp"
 #include "broker/interfaces/internal_actors.hpp"
 #include "broker/queues/vhost.hpp"
 #include "broker/queues/working_port.hpp"
+#include "broker/telemetry/client_flow.hpp"
 #include "durable/actor_registry.hpp"
 #include "gateway/core/client_report.hpp"
 #include "mailbox/routing/topic_definition.hpp"

@@ -4,7 +4,7 @@
 #pragma once
 
 #include "broker/broker.hpp"
-#include "broker/load_history.hpp"
+#include "broker/monitoring/load_history.hpp"
 #include "management/views/history_view.hpp"
 
 #include <atomic>

@@ -2,9 +2,9 @@
 
 #include "base/version.hpp"
 #include "broker/broker.hpp"
-#include "broker/metrics_text.hpp"
 #include "broker/node_context.hpp"
 #include "broker/queues/vhost.hpp"
+#include "broker/telemetry/metrics_text.hpp"
 
 #include <algorithm>
 #include <array>

@@ -1,10 +1,10 @@
 #include "management/local/node_publish_get.hpp"
 
+#include "broker/interfaces/metadata_log.hpp"
 #include "broker/interfaces/requests.hpp"
-#include "broker/publish_path.hpp"
+#include "broker/publishing/publish_path.hpp"
 #include "broker/queues/queue_port.hpp"
 #include "broker/queues/vhost.hpp"
-#include "broker/schema_log.hpp"
 #include "gateway/core/client_permissions.hpp"
 #include "gateway/core/requester.hpp"
 #include "mailbox/message/carbon_copies.hpp"

@@ -1,7 +1,7 @@
 #include "management/local/node_repairs.hpp"
 
 #include "base/exception_text.hpp"
-#include "broker/connection_failures.hpp"
+#include "broker/telemetry/connection_failures.hpp"
 #include "management/local/node_status.hpp"
 #include "management/repair/browse_job.hpp"
 #include "management/repair/move_job.hpp"

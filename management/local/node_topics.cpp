@@ -5,7 +5,7 @@
 #include "broker/kafka/group_calls.hpp"
 #include "broker/kafka/mailbox_call.hpp"
 #include "broker/kafka/partition_calls.hpp"
-#include "broker/metrics_text.hpp"
+#include "broker/telemetry/metrics_text.hpp"
 
 #include <algorithm>
 #include <array>

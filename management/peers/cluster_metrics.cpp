@@ -1,7 +1,7 @@
 #include "management/peers/cluster_metrics.hpp"
 
 #include "access/group_record.hpp"
-#include "broker/metrics_text.hpp"
+#include "broker/telemetry/metrics_text.hpp"
 
 namespace posthorn::peers {
 namespace {

@@ -14,7 +14,7 @@ struct PeerStatus {  # topic status: to every node when it comes up, and after e
   drained @5 :Bool;
   zone @6 :Data;
   takesClients @7 :Bool;  # it has an AMQP door and a majority, and is not drained
-  quotaStored @8 :List(Count);     # this and the next three: quota_report in broker/quota_registry.hpp
+  quotaStored @8 :List(Count);     # this and the next three: quota_report in broker/limits/quota_registry.hpp
   quotaPublished @9 :List(Count);
   sharedPublished @10 :UInt64;
   spareRoom @11 :Int64 = -1;       # negative: it keeps no room

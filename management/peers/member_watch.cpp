@@ -1,7 +1,7 @@
 #include "management/peers/member_watch.hpp"
 
 #include "broker/broker.hpp"
-#include "broker/node_events.hpp"
+#include "broker/telemetry/node_events.hpp"
 #include "cluster/groups/journal_groups.hpp"
 #include "management/peers/group_summaries.hpp"
 #include "management/peers/wire_values.hpp"

@@ -6,7 +6,7 @@
 // Threads   the getters from any; everything else on the thread of the `peer_executor`.
 #pragma once
 
-#include "broker/quota_registry.hpp"
+#include "broker/limits/quota_registry.hpp"
 #include "cluster/cluster_node.hpp"
 #include "cluster/standby/standby_watch.hpp"
 #include "gateway/core/connection_counts.hpp"

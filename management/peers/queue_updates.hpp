@@ -4,7 +4,7 @@
 // Threads   one thread of a node calls all of this.
 #pragma once
 
-#include "broker/node_stats.hpp"
+#include "broker/telemetry/node_stats.hpp"
 #include "gateway/core/client_report.hpp"
 #include "mailbox/message/ids.hpp"
 #include "management/views/rated_counter.hpp"

@@ -1,7 +1,7 @@
 #include "management/repair/move_job.hpp"
 
 #include "access/account_name.hpp"
-#include "broker/access_registry.hpp"
+#include "broker/interfaces/catalog_port.hpp"
 #include "broker/interfaces/internal_actors.hpp"
 #include "broker/queues/outgoing.hpp"
 #include "broker/queues/vhost.hpp"

@@ -50,7 +50,7 @@ public:
   virtual void trace(const std::string& /*vhost*/, bool /*is_on*/) {}
   // The messages of the virtual host take so many bytes of its quota, on all nodes.
   [[nodiscard]] virtual std::uint64_t used_quota(const std::string& /*vhost*/) const { return 0; }
-  // Encryption at rest: broker/vhost_keys.hpp. The last two return a command for `change`.
+  // Encryption at rest: broker/catalog/vhost_keys.hpp. The last two return a command for `change`.
   virtual void list_keys(std::vector<member_keys>&) const {}
   [[nodiscard]] virtual result<edit_keys> plan_rotation(const std::string& /*vhost*/) const {
     return refused("this node has no keys");
@@ -63,7 +63,7 @@ public:
   virtual void warn(const std::string&) {}
   // Writes a line to the audit log.
   virtual void record(const audit_entry&) {}
-  // Keeps an event in the store: broker/node_events.hpp.
+  // Keeps an event in the store: broker/telemetry/node_events.hpp.
   virtual void keep(std::string_view /*kind*/, std::string_view /*place*/, std::string_view /*reason*/,
                     std::string_view /*source*/) {}
   [[nodiscard]] virtual bool is_in_cluster() const { return false; }

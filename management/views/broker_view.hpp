@@ -4,7 +4,7 @@
 #pragma once
 
 #include "access/login_origin.hpp"
-#include "broker/link_reports.hpp"
+#include "broker/telemetry/link_reports.hpp"
 #include "management/views/rated_counter.hpp"
 
 #include <boost/json/value.hpp>

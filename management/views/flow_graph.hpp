@@ -10,7 +10,7 @@
 // Threads   plain values and pure functions, except for `flow_sample`.
 #pragma once
 
-#include "broker/flow_meter.hpp"
+#include "broker/telemetry/flow_meter.hpp"
 
 #include <array>
 #include <compare>

@@ -7,7 +7,7 @@
 //           later.
 #pragma once
 
-#include "broker/send_rights.hpp"
+#include "broker/publishing/send_rights.hpp"
 #include "mailbox/message/field_table.hpp"
 #include "mailbox/queue/dead_letter.hpp"
 #include "management/views/message_filter.hpp"

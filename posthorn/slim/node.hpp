@@ -14,7 +14,7 @@
 #include "posthorn/standard.hpp"
 
 #include "broker/broker_settings.hpp"
-#include "broker/problems.hpp"
+#include "broker/telemetry/problems.hpp"
 #include "broker/telemetry/trace_context.hpp"
 #include "cluster/settings.hpp"
 #include "durable/client/client.hpp"

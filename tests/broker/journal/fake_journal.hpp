@@ -2,7 +2,7 @@
 // back. For nodes in virtual time: everything happens on one thread.
 #pragma once
 
-#include "broker/journal.hpp"
+#include "broker/interfaces/journal.hpp"
 #include "broker/node_context.hpp"
 #include "broker/queues/outgoing.hpp"
 

@@ -1,5 +1,5 @@
 // Queues and streams behind a journal that gives every answer there is.
-#include "broker/journal.hpp"
+#include "broker/interfaces/journal.hpp"
 
 #include "tests/broker/journal/fake_journal.hpp"
 #include "tests/broker/virtual_broker.hpp"

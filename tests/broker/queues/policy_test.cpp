@@ -1,6 +1,6 @@
 // Policies reach what is there, and definitions become durable, before who asked is answered.
 #include "access/definitions/topology_definitions.hpp"
-#include "broker/access_registry.hpp"
+#include "broker/interfaces/catalog_port.hpp"
 #include "broker/queues/queue.hpp"
 #include "broker/queues/vhost.hpp"
 #include "tests/broker/probed_broker.hpp"

@@ -1,0 +1,146 @@
+#include "broker/catalog/catalog_proposer.hpp"
+
+#include "access/links/federation_policy.hpp"
+#include "base/fault_injection.hpp"
+#include "broker/catalog/vhost_keys.hpp"
+#include "broker/interfaces/metadata_log.hpp"
+#include "broker/queues/broker_events.hpp"
+
+#include <utility>
+#include <variant>
+
+namespace posthorn {
+
+namespace {
+
+constexpr std::size_t requests_in_proposal_max = 128;
+
+import_report* report_in(const access_command& command) {
+  const auto* import = std::get_if<import_definitions>(&command);
+  return import != nullptr ? import->report.get() : nullptr;
+}
+
+// The schema empties a virtual host when its record goes, so that no deletion is left half done by a node that ends.
+result<access_answer> apply_wholly(access_registry& next, const access_command& command,
+                                   access_registry::touched& touched) {
+  auto outcome = next.on(command, touched);
+  const auto* closed = std::get_if<close_vhost>(&command);
+  if (outcome && closed != nullptr) return next.on(forget_vhost{closed->name}, touched);
+  return outcome;
+}
+
+// An older member could not read the record of a virtual host with active links.
+result<access_answer> apply_without_links(access_registry& next, access_command command,
+                                          access_registry::touched& touched) {
+  if (const auto* put = std::get_if<put_parameter>(&command); put != nullptr && put->author)
+    return refused(node_context::needs_upgrade(put->component).text);
+  if (const auto* put = std::get_if<put_policy>(&command);
+      put != nullptr && has_active_federation(put->value))
+    return refused(node_context::needs_upgrade("federation").text);
+  if (auto* import = std::get_if<import_definitions>(&command)) import->author.reset();
+  return apply_wholly(next, command, touched);
+}
+
+access_command without_amqp10_shovels(access_command command) {
+  if (auto* put = std::get_if<put_parameter>(&command); put != nullptr && put->author)
+    put->author->may_use_amqp10 = false;
+  if (auto* import = std::get_if<import_definitions>(&command); import != nullptr && import->author)
+    import->author->may_use_amqp10 = false;
+  return command;
+}
+
+}  // namespace
+
+void access_proposer::on(access_request request) {
+  waiting_.push_back(std::move(request));
+  propose_waiting();
+}
+
+void access_proposer::propose_waiting() {
+  while (proposed_.empty() && !waiting_.empty()) {
+    phase_ = phase::trying;
+    auto records = try_waiting();
+    fault_site("directory.proposing", "the directory");
+    if (records.empty()) {
+      answer_all();
+      continue;
+    }
+    node_.schema->propose(std::move(records), version_,
+                          [weak = port_.weak_from_this()](result<std::vector<command_outcome>> decided) {
+                            if (const auto port = weak.lock())
+                              port->post(proposal_answered{std::move(decided)});
+                          });
+    phase_ = phase::proposed;
+  }
+}
+
+void access_proposer::resume(bool may_retry) {
+  if (phase_ == phase::trying && may_retry) take_back();
+  if (phase_ == phase::trying) {
+    for (auto& one : proposed_)
+      one.outcome = refused("the access registry failed during this request and was restarted");
+  }
+  if (phase_ != phase::proposed) answer_all();
+  propose_waiting();
+}
+
+void access_proposer::take_back() {
+  for (; !proposed_.empty(); proposed_.pop_back()) {
+    auto& last = proposed_.back();
+    if (last.report_before) *report_in(last.request.command) = std::move(*last.report_before);
+    waiting_.push_front(std::move(last.request));
+  }
+}
+
+std::vector<access_record> access_proposer::try_waiting() {
+  const auto before = port_.snapshot();
+  access_registry next{*before};
+  access_registry::touched touched;
+  while (!waiting_.empty() && proposed_.size() < requests_in_proposal_max) {
+    auto& one = proposed_.emplace_back(attempt{std::move(waiting_.front())});
+    waiting_.pop_front();
+    const auto& command = one.request.command;
+    if (const auto* report = report_in(command)) one.report_before = *report;
+    one.outcome = node_.members_support_amqp10() ? apply_wholly(next, command, touched)
+                  : node_.members_support_links()
+                      ? apply_wholly(next, without_amqp10_shovels(command), touched)
+                      : apply_without_links(next, command, touched);
+    // An older member would drop the identity when it changes the record.
+    if (node_.members_support_identities()) next.identify_new_vhosts(*before, node_.clock.date(), touched);
+    encrypt_new_vhosts(next, touched, node_.store.keys());
+    // If the next request made the same name anew, the records would not show that anything was deleted.
+    if (std::holds_alternative<close_vhost>(command) || std::holds_alternative<remove_user>(command)) break;
+  }
+  std::vector<access_record> records;
+  for (const auto& name : touched) {
+    if (auto text = next.record(name); text != before->record(name))
+      records.push_back({name, std::move(text)});
+  }
+  return records;
+}
+
+void access_proposer::on(const proposal_answered& answered) {
+  const auto& decided = answered.outcomes;
+  phase_ = phase::trying;
+  if (decided && !decided->at(0).has_changed) take_back();
+  for (auto& one : proposed_) {
+    if (!decided && one.outcome) one.outcome = decided.error();
+  }
+  answer_all();
+  propose_waiting();
+}
+
+void access_proposer::answer_all() {
+  phase_ = phase::answering;
+  while (!proposed_.empty()) {
+    fault_site("directory.answering", "the directory");
+    auto one = std::move(proposed_.front());
+    proposed_.pop_front();
+    auto& command = one.request.command;
+    if (const auto* closed = std::get_if<close_vhost>(&command)) command = forget_vhost{closed->name};
+    if (one.outcome) announce(node_, command, *one.outcome);
+    if (one.request.answer) one.request.answer(one.outcome);
+  }
+}
+
+}  // namespace posthorn
