@@ -4,7 +4,7 @@
 #include "access/links/federation_policy.hpp"
 #include "access/links/vhost_links.hpp"
 #include "cluster/schema/protocol_level.hpp"
-#include "management/api/definitions_import.hpp"
+#include "management/api/definitions/definitions_import.hpp"
 #include "node/first_start.hpp"
 #include "node/private_file.hpp"
 

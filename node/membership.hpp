@@ -9,7 +9,7 @@
 #include "broker/broker.hpp"
 #include "cluster/cluster_node.hpp"
 #include "cluster/standby/standby_watch.hpp"
-#include "management/api/call.hpp"
+#include "management/api/core/call.hpp"
 #include "management/views/membership_view.hpp"
 #include "node/config/log.hpp"
 #include "node/store_change.hpp"

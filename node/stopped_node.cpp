@@ -1,7 +1,7 @@
 #include "node/stopped_node.hpp"
 
 #include "cluster/links/probe.hpp"
-#include "management/api/json_answer.hpp"
+#include "management/api/core/json_answer.hpp"
 #include "node/config/part_settings.hpp"
 #include "node/exit_code.hpp"
 #include "node/start_watch.hpp"

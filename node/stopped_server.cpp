@@ -1,8 +1,8 @@
 #include "node/stopped_server.hpp"
 
 #include "access/directory_admin.hpp"
-#include "management/api/json_answer.hpp"
-#include "management/api/login.hpp"
+#include "management/api/access/login.hpp"
+#include "management/api/core/json_answer.hpp"
 #include "management/views/json_body.hpp"
 #include "net/http/authorization.hpp"
 #include "net/http/cross_origin.hpp"

@@ -6,7 +6,7 @@
 // Threads   the handler is called on the HTTP server's threads; `later` may be called from any thread.
 #pragma once
 
-#include "management/api/call.hpp"
+#include "management/api/core/call.hpp"
 #include "management/views/cluster_view.hpp"
 #include "net/http/cross_origin.hpp"
 #include "net/http/message.hpp"

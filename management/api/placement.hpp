@@ -1,12 +1,12 @@
 // Runs a request where its entry in the route table says: on this node, on another, or on all
-// (management/api/route.hpp).
+// (management/api/core/route.hpp).
 //
 // Threads   called on the HTTP server's threads; the response may come on any thread.
 // Errors    a list that lacks a node's part names that node in a Warning header. Any other request that needs
 //           the node fails with 503.
 #pragma once
 
-#include "management/api/call.hpp"
+#include "management/api/core/call.hpp"
 
 namespace posthorn::http {
 

@@ -1,17 +1,17 @@
 #include "management/api/routes.hpp"
 
-#include "management/api/consumer_groups.hpp"
-#include "management/api/durable_overview.hpp"
-#include "management/api/flow.hpp"
-#include "management/api/group_queues.hpp"
-#include "management/api/handlers.hpp"
-#include "management/api/history.hpp"
-#include "management/api/links.hpp"
-#include "management/api/merged.hpp"
-#include "management/api/oauth_sign_in.hpp"
-#include "management/api/park_actors.hpp"
-#include "management/api/topic_job.hpp"
-#include "management/api/topics.hpp"
+#include "management/api/access/oauth_sign_in.hpp"
+#include "management/api/cluster/group_queues.hpp"
+#include "management/api/cluster/merged.hpp"
+#include "management/api/core/handlers.hpp"
+#include "management/api/definitions/links.hpp"
+#include "management/api/durable/durable_overview.hpp"
+#include "management/api/durable/park_actors.hpp"
+#include "management/api/monitoring/flow.hpp"
+#include "management/api/monitoring/history.hpp"
+#include "management/api/topics/consumer_groups.hpp"
+#include "management/api/topics/topic_job.hpp"
+#include "management/api/topics/topics.hpp"
 
 namespace posthorn::http {
 namespace {
@@ -26,7 +26,7 @@ using enum who_may;
 // All lines with the same pattern have the same users, for a wrong method is told to those only who may use a right one.
 // clang-format off
 constexpr route table[] = {
-  // `who may` and `answered` are explained in management/api/route.hpp
+  // `who may` and `answered` are explained in management/api/core/route.hpp
   // method, pattern                               who may               handler             body; where, in a cluster
   {"GET",    "/healthz",                           anybody,              show_health},
   {"GET",    "/metrics",                           anybody,              show_metrics},

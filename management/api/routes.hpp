@@ -1,7 +1,7 @@
 // Everything that a node answers over HTTP: one table, in management/api/routes.cpp.
 #pragma once
 
-#include "management/api/route.hpp"
+#include "management/api/core/route.hpp"
 
 #include <span>
 

@@ -2,8 +2,8 @@
 
 #include "base/json_text.hpp"
 #include "broker/interfaces/internal_actors.hpp"
-#include "management/api/actor_json.hpp"
-#include "management/api/client_totals.hpp"
+#include "management/api/messaging/client_totals.hpp"
+#include "management/api/monitoring/actor_json.hpp"
 #include "management/live/live_tree.hpp"
 #include "net/http/query.hpp"
 

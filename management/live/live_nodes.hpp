@@ -3,7 +3,7 @@
 // Threads   its caller's.
 #pragma once
 
-#include "management/api/call.hpp"
+#include "management/api/core/call.hpp"
 #include "management/live/live_subscription.hpp"
 #include "management/live/live_view.hpp"
 #include "management/live/peer_readings.hpp"

@@ -9,7 +9,7 @@
 // Limits    `live_client::wants_max` views of one node at a time; further ones wait until one expires.
 #pragma once
 
-#include "management/api/call.hpp"
+#include "management/api/core/call.hpp"
 #include "management/live/live_mirror.hpp"
 #include "management/live/live_subscription.hpp"
 

@@ -9,7 +9,7 @@
 //           none of them for `stuck_time`, they are dropped, and it gets full snapshots when it reads again.
 #pragma once
 
-#include "management/api/call.hpp"
+#include "management/api/core/call.hpp"
 #include "management/live/live_source.hpp"
 #include "management/live/live_view.hpp"
 #include "net/http/message.hpp"

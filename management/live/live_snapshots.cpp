@@ -2,7 +2,7 @@
 
 #include "base/json_text.hpp"
 #include "base/readable_text.hpp"
-#include "management/api/internal_access.hpp"
+#include "management/api/core/internal_access.hpp"
 #include "management/live/live_json.hpp"
 #include "management/live/live_nodes.hpp"
 #include "management/views/cluster_view.hpp"

@@ -6,7 +6,7 @@
 #pragma once
 
 #include "gateway/core/client_report.hpp"
-#include "management/api/call.hpp"
+#include "management/api/core/call.hpp"
 #include "management/live/live_client.hpp"
 #include "management/live/live_subscription.hpp"
 #include "management/live/live_supervision.hpp"

@@ -1,8 +1,8 @@
 #include "management/live/live_source.hpp"
 
 #include "base/json_text.hpp"
-#include "management/api/given_values.hpp"
-#include "management/api/sign_in.hpp"
+#include "management/api/access/sign_in.hpp"
+#include "management/api/core/given_values.hpp"
 #include "management/live/live_client.hpp"
 #include "management/live/live_mirror.hpp"
 #include "management/live/live_news.hpp"

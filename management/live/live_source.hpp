@@ -11,7 +11,7 @@
 // Limits    `sessions_max` sessions, each for `session_kept` after its last request.
 #pragma once
 
-#include "management/api/call.hpp"
+#include "management/api/core/call.hpp"
 #include "management/live/live_view.hpp"
 
 #include <boost/asio/io_context.hpp>

@@ -1,7 +1,7 @@
 #include "management/live/live_supervision.hpp"
 
 #include "base/json_text.hpp"
-#include "management/api/actor_json.hpp"
+#include "management/api/monitoring/actor_json.hpp"
 #include "management/live/live_json.hpp"
 #include "management/views/cluster_view.hpp"
 #include "management/views/message_view.hpp"

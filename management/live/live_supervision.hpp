@@ -5,7 +5,7 @@
 // Threads   its owner's.
 #pragma once
 
-#include "management/api/call.hpp"
+#include "management/api/core/call.hpp"
 #include "management/live/live_client.hpp"
 #include "management/live/live_consumers.hpp"
 #include "management/live/live_relay.hpp"

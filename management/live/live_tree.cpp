@@ -1,8 +1,8 @@
 #include "management/live/live_tree.hpp"
 
 #include "base/json_text.hpp"
-#include "management/api/actor_json.hpp"
-#include "management/api/internal_access.hpp"
+#include "management/api/core/internal_access.hpp"
+#include "management/api/monitoring/actor_json.hpp"
 
 #include <boost/json/object.hpp>
 

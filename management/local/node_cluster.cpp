@@ -8,7 +8,7 @@
 #include "cluster/succession/successions.hpp"
 #include "durable/actor_registry.hpp"
 #include "gateway/amqp091/server.hpp"
-#include "management/api/json_answer.hpp"
+#include "management/api/core/json_answer.hpp"
 #include "management/peers/backup_source.hpp"
 #include "management/peers/cluster_metrics.hpp"
 #include "management/peers/surveys.hpp"

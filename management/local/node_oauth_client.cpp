@@ -2,7 +2,7 @@
 
 #include "base/url.hpp"
 #include "broker/auth/oauth_provider.hpp"
-#include "management/api/oauth_sign_in.hpp"
+#include "management/api/access/oauth_sign_in.hpp"
 #include "net/http/authorization.hpp"
 #include "net/http/query.hpp"
 

@@ -4,7 +4,7 @@
 // Limits    32 requests are pending at a time; further ones are rejected.
 #pragma once
 
-#include "management/api/oauth_client.hpp"
+#include "management/api/access/oauth_client.hpp"
 
 #include <memory>
 

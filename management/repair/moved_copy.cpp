@@ -1,7 +1,7 @@
 #include "management/repair/moved_copy.hpp"
 
 #include "mailbox/message/properties.hpp"
-#include "management/api/json_edit.hpp"
+#include "management/api/messaging/json_edit.hpp"
 
 #include <algorithm>
 #include <charconv>

@@ -2,7 +2,7 @@
 #pragma once
 
 #include "broker/auth/auth_settings.hpp"
-#include "management/api/oauth_client.hpp"
+#include "management/api/access/oauth_client.hpp"
 #include "node/config/settings.hpp"
 
 #include <memory>

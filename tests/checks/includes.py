@@ -32,7 +32,9 @@ LAYERS = {
     "node": ["config"],
     "cli": ["terminal", "bench", "cluster", "rabbitmq", "migrate", "commands"],
 }
-ORDER = list(LAYERS)
+# The children of each folder that has any. A layer is a child of "".
+CHILDREN = {"": list(LAYERS), **LAYERS,
+            "management/api": ["core", "cluster", "access", "messaging", "definitions", "topics", "durable", "monitoring"]}
 # No protocol includes another, whatever their order. What they share is in gateway/core.
 PROTOCOLS = {f"gateway/{name}" for name in LAYERS["gateway"] if name not in ("core", "links")}
 
@@ -53,19 +55,17 @@ INCLUDE = re.compile(r'^\s*#\s*include\s+([<"])([^>"]+)[>"]')
 def is_above(target, path):
     """Whether the included file `target` is in a higher layer than `path`, or in a higher subfolder of the same layer."""
     here, there = path.split("/")[:-1], target.split("/")[:-1]
-    if not there or there[0] not in LAYERS:
-        return False
-    if there[0] != here[0]:
-        return ORDER.index(there[0]) > ORDER.index(here[0])
-    subfolders = LAYERS[here[0]]
-    if len(here) < 2 or len(there) < 2 or here[1] not in subfolders or there[1] not in subfolders:
-        return False
-    return subfolders.index(there[1]) > subfolders.index(here[1])
+    for depth, (own, other) in enumerate(zip(here, there)):
+        if own != other:
+            order = CHILDREN.get("/".join(here[:depth]), [])
+            return own in order and other in order and order.index(other) > order.index(own)
+    return False
 
 
 def faults_of(path, lines):
     layer, in_text = path.split("/")[0], False
-    if path.count("/") > 1 and path.split("/")[1] not in LAYERS[layer]:
+    parent, folder = os.path.split(os.path.dirname(path))
+    if folder not in CHILDREN.get(parent, []):
         yield f"{path}: its folder is not listed in LAYERS of tests/checks/includes.py"
     for number, line in enumerate(lines, 1):
         was_in_text, opened = in_text, line.rfind('R"(')
@@ -114,6 +114,12 @@ def self_test():
         ("gateway/mqtt/a.cpp", '#include "gateway/stomp/frame.hpp"', 1),
         ("gateway/stomp/a.cpp", '#include "gateway/core/ledgers.hpp"\n#include "gateway/stomp/frame.hpp"', 0),
         ("persist/unlisted/a.cpp", "", 1),
+        ("broker/a.cpp", '#include "durable/actor_registry.hpp"', 1),
+        ("broker/queues/a.cpp", '#include "broker/publishing/firehose.hpp"', 1),
+        ("durable/turns/a.cpp", '#include "durable/workflows/step.hpp"', 1),
+        ("management/api/core/a.cpp", '#include "management/api/cluster/members.hpp"', 1),
+        ("management/api/cluster/a.cpp", '#include "management/api/core/call.hpp"', 0),
+        ("management/api/unlisted/a.cpp", "", 1),
         ("actors/a.cpp", '#include "mailbox/message/envelope.hpp"', 1),
         ("mailbox/a.cpp", "#include <caf/all.hpp>", 1),
         ("mailbox/a.cpp", "#include <thread>", 1),

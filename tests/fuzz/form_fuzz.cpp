@@ -6,7 +6,7 @@
 //   3. What follows the last boundary's line changes nothing.
 //
 // The first line is also read as the headers Cookie and Authorization.
-#include "management/api/cookies.hpp"
+#include "management/api/core/cookies.hpp"
 #include "net/http/authorization.hpp"
 #include "net/http/form.hpp"
 

@@ -65,7 +65,7 @@ fuzz_libraries = {
       'gateway/links/amqp10_converter.cpp', 'gateway/links/amqp10_end.cpp'],
     'codecs': [amqp10_codec_dep],
   },
-  'form': {'sources': ['management/api/cookies.cpp', 'net/http/authorization.cpp', 'net/http/form.cpp']},
+  'form': {'sources': ['management/api/core/cookies.cpp', 'net/http/authorization.cpp', 'net/http/form.cpp']},
   'ldap': {
     'sources': ['access/pattern.cpp', 'broker/auth/ldap_rules.cpp', 'node/config/config_term.cpp', 'node/config/rabbitmq_ldap_queries.cpp'],
     'packages': ['ldap', 're2'],

@@ -1,6 +1,6 @@
 #include "management/api/routes.hpp"
 
-#include "management/api/call.hpp"
+#include "management/api/core/call.hpp"
 #include "net/http/authorization.hpp"
 #include "net/http/query.hpp"
 #include "tests/management/management_under_test.hpp"

@@ -1,0 +1,75 @@
+// Finding durable actors by an index, and forgetting them.
+//
+//   GET  /api/actors/search?kind=booking&index=step&value=charging&after=NAME&count=100
+//   POST /api/actors/forget   {"name": "order/7"}, or {"prefix": "order/2025", "after": NAME}
+//
+// A prefix is forgotten page by page. Forgetting requires the permissions to read and to delete a queue of each name.
+#include "base/readable_text.hpp"
+#include "durable/kinds/forgetting.hpp"
+#include "management/api/core/background_request.hpp"
+#include "management/api/core/given_values.hpp"
+#include "management/api/core/handlers.hpp"
+#include "management/api/core/internal_access.hpp"
+#include "management/api/core/json_answer.hpp"
+#include "management/api/durable/actors_at_leaders.hpp"
+
+namespace posthorn::http {
+
+void search_actors(const call& asked, const responder& answer) {
+  const actors_at_leaders actors{asked};
+  if (!actors.exist()) return answer(nothing_here(asked));
+  auto given = given_values::in_query(asked.request);
+  actor_selection which;
+  const auto kind = given.text("kind").value_or("");
+  const auto value = given.text("value");
+  which.index = given.text("index").value_or("");
+  which.after = given.text("after").value_or("");
+  which.count_max = given.number("count", 1, 10'000).value_or(which.count_max);
+  if (const auto wrong = given.fault()) return answer(error_response(*wrong));
+  if (kind.empty() || kind.find('/') != std::string::npos || which.index.empty() || !value)
+    return answer(
+        error_response(400, "name a kind, an index and a value: ?kind=booking&index=step&value=charging"));
+  which.prefix = kind + '/';
+  which.value = *value;
+  answer_by_errand(asked, answer, [actors, which](repair_view&) {
+    const auto found = actors.select(which);
+    return found ? json_response(list_of(*found)) : failure_at_leaders(found.error());
+  });
+}
+
+void forget_actors(const call& asked, const responder& answer) {
+  const actors_at_leaders actors{asked};
+  if (!actors.exist()) return answer(nothing_here(asked));
+  auto given = given_values::in_body(asked.request);
+  const auto name = given.text("name"), prefix = given.text("prefix"), after = given.text("after");
+  if (const auto wrong = given.fault()) return answer(error_response(*wrong));
+  // A prefix without its '/' would select several kinds, which is more likely a slip than a wish.
+  if (name.has_value() == prefix.has_value() || (name ? *name : *prefix).find('/') == std::string::npos) {
+    return answer(error_response(400, R"(name one actor, or a prefix that includes a kind and its '/': )"
+                                      R"({"name": "order/7"} or {"prefix": "order/2025"})"));
+  }
+  if (auto no = refusal_of_internal(asked, name ? *name : *prefix)) return answer(std::move(*no));
+  const auto check = [permissions = vhost_access{asked.permissions("/")},
+                      is_administrator = asked.who->may_administer()](const std::string& actor) {
+    if (is_administrator) return std::optional<refusal>{};
+    const auto no = permissions.read_queue(actor);
+    return no ? no : permissions.delete_queue(actor);
+  };
+  if (const auto no = check(name ? *name : *prefix)) return answer(error_response(401, no->text));
+  answer_by_errand(asked, answer, [actors, check, name, prefix, after](repair_view&) {
+    const auto names =
+        name ? std::vector{*name} : actors.select({*prefix, after.value_or(""), forgotten_at_once_max});
+    if (!names) return failure_at_leaders(names.error());
+    for (const auto& one : *names) {
+      if (const auto no = check(one)) return error_response(401, no->text);
+    }
+    const auto forgotten = actors.forget(*names);
+    if (!forgotten) return failure_at_leaders(forgotten.error());
+    if (name && forgotten->empty()) return error_response(404, "there is no actor " + in_quotes(*name));
+    boost::json::object out{{"forgotten", forgotten->size()}, {"next", nullptr}};
+    if (prefix && names->size() == forgotten_at_once_max) out["next"] = text_of(names->back());
+    return json_response(out);
+  });
+}
+
+}  // namespace posthorn::http

@@ -1,0 +1,158 @@
+#include "management/api/durable/actor_request.hpp"
+
+#include "base/json_text.hpp"
+#include "base/readable_text.hpp"
+#include "broker/interfaces/internal_actors.hpp"
+#include "broker/interfaces/requests.hpp"
+
+#include <sodium.h>
+
+#include <array>
+#include <atomic>
+#include <memory>
+#include <utility>
+
+namespace posthorn::http {
+namespace {
+
+// https://www.w3.org/TR/trace-context lets a receiver drop longer values.
+constexpr std::size_t trace_header_size_max = 512;
+// A message that needs no reply waits this long for a busy actor to compare its key.
+constexpr std::chrono::seconds conflict_wait{1};
+
+std::string scoped_key(const std::string& user, const std::string& key) {
+  const auto both = std::to_string(user.size()) + ':' + user + key;
+  std::array<unsigned char, crypto_hash_sha256_BYTES> digest{};
+  crypto_hash_sha256(digest.data(), reinterpret_cast<const unsigned char*>(both.data()), both.size());
+  std::array<char, 2 * crypto_hash_sha256_BYTES + 1> digits{};
+  return sodium_bin2hex(digits.data(), digits.size(), digest.data(), digest.size());
+}
+
+}  // namespace
+
+std::optional<response> refusal_of_key(const call& asked) {
+  const auto& key = asked.request.idempotency_key;
+  if (!key) return std::nullopt;
+  if (key->empty() || key->size() > requests::key_size_max) {
+    return error_response(400, "the header Idempotency-Key must have 1 to " +
+                                   std::to_string(requests::key_size_max) + " bytes");
+  }
+  if (asked.node.durable == nullptr || asked.node.durable->supports_keys()) return std::nullopt;
+  return error_response(503,
+                        "the header Idempotency-Key requires that all members of the cluster run this "
+                        "version of Posthorn: upgrade the others");
+}
+
+response no_such_kind(const call& asked, const std::string& kind) {
+  if (asked.node.durable != nullptr && !is_internal_actor(kind) && asked.node.durable->knows(kind + "/0")) {
+    return error_response(
+        503, "no program runs the kind " + in_quotes(kind) + " now: try again, or start a node that has it");
+  }
+  return error_response(404, "there is no kind " + in_quotes(kind));
+}
+
+std::string actor_in_path(const call& asked) { return asked["kind"] + '/' + asked["id"]; }
+
+std::string text_of_error(const typed_json& reply) {
+  const auto text = json_value(reply.json);
+  return text && text->is_string() ? std::string{text->get_string()} : reply.json;
+}
+
+response key_conflict() {
+  return error_response(409,
+                        "this Idempotency-Key was used for another message to this actor: use a new key");
+}
+
+actor_request::actor_request(const call& asked, std::string actor, typed_json message,
+                             response (*refuse)(const refusal&))
+    : mail_{asked.node.mail}, actors_{asked.node.durable}, refuse_{refuse}, order_{"/",
+                                                                                   asked.who->name,
+                                                                                   "",
+                                                                                   std::move(actor),
+                                                                                   {},
+                                                                                   std::move(message.json),
+                                                                                   true} {
+  order_.external = asked.external;
+  order_.properties.type = std::move(message.type);
+  order_.properties.content_type = "application/json";
+  order_.properties.delivery_mode = std::uint8_t{2};
+  const auto& parent = asked.request.trace_parent;
+  const auto& state = asked.request.trace_state;
+  if (parent.empty() || parent.size() > trace_header_size_max) return;
+  set_header("traceparent", field_value::of_string(parent));
+  if (!state.empty() && state.size() <= trace_header_size_max)
+    set_header("tracestate", field_value::of_string(state));
+}
+
+void actor_request::set_header(std::string_view name, field_value value) {
+  auto& headers = order_.properties.headers;
+  if (!headers) headers.emplace();
+  headers->set(name, std::move(value));
+}
+
+void actor_request::set_key(const std::string& key) {
+  set_header(requests::key_header,
+             field_value::of_string(scoped_key(account_name(order_.user, order_.external.get()), key)));
+}
+
+void actor_request::require_reply() { set_header(requests::reply_always_header, field_value::of_bool(true)); }
+
+// `done` gets nullopt when the message is durable.
+void actor_request::publish(std::function<void(std::optional<response>)> done) const {
+  mail_->publish(order_, [refuse = refuse_, done = std::move(done)](const std::variant<bool, refusal>& how) {
+    if (const auto* const no = std::get_if<refusal>(&how)) return done(refuse(*no));
+    if (!std::get<bool>(how)) return done(error_response(404, "no actor can have this name"));
+    done(std::nullopt);
+  });
+}
+
+void actor_request::send(response accepted, const responder& answer) const {
+  publish([accepted = std::move(accepted), answer](const std::optional<response>& no) {
+    answer(no.value_or(accepted));
+  });
+}
+
+// A poll follows the message to the same reply address. The actor handles them in order, so the first reply is
+// the conflict if there is one, and it comes at once even if the handler defers its own reply.
+void actor_request::send_with_used_key(response accepted, const responder& answer) const {
+  struct progress {
+    std::atomic<int> left{2};  // the confirm, and the first reply or its timeout
+    std::atomic<bool> is_conflict{false};
+  };
+  const auto now = std::make_shared<progress>();
+  const auto one_less = [now, accepted, answer] {
+    if (--now->left == 0) answer(now->is_conflict ? key_conflict() : accepted);
+  };
+  const auto address =
+      actors_->await_answer(conflict_wait, [now, one_less](const std::optional<typed_json>& reply) {
+        now->is_conflict = reply && reply->type == requests::conflict_type;
+        one_less();
+      });
+  if (!address) return answer(error_response(address.error()));
+  auto message = *this;
+  message.order_.properties.reply_to = *address;
+  auto poll = message;
+  poll.order_.properties.type = requests::poll_type;
+  poll.order_.body = "{}";
+  message.publish([now, one_less, poll, answer](std::optional<response> no) {
+    if (no) {
+      poll.actors_->give_up(*poll.order_.properties.reply_to);
+      return answer(std::move(*no));
+    }
+    // If the mailbox rejects the poll, the wait ends with the reply to the message or with its timeout.
+    if (now->left == 2) poll.publish([](const std::optional<response>&) {});
+    one_less();
+  });
+}
+
+void actor_request::ask(std::chrono::milliseconds within, reply_taker take, const responder& answer) const {
+  const auto address = actors_->await_answer(within, std::move(take));
+  if (!address) return answer(error_response(address.error()));
+  auto message = *this;
+  message.order_.properties.reply_to = *address;
+  message.publish([actors = actors_, address = *address, answer](std::optional<response> no) {
+    if (no && actors->give_up(address)) answer(std::move(*no));
+  });
+}
+
+}  // namespace posthorn::http

@@ -1,0 +1,61 @@
+// A JSON message from an HTTP request to a durable actor, with the request's trace context and idempotency key.
+// broker/interfaces/requests.hpp has the actor's side.
+//
+// Threads   called on the HTTP server's threads; callbacks run on any.
+#pragma once
+
+#include "management/api/core/call.hpp"
+#include "management/api/core/topology_request.hpp"
+#include "management/views/durable_view.hpp"
+
+#include <chrono>
+#include <functional>
+#include <optional>
+#include <string>
+
+namespace posthorn::http {
+
+// Returns the response for an Idempotency-Key that is invalid, or that the cluster cannot honour yet.
+[[nodiscard]] std::optional<response> refusal_of_key(const call& asked);
+// Returns 404 for a kind that no node has, and 503 for one that this node should run but lacks.
+[[nodiscard]] response no_such_kind(const call& asked, const std::string& kind);
+// Returns the name "KIND/ID" of a route's actor.
+[[nodiscard]] std::string actor_in_path(const call& asked);
+// Returns the text of a reply of the type `posthorn.error`.
+[[nodiscard]] std::string text_of_error(const typed_json& reply);
+[[nodiscard]] response key_conflict();
+
+class actor_request {
+public:
+  // The longest wait. A node that has forwarded the request waits a little longer.
+  static constexpr std::chrono::seconds wait_max{20};
+  // Gets nullopt if no reply has come in time.
+  using reply_taker = std::function<void(const std::optional<typed_json>&)>;
+
+  // The caller has checked the user's permissions, and that `actor` can be the name of an actor. `refuse` makes
+  // the response if the node does not accept the message.
+  actor_request(const call& asked, std::string actor, typed_json message,
+                response (*refuse)(const refusal&) = refusal_response);
+
+  // The actor sees a hash of the key and the user's name, so that users cannot read each other's replies.
+  void set_key(const std::string& key);
+  void require_reply();
+
+  // Responds with `accepted` when the message is durable.
+  void send(response accepted, const responder& answer) const;
+  // The same for a key that may have been used before. It also waits a moment for the actor to report a conflict.
+  void send_with_used_key(response accepted, const responder& answer) const;
+  // Calls `take`, or else `answer` if the message cannot be sent.
+  void ask(std::chrono::milliseconds within, reply_taker take, const responder& answer) const;
+
+private:
+  void set_header(std::string_view name, field_value value);
+  void publish(std::function<void(std::optional<response>)> done) const;
+
+  publish_get_view* mail_;
+  durable_view* actors_;
+  response (*refuse_)(const refusal&);
+  publish_order order_;
+};
+
+}  // namespace posthorn::http

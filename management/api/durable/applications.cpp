@@ -1,0 +1,161 @@
+// The routes by which applications call durable actors and workflows (docs/applications.md).
+//
+//   POST /actors/KIND/ID/MESSAGE?wait=SECONDS   the body has the fields; the response is the reply
+//   GET  /actors/KIND/ID/replies/KEY            the reply to an earlier request of this user
+//   GET  /actors/openapi.json
+//
+// The first two require the permission to write to the name KIND/ID in the virtual host "/".
+#include "base/readable_text.hpp"
+#include "broker/interfaces/requests.hpp"
+#include "management/api/core/given_values.hpp"
+#include "management/api/core/handlers.hpp"
+#include "management/api/core/json_answer.hpp"
+#include "management/api/durable/actor_request.hpp"
+#include "management/api/durable/openapi.hpp"
+#include "management/views/field_check.hpp"
+#include "net/http/query.hpp"
+
+#include <algorithm>
+#include <random>
+
+namespace posthorn::http {
+namespace {
+
+// Returns the kind of the actor in the path, if the user may call that actor.
+std::variant<kind_description, response> callable_kind(const call& asked) {
+  if (asked.node.durable == nullptr || asked.node.mail == nullptr) return nothing_here(asked);
+  const auto actor = actor_in_path(asked);
+  if (!asked.permissions("/")->allows(permission::write, actor)) {
+    return error_response(403, "the user " + in_quotes(asked.who->name) + " has no write permission on " +
+                                   in_quotes(actor) + " in the virtual host '/'");
+  }
+  auto kind = asked.node.durable->describe_kind(asked["kind"]);
+  if (!kind) return no_such_kind(asked, asked["kind"]);
+  if (const auto valid = asked.node.durable->check_name(actor); !valid) return error_response(valid.error());
+  return std::move(*kind);
+}
+
+response no_such_message(const kind_description& kind, const std::string& type) {
+  std::string names;
+  for (const auto& message : kind.messages) names += (names.empty() ? "" : ", ") + message.name;
+  return error_response(404, "the kind " + in_quotes(kind.name) + " does not handle the message type " +
+                                 in_quotes(type) + (names.empty() ? "" : ": it handles " + names));
+}
+
+response refusal_for_application(const refusal& why) {
+  if (why.why != refusal::kind::precondition_failed) return refusal_response(why);
+  return error_response(429, "the actor's mailbox is full or cannot store messages now: try again later");
+}
+
+std::string new_idempotency_key() {
+  std::random_device entropy;
+  std::string out;
+  while (out.size() < 32) {
+    for (auto bits = entropy(), digit = 0U; digit < 8; ++digit, bits >>= 4U)
+      out += "0123456789abcdef"[bits & 15U];
+  }
+  return out;
+}
+
+std::string url_of_reply(const call& asked, const std::string& key) {
+  return asked.request.path_prefix + "/actors/" + percent_encoded(asked["kind"]) + '/' +
+         percent_encoded(asked["id"]) + "/replies/" + percent_encoded(key);
+}
+
+response reply_is_pending(const std::string& url) {
+  auto out = json_response({{"url", url}}, 202);
+  out.headers.emplace_back("Location", url);
+  return out;
+}
+
+// `url` is empty if the reply is not recorded.
+response response_of_reply(const std::optional<typed_json>& reply, const std::string& url) {
+  if (!reply) {
+    if (url.empty()) return error_response(504, "the actor did not reply in time");
+    auto out = error_response(504, "the actor has not replied yet, and the request goes on: fetch " + url);
+    out.headers.emplace_back("Location", url);
+    return out;
+  }
+  if (reply->type == requests::done_type) return done();
+  if (reply->type == requests::pending_type) return reply_is_pending(url);
+  if (reply->type == requests::conflict_type) return key_conflict();
+  if (reply->type == requests::unknown_type)
+    return error_response(404, "the actor has no request of this user with this key, or the key has expired");
+  if (reply->type == "posthorn.error") return error_response(422, text_of_error(*reply), "failed");
+  if (reply->json.empty())
+    return error_response(502, "the actor's reply of the type " + in_quotes(reply->type) + " is not JSON");
+  return {200, "application/json", reply->json, {{"Posthorn-Type", percent_encoded(reply->type)}}};
+}
+
+void respond_with_reply(const actor_request& request, std::chrono::seconds within, const std::string& url,
+                        const responder& answer) {
+  request.ask(
+      within, [url, answer](const auto& reply) { answer(response_of_reply(reply, url)); }, answer);
+}
+
+}  // namespace
+
+void call_actor(const call& asked, const responder& answer) {
+  const auto found = callable_kind(asked);
+  if (const auto* const no = std::get_if<response>(&found)) return answer(*no);
+  const auto& kind = std::get<kind_description>(found);
+  const auto* const form = kind.find(asked["message"]);
+  if (form == nullptr) return answer(no_such_message(kind, asked["message"]));
+  auto given = given_values::in_query(asked.request);
+  const auto seconds = given.number("wait", 0, actor_request::wait_max.count());
+  if (const auto wrong = given.fault()) return answer(error_response(*wrong));
+  const auto wait = seconds ? std::chrono::seconds{static_cast<int>(*seconds)} : actor_request::wait_max;
+
+  // Before any handler runs, the body is known to be a JSON object, or to stand for an empty one.
+  const auto& body = asked.request.body;
+  typed_json message{form->name, body.find('{') == std::string::npos ? "{}" : compact_json(body)};
+  const auto actor = actor_in_path(asked);
+  if (const auto fits = asked.node.durable->check_message(actor, message); !fits)
+    return answer(error_response(fits.error()));
+  actor_request request{asked, actor, std::move(message), refusal_for_application};
+  request.require_reply();
+
+  if (form->is_query || !asked.node.durable->supports_keys()) {
+    if (wait.count() != 0) return respond_with_reply(request, wait, "", answer);
+    if (form->is_query)
+      return answer(error_response(400, "wait=0 is not possible: a query's reply is not kept"));
+    return answer(error_response(503,
+                                 "wait=0 requires that all members of the cluster run this version of "
+                                 "Posthorn: upgrade the others"));
+  }
+  const auto& own_key = asked.request.idempotency_key;
+  const auto key = own_key ? *own_key : new_idempotency_key();
+  const auto url = url_of_reply(asked, key);
+  request.set_key(key);
+  if (wait.count() != 0) return respond_with_reply(request, wait, url, answer);
+  if (own_key) return request.send_with_used_key(reply_is_pending(url), answer);
+  request.send(reply_is_pending(url), answer);
+}
+
+void show_actor_reply(const call& asked, const responder& answer) {
+  const auto found = callable_kind(asked);
+  if (const auto* const no = std::get_if<response>(&found)) return answer(*no);
+  const auto url = url_of_reply(asked, asked["key"]);
+  if (!asked.node.durable->supports_keys())
+    return answer(response_of_reply(typed_json{std::string{requests::unknown_type}, "{}"}, url));
+  actor_request poll{
+      asked, actor_in_path(asked), {std::string{requests::poll_type}, "{}"}, refusal_for_application};
+  poll.set_key(asked["key"]);
+  respond_with_reply(poll, actor_request::wait_max, url, answer);
+}
+
+response show_openapi(const call& asked) {
+  if (!asked.may_see("/")) {
+    return error_response(
+        403, "the user " + in_quotes(asked.who->name) + " has no permissions in the virtual host '/'");
+  }
+  std::vector<kind_description> kinds;
+  if (asked.node.durable != nullptr) {
+    for (const auto& one : asked.node.durable->list_kinds()) {
+      if (auto kind = asked.node.durable->describe_kind(one.name)) kinds.push_back(std::move(*kind));
+    }
+  }
+  return json_response(openapi_of(kinds, asked.request.path_prefix));
+}
+
+}  // namespace posthorn::http

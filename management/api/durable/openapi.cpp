@@ -1,0 +1,237 @@
+#include "management/api/durable/openapi.hpp"
+
+#include "base/answer_field.hpp"
+#include "base/json_text.hpp"
+#include "base/version.hpp"
+#include "net/http/query.hpp"
+
+#include <capnp/schema.h>
+
+#include <algorithm>
+#include <cstdint>
+#include <limits>
+#include <utility>
+
+namespace posthorn::http {
+namespace {
+
+namespace json = boost::json;
+
+constexpr std::string_view openapi_frame = R"({
+"openapi": "3.1.0",
+"info": {"title": "Posthorn actors", "description": "The durable actors and workflows of this cluster."},
+"security": [{"basic": []}, {"bearer": []}],
+"paths": {},
+"components": {
+  "securitySchemes": {"basic": {"type": "http", "scheme": "basic"},
+                      "bearer": {"type": "http", "scheme": "bearer", "bearerFormat": "JWT",
+                                 "description": "Needs the back end oauth2."}},
+  "parameters": {
+    "id": {"name": "id", "in": "path", "required": true, "schema": {"type": "string"},
+           "description": "The id of the actor. Its first message creates it."},
+    "key": {"name": "key", "in": "path", "required": true, "schema": {"type": "string"},
+            "description": "The idempotency key of the request."},
+    "wait": {"name": "wait", "in": "query", "schema": {"type": "integer", "minimum": 0, "maximum": 20, "default": 20},
+             "description": "Seconds to wait for the reply. With 0, the response is 202 once the message is durable."},
+    "idempotencyKey": {"name": "Idempotency-Key", "in": "header",
+                       "schema": {"type": "string", "minLength": 1, "maxLength": 200},
+                       "description": "For 24 hours, a repeated key returns the first reply and has no second effect."}},
+  "responses": {
+    "pending": {"description": "The request is durable, and has no reply yet.",
+                "headers": {"Location": {"description": "The URL of the reply.", "schema": {"type": "string"}}}},
+    "done": {"description": "The actor has handled the message without a reply."},
+    "error": {"description": "400: invalid. 403: not permitted. 404: unknown. 409: the key was used for another message. 422: the actor rejected the message, or the workflow failed. 429, 503: try again. 504: no reply in time.",
+              "content": {"application/json": {"schema": {"$ref": "#/components/schemas/Error"}}}}},
+  "schemas": {
+    "Error": {"type": "object", "required": ["error", "reason"],
+              "properties": {"error": {"type": "string"}, "reason": {"type": "string"}}}}}})";
+
+json::object typed_schema(const char* type) { return {{"type", type}}; }
+
+json::object component_reference(const std::string& path) { return {{"$ref", "#/components/" + path}}; }
+
+template <class Integer>
+json::object integer_schema() {
+  using limits = std::numeric_limits<Integer>;
+  return {{"type", "integer"},
+          {"minimum", std::int64_t{limits::min()}},
+          {"maximum", std::int64_t{limits::max()}}};
+}
+
+json::object long_schema(const char* format, const char* pattern) {
+  return {{"type", "string"},
+          {"format", format},
+          {"pattern", pattern},
+          {"description", "A request may also use a number up to 2^53."}};
+}
+
+json::object float_schema(const char* format) {
+  return {{"type", "number"},
+          {"format", format},
+          {"description", R"(A value that is not finite is the string "NaN", "Infinity" or "-Infinity".)"}};
+}
+
+json::object array_schema(json::object items) { return {{"type", "array"}, {"items", std::move(items)}}; }
+
+json::object enum_schema(capnp::EnumSchema schema) {
+  json::array names;
+  for (const auto one : schema.getEnumerants()) names.emplace_back(one.getProto().getName().cStr());
+  return {{"type", "string"}, {"enum", std::move(names)}};
+}
+
+// The names of components and operations allow only letters, digits, '.', '-' and '_'.
+std::string openapi_name(std::string_view kind) {
+  auto out = percent_encoded(kind);
+  std::replace_if(
+      out.begin(), out.end(), [](char c) { return c == '%' || c == '~'; }, '_');
+  return out;
+}
+
+// The structs that the messages of one kind use. Each is described once, so a struct may contain itself.
+class kind_schemas {
+public:
+  explicit kind_schemas(std::string_view kind) : prefix_{openapi_name(kind) + '.'} {}
+
+  json::object reference_to(capnp::StructSchema schema) {
+    const auto known =
+        std::find_if(structs_.begin(), structs_.end(), [&](const auto& one) { return one.first == schema; });
+    if (known != structs_.end()) return component_reference("schemas/" + known->second);
+    const std::string display = schema.getProto().getDisplayName().cStr();
+    auto name = prefix_ + display.substr(display.rfind(':') + 1);
+    // Two files, or two uses of a generic struct, may have the same name.
+    if (std::any_of(structs_.begin(), structs_.end(), [&](const auto& one) { return one.second == name; }))
+      name += '-' + std::to_string(structs_.size());
+    structs_.emplace_back(schema, name);
+    return component_reference("schemas/" + name);
+  }
+
+  // Describing a struct may append to `structs_`.
+  void add_to(json::object& schemas) {
+    for (std::size_t index = 0; index < structs_.size(); ++index) {
+      auto described = struct_schema(structs_[index].first);
+      schemas[structs_[index].second] = std::move(described);
+    }
+  }
+
+private:
+  json::object struct_schema(capnp::StructSchema schema) {
+    json::object properties;
+    std::string in_union;
+    for (const auto field : schema.getFields()) {
+      const auto type = field.getType();
+      if (type.isAnyPointer() || type.isInterface()) continue;
+      const char* const name = field.getProto().getName().cStr();
+      auto described = schema_of(type);
+      if (field.getProto().getDiscriminantValue() != capnp::schema::Field::NO_DISCRIMINANT) {
+        (in_union += in_union.empty() ? "" : ", ") += name;
+        // The codec writes null for the chosen member of a union if its pointer is not set.
+        if (field.getProto().isSlot() && (type.isText() || type.isData() || type.isList() || type.isStruct()))
+          described = {{"anyOf", json::array{described, typed_schema("null")}}};
+      }
+      properties[name] = std::move(described);
+    }
+    json::object out{
+        {"type", "object"}, {"properties", std::move(properties)}, {"additionalProperties", false}};
+    if (!in_union.empty()) out["description"] = "A union: at most one of " + in_union + '.';
+    return out;
+  }
+
+  json::object schema_of(capnp::Type type) {
+    using which = capnp::schema::Type;
+    switch (type.which()) {
+      case which::VOID: return typed_schema("null");
+      case which::BOOL: return typed_schema("boolean");
+      case which::INT8: return integer_schema<std::int8_t>();
+      case which::INT16: return integer_schema<std::int16_t>();
+      case which::INT32: return integer_schema<std::int32_t>();
+      case which::INT64: return long_schema("int64", "^-?[0-9]+$");
+      case which::UINT8: return integer_schema<std::uint8_t>();
+      case which::UINT16: return integer_schema<std::uint16_t>();
+      case which::UINT32: return integer_schema<std::uint32_t>();
+      case which::UINT64: return long_schema("uint64", "^[0-9]+$");
+      case which::FLOAT32: return float_schema("float");
+      case which::FLOAT64: return float_schema("double");
+      case which::TEXT: return typed_schema("string");
+      case which::DATA: return array_schema(integer_schema<std::uint8_t>());
+      case which::LIST: return array_schema(schema_of(type.asList().getElementType()));
+      case which::ENUM: return enum_schema(type.asEnum());
+      case which::STRUCT: return reference_to(type.asStruct());
+      case which::INTERFACE:
+      case which::ANY_POINTER: break;
+    }
+    return {};
+  }
+
+  std::string prefix_;
+  std::vector<std::pair<capnp::StructSchema, std::string>> structs_;
+};
+
+json::object json_content(json::object schema) {
+  json::object out;
+  out["application/json"].emplace_object()["schema"] = std::move(schema);
+  return out;
+}
+
+json::object openapi_operation(const kind_description& kind, const std::string& name, json::object reply,
+                               const std::vector<std::string>& parameters) {
+  json::object out;
+  out["operationId"] = openapi_name(kind.name) + '_' + name;
+  out["tags"].emplace_array().emplace_back(kind.name);
+  auto& listed = out["parameters"].emplace_array();
+  for (const auto& one : parameters) listed.push_back(component_reference("parameters/" + one));
+  auto& responses = out["responses"].emplace_object();
+  auto& replied = responses["200"].emplace_object();
+  replied["description"] = "The reply.";
+  replied["headers"].emplace_object()["Posthorn-Type"] = {{"description", "The type of the reply."},
+                                                          {"schema", typed_schema("string")}};
+  replied["content"] = json_content(std::move(reply));
+  responses["202"] = component_reference("responses/pending");
+  responses["204"] = component_reference("responses/done");
+  responses["default"] = component_reference("responses/error");
+  return out;
+}
+
+void add_openapi_kind(json::object& document, const kind_description& kind) {
+  if (kind.messages.empty()) return;
+  auto& paths = document["paths"].get_object();
+  const auto actor = "/actors/" + percent_encoded(kind.name) + "/{id}/";
+  kind_schemas schemas{kind.name};
+  for (const auto& message : kind.messages) {
+    auto body = schemas.reference_to(*message.schema);
+    auto reply = message.reply_schema ? schemas.reference_to(*message.reply_schema) : typed_schema("object");
+    std::vector<std::string> parameters{"id", "wait"};
+    if (!message.is_query) parameters.emplace_back("idempotencyKey");
+    auto post = openapi_operation(kind, message.name, std::move(reply), parameters);
+    post["summary"] = (message.is_query ? "Query " : "Send ") + message.name;
+    post["requestBody"].emplace_object()["content"] = json_content(std::move(body));
+    paths[actor + message.name].emplace_object()["post"] = std::move(post);
+  }
+  auto get = openapi_operation(kind, "reply", typed_schema("object"), {"id", "key"});
+  get["summary"] = "Fetch the reply to an earlier request";
+  paths[actor + "replies/{key}"].emplace_object()["get"] = std::move(get);
+  schemas.add_to(document["components"].get_object()["schemas"].get_object());
+}
+
+void add_missing_members(json::value& to, const json::value& from) {
+  if (!to.is_object() || !from.is_object()) return;
+  for (const auto& member : from.get_object()) to.get_object().emplace(member.key(), member.value());
+}
+
+}  // namespace
+
+json::object openapi_of(const std::vector<kind_description>& kinds, const std::string& path_prefix) {
+  auto document = json_value(openapi_frame).value().as_object();
+  document["info"].get_object()["version"] = json_of_text(product_version);
+  document["servers"].emplace_array().push_back(
+      json::object{{"url", path_prefix.empty() ? "/" : path_prefix}});
+  for (const auto& kind : kinds) add_openapi_kind(document, kind);
+  return document;
+}
+
+void merge_openapi(json::object& document, const json::value& other) {
+  add_missing_members(document["paths"], part(other, "paths"));
+  if (auto* const components = document["components"].if_object())
+    add_missing_members((*components)["schemas"], part(part(other, "components"), "schemas"));
+}
+
+}  // namespace posthorn::http
