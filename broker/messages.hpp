@@ -233,9 +233,9 @@ struct repair {
 };
 
 // The node asks something of a durable actor, outside of its mailbox: durable/kinds/actor_command.hpp.
-class actor_order;
+class actor_command;
 struct order_actor {
-  std::shared_ptr<actor_order> order;
+  std::shared_ptr<actor_command> order;
 };
 
 // A request to a Kafka partition or group coordinator: broker/kafka/mailbox_call.hpp.

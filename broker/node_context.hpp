@@ -89,7 +89,7 @@ class simulation;
 class actor_directory;
 class actor_registry;
 class committer_logic;
-class schema_log;
+class metadata_log;
 class quota_registry;
 class replication;
 class span_exporter;
@@ -163,7 +163,7 @@ struct node_context {
   // The node's place in its cluster, fixed before the first actor. The pointers of a node alone are null.
   node_number number{};
   std::uint64_t incarnation = 0;
-  schema_log* schema = nullptr;
+  metadata_log* schema = nullptr;
   other_nodes* others = nullptr;
   replication* groups = nullptr;
   // Whether the queue or exchange of this id lives here.

@@ -442,10 +442,10 @@ void actor_registry::remove(const queue_port& port) {
   port.origin->journal.write({nullptr, port.id, {}, std::move(with), on_removed});
 }
 
-void actor_registry::order(std::string_view name, order_text::verb what, actor_order::outcome done) {
+void actor_registry::order(std::string_view name, order_text::verb what, actor_command::outcome done) {
   if (!supports_orders(node_)) return done(refused("forgetting an actor" + std::string{orders_need_upgrade}));
   const auto port = homes_ ? find_led(name) : knows(name) ? find(name) : nullptr;
-  if (port) return port->post(order_actor{std::make_shared<actor_order>(what, std::move(done))});
+  if (port) return port->post(order_actor{std::make_shared<actor_command>(what, std::move(done))});
   if (!find_kind(kind_in_name(name)))
     return done(refused("no program runs the kind of actor '" + std::string{name} + "' now: start one"));
   done(overloaded("actor '" + std::string{name} + "' is changing its leader: try again"));

@@ -83,7 +83,7 @@ public:
   // Returns false if the actor has work on its way. If `removes`, its last records are erased from the store.
   bool go_to_sleep(queue_port& port, bool removes = false);
   // Wakes the actor if needed. `done` is called on any thread when the order's turn is durable.
-  void order(std::string_view name, order_text::verb what, actor_order::outcome done);
+  void order(std::string_view name, order_text::verb what, actor_command::outcome done);
   // Called by the actor of the reminders. Returns false if it has to be called again after a pause.
   [[nodiscard]] bool do_background_work();
   // A mailbox that is always there, such as the one of a client's replies: "clients/…", which is no kind.

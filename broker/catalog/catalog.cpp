@@ -296,7 +296,7 @@ private:
 
   node_context& node_;
   access_port* port_;  // its snapshot is the value
-  access_proposer proposer_;
+  catalog_proposer proposer_;
 
   // These virtual hosts are being deleted, and each has somebody who waits for that.
   std::map<std::string, answer_function> deletions_;

@@ -51,12 +51,12 @@ access_command without_amqp10_shovels(access_command command) {
 
 }  // namespace
 
-void access_proposer::on(access_request request) {
+void catalog_proposer::on(access_request request) {
   waiting_.push_back(std::move(request));
   propose_waiting();
 }
 
-void access_proposer::propose_waiting() {
+void catalog_proposer::propose_waiting() {
   while (proposed_.empty() && !waiting_.empty()) {
     phase_ = phase::trying;
     auto records = try_waiting();
@@ -74,7 +74,7 @@ void access_proposer::propose_waiting() {
   }
 }
 
-void access_proposer::resume(bool may_retry) {
+void catalog_proposer::resume(bool may_retry) {
   if (phase_ == phase::trying && may_retry) take_back();
   if (phase_ == phase::trying) {
     for (auto& one : proposed_)
@@ -84,7 +84,7 @@ void access_proposer::resume(bool may_retry) {
   propose_waiting();
 }
 
-void access_proposer::take_back() {
+void catalog_proposer::take_back() {
   for (; !proposed_.empty(); proposed_.pop_back()) {
     auto& last = proposed_.back();
     if (last.report_before) *report_in(last.request.command) = std::move(*last.report_before);
@@ -92,7 +92,7 @@ void access_proposer::take_back() {
   }
 }
 
-std::vector<access_record> access_proposer::try_waiting() {
+std::vector<access_record> catalog_proposer::try_waiting() {
   const auto before = port_.snapshot();
   access_registry next{*before};
   access_registry::touched touched;
@@ -119,7 +119,7 @@ std::vector<access_record> access_proposer::try_waiting() {
   return records;
 }
 
-void access_proposer::on(const proposal_answered& answered) {
+void catalog_proposer::on(const proposal_answered& answered) {
   const auto& decided = answered.outcomes;
   phase_ = phase::trying;
   if (decided && !decided->at(0).has_changed) take_back();
@@ -130,7 +130,7 @@ void access_proposer::on(const proposal_answered& answered) {
   propose_waiting();
 }
 
-void access_proposer::answer_all() {
+void catalog_proposer::answer_all() {
   phase_ = phase::answering;
   while (!proposed_.empty()) {
     fault_site("directory.answering", "the directory");

@@ -15,9 +15,9 @@
 
 namespace posthorn {
 
-class access_proposer {
+class catalog_proposer {
 public:
-  access_proposer(node_context& node, access_port& port) : node_{node}, port_{port} {}
+  catalog_proposer(node_context& node, access_port& port) : node_{node}, port_{port} {}
 
   void on(access_request request);
   void on(const proposal_answered& answered);
@@ -47,5 +47,7 @@ private:
   enum class phase : std::uint8_t { trying, proposed, answering };
   phase phase_ = phase::trying;  // of `proposed_`
 };
+
+using access_proposer = catalog_proposer;  // the name in 0.3
 
 }  // namespace posthorn

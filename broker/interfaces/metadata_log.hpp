@@ -28,12 +28,12 @@ enum class lease_state : std::uint8_t {
 };
 inline constexpr std::chrono::milliseconds lease_poll_interval{20};
 
-class schema_log {
+class metadata_log {
 public:
-  schema_log() = default;
-  virtual ~schema_log() = default;
-  schema_log(const schema_log&) = delete;
-  schema_log& operator=(const schema_log&) = delete;
+  metadata_log() = default;
+  virtual ~metadata_log() = default;
+  metadata_log(const metadata_log&) = delete;
+  metadata_log& operator=(const metadata_log&) = delete;
 
   using answer = std::function<void(result<std::vector<command_outcome>>)>;
 
@@ -59,12 +59,14 @@ public:
 };
 
 // A standalone node has no schema log, and its metadata is always current.
-[[nodiscard]] inline lease_state lease_of(const schema_log* schema) noexcept {
+[[nodiscard]] inline lease_state lease_of(const metadata_log* schema) noexcept {
   return schema != nullptr ? schema->lease() : lease_state::held;
 }
 
-[[nodiscard]] inline bool replaces_mailbox(const schema_log* schema, mailbox_id id) {
+[[nodiscard]] inline bool replaces_mailbox(const metadata_log* schema, mailbox_id id) {
   return schema != nullptr && schema->is_replacement(id);
 }
+
+using schema_log = metadata_log;  // the name in 0.3
 
 }  // namespace posthorn

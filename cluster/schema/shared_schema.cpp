@@ -117,10 +117,10 @@ struct open_change {
   };
   std::variant<held, proposed, decided> phase;
   milliseconds since;  // the phase began then
-  schema_log::answer told;
+  metadata_log::answer told;
 };
 
-class running_schema final : public shared_schema, private schema_log {
+class running_schema final : public shared_schema, private metadata_log {
 public:
   running_schema(links& network, logger log, const cluster_settings& settings, const key_ring* keys)
       : network_{network},
@@ -152,7 +152,7 @@ public:
     is_heard_ = std::move(is_heard);
     keeper_.emplace(lease_keeper::parts{network_, group, truth_, log_, down_after_});
   }
-  schema_log& for_actors() noexcept override { return *this; }
+  metadata_log& for_actors() noexcept override { return *this; }
 
   void attach(broker& running, std::function<void()> on_current) override {
     broker_ = &running;

@@ -18,7 +18,7 @@ namespace posthorn {
 
 class broker;
 class key_ring;
-class schema_log;
+class metadata_log;
 
 namespace cluster {
 
@@ -34,7 +34,7 @@ public:
   virtual void use(schema_group& group, std::function<bool(node_number)> is_heard) = 0;
 
   // The broker's actors ask for changes here, from any thread and from their start on.
-  [[nodiscard]] virtual schema_log& for_actors() noexcept = 0;
+  [[nodiscard]] virtual metadata_log& for_actors() noexcept = 0;
   // Call it when the broker is running. `on_current` is called once, when the broker has the cluster's
   // schema.
   virtual void attach(broker& running, std::function<void()> on_current) = 0;

@@ -1,4 +1,4 @@
-// An order is something that the node itself asks of a durable actor. It runs as a turn without a handler. A
+// A command is something that the node itself asks of a durable actor. It runs as a turn without a handler. A
 // due timer sends it through the mailbox, and an operator or a sweep sends it directly.
 //
 // Threads   any.
@@ -35,15 +35,15 @@ struct order_text {
   [[nodiscard]] static std::optional<order_text> in(const envelope& message);
 };
 
-// Reports exactly once, also if the actor stops or its lead ends before the order is durable.
-class actor_order {
+// Reports exactly once, also if the actor stops or its lead ends before the command is durable.
+class actor_command {
 public:
   using outcome = std::function<void(const result<void>&)>;
 
-  actor_order(order_text::verb verb, outcome done) : what{verb}, done_{std::move(done)} {}
-  ~actor_order() { report(overloaded("the actor is restarting or changing its leader: try again")); }
-  actor_order(const actor_order&) = delete;
-  actor_order& operator=(const actor_order&) = delete;
+  actor_command(order_text::verb verb, outcome done) : what{verb}, done_{std::move(done)} {}
+  ~actor_command() { report(overloaded("the actor is restarting or changing its leader: try again")); }
+  actor_command(const actor_command&) = delete;
+  actor_command& operator=(const actor_command&) = delete;
 
   void report(const result<void>& how) {
     if (done_) std::exchange(done_, nullptr)(how);
@@ -59,5 +59,7 @@ private:
 [[nodiscard]] bool supports_orders(const node_context& node);
 inline constexpr std::string_view orders_need_upgrade =
     " requires that all members of the cluster run this version of Posthorn: upgrade the others";
+
+using actor_order = actor_command;  // the name in 0.3
 
 }  // namespace posthorn

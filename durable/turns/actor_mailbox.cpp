@@ -294,9 +294,9 @@ private:
   kind_share share_{turns_.handler().figures(), port_};
   reminder_port::timer_list timers_under_way_;
   std::uint64_t turns_seen_ = 0;
-  held_replies replies_;
-  held_replies::batch_number batches_taken_ = 0, batches_written_ = 0, last_message_in_ = 0,
-                             last_turn_in_ = 0;
+  pending_replies replies_;
+  pending_replies::batch_number batches_taken_ = 0, batches_written_ = 0, last_message_in_ = 0,
+                                last_turn_in_ = 0;
   bool is_idle_armed_ = false;
   bool has_served_ = false;  // it has had a turn, a query or an order since it woke
 };

@@ -5,15 +5,15 @@
 
 namespace posthorn {
 
-void held_replies::queries::settle(bool is_rejected) const {
+void pending_replies::queries::settle(bool is_rejected) const {
   if (!from) return;
   settled out;
   for (const auto& one : messages) out.settlements.push_back({one.from, one.number, one.number, is_rejected});
   caf::anon_send(from, std::move(out));
 }
 
-void held_replies::take_queries(publish_batch& publishes, const message_handler& handler,
-                                batch_number last_message, batch_number next) {
+void pending_replies::take_queries(publish_batch& publishes, const message_handler& handler,
+                                   batch_number last_message, batch_number next) {
   auto& all = publishes.messages;
   const auto is_other = [&handler](const arrival& one) { return !handler.is_query(*one.message); };
   if (std::all_of(all.begin(), all.end(), is_other)) return;
@@ -24,8 +24,8 @@ void held_replies::take_queries(publish_batch& publishes, const message_handler&
   all.erase(first, all.end());
 }
 
-bool held_replies::run(message_handler& handler, batch_number written, batch_number last_turn,
-                       std::int64_t now) {
+bool pending_replies::run(message_handler& handler, batch_number written, batch_number last_turn,
+                          std::int64_t now) {
   bool has_run = false;
   while (!waiting_.empty() && waiting_.front().after <= written) {
     auto& next = waiting_.front();
@@ -37,7 +37,7 @@ bool held_replies::run(message_handler& handler, batch_number written, batch_num
   return has_run;
 }
 
-void held_replies::release(journal& of, batch_number written) {
+void pending_replies::release(journal& of, batch_number written) {
   for (; !answered_.empty() && answered_.front().after <= written; answered_.pop_front()) {
     of.when_leading([done = std::make_shared<queries>(std::move(answered_.front()))] {
       done->replies.hand_over();
@@ -48,7 +48,7 @@ void held_replies::release(journal& of, batch_number written) {
     orders_.front().second->report({});
 }
 
-void held_replies::reject_all() {
+void pending_replies::reject_all() {
   answered_.splice(answered_.end(), waiting_);
   for (const auto& one : std::exchange(answered_, {})) one.settle(/*is_rejected=*/true);
   orders_.clear();

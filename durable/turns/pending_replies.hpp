@@ -19,7 +19,7 @@
 
 namespace posthorn {
 
-class held_replies {
+class pending_replies {
 public:
   // Batches are counted from 1.
   using batch_number = std::uint64_t;
@@ -30,7 +30,7 @@ public:
                     batch_number next);
   // Runs the queries that are due, and returns true if there were any.
   bool run(message_handler& handler, batch_number written, batch_number last_turn, std::int64_t now);
-  void add(std::shared_ptr<actor_order> order, batch_number after) {
+  void add(std::shared_ptr<actor_command> order, batch_number after) {
     orders_.emplace_back(after, std::move(order));
   }
   // Sends the replies that are due.
@@ -54,7 +54,9 @@ private:
 
   // An empty list needs no memory, and most actors have no queries.
   std::list<queries> waiting_, answered_;
-  std::list<std::pair<batch_number, std::shared_ptr<actor_order>>> orders_;
+  std::list<std::pair<batch_number, std::shared_ptr<actor_command>>> orders_;
 };
+
+using held_replies = pending_replies;  // the name in 0.3
 
 }  // namespace posthorn
