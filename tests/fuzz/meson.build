@@ -22,7 +22,7 @@ fuzz_libraries = {
   },
   'oauth': {
     'sources': ['broker/auth/access_token.cpp', 'broker/auth/oauth_provider.cpp', 'broker/auth/signing_key.cpp',
-      'broker/auth/token_scopes.cpp', 'net/http_client.cpp', 'net/network.cpp'],
+      'broker/auth/token_scopes.cpp', 'net/connector.cpp', 'net/http_client.cpp', 'net/network.cpp', 'net/tls_client.cpp'],
     'libraries': ['access'],
     'packages': ['cjose', 'openssl'],
   },
