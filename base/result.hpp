@@ -36,6 +36,7 @@ enum class error_detail : std::uint8_t {
   damaged_page,        // a page of the store's file is damaged
   segment_file,        // a segment file is damaged, missing or unreadable
   damaged_replica,     // the node has marked its replica as damaged, so another one will lead
+  login_disabled,      // an outside service has no logins, and serves everyone
 };
 
 // A failure, with a sentence that says where, what, and with which values.

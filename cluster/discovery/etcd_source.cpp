@@ -92,8 +92,12 @@ private:
   result<std::string> call(const char* path, const boost::json::object& with, const stop_signal& stop) {
     auto answer = ask_server(server(), {path, json_text(with), token_}, files_, stop, address_index_);
     if (!answer) return answer.error();
-    if (answer->status != 200) return with_login_advice(*answer);
-    return std::move(answer->body);
+    if (answer->status == 200) return std::move(answer->body);
+    auto failure = with_login_advice(*answer);
+    // etcd has one status code for all failed preconditions.
+    if (answer->body.find("authentication is not enabled") != std::string::npos)
+      failure.detail = error_detail::login_disabled;
+    return failure;
   }
 
   result<void> log_in(const stop_signal& stop) {
@@ -103,7 +107,7 @@ private:
     const auto answer = call("/v3/auth/authenticate", {{"name", where_.user}, {"password", *password}}, stop);
     if (!answer) {
       // etcd lets everybody in until `etcdctl auth enable`, and refuses a login until then.
-      if (answer.error().text.ends_with("authentication is not enabled")) return {};
+      if (answer.error().detail == error_detail::login_disabled) return {};
       return answer.error();
     }
     const auto whole = json_value(*answer);

@@ -24,6 +24,16 @@ constexpr mailbox_id one{1}, two{2};
 
 }  // namespace
 
+TEST_CASE("a write that breaks an invariant stores nothing", "[persist]") {
+  scratch_directory directory;
+  auto s = store_with_messages(directory, 2);
+  const auto before = bodies(*s, one);
+  CHECK_THROWS_AS(write(*s, one, {{append(3, "valid"), append(0, "no sequence")}, {}}), std::logic_error);
+  CHECK_THROWS_AS(write(*s, mailbox_id{}, {{append(3, "no mailbox")}, {}}), std::logic_error);
+  CHECK_THROWS_AS(write(*s, one, {{}, {{{2}, {1}}}}), std::logic_error);
+  CHECK(bodies(*s, one) == before);
+}
+
 TEST_CASE("what was committed can be loaded, in order and within the limits of the request", "[persist]") {
   scratch_directory directory;
   auto s = store_with_messages(directory, 5);

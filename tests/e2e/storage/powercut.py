@@ -157,6 +157,16 @@ def test_a_store_cut_while_it_is_made(t):
         node.terminate()
 
 
+def test_a_node_that_does_not_sync_says_so(t):
+    node = t.node(faulty=True)
+    require(not node.api("GET", "problems") and "CAN BE LOST" not in node.log(), "a node that syncs has no problem")
+    node.terminate()
+    node.environment["POSTHORN_FAULT"] = "skip_fsync"
+    node.start()
+    require([each["code"] for each in node.api("GET", "problems")] == ["not_durable"], "the problem is listed")
+    poll("the log warns", lambda: "CONFIRMED MESSAGES CAN BE LOST: faults.skip_fsync" in node.log())
+
+
 def test_the_checker_sees_a_skipped_fsync(t):
     """With the store's syncs switched off the same checker must turn red."""
     node, book = t.node(faulty=True), load.crash_rules()
