@@ -53,7 +53,7 @@ TEST_CASE("what was answered is there after a restart", "[actors]") {
   REQUIRE(change(n, put_vhost{"team", {}, {}, {}, true}));
   REQUIRE(change(n, put_permissions{"alice", "team", {".*", ".*", ".*"}}));
   REQUIRE(change(n, remove_user{"guest"}));
-  CHECK(n.on_disk().access.size() == 3);
+  CHECK(n.on_disk().access.size() == 4);  // The node's own record has the last identity of a virtual host.
   n.restart();
   CHECK(log_in(n, "alice", "wonder", false) == broker::login::accepted);
   CHECK(log_in(n, "guest", "guest") == broker::login::refused);
