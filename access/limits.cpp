@@ -92,9 +92,10 @@ std::optional<refusal> check_channel(const user_limits& limits, std::uint64_t pr
 std::optional<refusal> check_queue(const vhost_limits& limits, std::uint64_t present, std::string_view queue,
                                    std::string_view vhost) {
   if (!is_over(limits.queues_max, present)) return std::nullopt;
-  return refusal{kind::precondition_failed, "cannot declare queue " + in_quotes(queue) +
-                                                ": queue limit in vhost " + in_quotes(vhost) + " (" +
-                                                std::to_string(*limits.queues_max) + ") is reached"};
+  return refusal{kind::precondition_failed,
+                 "cannot declare queue " + in_quotes(queue) + ": queue limit in vhost " + in_quotes(vhost) +
+                     " (" + std::to_string(*limits.queues_max) + ") is reached",
+                 topic_error::none, /*is_queue_limit=*/true};
 }
 
 std::optional<refusal> check_node_connection(std::optional<std::int64_t> most, std::uint64_t present) {
@@ -113,9 +114,10 @@ std::optional<refusal> check_node_channel(std::optional<std::int64_t> most, std:
 std::optional<refusal> check_cluster_queue(std::optional<std::int64_t> most, std::uint64_t present,
                                            std::string_view queue) {
   if (!is_over(most, present)) return std::nullopt;
-  return refusal{kind::precondition_failed, "cannot declare queue " + in_quotes(queue) +
-                                                ": queue limit in cluster (" + std::to_string(*most) +
-                                                ") is reached"};
+  return refusal{kind::precondition_failed,
+                 "cannot declare queue " + in_quotes(queue) + ": queue limit in cluster (" +
+                     std::to_string(*most) + ") is reached",
+                 topic_error::none, /*is_queue_limit=*/true};
 }
 
 result<vhost_limits> vhost_limits_of(const json::value& value) {

@@ -29,10 +29,8 @@ void client_context::fail(reason code, const std::string& text) const {
 
 bool client_context::fail_if(const std::optional<refusal>& why) const {
   if (!why) return false;
-  const bool is_limit =
-      why->why == refusal::kind::precondition_failed && why->text.find("limit") != std::string::npos;
   fail(why->why == refusal::kind::access_refused ? reason::not_authorized
-       : is_limit                                ? reason::quota_exceeded
+       : why->is_queue_limit                     ? reason::quota_exceeded
                                                  : reason::server_unavailable,
        why->text);
   return true;

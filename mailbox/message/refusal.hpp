@@ -25,8 +25,11 @@ struct refusal {
   kind why = kind::internal_error;
   std::string text;
   topic_error topic = topic_error::none;
+  bool is_queue_limit = false;  // The virtual host or the cluster has its maximum number of queues.
 
-  friend bool operator==(const refusal&, const refusal&) = default;
+  friend bool operator==(const refusal& a, const refusal& b) {
+    return a.why == b.why && a.text == b.text && a.topic == b.topic;
+  }
 };
 
 // A name as it stands in such a text: 'orders'.

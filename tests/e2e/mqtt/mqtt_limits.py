@@ -189,3 +189,9 @@ def test_retained_messages_stay_within_the_byte_quota(t):
     s.node.start()
     equal(accepted(("c", 10_000), ("a", 0), ("c", 10_000)), [False, True, True])
     s.connect().publish("another vhost", "x" * 30_000, retain=True)
+
+
+def test_a_session_beyond_the_queue_limit_exceeds_a_quota(t):
+    s = own_stage(t)
+    s.api("PUT", "vhost-limits/%2F/max-queues", {"value": 0}, 204)
+    equal(s.refusal(session_expiry=60), 0x97)
