@@ -18,7 +18,7 @@ if [[ ${1:-} != --self-test ]]; then
 fi
 
 mkdir "$scratch/tree"
-cp -R meson.build docs actors base broker client cluster gateway management posthorn "$scratch/tree/"
+cp -R meson.build docs actors base broker durable client cluster gateway management posthorn "$scratch/tree/"
 cat >>"$scratch/tree/posthorn/turn.hpp" <<'TEXT'
 namespace posthorn {
 // This one has a comment.

@@ -16,7 +16,7 @@ def deliveries_until_dropped(where, queue):
     where.publish(queue, [b"m"])
     for count in range(30):
         message = where.channel.get(queue, False)
-        if not message:
+        if message.name != "basic.get-ok":
             return count
         where.channel.send("basic.reject", delivery_tag=message.delivery_tag, requeue=True)
     where.channel.get(queue, True)

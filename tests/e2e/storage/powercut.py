@@ -7,6 +7,7 @@ import time
 import amqp_raw
 import load
 from harness import equal, poll, require
+from management import door
 
 
 class cutter:
@@ -159,12 +160,12 @@ def test_a_store_cut_while_it_is_made(t):
 
 def test_a_node_that_does_not_sync_says_so(t):
     node = t.node(faulty=True)
-    require(not node.api("GET", "problems") and "CAN BE LOST" not in node.log(), "a node that syncs has no problem")
+    require(not door(node).ask("GET", "problems") and "CAN BE LOST" not in node.log_tail(), "a node that syncs has no problem")
     node.terminate()
     node.environment["POSTHORN_FAULT"] = "skip_fsync"
     node.start()
-    require([each["code"] for each in node.api("GET", "problems")] == ["not_durable"], "the problem is listed")
-    poll("the log warns", lambda: "CONFIRMED MESSAGES CAN BE LOST: faults.skip_fsync" in node.log())
+    require([each["code"] for each in door(node).ask("GET", "problems")] == ["not_durable"], "the problem is listed")
+    poll("the log warns", lambda: "CONFIRMED MESSAGES CAN BE LOST: faults.skip_fsync" in node.log_tail())
 
 
 def test_the_checker_sees_a_skipped_fsync(t):

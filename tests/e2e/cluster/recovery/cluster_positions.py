@@ -234,7 +234,7 @@ def test_the_upstream_of_a_federation_is_restored(t):
     back_up(t, there.node)
     there.publish("k", numbers(10), "x")
     here.expect("out", numbers(10))
-    here.node.kill()
+    here.node.terminate()  # A kill could lose the acknowledgements of these ten.
     restore(t, there.node)
     there.publish("k", numbers(100, 120), "x")
     here.node.start()
