@@ -13,6 +13,12 @@ namespace {
 constexpr std::chrono::milliseconds replica_tick{100};
 constexpr std::chrono::seconds first_report_after{3}, next_report_after{30};
 
+// The released frame has only a reason, so these words are part of the protocol.
+error error_of_admission(const start_refused& reply) {
+  const bool lacks_key = reply.why.starts_with("the cluster is encrypted with the master key ");
+  return {errc::refused, reply.why, lacks_key ? error_detail::master_key : error_detail::none};
+}
+
 // A node that comes with a new store under a member's name has lost that member's log.
 void note_replaced_voters(consensus& raft, const member_table& table,
                           const std::map<store_id, node_identity>& peers) {
@@ -206,7 +212,7 @@ void schema_replica::hear_forming(forming& state, const node_identity& from, pee
     return follow_hint(*hint);
   }
   if (message.cluster != state.joins) return;
-  if (const auto* answer = std::get_if<start_refused>(&message.what)) return end(refused(answer->why));
+  if (const auto* answer = std::get_if<start_refused>(&message.what)) return end(error_of_admission(*answer));
   if (std::holds_alternative<member_removed>(message.what)) return on_own_removal();
   if (!std::holds_alternative<group_note>(message.what)) return;
   // A leader has admitted this store. The disk knows the cluster before it has any of its log.
@@ -241,7 +247,7 @@ void schema_replica::hear_running(consensus& raft, store_id from, peer_message m
     answer_removals([answer](const removal& one) { return one.who == answer->who; }, refused(answer->why));
   } else if (const auto* refusal = std::get_if<start_refused>(&what);
              refusal != nullptr && !has_told_member_) {
-    end(refused(refusal->why));
+    end(error_of_admission(*refusal));
   }
 }
 
