@@ -77,7 +77,9 @@ bool read_value(const found_value& found, string_map_setting& out) {
   if (given.text() == nullptr && !given.is_table) return false;
   string_map_setting all;
   for (const auto& field : given.children) {
-    if (!read_value(field, all[field.key])) return false;
+    // A table takes every value that a list takes, so a printed configuration can be read again.
+    if (field.text() == nullptr) return false;
+    all[field.key] = *field.text();
   }
   std::istringstream pairs{given.is_table || says_none(given) ? "" : *given.text()};
   for (std::string pair; std::getline(pairs, pair, ',');) {
