@@ -6,12 +6,10 @@ usage: separate.py targets BUILD_DIR            the object files of all our sour
        separate.py --self-test
 
 A changed header is compiled through the source of its name, or else through the nearest source that includes it.
-A file has not changed if it was only moved, or names other files by their new paths.
 """
 import json
 import os
 import pathlib
-import re
 import sys
 from collections.abc import Collection
 
@@ -37,31 +35,13 @@ def sources_for(changed: Collection[str], texts: dict[str, str], compiled: Colle
     return set(readers([path for path in changed if path in texts], texts, compiled).values())
 
 
-def comparable(text: str, old_paths: dict[str, str]) -> tuple[list[str], list[str]]:
-    """Returns the sorted includes and the other lines, with the former path of each moved file."""
-    lines = re.sub(r"\w+/[\w/]+\.(?:hpp|cpp|capnp)", lambda found: old_paths.get(found[0], found[0]), text).splitlines()
-    return sorted(line for line in lines if line.startswith("#include")), [line for line in lines if not line.startswith("#include")]
-
-
-def changed_files(repository: Repository, base: str, texts: dict[str, str]) -> list[str]:
-    origins = repository.origins(base)
-    paths = [path for path in repository.changed_paths(base) if path in texts]
-    before = repository.read(base, [origins[path] for path in paths if path in origins])
-    return [path for path in paths if path not in origins or comparable(texts[path], origins) != comparable(before[origins[path]], {})]
-
-
 def self_test() -> int:
     texts = {"a.hpp": "", "a.cpp": '#include "a.hpp"', "b.hpp": "", "c.cpp": '#include "a.hpp"\n#include "b.hpp"'}
 
     def chosen(*changed: str) -> set[str]:
         return sources_for(changed, texts, {"a.cpp", "c.cpp"})
 
-    def is_same(text: str) -> bool:
-        return comparable(text, {"z/a.hpp": "x/a.hpp"}) == comparable('#include "x/a.hpp"\n#include "y/b.hpp"', {})
-
-    return report([("an include follows a move", is_same('#include "y/b.hpp"\n#include "z/a.hpp"'), True),
-                   ("an include is removed", is_same('#include "z/a.hpp"'), False),
-                   ("a source", chosen("c.cpp"), {"c.cpp"}), ("a header", chosen("a.hpp"), {"a.cpp"}),
+    return report([("a source", chosen("c.cpp"), {"c.cpp"}), ("a header", chosen("a.hpp"), {"a.cpp"}),
                    ("a header without a source", chosen("b.hpp"), {"c.cpp"}), ("a page and a removed file", chosen("a.md", "d.cpp"), set())])
 
 
@@ -77,7 +57,7 @@ def main(arguments: list[str]) -> int:
     sources = set(objects)
     if arguments[2:] and (last_pass := Records(repository).last_passes().get("separate")):
         texts = repository.read(None, [path for path in repository.files() if path.endswith(SUFFIXES)])
-        sources = sources_for(changed_files(repository, last_pass.commit, texts), texts, objects)
+        sources = sources_for(repository.changed_paths(last_pass.commit), texts, objects)
     for source in sorted(sources):
         print(objects[source])
     return 0
