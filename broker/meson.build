@@ -1,4 +1,4 @@
-# What runs on the runtime: queues, virtual hosts, the committer, and the state that they share.
+# The broker has the queues, virtual hosts, the committer, and the state that they share.
 cjose_dep = dependency('cjose', include_type: 'system')
 ldap_deps = [dependency('ldap', include_type: 'system'), dependency('lber', include_type: 'system')]
 broker_settings = {'include_directories': root_inc,

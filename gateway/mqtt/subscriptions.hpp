@@ -36,7 +36,7 @@ public:
 
 private:
   using list = std::vector<subscription>;
-  // What the filters of one SUBSCRIBE share.
+  // The filters of one SUBSCRIBE share this state.
   struct starting_point {
     std::uint64_t serial = 0;  // of the first retained message that is certain to arrive live; 0 if unknown
     bool precedes_suback = false;  // false if the SUBACK could not wait for `serial`
