@@ -1,6 +1,8 @@
 #include "node/config/login_setting.hpp"
 
+#include "base/readable_text.hpp"
 #include "base/typed_text.hpp"
+#include "node/config/password_text.hpp"
 #include "node/config/settings_file.hpp"
 
 #include <array>
@@ -77,15 +79,16 @@ bool read_value(const found_value& found, string_map_setting& out) {
   if (given.text() == nullptr && !given.is_table) return false;
   string_map_setting all;
   for (const auto& field : given.children) {
-    // A table takes every value that a list takes, so a printed configuration can be read again.
-    if (field.text() == nullptr) return false;
-    all[field.key] = *field.text();
+    if (!read_value(field, all[field.key])) return false;
   }
   std::istringstream pairs{given.is_table || says_none(given) ? "" : *given.text()};
   for (std::string pair; std::getline(pairs, pair, ',');) {
     const auto equals = pair.find('=');
     if (equals == std::string::npos) return false;
-    all[with_plain_spaces(pair.substr(0, equals))] = with_plain_spaces(pair.substr(equals + 1));
+    auto value = with_plain_spaces(pair.substr(equals + 1));
+    // A table rejects control characters, too. A path need not be UTF-8.
+    if (!value.empty() && is_utf8(value) && password_fault(value)) return false;
+    all[with_plain_spaces(pair.substr(0, equals))] = std::move(value);
   }
   out = std::move(all);
   return true;
