@@ -1,6 +1,7 @@
 // Finds the durable actors and topic partitions that a message reaches. Sending to them needs further rights.
 #pragma once
 
+#include "mailbox/message/envelope.hpp"
 #include "mailbox/routing/topology.hpp"
 
 #include <span>
