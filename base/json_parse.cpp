@@ -90,7 +90,29 @@ struct value_builder {
   static bool on_comment(text, failure&) { return true; }
 };
 
+struct value_skipper : value_builder {
+  static bool on_object_end(std::size_t, failure&) { return true; }
+  static bool on_array_end(std::size_t, failure&) { return true; }
+  static bool on_key_part(text, std::size_t, failure&) { return true; }
+  static bool on_key(text, std::size_t, failure&) { return true; }
+  static bool on_string_part(text, std::size_t, failure&) { return true; }
+  static bool on_string(text, std::size_t, failure&) { return true; }
+  static bool on_int64(std::int64_t, text, failure&) { return true; }
+  static bool on_uint64(std::uint64_t, text, failure&) { return true; }
+  static bool on_double(double, text, failure&) { return true; }
+  static bool on_bool(bool, failure&) { return true; }
+  static bool on_null(failure&) { return true; }
+};
+
 }  // namespace
+
+bool is_valid_json(std::string_view text, std::size_t depth_max) {
+  boost::json::parse_options options;
+  options.max_depth = depth_max;
+  boost::json::basic_parser<value_skipper> parser{options};
+  boost::system::error_code failure;
+  return parser.write_some(false, text.data(), text.size(), failure) == text.size() && !failure;
+}
 
 parsed_json parse_json(std::string_view text, std::size_t depth_max) {
   boost::json::parse_options options;

@@ -183,6 +183,8 @@ struct node_context {
   [[nodiscard]] bool members_support_sagas() const noexcept;
   // The same for the identities of virtual hosts and link sources, private HTTP keys, and patches of segments.
   [[nodiscard]] bool members_support_identities() const noexcept;
+  // The same for workers and their services.
+  [[nodiscard]] bool members_support_workers() const noexcept;
   // The reason to give a client that asks for one of these, such as "MQTT", too early.
   [[nodiscard]] static refusal needs_upgrade(std::string_view feature);
 

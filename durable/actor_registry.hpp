@@ -35,6 +35,9 @@ class failed_attempts;
 class kind_sweeps;
 struct key_epochs;
 struct reminder_port;
+namespace workers {
+class worker_hub;
+}
 
 class actor_registry final : public actor_directory {
 public:
@@ -77,6 +80,11 @@ public:
   [[nodiscard]] bool may_lack_handler(std::string_view name, std::string_view type) const;
   // Why a message by the default exchange leads nowhere, and what to do.
   [[nodiscard]] error why_nowhere(std::string_view name) const;
+  [[nodiscard]] const std::shared_ptr<posthorn::workers::worker_hub>& workers() const noexcept {
+    return workers_;
+  }
+  // Grows when a kind is replaced or removed. Its awake actors then get an empty `arrived`, and call `find_kind`.
+  [[nodiscard]] std::uint64_t kinds_version() const noexcept { return kinds_version_; }
   [[nodiscard]] router_table& routers() noexcept { return routers_; }
   [[nodiscard]] const std::shared_ptr<crash_log>& crashes() const noexcept { return crashes_; }
   [[nodiscard]] failed_attempts& step_failures() const noexcept { return *step_failures_; }
@@ -198,6 +206,8 @@ private:
   std::shared_ptr<crash_log> crashes_;
   std::unique_ptr<failed_attempts> step_failures_;
   std::unique_ptr<kind_sweeps> sweeps_;
+  std::shared_ptr<posthorn::workers::worker_hub> workers_;
+  std::atomic<std::uint64_t> kinds_version_{0};
   std::unique_ptr<actor_owners> homes_;  // null: the node is alone
 
   mutable std::mutex mutex_;  // guards what follows

@@ -40,6 +40,7 @@ options options::of(std::span<const std::byte> properties) {
     if (name == retried_header) out.is_retried = as_bool(value).value_or(false);
     if (name == started_header) out.started_at = time_in(value);
     if (name == cancelled_header) out.cancelled_at = time_in(value);
+    if (name == key_retention_header) out.key_ttl = time_in(value);
     if (name == undone_header) out.undone_at = time_in(value);
   }
   out.replies_always = out.replies_always || !out.key.empty();

@@ -27,6 +27,8 @@ inline constexpr std::string_view reply_always_header = "x-reply-always";
 inline constexpr std::string_view key_header = "x-idempotency-key";
 inline constexpr std::size_t key_size_max = 200;
 inline constexpr std::chrono::hours key_retention{24};
+// The reply is kept for only this many milliseconds.
+inline constexpr std::string_view key_retention_header = "x-idempotency-ttl";
 // A key given over HTTP is a digest of the user and its key, after the first of these prefixes. No client may
 // send that prefix. Earlier releases recorded the digest alone, so the actor also looks for that. To keep new
 // records out of that place, the node sets the header on a client's key of the same form, and the actor records
@@ -58,6 +60,10 @@ inline constexpr std::string_view undone_header = "x-undone-at", retried_header 
 // Cancellations have this priority, and so overtake the calls of an activity.
 inline constexpr std::uint8_t urgent_priority = 255;
 
+// A worker's reply has this type.
+inline constexpr std::string_view result_type = "posthorn.result";
+// A run sends this to itself for each attempt of a step that is a function.
+inline constexpr std::string_view attempt_type = "posthorn.attempt";
 inline constexpr std::string_view done_type = "posthorn.done";
 // The key was used before, with another message.
 inline constexpr std::string_view conflict_type = "posthorn.conflict";
@@ -112,6 +118,7 @@ struct options {
   bool is_refused = false, is_retried = false;
   std::int64_t started_at = 0, cancelled_at = 0, undone_at = 0;
   bool is_reply_only = false, has_shared_key = false, is_not_found = false;
+  std::int64_t key_ttl = 0;  // 0: `key_retention`
 
   [[nodiscard]] static options of(std::span<const std::byte> properties);
 };

@@ -34,6 +34,9 @@ class StructSchema;
 namespace posthorn {
 
 class raw_turn;
+class remote_turns;
+struct remote_context;
+struct served_kind;
 
 // How a kind keeps events beside its state. The typed face sets the functions.
 struct event_journal {
@@ -154,6 +157,10 @@ struct actor_kind {
   std::optional<mailbox_rules> worker_queue{};
   std::string workflow_input{};         // the name of the struct that starts a run
   bool drops_handled_failures = false;  // a failed step of a workflow leaves no dead letter
+  // These two are null unless workers run the handlers.
+  std::shared_ptr<const served_kind> served{};
+  std::unique_ptr<remote_turns> (*make_remote)(const remote_context&) = nullptr;
+  body_format state_format = body_format::capnp;  // also that of map values
 
   [[nodiscard]] bool is_activity() const noexcept { return activity.run || worker_queue; }
   [[nodiscard]] bool is_query(std::string_view type) const;

@@ -1,0 +1,74 @@
+// Describes one release of a service whose handlers run in workers: docs/worker-protocol.md.
+//
+// Threads   plain values. Times are in milliseconds.
+#pragma once
+
+#include <cstdint>
+#include <map>
+#include <memory>
+#include <optional>
+#include <set>
+#include <string>
+#include <vector>
+
+#include "base/result.hpp"
+
+namespace posthorn {
+
+struct message_manifest {
+  std::string schema{}, reply{};  // JSON Schemas as text; empty if unknown
+  friend bool operator==(const message_manifest&, const message_manifest&) = default;
+};
+
+// It has an exchange and a pattern, or a Kafka topic.
+struct subscription_manifest {
+  std::string exchange{}, pattern{}, topic{}, message{};
+  friend bool operator==(const subscription_manifest&, const subscription_manifest&) = default;
+};
+
+struct kind_manifest {
+  using message_map = std::map<std::string, message_manifest, std::less<>>;
+  static constexpr std::string_view start_type = "start", progress_type = "progress";
+
+  std::string name{};
+  bool is_workflow = false;
+  std::uint32_t version = 0;
+  message_map messages{}, queries{}, signals{};
+  std::set<std::string, std::less<>> indexes{}, maps{};
+  std::vector<subscription_manifest> subscriptions{};
+  std::int64_t timeout = 30'000, attempts = 101, retry_min = 5, retry_max = 600'000;
+  std::int64_t idle_after = 60'000, forget_after = 0, retention = 604'800'000;
+  std::int64_t stash_max = 1000, max_length = 0;
+  bool is_strictly_ordered = false;
+  std::string shard_by{}, changes{};
+  std::optional<std::string> dead_letter_exchange{};
+  friend bool operator==(const kind_manifest&, const kind_manifest&) = default;
+};
+
+struct service_manifest {
+  std::string service{}, release{};
+  std::uint32_t shards = 12, replicas = 3;
+  std::vector<kind_manifest> kinds{};
+  friend bool operator==(const service_manifest&, const service_manifest&) = default;
+
+  // Returns null if the release lacks the kind.
+  [[nodiscard]] const kind_manifest* find_kind(std::string_view name) const;
+};
+
+// `access_registry::services` has one for each service.
+struct stored_service {
+  struct release {
+    std::shared_ptr<const service_manifest> manifest{};
+    std::int64_t registered_at = 0;
+  };
+  std::string name{}, current{};
+  std::vector<release> releases{};  // the oldest first
+  // The release that was current until it had been without a worker for a minute; otherwise empty.
+  std::string fell_back_from{};
+};
+
+// Checks all names and limits.
+[[nodiscard]] result<service_manifest> parse_manifest(std::string_view json);
+[[nodiscard]] std::string manifest_text(const service_manifest& manifest);
+
+}  // namespace posthorn

@@ -1,0 +1,112 @@
+#include "durable/workers/item.hpp"
+
+#include <charconv>
+
+#include "base/json_parse.hpp"
+#include "durable/encoding/message_tree.hpp"
+
+namespace posthorn::workers {
+
+namespace {
+
+constexpr std::size_t grant_digits = 16;
+
+invalid_item bad_field(std::string_view name, const std::string& what) {
+  return invalid_item{"the field '" + std::string{name} + "' " + what};
+}
+
+}  // namespace
+
+std::size_t item::add_body(std::span<const std::byte> body) {
+  bodies.emplace_back(reinterpret_cast<const char*>(body.data()), body.size());
+  return bodies.size() - 1;
+}
+
+const boost::json::value* fields::find(std::string_view name) const {
+  const auto* const found = object_->if_contains(name);
+  return found == nullptr || found->is_null() ? nullptr : found;
+}
+
+std::string_view fields::text(std::string_view name) const {
+  const auto* const found = find(name);
+  if (found == nullptr || !found->is_string()) throw bad_field(name, "must be a string");
+  return found->get_string();
+}
+
+std::string_view fields::text_or(std::string_view name, std::string_view otherwise) const {
+  return has(name) ? text(name) : otherwise;
+}
+
+std::int64_t fields::number(std::string_view name) const {
+  constexpr std::int64_t exact_max = std::int64_t{1} << 53;
+  const auto* const found = find(name);
+  boost::system::error_code failure;
+  const auto value = found == nullptr ? -1 : found->to_number<std::int64_t>(failure);
+  if (failure || value < 0 || value > exact_max)
+    throw bad_field(name, "must be a whole number from 0 to 2^53");
+  return value;
+}
+
+std::int64_t fields::number_or(std::string_view name, std::int64_t otherwise) const {
+  return has(name) ? number(name) : otherwise;
+}
+
+bool fields::flag(std::string_view name) const {
+  const auto* const found = find(name);
+  if (found != nullptr && !found->is_bool()) throw bad_field(name, "must be true or false");
+  return found != nullptr && found->get_bool();
+}
+
+std::span<const std::byte> fields::body(std::string_view name) const {
+  const auto index = static_cast<std::size_t>(number(name));
+  if (index >= whole_->bodies.size()) throw bad_field(name, "must be the index of a body");
+  const auto& found = whole_->bodies[index];
+  if (found.size() > body_size_max)
+    throw bad_field(name, "has " + std::to_string(found.size()) + " bytes, and the limit is " +
+                              std::to_string(body_size_max));
+  return std::as_bytes(std::span{found});
+}
+
+std::span<const std::byte> fields::json_body(std::string_view name) const {
+  const auto found = body(name);
+  if (!is_json_body(found))
+    throw bad_field(name, "must be JSON of at most " + std::to_string(json_nesting_max) + " levels");
+  return found;
+}
+
+fields fields::object(std::string_view name) const {
+  static const boost::json::object none;
+  const auto* const found = find(name);
+  if (found != nullptr && !found->is_object()) throw bad_field(name, "must be an object");
+  return {*whole_, found == nullptr ? none : found->get_object()};
+}
+
+std::vector<fields> fields::objects(std::string_view name) const {
+  std::vector<fields> out;
+  const auto* const found = find(name);
+  if (found == nullptr) return out;
+  if (!found->is_array()) throw bad_field(name, "must be an array");
+  for (const auto& one : found->get_array()) {
+    if (!one.is_object()) throw bad_field(name, "must contain only objects");
+    out.push_back({*whole_, one.get_object()});
+  }
+  return out;
+}
+
+bool is_json_body(std::span<const std::byte> body) {
+  return is_valid_json({reinterpret_cast<const char*>(body.data()), body.size()}, json_nesting_max);
+}
+
+std::string grant_text(grant_id grant) {
+  std::string out(grant_digits, '0');
+  for (auto digit = out.rbegin(); grant != 0; ++digit, grant >>= 4U) *digit = "0123456789abcdef"[grant & 15U];
+  return out;
+}
+
+grant_id parse_grant(std::string_view text) noexcept {
+  grant_id out = 0;
+  const auto* const end = text.data() + text.size();
+  return text.size() == grant_digits && std::from_chars(text.data(), end, out, 16).ptr == end ? out : 0;
+}
+
+}  // namespace posthorn::workers
