@@ -20,6 +20,7 @@
 #include "access/definitions/definitions.hpp"
 #include "access/definitions/unread_definitions.hpp"
 #include "access/policy.hpp"
+#include "access/service_manifest.hpp"
 #include "access/session_token.hpp"
 #include "access/shard_rule.hpp"
 #include "access/user_accounts.hpp"
@@ -272,6 +273,12 @@ public:
   // The journal groups of the cluster come by id. Only its schema writes their records.
   [[nodiscard]] std::vector<std::shared_ptr<const group_record>> groups() const;
 
+  // The services whose handlers run in workers. The map keeps its address in all copies until a service changes.
+  [[nodiscard]] const service_map& services() const noexcept { return *services_; }
+  // These two return null if there is none. The result lives until this value changes.
+  [[nodiscard]] const stored_service* find_service(std::string_view name) const;
+  [[nodiscard]] const stored_service* service_of_kind(std::string_view kind) const;
+
   // That somebody gave the cluster; empty: nobody did.
   [[nodiscard]] std::string cluster_name() const;
   // Objects with `name` and `value`.
@@ -332,6 +339,7 @@ private:
   persistent_map<shard_rule> shard_rules_;
   persistent_map<std::shared_ptr<const group_record>> groups_;        // by the names of their records
   persistent_map<std::shared_ptr<const kind_placement>> placements_;  // derived from the groups
+  std::shared_ptr<const service_map> services_ = std::make_shared<const service_map>();
   boost::json::array global_parameters_;
   std::shared_ptr<const boost::json::object> unread_ = std::make_shared<const boost::json::object>();
   std::shared_ptr<const session_token_registry> passes_ = std::make_shared<const session_token_registry>();

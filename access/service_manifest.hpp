@@ -65,7 +65,15 @@ struct stored_service {
   std::vector<release> releases{};  // the oldest first
   // The release that was current until it had been without a worker for a minute; otherwise empty.
   std::string fell_back_from{};
+
+  // Returns null if the release is not stored.
+  [[nodiscard]] const service_manifest* find_release(std::string_view which) const;
+  // Returns the current release if it has the kind, otherwise the newest that has it, or null.
+  [[nodiscard]] const service_manifest* release_with(std::string_view kind) const;
+  // Returns the kinds of all stored releases.
+  [[nodiscard]] std::set<std::string> kinds() const;
 };
+using service_map = std::map<std::string, stored_service, std::less<>>;
 
 // Checks all names and limits.
 [[nodiscard]] result<service_manifest> parse_manifest(std::string_view json);
