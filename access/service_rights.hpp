@@ -1,0 +1,24 @@
+// The permissions that concern the kinds of a worker's service. docs/access.md lists them.
+//
+// Threads   pure functions.
+#pragma once
+
+#include "access/permissions.hpp"
+#include "access/service_manifest.hpp"
+
+#include <optional>
+#include <string_view>
+
+namespace posthorn {
+
+// Names the first permission that the user lacks to register or serve the release. `stored` is null for a new
+// service. `may` and `where` belong to the virtual host "/".
+[[nodiscard]] std::optional<refusal> check_manifest_rights(const vhost_access& may,
+                                                           const service_manifest& manifest,
+                                                           const stored_service* stored,
+                                                           const topology& where);
+
+// Returns true if the user has write on this name of a worker's actor, or on "KIND/".
+[[nodiscard]] bool may_write_actor(const vhost_permissions& permissions, std::string_view name);
+
+}  // namespace posthorn
