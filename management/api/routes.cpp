@@ -7,6 +7,7 @@
 #include "management/api/definitions/links.hpp"
 #include "management/api/durable/durable_overview.hpp"
 #include "management/api/durable/park_actors.hpp"
+#include "management/api/durable/services.hpp"
 #include "management/api/monitoring/flow.hpp"
 #include "management/api/monitoring/history.hpp"
 #include "management/api/topics/consumer_groups.hpp"
@@ -19,7 +20,8 @@ namespace {
 using enum who_may;
 
 // Paths and JSON are those of RabbitMQ's management API; /api/actors, /api/alarms, /api/delayed, /api/keys,
-// /api/links, /api/problems, /api/topics, /api/consumer-groups, /api/workflows, /actors and /healthz are Posthorn's own.
+// /api/links, /api/problems, /api/topics, /api/consumer-groups, /api/workflows, /api/services, /api/workers,
+// /actors and /healthz are Posthorn's own.
 // A GET of the same path shows what a PUT made. A PUT is answered when the change is durable and holds: 201, or 204 when there
 // was one before. Errors: 400 wrong, and why; 401 not allowed; 404 there is none; 503 not just now.
 //
@@ -207,6 +209,12 @@ constexpr route table[] = {
   {"POST",   "/api/workflows/{kind}/{id}/skip",    any_tag,              skip_workflow_step, answered::actor_leader},
   {"POST",   "/api/workflows/{kind}/{id}/terminate",  any_tag,              terminate_workflow_run, answered::actor_leader},
   {"POST",   "/api/workflows/{kind}/{id}/retry",   any_tag,              retry_workflow_run,  answered::actor_leader},
+
+  {"GET",    "/api/services",                      known_operators,      list_services},
+  {"GET",    "/api/services/{service}",            known_operators,      show_service},
+  {"DELETE", "/api/services/{service}",            known_operators,      delete_stored_service, body_rule::none},
+  {"POST",   "/api/services/{service}/use",        known_operators,      use_service_release},
+  {"GET",    "/api/workers",                       known_operators,      list_workers},
 
   {"GET",    "/actors/openapi.json",               applications,         show_openapi,       answered::described},
   {"POST",   "/actors/{kind}/{id}/{message}",      applications,         call_actor,         answered::actor_leader},

@@ -9,12 +9,15 @@
 #include "durable/actor_registry.hpp"
 #include "durable/kinds/forgetting.hpp"
 #include "durable/kinds/retried_read.hpp"
+#include "durable/kinds/served_kind.hpp"
 #include "durable/state/history.hpp"
 #include "durable/turns/failed_attempts.hpp"
+#include "durable/workers/service_commands.hpp"
 #include "durable/workflows/run_history.hpp"
 #include "mailbox/message/properties.hpp"
 #include "management/local/node_status.hpp"
 #include "management/views/field_check.hpp"
+#include "management/views/json_schema.hpp"
 
 #include <algorithm>
 #include <exception>
@@ -34,6 +37,16 @@ std::string_view kind_in(std::string_view actor) { return actor.substr(0, actor.
 // Returns null for an internal kind, because no user may send it a message.
 std::shared_ptr<const actor_kind> addressable_kind(const node_context& node, std::string_view name) {
   return is_internal_actor(name) ? nullptr : node.actors->find_kind(name);
+}
+
+// Returns null for a kind in C++, and for a query that the node answers itself.
+const message_manifest* manifest_of_message(const actor_kind& kind, std::string_view type) {
+  if (!kind.served) return nullptr;
+  const auto& manifest = kind.served->manifest;
+  for (const auto* const group : {&manifest.messages, &manifest.queries, &manifest.signals}) {
+    if (const auto found = group->find(type); found != group->end()) return &found->second;
+  }
+  return nullptr;
 }
 
 std::uint64_t waiting_in(const queue_port& port) { return port.ready + port.held + port.delayed; }
@@ -175,7 +188,10 @@ std::vector<http::typed_json> node_durable::list_forms(std::string_view kind) co
   std::vector<http::typed_json> out;
   const node_context* const node = node_;
   if (const auto found = node == nullptr ? nullptr : addressable_kind(*node, kind)) {
-    for (const auto& [name, form] : found->forms) out.push_back({name, form.fields});
+    for (const auto& [name, form] : found->forms) {
+      const auto* const served = manifest_of_message(*found, name);
+      out.push_back({name, served != nullptr ? http::fields_of_json_schema(served->schema) : form.fields});
+    }
   }
   return out;
 }
@@ -185,9 +201,15 @@ std::optional<http::kind_description> node_durable::describe_kind(std::string_vi
   const auto found = node == nullptr ? nullptr : addressable_kind(*node, kind);
   if (!found) return std::nullopt;
   http::kind_description out{found->name, found->is_workflow};
+  out.served = found->served;
   for (const auto& [name, form] : found->forms) {
-    if (form.schema) out.messages.push_back({name, form.schema, form.reply_schema, found->is_query(name)});
-    if (found->is_workflow && form.schema && name != found->workflow_input && !found->is_query(name))
+    if (!form.schema && !found->served) continue;
+    out.messages.push_back({name, form.schema, form.reply_schema, found->is_query(name)});
+    if (const auto* const served = manifest_of_message(*found, name)) {
+      out.messages.back().json_schema = served->schema;
+      out.messages.back().json_reply_schema = served->reply;
+    }
+    if (found->is_workflow && name != found->workflow_input && !found->is_query(name))
       out.signals.push_back(name);
   }
   for (const auto& [name, indexer] : found->indexes) out.indexes.push_back(name);
@@ -352,6 +374,23 @@ result<std::string> node_durable::await_answer(std::chrono::milliseconds within,
       reply.detail = error_detail::not_found;
     take(std::move(reply));
   });
+}
+
+std::shared_ptr<const workers::worker_hub> node_durable::hub() const {
+  const node_context* const node = node_;
+  return node == nullptr ? nullptr : node->actors->workers();
+}
+
+void node_durable::use_release(std::string service, std::string release, service_outcome done) {
+  node_context* const node = node_;
+  if (node == nullptr) return done(not_yet());
+  workers::use_release(*node, std::move(service), std::move(release), std::move(done));
+}
+
+void node_durable::delete_service(std::string service, service_outcome done) {
+  node_context* const node = node_;
+  if (node == nullptr) return done(not_yet());
+  workers::delete_service(*node, std::move(service), std::move(done));
 }
 
 void node_durable::count_response(unsigned status) {

@@ -45,6 +45,9 @@ public:
   bool give_up(const std::string& mailbox) override { return answers_->give_up(mailbox); }
   void count_response(unsigned status) override;
   [[nodiscard]] std::string metrics() const override;
+  [[nodiscard]] std::shared_ptr<const workers::worker_hub> hub() const override;
+  void use_release(std::string service, std::string release, service_outcome done) override;
+  void delete_service(std::string service, service_outcome done) override;
 
 private:
   std::atomic<node_context*> node_ = nullptr;  // null while the store is read

@@ -38,7 +38,7 @@ std::string audited_fields(const request& asked) {
   }
   for (const auto* name :
        {"name", "tags", "users", "configure", "write", "read", "exchange", "pattern", "apply-to", "priority",
-        "definition", "type", "durable", "routing_key", "ackmode", "count", "tracing", "node"}) {
+        "definition", "type", "durable", "routing_key", "ackmode", "count", "tracing", "node", "release"}) {
     const auto* const value = given->if_contains(name);
     if (value == nullptr) continue;
     // A list of objects, as the users in a file of definitions, may hold passwords.

@@ -23,7 +23,11 @@ class StructSchema;
 
 namespace posthorn {
 struct actor_selection;
+struct served_kind;
+namespace workers {
+class worker_hub;
 }
+}  // namespace posthorn
 
 namespace posthorn::http {
 
@@ -47,16 +51,19 @@ struct kind_summary {
 struct kind_description {
   struct message {
     std::string name;
-    std::shared_ptr<const capnp::StructSchema> schema;
+    std::shared_ptr<const capnp::StructSchema> schema;          // null if workers run the kind
     std::shared_ptr<const capnp::StructSchema> reply_schema{};  // null if unknown
     bool is_query = false;
+    // JSON Schemas, which point into `served`; empty if unknown.
+    std::string_view json_schema{}, json_reply_schema{};
   };
 
   std::string name;
   bool is_workflow = false;
   std::vector<message> messages{};
   std::vector<std::string> indexes{};
-  std::vector<std::string> signals{};  // only a workflow has them
+  std::vector<std::string> signals{};           // only a workflow has them
+  std::shared_ptr<const served_kind> served{};  // null unless workers run the kind
 
   // Returns null if the kind does not handle this type.
   [[nodiscard]] const message* find(std::string_view type) const {
@@ -160,7 +167,7 @@ public:
 
   [[nodiscard]] virtual std::vector<kind_summary> list_kinds() const = 0;
   // Returns each message type that the kind handles, with its fields as durable/encoding/schema_fields.hpp
-  // describes them.
+  // describes them, or with "null" if they are unknown.
   [[nodiscard]] virtual std::vector<typed_json> list_forms(std::string_view kind) const = 0;
   // Returns nullopt if this program has no such kind.
   [[nodiscard]] virtual std::optional<kind_description> describe_kind(std::string_view kind) const = 0;
@@ -201,6 +208,13 @@ public:
   virtual void count_response(unsigned status) = 0;
   // Returns those counts in the Prometheus text format.
   [[nodiscard]] virtual std::string metrics() const = 0;
+
+  // Returns null while the node starts.
+  [[nodiscard]] virtual std::shared_ptr<const workers::worker_hub> hub() const = 0;
+  // See durable/workers/service_commands.hpp.
+  using service_outcome = std::function<void(const result<void>&)>;
+  virtual void use_release(std::string service, std::string release, service_outcome done) = 0;
+  virtual void delete_service(std::string service, service_outcome done) = 0;
 };
 
 }  // namespace posthorn::http

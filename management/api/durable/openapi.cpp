@@ -3,6 +3,7 @@
 #include "base/answer_field.hpp"
 #include "base/json_text.hpp"
 #include "base/version.hpp"
+#include "management/views/json_schema.hpp"
 #include "net/http/query.hpp"
 
 #include <capnp/schema.h>
@@ -175,7 +176,7 @@ json::object json_content(json::object schema) {
 json::object openapi_operation(const kind_description& kind, const std::string& name, json::object reply,
                                const std::vector<std::string>& parameters) {
   json::object out;
-  out["operationId"] = openapi_name(kind.name) + '_' + name;
+  out["operationId"] = openapi_name(kind.name) + '_' + openapi_name(name);
   out["tags"].emplace_array().emplace_back(kind.name);
   auto& listed = out["parameters"].emplace_array();
   for (const auto& one : parameters) listed.push_back(component_reference("parameters/" + one));
@@ -191,25 +192,41 @@ json::object openapi_operation(const kind_description& kind, const std::string& 
   return out;
 }
 
+// Adds a worker's schema under an unused name, and returns a reference to it.
+json::object add_json_schema(json::object& components, std::string name, std::string_view schema) {
+  while (components.contains(name)) name += '_';
+  components[name] = embedded_json_schema(schema, "#/components/schemas/" + name);
+  return component_reference("schemas/" + name);
+}
+
 void add_openapi_kind(json::object& document, const kind_description& kind) {
   if (kind.messages.empty()) return;
   auto& paths = document["paths"].get_object();
   const auto actor = "/actors/" + percent_encoded(kind.name) + "/{id}/";
+  auto& components = document["components"].get_object()["schemas"].get_object();
+  // A worker may reply with any JSON value.
+  const auto any_reply = kind.served ? json::object{} : typed_schema("object");
   kind_schemas schemas{kind.name};
   for (const auto& message : kind.messages) {
-    auto body = schemas.reference_to(*message.schema);
-    auto reply = message.reply_schema ? schemas.reference_to(*message.reply_schema) : typed_schema("object");
+    auto body = message.schema ? schemas.reference_to(*message.schema) : typed_schema("object");
+    auto reply = message.reply_schema ? schemas.reference_to(*message.reply_schema) : any_reply;
+    const auto name = openapi_name(kind.name + '.' + message.name);
+    if (!message.json_schema.empty()) body = add_json_schema(components, name, message.json_schema);
+    if (!message.json_reply_schema.empty())
+      reply = add_json_schema(components, name + ".reply", message.json_reply_schema);
     std::vector<std::string> parameters{"id", "wait"};
     if (!message.is_query) parameters.emplace_back("idempotencyKey");
     auto post = openapi_operation(kind, message.name, std::move(reply), parameters);
     post["summary"] = (message.is_query ? "Query " : "Send ") + message.name;
     post["requestBody"].emplace_object()["content"] = json_content(std::move(body));
-    paths[actor + message.name].emplace_object()["post"] = std::move(post);
+    paths[actor + percent_encoded(message.name)].emplace_object()["post"] = std::move(post);
   }
-  auto get = openapi_operation(kind, "reply", typed_schema("object"), {"id", "key"});
+  std::string fetch_name = "reply";
+  while (kind.find(fetch_name) != nullptr) fetch_name += '_';
+  auto get = openapi_operation(kind, fetch_name, any_reply, {"id", "key"});
   get["summary"] = "Fetch the reply to an earlier request";
   paths[actor + "replies/{key}"].emplace_object()["get"] = std::move(get);
-  schemas.add_to(document["components"].get_object()["schemas"].get_object());
+  schemas.add_to(components);
 }
 
 void add_missing_members(json::value& to, const json::value& from) {

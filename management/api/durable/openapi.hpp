@@ -1,5 +1,5 @@
 // Describes the routes for applications as an OpenAPI 3.1 document. Its schemas are the JSON that
-// capnp::JsonCodec writes for each message.
+// capnp::JsonCodec writes for each message, or those of a worker's manifest.
 //
 // Threads   pure functions.
 #pragma once
