@@ -80,6 +80,8 @@ constexpr auto cluster_wide = std::to_array<std::string_view>({"users",
                                                                "rebalance",
                                                                "post_upgrade",
                                                                "links",
+                                                               "services",
+                                                               "workers",
                                                                "topics",
                                                                "consumer-groups",
                                                                "shovel_status",
@@ -103,6 +105,8 @@ constexpr std::pair<std::string_view, std::string_view> shared_lines[] = {
     {"vhosts,limits,keys", "Manage virtual hosts, quotas and encryption keys"},
     {"restore,verify,compact", "Restore, check or shrink a stopped node's store"},
     {"exchanges,bindings", "Manage exchanges and bindings"},
+    {"services,workers", "Manage services and releases; list their workers"},
+    {"links,connections", "Manage shovels and federation; close connections"},
     {"topics,consumer-groups", "Manage Kafka topics, feeds and consumer groups"},
     {"queues,delayed", "Manage queues; list and cancel delayed messages"},
     {"migrate,import-config", "Move a running RabbitMQ here; convert its settings"},
@@ -300,6 +304,7 @@ void add_commands(CLI::App& app, command_context& context) {
   add_actor_lifecycle(app, context);
   add_shards(app, context);
   add_workflows(app, context);
+  add_services(app, context);
   add_streams(app, context);
   add_links(app, context);
   add_topics(app, context);

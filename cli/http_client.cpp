@@ -34,6 +34,12 @@ result<target_url> parse_node_url(std::string_view url) {
                    ": expected http://HOST:PORT or https://HOST:PORT, such as http://127.0.0.1:15672");
   };
   const auto scheme = url_scheme(url).value_or("http");
+  // Workers read the same variable, and their URL may contain a password.
+  if (scheme == "ws" || scheme == "wss") {
+    return refused(
+        "POSTHORN_URL or --url is an address for workers: this command needs the management URL, such as "
+        "--url http://127.0.0.1:15672");
+  }
   if (scheme != "http" && scheme != "https") return wrong("is not for HTTP");
   const auto parts = parse_url(url);
   if (parts ? parts->user.has_value() : parts.error() == url_fault::userinfo)

@@ -1,6 +1,7 @@
-// Reads the argument FIELDS of the commands that send a message to an actor or a run.
+// Reads the argument FIELDS of the commands that send a message to an actor or a run, and formats messages.
 #pragma once
 
+#include "base/answer_field.hpp"
 #include "base/json_text.hpp"
 #include "base/saved_text.hpp"
 #include "cli/command.hpp"
@@ -12,6 +13,12 @@
 namespace posthorn {
 
 inline constexpr const char* fields_help = R"(Such as {"amount": 5}; or @FILE, or - for stdin)";
+
+// All results of a worker have the same type, so it is left out.
+inline std::string message_text(const boost::json::value& message) {
+  const auto type = text_at(message, "type");
+  return (type.empty() || type == "posthorn.result" ? "" : type + ' ') + json_text(part(message, "body"));
+}
 
 // Returns nullopt after it has told the user what is wrong.
 inline std::optional<boost::json::value> message_fields(const command_context& context,

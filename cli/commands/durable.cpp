@@ -28,9 +28,7 @@ std::string date_cell(const json::value& from, std::string_view key) {
   return at == 0 ? "-" : human_time(static_cast<std::int64_t>(at));
 }
 
-std::string typed_line(const json::value& message) {
-  return printable(text_at(message, "type") + ' ' + json_text(part(message, "body")));
-}
+std::string typed_line(const json::value& message) { return printable(message_text(message)); }
 
 // Kinds and actors have the same columns.
 void print_durable(const command_context& c, const json::array& rows, const char* size_title,
@@ -68,7 +66,7 @@ exit_code show_kinds(const command_context& c, const durable_options&) {
   if (!kinds) return c.fail(kinds.error());
   if (c.is_json) return show_json(c, *kinds);
   if (kinds->empty()) {
-    c.out << "this node has no durable actor kinds: they are defined by programs that use libposthorn\n";
+    c.out << "this node has no durable actor kinds: workers and programs that use libposthorn define them\n";
     return exit_code::ok;
   }
   print_durable(c, *kinds, "BYTES IN MEMORY", "memory_bytes");
@@ -79,7 +77,7 @@ exit_code show_kinds(const command_context& c, const durable_options&) {
           << shards_line(kind) << printable(text_at(kind, "name"))
           << (part(kind, "workflow") == true ? " is a workflow, and" : "") << " handles\n";
     for (const auto& form : forms.get_object()) {
-      std::string fields;
+      std::string fields = form.value().is_null() ? "..." : "";
       for (const auto& field : items_at(forms, form.key()))
         fields += (fields.empty() ? "" : ", ") + text_at(field, "name") + ": " + text_at(field, "type");
       c.out << "  " << printable(std::string{form.key()} + " {" + fields + '}') << '\n';

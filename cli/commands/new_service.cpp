@@ -1,5 +1,7 @@
 // posthorn new: a small service of one's own to begin with, which builds, and has a test.
+#include "base/version.hpp"
 #include "cli/command.hpp"
+#include "cli/commands/typescript_project.hpp"
 
 #include <CLI/CLI.hpp>
 
@@ -8,6 +10,7 @@
 #include <filesystem>
 #include <fstream>
 #include <memory>
+#include <span>
 #include <string>
 #include <string_view>
 #include <utility>
@@ -151,7 +154,26 @@ std::string filled(std::string_view text, const std::string& name) {
   }
 }
 
-exit_code make_service(const command_context& context, const fs::path& place) {
+struct project_template {
+  std::span<const std::pair<std::string_view, std::string_view>> files;
+  std::string setup;
+  std::string advice;  // follows the setup command
+};
+
+project_template template_for(const std::string& language, const std::string& name) {
+  if (language == "ts") {
+    return {typescript_project, "npm install /path/to/posthorn-" + std::string{product_version} + ".tgz",
+            "\n  npm run dev\n\n`npm ci && npm pack` in Posthorn's sdk/typescript makes that package.\n"};
+  }
+  const auto run = " && ninja -C build test && ./build/" + name + '\n';
+  if (has_clang()) return {files, "CXX=clang++ meson setup build", run};
+  return {
+      files, "meson setup build",
+      run +
+          "\nInstall clang++ before you write workflows, if your compiler is g++ 12: it miscompiles some.\n"};
+}
+
+exit_code make_service(const command_context& context, const fs::path& place, const std::string& language) {
   const auto wrong = [&](const std::string& why) {
     context.err << "posthorn: " << why << '\n';
     return exit_code::wrong_usage;
@@ -165,8 +187,8 @@ exit_code make_service(const command_context& context, const fs::path& place) {
   std::error_code failed;
   if (fs::exists(place, failed) && !fs::is_empty(place, failed))
     return wrong(printable(place.string()) + " is there already, and is not empty: name a new directory");
-  const std::string setup = has_clang() ? "CXX=clang++ meson setup build" : "meson setup build";
-  for (const auto& [file, pattern] : files) {
+  const auto [patterns, setup, advice] = template_for(language, name);
+  for (const auto& [file, pattern] : patterns) {
     std::string text{pattern};
     constexpr std::string_view mark = "SETUP";
     if (const auto at = text.find(mark); at != std::string::npos) text.replace(at, mark.size(), setup);
@@ -176,22 +198,23 @@ exit_code make_service(const command_context& context, const fs::path& place) {
     if (!out.flush()) return context.fail(refused("cannot write " + (place / file).string()));
   }
   context.out << "A service is in " << printable(place.string()) << ". It builds and runs like this:\n\n  cd "
-              << printable(place.string()) << "\n  " << setup << " && ninja -C build test && ./build/" << name
-              << '\n';
-  if (!has_clang())
-    context.out
-        << "\nInstall clang++ before you write workflows, if your compiler is g++ 12: it miscompiles some.\n";
+              << printable(place.string()) << "\n  " << setup << advice;
   return exit_code::ok;
 }
 
 }  // namespace
 
 void add_new(CLI::App& app, command_context& context) {
-  auto* command = app.add_subcommand("new", "Create a small C++ service and its test");
+  auto* command = app.add_subcommand("new", "Create a C++ or TypeScript service and its test");
   const auto place = std::make_shared<std::string>();
   command->add_option("DIR", *place, "A new directory, named as the service")->required()->option_text(" ");
-  command->callback(
-      [&context, place] { context.action = [&context, place] { return make_service(context, *place); }; });
+  const auto language = std::make_shared<std::string>("cpp");
+  command->add_option("--lang", *language, "cpp, or ts for TypeScript (cpp)")
+      ->check(CLI::IsMember({"cpp", "ts"}))
+      ->option_text("LANGUAGE");
+  command->callback([&context, place, language] {
+    context.action = [&context, place, language] { return make_service(context, *place, *language); };
+  });
 }
 
 }  // namespace posthorn

@@ -40,7 +40,7 @@ std::string time_of_step(const boost::json::value& step) {
 // Returns an empty text if the message is null.
 std::string message_of_run(const boost::json::value& from, std::string_view key) {
   const auto& message = part(from, key);
-  return message.is_null() ? "" : text_at(message, "type") + ' ' + json_text(part(message, "body"));
+  return message.is_null() ? "" : message_text(message);
 }
 
 exit_code list_runs(const command_context& c, const run_options& o) {
