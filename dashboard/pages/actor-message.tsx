@@ -11,7 +11,8 @@ import { shortened } from '../parts/words';
 
 interface KindForms {
   name: string;
-  messages: Record<string, Field[]>;
+  /** A worker's message without a schema has null. */
+  messages: Record<string, Field[] | null>;
   signals?: string[];
 }
 
@@ -41,7 +42,7 @@ export function ActorMessage({ to, asks, signal }: Props) {
   const forms = ofKind?.messages ?? {};
   const types = (signal && ofKind?.signals) ?? Object.keys(forms);
   const type = types.includes(wanted) ? wanted : (types[0] ?? '');
-  const fields = forms[type];
+  const fields = type && (forms[type] ?? [{ name: 'body', type: 'Struct' }]);
   return (
     <Sheet
       title={signal ? `Signal ${shortened(to)}` : asks ? 'Ask an actor' : 'Send an actor a message'}
@@ -49,7 +50,8 @@ export function ActorMessage({ to, asks, signal }: Props) {
       isReady={!!fields && !name.endsWith('/')}
       run={async () => {
         setReply(null);
-        const body = messageOf(fields!, typed);
+        const message = messageOf(fields || [], typed);
+        const body = forms[type] ? message : message.body;
         const came = await (signal
           ? ask<Reply>('POST', `${signal.path}/signal`, { type, body })
           : ask<Reply>('POST', `/api/actors/${asks ? 'ask' : 'send'}`, { name, type, body }));
