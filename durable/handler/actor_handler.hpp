@@ -13,8 +13,8 @@
 #include "durable/state/known_senders.hpp"
 #include "durable/timers/forget_timer.hpp"
 #include "durable/turns/message_handler.hpp"
+#include "durable/turns/node_turn.hpp"
 #include "durable/turns/recorded_replies.hpp"
-#include "durable/turns/turn.hpp"
 
 #include <chrono>
 #include <functional>

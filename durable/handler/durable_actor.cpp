@@ -106,7 +106,7 @@ message_handler::answer actor_handler::run_turn(request& asked, const actor_kind
   auto parts = parts_for(*where, message, asked.sent, asked.when);
   parts.trace = trace ? &*trace : nullptr;
   parts.key = asked.options.key;
-  raw_turn turn{parts};
+  node_turn turn{parts};
   const auto named = kind_->type_names.find(asked.type);
   const auto* type_name = named != kind_->type_names.end() ? &named->second : nullptr;
   const auto span_name = trace ? name_of_type(asked.type) : std::string{};
@@ -279,7 +279,7 @@ void actor_handler::answer_query(const envelope_ptr& query, outgoing& sent, std:
   auto parts = parts_for(*where, message, sent, when);
   parts.trace = trace ? &*trace : nullptr;
   parts.is_unstored = true;
-  raw_turn turn{parts};
+  node_turn turn{parts};
   const auto type = text_property(query->properties(), property::type).value_or("");
   const auto type_name = name_of_type(type);
   turn_span span{node_, trace, *query, name_, kind_->name, type_name};
@@ -333,7 +333,8 @@ raw_turn::parts actor_handler::parts_for(const topology& where, const delivery& 
           .exists = exists(),
           .callers = &callers_,
           .memory = &memory_,
-          .epochs = epochs_.get()};
+          .epochs = epochs_.get(),
+          .open_questions = state_.questions};
 }
 
 // Throws `turn_error`.

@@ -107,7 +107,7 @@ message_handler::answer actor_handler::forget_by_order(const delivery& message, 
     last_event_ = *last;
   }
   const auto where = vhost->snapshot();
-  raw_turn turn{parts_for(*where, message, sent, when)};
+  node_turn turn{parts_for(*where, message, sent, when)};
   try {
     turn.forget();
     derive(turn);

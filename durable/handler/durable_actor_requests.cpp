@@ -232,7 +232,7 @@ message_handler::answer actor_handler::only_send(request& asked, const std::func
   auto parts = parts_for(*where, asked.message, asked.sent, asked.when);
   parts.trace = trace ? &*trace : nullptr;
   parts.key = asked.options.key;
-  raw_turn turn{parts};
+  node_turn turn{parts};
   try {
     send(turn);
   } catch (const std::exception& e) {

@@ -4,11 +4,15 @@
 // acknowledgement. A handler that throws leaves no trace; the message comes again, at most `delivery_limit` times, and
 // then goes to the dead letters.
 //
+// `raw_turn` is the interface that handlers see. It checks arguments and collects the outcome. `node_turn` implements it in
+// the node, and `workers::turn_recorder` without one.
+//
 // Ownership   lives as long as the handler runs, and not longer: keep nothing of it.
 // Threads     the handler's.
 // Errors      `turn_error` from what cannot be done; a handler that lets it pass fails its turn.
 #pragma once
 
+#include "base/result.hpp"
 #include "broker/interfaces/requests.hpp"
 #include "broker/interfaces/timer_change.hpp"
 #include "broker/telemetry/trace_context.hpp"
@@ -79,6 +83,9 @@ struct typed_message {
 [[nodiscard]] std::string idempotency_key_of(const std::string& path, mailbox_id mailbox, sequence at);
 // Returns the format that the message's content type declares.
 [[nodiscard]] body_format body_format_of(const envelope& message);
+// Returns what `raw_turn::later_caller` returns for this message. `key` is its idempotency key, or empty.
+[[nodiscard]] reply_address later_caller_of(const std::string& actor, const envelope& message,
+                                            std::string_view key);
 
 class raw_turn {
 public:
@@ -105,6 +112,7 @@ public:
     std::string_view key{};                   // the idempotency key of the request
     std::shared_ptr<void>* memory = nullptr;  // see `raw_turn::memory`
     const key_epochs* epochs = nullptr;
+    std::span<const std::string> open_questions{};  // their correlation ids
   };
   struct event {
     std::string type;
@@ -126,51 +134,57 @@ public:
     deferred,  // to an address from `defer`
     sent,      // to an address from `caller_at`; the receiver may reply in turn
   };
-  explicit raw_turn(const parts& p) : p_{p} {}
+  virtual ~raw_turn() = default;
+  raw_turn(const raw_turn&) = delete;
+  raw_turn& operator=(const raw_turn&) = delete;
 
   // "kind/id", and the id.
-  [[nodiscard]] const std::string& self() const noexcept { return p_.name; }
+  [[nodiscard]] const std::string& self() const noexcept { return facts_.name; }
   [[nodiscard]] std::string_view id() const noexcept {
-    return std::string_view{p_.name}.substr(p_.name.find('/') + 1);
+    return std::string_view{facts_.name}.substr(facts_.name.find('/') + 1);
   }
   // The time of the turn by the wall clock, in milliseconds since 1970. A turn that asks no clock can be repeated.
-  [[nodiscard]] std::int64_t now() const noexcept;
+  [[nodiscard]] virtual std::int64_t now() const noexcept = 0;
   // How often this message has failed before.
-  [[nodiscard]] std::uint32_t attempts() const noexcept { return p_.message.attempts; }
+  [[nodiscard]] std::uint32_t attempts() const noexcept { return facts_.message.attempts; }
   // The same for each attempt at this message, and for no other message: for effects outside of the node.
-  [[nodiscard]] std::string idempotency_key() const;
-  [[nodiscard]] const envelope& message() const noexcept { return *p_.message.message; }
+  [[nodiscard]] virtual std::string idempotency_key() const = 0;
+  [[nodiscard]] const envelope& message() const noexcept { return *facts_.message.message; }
   [[nodiscard]] std::optional<std::string_view> reply_to() const;
   [[nodiscard]] std::optional<std::string_view> correlation_id() const;
 
   // To an actor ("kind/id") or a queue.
   void send_raw(std::string_view to, const typed_message& m, std::string_view correlation = {});
-  // The same with other properties. Unless the receiver `must_exist`, a missing or full one is not an error.
-  void post_raw(std::string_view to, const typed_message& m, const extras& with, bool must_exist = true);
+  // Replies instead, in the caller's format, if `caller_at` knows the address.
+  virtual void send_or_reply(std::string_view to, const capnp::StructSchema& schema, const typed_message& m,
+                             std::string_view correlation) = 0;
+  // Sends with other properties. Unless the receiver `must_exist`, a missing or full one is not an error.
+  virtual void post_raw(std::string_view to, const typed_message& m, const extras& with,
+                        bool must_exist = true) = 0;
   // Sends one of the types in broker/interfaces/requests.hpp, with an empty object as its body. The receiver need not exist.
   void post_status(std::string_view to, std::string_view type, const extras& with);
   // Starts a call of an activity.
-  void start_raw(std::string_view activity, const typed_message& m, std::string_view correlation);
+  virtual void start_raw(std::string_view activity, const typed_message& m, std::string_view correlation) = 0;
   // Returns the address to which this actor sends the calls of an activity.
   [[nodiscard]] std::string address_of_activity(std::string_view activity) const;
   // Returns true if a message to this name reaches a durable actor, and not a queue or a router.
   [[nodiscard]] bool is_actor(std::string_view name) const;
   // To wherever the exchange leads now; nowhere is no error.
-  void publish_raw(std::string_view exchange, std::string_view key, const typed_message& m);
+  virtual void publish_raw(std::string_view exchange, std::string_view key, const typed_message& m) = 0;
   // To the message's reply_to, with its correlation id. `wants_reply` says whether there is one.
   void reply_raw(const typed_message& m);
-  [[nodiscard]] bool wants_reply() const { return !p_.key.empty() || reply_to().has_value(); }
+  [[nodiscard]] virtual bool wants_reply() const = 0;
   // Returns the sender of the message. Its `to` is empty if nobody waits.
   [[nodiscard]] reply_address caller() const;
   // The same for a reply in a later turn. For a request with a key, that reply goes through this actor.
-  [[nodiscard]] const reply_address& later_caller();
+  [[nodiscard]] virtual const reply_address& later_caller() = 0;
   // Returns that address, and notes that the reply comes later. With `is_by_send`, the actor remembers the caller.
-  const reply_address& defer(bool is_by_send = false);
+  virtual const reply_address& defer(bool is_by_send = false) = 0;
   // Returns the caller if a message to this address is a reply by `send`.
   [[nodiscard]] std::optional<reply_address> caller_at(std::string_view to,
                                                        std::string_view correlation) const;
   // The caller may have gone; that is not an error.
-  void reply_raw(const reply_address& caller, const typed_message& m, reply_way way);
+  virtual void reply_raw(const reply_address& caller, const typed_message& m, reply_way way) = 0;
   // Replies with one of the types in broker/interfaces/requests.hpp, whose body is an empty object.
   void reply_status(const reply_address& caller, std::string_view type, reply_way way);
   void reply_error(const reply_address& caller, std::string_view why, reply_way way);
@@ -186,7 +200,8 @@ public:
   void remind_raw(std::string_view reminder, std::chrono::milliseconds after, const typed_message& m,
                   std::chrono::milliseconds period);
   // Sets a reminder whose message has `requests::due_type` and this correlation id.
-  void remind_step(std::string_view reminder, std::chrono::milliseconds after, std::string_view correlation);
+  virtual void remind_step(std::string_view reminder, std::chrono::milliseconds after,
+                           std::string_view correlation);
   // The same by the wall clock: `date` in milliseconds since 1970. One that has passed comes at once.
   void remind_at_raw(std::string_view reminder, std::int64_t date, const typed_message& m,
                      std::chrono::milliseconds period);
@@ -198,6 +213,9 @@ public:
   // or `late` when none came `within` that time.
   std::string ask_raw(std::string_view to, const typed_message& question, std::chrono::milliseconds within,
                       const typed_message& late);
+  // The same with a given id. Without `late`, the receiver always replies, and the deadline has `requests::due_type`.
+  void ask_as(const std::string& id, std::string_view to, const typed_message& question,
+              std::chrono::milliseconds within, const typed_message* late);
 
   // Not durable: they end when the actor is started again, and an actor that has some does not fall asleep. The message
   // comes to the actor itself, as a turn of its own; it is gone if that turn fails. It replaces an earlier
@@ -217,28 +235,28 @@ public:
   // The actor's state, reminders, timers, events, maps and index values are erased with this turn.
   void forget();
   // Returns false for an actor that has had no turn yet, or none since it was forgotten.
-  [[nodiscard]] bool exists() const noexcept { return p_.exists; }
+  [[nodiscard]] bool exists() const noexcept { return facts_.exists; }
 
   // Returns false while some member of the cluster is too old to store maps.
   [[nodiscard]] bool supports_maps() const;
   // See `node_context::members_support_sagas`.
   [[nodiscard]] bool supports_sagas() const;
-  // The values of maps are flat Cap'n Proto messages.
+  // The values of maps have the kind's `state_format`.
   struct map_entry {
     std::string key;
     std::vector<std::byte> value;
   };
-  [[nodiscard]] std::optional<std::vector<std::byte>> map_get(std::string_view map,
-                                                              std::string_view key) const;
+  [[nodiscard]] virtual std::optional<std::vector<std::byte>> map_get(std::string_view map,
+                                                                      std::string_view key) const = 0;
   // Returns entries in the byte order of their keys, starting behind `after`.
-  [[nodiscard]] std::vector<map_entry> map_page(std::string_view map, std::string_view after,
-                                                std::size_t count_max) const;
-  void map_put(std::string_view map, std::string_view key, const typed_message& value);
-  void map_erase(std::string_view map, std::string_view key);
-  void map_clear(std::string_view map);
+  [[nodiscard]] virtual std::vector<map_entry> map_page(std::string_view map, std::string_view after,
+                                                        std::size_t count_max) const = 0;
+  virtual void map_put(std::string_view map, std::string_view key, const typed_message& value) = 0;
+  virtual void map_erase(std::string_view map, std::string_view key) = 0;
+  virtual void map_clear(std::string_view map) = 0;
 
   // Lasts while the actor is awake, and is not stored. A failed turn may have changed it.
-  [[nodiscard]] std::shared_ptr<void>& memory() const noexcept { return *p_.memory; }
+  [[nodiscard]] std::shared_ptr<void>& memory() const { return *context().memory; }
   // The messages that wait because their turn threw, also `run_stopped`, come again at once.
   void retry_stopped() noexcept { retries_stopped_ = true; }
   // Tells operators that the request of a workflow's step has failed `count` times. It is not part of the turn.
@@ -247,11 +265,15 @@ public:
   void count(run_event what) { run_events_.push_back(what); }
 
   // These two are for the node's own kinds, which build and route their envelopes themselves.
-  [[nodiscard]] const parts& context() const noexcept { return p_; }
+  // Outside of a node, `context` throws, and so do the functions that need it.
+  [[nodiscard]] const parts& context() const {
+    if (context_ == nullptr) throw_outside_of_node();
+    return *context_;
+  }
   void send_to(std::span<const std::shared_ptr<queue_port>> targets, const envelope_ptr& message,
                bool must_exist = false, std::string_view to = {});
   // These two are for those who run turns.
-  void publish_change_raw(const typed_message& state);
+  virtual void publish_change_raw(const typed_message& state);
   void reply_error(const std::string& why);
 
   // How the kind applies an event of this type; `name` is for the error.
@@ -259,7 +281,7 @@ public:
   // `apply` changes the state by the event.
   void record_raw(const typed_message& event, const std::function<void()>& apply);
 
-  [[nodiscard]] std::span<const std::byte> state_bytes() const noexcept { return p_.state; }
+  [[nodiscard]] std::span<const std::byte> state_bytes() const noexcept { return facts_.state; }
   // `handed_out`: the handler has had it in its hands, and may have changed it otherwise than by events. Throws when the
   // state could not be read again.
   void set_state_bytes(std::vector<std::byte> state, bool handed_out = true);
@@ -285,29 +307,67 @@ public:
   // An event was applied only in part, so nothing may come of the turn.
   [[nodiscard]] bool spoilt() const noexcept { return spoilt_; }
 
-private:
-  [[nodiscard]] envelope_ptr make(std::string_view exchange, std::string_view key, const typed_message& m,
-                                  const extras& with) const;
-  [[nodiscard]] envelope_ptr to_itself(const typed_message& m, const std::string& what,
-                                       const extras& with) const;
-  void deliver(envelope_ptr message, bool must_exist, std::string_view to);
-  [[nodiscard]] actor_entries& entries_to_change() const;
-  void set_timer(std::string_view timer, std::int64_t due, std::int64_t period, const typed_message& m);
-  void set_reminder(std::string_view reminder, std::int64_t due, envelope_ptr message,
-                    std::chrono::milliseconds period);
+protected:
+  struct facts {
+    const actor_kind& kind;
+    const std::string& name;
+    const delivery& message;
+    std::span<const std::byte> state;
+    bool exists = true;
+  };
+  struct reminder_time {
+    std::chrono::milliseconds after{0};
+    std::optional<std::int64_t> date{};  // replaces `after`
+    std::string_view schedule{};         // `date` is its first occurrence
+    std::chrono::milliseconds period{0};
+  };
+  // A sum with this delay cannot overflow.
+  static constexpr std::chrono::milliseconds delay_max = std::chrono::hours{24 * 36525};
 
-  parts p_;
+  explicit raw_turn(const facts& given) : facts_{given} {}
+
+  // These throw `turn_error` for a bad argument.
+  static void check_message(std::string_view exchange, std::string_view key, const typed_message& m);
+  void check_map_value(std::string_view map, std::span<const std::byte> value) const;
+  // These return keys of `actor_entries`, and also throw.
+  static std::string map_prefix(std::string_view map);
+  static std::string map_key(std::string_view map, std::string_view key);
+
+  const parts* context_ = nullptr;  // null outside of a node
+  // The part of the outcome that an implementation sets.
   mutable std::string own_key_;  // empty until the handler asks for it
-  std::optional<std::vector<std::byte>> new_state_;
-  std::optional<std::string> rejected_;
   std::vector<timer_change> timers_;
-  std::vector<std::string> asked_;
-  std::vector<event> events_;
   envelope_ptr first_reply_;
   std::optional<reply_address> later_caller_;
   std::vector<std::string> served_callers_;
+  bool defers_ = false, remembers_caller_ = false, is_not_found_ = false;
+
+private:
+  // The public functions call these with checked arguments.
+  virtual void set_reminder(std::string_view name, const reminder_time& when, const typed_message& m) = 0;
+  virtual void erase_reminder(std::string_view name) = 0;
+  virtual void set_timer(std::string_view name, std::chrono::milliseconds delay, bool repeats,
+                         const typed_message& m) = 0;
+  virtual void erase_timer(std::string_view name) = 0;
+  [[nodiscard]] virtual std::string ask_prefix() const = 0;
+  virtual void send_question(const std::string& id, std::string_view to, const typed_message& question,
+                             std::chrono::milliseconds within, const typed_message* late) = 0;
+  virtual void on_stash() = 0;
+  virtual void on_forget() = 0;
+
+  [[noreturn]] static void throw_outside_of_node();
+  static void check_delay(std::chrono::milliseconds delay, std::string_view name, const char* what);
+  void check_handled(const typed_message& m, const std::string& what) const;
+  // Checks a state or the value of a map.
+  [[nodiscard]] result<void> check_stored(std::span<const std::byte> value) const;
+
+  facts facts_;
+  std::optional<std::vector<std::byte>> new_state_;
+  std::optional<std::string> rejected_;
+  std::vector<std::string> asked_;
+  std::vector<event> events_;
   std::vector<run_event> run_events_;
-  bool defers_ = false, remembers_caller_ = false, retries_stopped_ = false, is_not_found_ = false;
+  bool retries_stopped_ = false;
   bool stashed_ = false, unstashes_ = false, handed_out_ = false, spoilt_ = false, forgets_ = false;
 };
 

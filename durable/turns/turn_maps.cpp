@@ -1,14 +1,11 @@
 // The part of a turn that reads and writes the actor's maps.
-#include "durable/encoding/message_tree.hpp"
 #include "durable/kinds/actor_command.hpp"
 #include "durable/state/actor_entries.hpp"
-#include "durable/turns/turn.hpp"
+#include "durable/turns/node_turn.hpp"
 
 namespace posthorn {
 
-namespace {
-
-std::string map_prefix(std::string_view map) {
+std::string raw_turn::map_prefix(std::string_view map) {
   if (map.empty() || map.size() > actor_entry::name_size_max || map.find('\0') != std::string_view::npos) {
     throw turn_error{"the name of a map must have 1 to " + std::to_string(actor_entry::name_size_max) +
                      " bytes, none of them zero"};
@@ -16,7 +13,7 @@ std::string map_prefix(std::string_view map) {
   return actor_entry::map_tag + std::string{map} + '\0';
 }
 
-std::string map_key(std::string_view map, std::string_view key) {
+std::string raw_turn::map_key(std::string_view map, std::string_view key) {
   auto out = map_prefix(map);
   if (key.empty() || key.size() > actor_entry::key_size_max) {
     throw turn_error{"a key of the map '" + std::string{map} + "' has " + std::to_string(key.size()) +
@@ -25,14 +22,12 @@ std::string map_key(std::string_view map, std::string_view key) {
   return out.append(key);
 }
 
-}  // namespace
-
-std::optional<std::vector<std::byte>> raw_turn::map_get(std::string_view map, std::string_view key) const {
+std::optional<std::vector<std::byte>> node_turn::map_get(std::string_view map, std::string_view key) const {
   return p_.entries->get(map_key(map, key));
 }
 
-std::vector<raw_turn::map_entry> raw_turn::map_page(std::string_view map, std::string_view after,
-                                                    std::size_t count_max) const {
+std::vector<raw_turn::map_entry> node_turn::map_page(std::string_view map, std::string_view after,
+                                                     std::size_t count_max) const {
   const auto prefix = map_prefix(map);
   std::vector<map_entry> out;
   for (auto& one : p_.entries->page(prefix, after.empty() ? prefix : map_key(map, after) + '\0', count_max))
@@ -40,25 +35,29 @@ std::vector<raw_turn::map_entry> raw_turn::map_page(std::string_view map, std::s
   return out;
 }
 
-bool raw_turn::supports_maps() const { return supports_orders(p_.node); }
+bool raw_turn::supports_maps() const { return supports_orders(context().node); }
 
-actor_entries& raw_turn::entries_to_change() const {
+actor_entries& node_turn::entries_to_change() const {
   if (!supports_orders(p_.node)) throw turn_error{"writing to a map" + std::string{orders_need_upgrade}};
   return *p_.entries;
 }
 
-void raw_turn::map_put(std::string_view map, std::string_view key, const typed_message& value) {
-  auto checked = check_tree(value.body);
-  if (value.body.size() > actor_value_size_max)
+void raw_turn::check_map_value(std::string_view map, std::span<const std::byte> value) const {
+  auto checked = check_stored(value);
+  if (value.size() > actor_value_size_max)
     checked = refused("exceeds " + std::to_string(actor_value_size_max) + " bytes");
   if (!checked) throw turn_error{"a value of the map '" + std::string{map} + "' " + checked.error().text};
+}
+
+void node_turn::map_put(std::string_view map, std::string_view key, const typed_message& value) {
+  check_map_value(map, value.body);
   entries_to_change().set(map_key(map, key), actor_entries::value{value.body.begin(), value.body.end()});
 }
 
-void raw_turn::map_erase(std::string_view map, std::string_view key) {
+void node_turn::map_erase(std::string_view map, std::string_view key) {
   entries_to_change().set(map_key(map, key), std::nullopt);
 }
 
-void raw_turn::map_clear(std::string_view map) { entries_to_change().erase_prefix(map_prefix(map)); }
+void node_turn::map_clear(std::string_view map) { entries_to_change().erase_prefix(map_prefix(map)); }
 
 }  // namespace posthorn

@@ -7,7 +7,8 @@
 #include "durable/kinds/actor_owners.hpp"
 #include "durable/state/known_callers.hpp"
 #include "durable/turns/failed_attempts.hpp"
-#include "durable/turns/turn.hpp"
+#include "durable/turns/json_bodies.hpp"
+#include "durable/turns/node_turn.hpp"
 #include "mailbox/message/properties.hpp"
 
 #include <boost/json/serialize.hpp>
@@ -27,22 +28,26 @@ std::string error_in(const envelope& reply) {
   return text.is_string() ? std::string{text.get_string()} : "the reason is unreadable";
 }
 
-reply_address raw_turn::caller() const {
-  return {std::string{reply_to().value_or("")}, std::string{correlation_id().value_or("")},
-          format() == body_format::json};
+reply_address later_caller_of(const std::string& actor, const envelope& message, std::string_view key) {
+  const bool in_json = body_format_of(message) == body_format::json;
+  if (key.empty()) {
+    return {std::string{reply_to_of(message.properties()).value_or("")},
+            std::string{correlation_id_of(message.properties()).value_or("")}, in_json};
+  }
+  return {actor,
+          requests::correlation_for(actor, requests::key_prefix,
+                                    (in_json ? json_letter : capnp_letter) + std::string{key}),
+          in_json};
 }
 
-const reply_address& raw_turn::later_caller() {
-  if (later_caller_) return *later_caller_;
-  auto& out = later_caller_.emplace(caller());
-  if (p_.key.empty()) return out;
-  out.to = p_.name;
-  out.correlation = requests::correlation_for(
-      p_.name, requests::key_prefix, (out.is_json ? json_letter : capnp_letter) + std::string{p_.key});
-  return out;
+reply_address raw_turn::caller() const { return later_caller_of(self(), message(), {}); }
+
+const reply_address& node_turn::later_caller() {
+  if (!later_caller_) later_caller_ = later_caller_of(p_.name, message(), p_.key);
+  return *later_caller_;
 }
 
-const reply_address& raw_turn::defer(bool is_by_send) {
+const reply_address& node_turn::defer(bool is_by_send) {
   defers_ = true;
   const auto& out = later_caller();
   // `caller_at` recognises all others by their address or correlation id, and actors neither go nor ask in JSON.
@@ -53,6 +58,7 @@ const reply_address& raw_turn::defer(bool is_by_send) {
 }
 
 std::optional<reply_address> raw_turn::caller_at(std::string_view to, std::string_view correlation) const {
+  const auto& in = context();
   const auto found = [&](bool is_json) {
     return reply_address{std::string{to}, std::string{correlation}, is_json};
   };
@@ -60,16 +66,25 @@ std::optional<reply_address> raw_turn::caller_at(std::string_view to, std::strin
     return found(rest.front() == json_letter);
   if (!requests::rest_of(correlation, to, requests::step_prefix).empty()) return found(false);
   if (remembers_caller_ && later_caller_->to == to) return found(later_caller_->is_json);
-  if (const auto* const known = p_.callers != nullptr ? p_.callers->find(to) : nullptr)
+  if (const auto* const known = in.callers != nullptr ? in.callers->find(to) : nullptr)
     return found(known->is_json);
   if (is_name_of_client(to)) return found(false);
-  const auto direct = to.starts_with("amq.") ? p_.node.answers.load() : nullptr;
+  const auto direct = to.starts_with("amq.") ? in.node.answers.load() : nullptr;
   return direct && direct->is_address(to) ? std::optional{found(false)} : std::nullopt;
 }
 
+void node_turn::send_or_reply(std::string_view to, const capnp::StructSchema& schema, const typed_message& m,
+                              std::string_view correlation) {
+  const auto waiting = caller_at(to, correlation);
+  if (!waiting) return post_raw(to, m, {correlation, true});
+  reply_in_format(*this, *waiting, schema, m.body, reply_way::sent);
+}
+
+bool node_turn::wants_reply() const { return !p_.key.empty() || reply_to().has_value(); }
+
 void raw_turn::reply_raw(const typed_message& m) { reply_raw(caller(), m, reply_way::now); }
 
-void raw_turn::reply_raw(const reply_address& caller, const typed_message& m, reply_way way) {
+void node_turn::reply_raw(const reply_address& caller, const typed_message& m, reply_way way) {
   const auto& to = caller.to;
   if (to.empty() && (way != reply_way::now || p_.key.empty())) return;
   const bool is_for_client = is_name_of_client(to);
@@ -105,7 +120,7 @@ void raw_turn::reply_error(const reply_address& caller, std::string_view why, re
 }
 
 void raw_turn::reply_refusal(const reply_address& caller, std::string_view why, reply_way way) {
-  if (!p_.key.empty() || !requests::is_step(caller.to, caller.correlation))
+  if (!context().key.empty() || !requests::is_step(caller.to, caller.correlation))
     return reply_error(caller, why, way);
   const auto text = boost::json::serialize(boost::json::string_view{why.data(), why.size()});
   const field_table headers{{std::string{requests::refused_header}, field_value::of_bool(true)}};
@@ -115,7 +130,7 @@ void raw_turn::reply_refusal(const reply_address& caller, std::string_view why, 
 
 void raw_turn::note_failed_attempt(std::string_view correlation, std::uint32_t count,
                                    std::string_view why) const {
-  p_.node.actors->step_failures().note(correlation, count, why, now());
+  context().node.actors->step_failures().note(correlation, count, why, now());
 }
 
 void raw_turn::reply_error(const std::string& why) { reply_error(caller(), why, reply_way::now); }

@@ -75,9 +75,7 @@ void reply_later(raw_turn& turn, std::string_view handle, capnp::StructSchema sc
 
 void send_or_reply(raw_turn& turn, std::string_view to, capnp::StructSchema schema,
                    const typed_message& message, std::string_view correlation) {
-  const auto caller = turn.caller_at(to, correlation);
-  if (!caller) return turn.send_raw(to, message, correlation);
-  reply_in_format(turn, *caller, schema, message.body, raw_turn::reply_way::sent);
+  turn.send_or_reply(to, schema, message, correlation);
 }
 
 typed_message run_order(std::string_view type) {

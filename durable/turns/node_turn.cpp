@@ -1,0 +1,252 @@
+#include "durable/turns/node_turn.hpp"
+
+#include "broker/interfaces/internal_actors.hpp"
+#include "broker/interfaces/requests.hpp"
+#include "broker/node_context.hpp"
+#include "broker/publishing/publish_path.hpp"
+#include "broker/queues/outgoing.hpp"
+#include "broker/queues/vhost.hpp"
+#include "durable/actor_registry.hpp"
+#include "durable/turns/key_epochs.hpp"
+#include "durable/turns/message_handler.hpp"
+#include "mailbox/message/field_table.hpp"
+#include "mailbox/message/properties.hpp"
+
+#include <algorithm>
+
+namespace posthorn {
+
+namespace {
+
+constexpr std::string_view capnp_content = "application/x-capnp", json_content = "application/json";
+constexpr std::uint8_t persistent_mode = 2;
+constexpr std::size_t questions_max = 1000;
+
+// A replicated mailbox is known to be full only within its group. An outbox waits for room in all others.
+bool is_full_for(const journal& from, const queue_port& to) {
+  if (from.group() == group_id{} || to.is_forwarding_port()) return to.is_full();
+  if (to.group != from.group()) return false;
+  const auto led = to.path.empty() ? to.led.load() : to.origin->node.actors->find_awake(to.origin->name);
+  return led && led->is_full();
+}
+
+// An actor that cannot be read counts as one that is there.
+bool is_stored_actor(const node_context& node, std::string_view name) {
+  if (name.find('/') == std::string_view::npos || is_internal_actor(name)) return false;
+  const auto stored = node.store.read_stored_state(actor_registry::path_of(name));
+  return stored ? stored->has_value() : stored.error().code != errc::refused;
+}
+
+}  // namespace
+
+bool raw_turn::supports_sagas() const { return context().node.members_support_sagas(); }
+
+std::string raw_turn::address_of_activity(std::string_view activity) const {
+  const auto& in = context();
+  return in.node.actors->address_of_activity(activity, shard_position(in.kind.shards.key, id()));
+}
+
+bool raw_turn::is_actor(std::string_view name) const {
+  const auto& in = context();
+  return in.where.find_queue(name) == nullptr && in.node.actors->knows(name);
+}
+
+void raw_turn::send_to(std::span<const std::shared_ptr<queue_port>> targets, const envelope_ptr& message,
+                       bool must_exist, std::string_view to) {
+  const auto& in = context();
+  for (auto port : targets) {
+    if (must_exist && is_full_for(in.writes, *port)) {
+      throw turn_error{"the mailbox of '" + std::string{to} +
+                       "' is full and rejects messages: slow down, or raise its maximum length"};
+    }
+    // By way of an outbox, the message would be overtaken by those that are sent when the kind is there.
+    if (port->is_replicated() && port->group == in.writes.group() && !port->path.empty() &&
+        !in.node.actors->find_led(port->origin->name)) {
+      throw turn_error{port->described +
+                       " has to run on this node, whose program lacks its kind: add kinds that send to each "
+                       "other to the same program"};
+    }
+    while (port && !in.sent.add(in.writes, *port, message, in.when.now)) {
+      if (port->is_forwarding_port()) {
+        throw turn_error{"an exchange routes to " + port->described +
+                         ", whose kind this program does not have: add the kind, or unbind the actor"};
+      }
+      if (in.writes.is_over()) throw turn_error{"another node leads actor '" + in.name + "' now"};
+      // An actor fell asleep after it was found. A queue that was removed meanwhile counts as never bound.
+      port = port->path.empty() ? nullptr : in.node.actors->find(actor_registry::name_of(port->path));
+    }
+    if (!port && must_exist) throw turn_error{in.node.actors->why_nowhere(to).text};
+  }
+}
+
+std::int64_t node_turn::now() const noexcept { return p_.node.clock.date_of(p_.when.now); }
+
+std::string node_turn::idempotency_key() const {
+  if (!own_key_.empty()) return own_key_;
+  // Queries and the messages of volatile timers are in no mailbox, and have only one attempt.
+  if (p_.message.at == sequence{}) return own_key_ = random_key(p_.node);
+  return own_key_ = p_.epochs != nullptr ? p_.epochs->key_of(p_.path, p_.mailbox, p_.message)
+                                         : idempotency_key_of(p_.path, p_.mailbox, p_.message.at);
+}
+
+envelope_ptr node_turn::make(std::string_view exchange, std::string_view key, const typed_message& m,
+                             const extras& with) const {
+  check_message(exchange, key, m);
+  basic_properties properties;
+  properties.content_type = std::string{m.format == body_format::json ? json_content : capnp_content};
+  properties.delivery_mode = persistent_mode;
+  // A worker may publish without a type.
+  if (!m.type.empty() || !p_.kind.served) properties.type = m.type;
+  if (!with.correlation.empty()) properties.correlation_id = std::string{with.correlation};
+  if (with.with_reply_to) properties.reply_to = p_.name;
+  if (with.is_urgent) properties.priority = requests::urgent_priority;
+  if (!with.message_id.empty()) properties.message_id = std::string{with.message_id};
+  if (with.expiration.count() != 0) properties.expiration = std::to_string(with.expiration.count());
+  auto headers = with.headers != nullptr ? *with.headers : field_table{};
+  if (p_.trace != nullptr) p_.trace->add_to(headers);
+  if (!with.schedule.empty())
+    headers.add(std::string{schedule_header}, field_value::of_string(with.schedule));
+  if (with.is_change) headers.add("x-actor", field_value::of_string(p_.name));
+  if (with.is_change && forgets()) headers.add("x-forgotten", field_value::of_bool(true));
+  if (!headers.empty()) properties.headers = std::move(headers);
+  std::string encoded;
+  encode_properties(properties, encoded);
+  return make_envelope(exchange, key, std::as_bytes(std::span{encoded}), true, m.body);
+}
+
+void node_turn::deliver(envelope_ptr message, bool must_exist, std::string_view to) {
+  // The node's own actors reply with the data of any virtual host. An actor that reads the firehose must not feed it.
+  const auto& cause = p_.message.message;
+  const bool is_hidden = is_internal_actor(p_.kind.name) || (cause && cause->exchange() == firehose_exchange);
+  const auto targets = publish_path::route_in_turn({p_.node, p_.node.actors_vhost.lock(), p_.where, p_.sent,
+                                                    is_hidden ? std::string_view{} : p_.name, p_.kind.name},
+                                                   message);
+  if (p_.is_unstored) {
+    for (const auto& port : targets) p_.sent.pass(*port, message);
+    return;
+  }
+  if (targets.empty() && must_exist) throw turn_error{p_.node.actors->why_nowhere(to).text};
+  // After a start, those who answer may run before the program has added the kind of those who asked.
+  if (targets.empty() && message->exchange().empty() && is_stored_actor(p_.node, to)) {
+    throw turn_error{"a message is for actor '" + std::string{to} +
+                     "', whose kind this program does not have yet: add the kind"};
+  }
+  send_to(targets, message, must_exist, to);
+}
+
+void node_turn::post_raw(std::string_view to, const typed_message& m, const extras& with, bool must_exist) {
+  const auto message = make("", to, m, with);
+  if (const auto known = must_exist ? p_.node.actors->check_type(to, m.type) : result<void>{}; !known)
+    throw turn_error{known.error().text};
+  deliver(message, must_exist, to);
+}
+
+void node_turn::start_raw(std::string_view activity, const typed_message& m, std::string_view correlation) {
+  field_table headers;
+  if (supports_sagas())
+    headers.add(std::string{requests::call_id_header},
+                field_value::of_string(p_.name + '#' + std::to_string(random_id(p_.node))));
+  post_raw(address_of_activity(activity), m,
+           {.correlation = correlation, .with_reply_to = true, .headers = &headers});
+}
+
+void node_turn::publish_raw(std::string_view exchange, std::string_view key, const typed_message& m) {
+  if (p_.where.find_exchange(exchange) == nullptr) {
+    throw turn_error{"there is no exchange '" + std::string{exchange} + "' to publish to: declare it first"};
+  }
+  deliver(make(exchange, key, m, {}), false, key);
+}
+
+void node_turn::publish_change_raw(const typed_message& state) {
+  const auto& feed = p_.kind.changes.name;
+  if (p_.where.find_exchange(feed) != nullptr)
+    return deliver(make(feed, p_.name, state, {.is_change = true}), false, p_.name);
+  if (p_.where.find_queue(feed) == nullptr) {
+    throw turn_error{"the kind '" + p_.kind.name + "' sends its changes to '" + feed +
+                     "', which is neither an exchange nor a queue: declare it"};
+  }
+  deliver(make("", feed, state, {.is_change = true}), true, feed);
+}
+
+void node_turn::remind_step(std::string_view reminder, std::chrono::milliseconds after,
+                            std::string_view correlation) {
+  constexpr std::string_view body = "{}";
+  const typed_message due{std::string{requests::due_type}, std::as_bytes(std::span{body}), body_format::json};
+  after = std::clamp(after, std::chrono::milliseconds{0}, delay_max);
+  write_reminder(reminder, p_.when.now + after.count(), make("", p_.name, due, {correlation}), {});
+}
+
+void node_turn::write_reminder(std::string_view reminder, std::int64_t due, envelope_ptr message,
+                               std::chrono::milliseconds period) {
+  timer_write w;
+  w.timer.path = p_.path;
+  w.timer.name = reminder;
+  w.timer.due = due;
+  w.timer.period = period.count();
+  w.timer.message = std::move(message);
+  p_.sent.writes.timers.push_back(std::move(w));
+}
+
+void node_turn::set_reminder(std::string_view name, const reminder_time& when, const typed_message& m) {
+  write_reminder(name, when.date ? by_date + *when.date : p_.when.now + when.after.count(),
+                 make("", p_.name, m, {.schedule = when.schedule}), when.period);
+}
+
+void node_turn::erase_reminder(std::string_view name) {
+  timer_write w;
+  w.timer.path = p_.path;
+  w.timer.name = name;
+  w.cancel = true;
+  p_.sent.writes.timers.push_back(std::move(w));
+}
+
+std::string node_turn::ask_prefix() const {
+  return question_prefix(p_.mailbox) + std::to_string(p_.number) + "-";
+}
+
+void node_turn::send_question(const std::string& id, std::string_view to, const typed_message& question,
+                              std::chrono::milliseconds within, const typed_message* late) {
+  if (p_.questions + asked().size() >= questions_max) {
+    throw turn_error{"actor '" + p_.name + "' waits for " + std::to_string(questions_max) +
+                     " replies: wait until some have arrived"};
+  }
+  if (late != nullptr) {
+    write_reminder(id, p_.when.now + within.count(), make("", p_.name, *late, {id}), {});
+    return send_raw(to, question, id);
+  }
+  remind_step(id, within, id);
+  const field_table headers{{std::string{requests::reply_always_header}, field_value::of_bool(true)}};
+  post_raw(to, question, {.correlation = id, .with_reply_to = true, .headers = &headers});
+}
+
+void node_turn::set_timer(std::string_view name, std::chrono::milliseconds delay, bool repeats,
+                          const typed_message& m) {
+  auto message = make("", p_.name, m, {});
+  if (!p_.when.timers->fits(name, timers_.size())) {
+    throw turn_error{"actor '" + p_.name + "' has " + std::to_string(volatile_timers::count_max) +
+                     " timers: cancel some, reuse existing ones, or use turn.remind"};
+  }
+  timers_.push_back(
+      {std::string{name}, std::move(message), p_.when.now + delay.count(), repeats ? delay.count() : 0});
+}
+
+void node_turn::erase_timer(std::string_view name) { timers_.push_back({std::string{name}, nullptr, 0, 0}); }
+
+void node_turn::on_stash() {
+  if (!p_.when.timer.empty()) {
+    throw turn_error{"the message of the timer '" + std::string{p_.when.timer} +
+                     "' is not in the mailbox and cannot be stashed: set the timer again"};
+  }
+  if (p_.when.stashed < p_.kind.stash_max) return;
+  const std::string limit = p_.kind.served ? "stashMax" : "stash_max";
+  throw turn_error{"actor '" + p_.name + "' has stashed " + std::to_string(p_.when.stashed) +
+                   " messages, and its kind's " + limit + " is " + std::to_string(p_.kind.stash_max) +
+                   (p_.kind.served ? ": unstash them" : ": call turn.unstash_all()") +
+                   ", reject messages instead, or raise " + limit};
+}
+
+void node_turn::on_forget() {
+  if (!supports_orders(p_.node)) throw turn_error{"forgetting an actor" + std::string{orders_need_upgrade}};
+}
+
+}  // namespace posthorn

@@ -1,0 +1,66 @@
+// A turn in the node: it routes messages, reads the store, and adds its effects to the actor's next batch.
+//
+// Threads   the handler's.
+// Errors    `turn_error`.
+#pragma once
+
+#include "durable/turns/turn.hpp"
+
+namespace posthorn {
+
+class node_turn final : public raw_turn {
+public:
+  explicit node_turn(const parts& p) : raw_turn{{p.kind, p.name, p.message, p.state, p.exists}}, p_{p} {
+    context_ = &p_;
+  }
+
+  [[nodiscard]] std::int64_t now() const noexcept override;
+  [[nodiscard]] std::string idempotency_key() const override;
+  void send_or_reply(std::string_view to, const capnp::StructSchema& schema, const typed_message& m,
+                     std::string_view correlation) override;
+  void post_raw(std::string_view to, const typed_message& m, const extras& with,
+                bool must_exist = true) override;
+  void start_raw(std::string_view activity, const typed_message& m, std::string_view correlation) override;
+  void publish_raw(std::string_view exchange, std::string_view key, const typed_message& m) override;
+
+  [[nodiscard]] bool wants_reply() const override;
+  [[nodiscard]] const reply_address& later_caller() override;
+  const reply_address& defer(bool is_by_send = false) override;
+  using raw_turn::reply_raw;
+  void reply_raw(const reply_address& caller, const typed_message& m, reply_way way) override;
+
+  [[nodiscard]] std::optional<std::vector<std::byte>> map_get(std::string_view map,
+                                                              std::string_view key) const override;
+  [[nodiscard]] std::vector<map_entry> map_page(std::string_view map, std::string_view after,
+                                                std::size_t count_max) const override;
+  void map_put(std::string_view map, std::string_view key, const typed_message& value) override;
+  void map_erase(std::string_view map, std::string_view key) override;
+  void map_clear(std::string_view map) override;
+
+  void remind_step(std::string_view reminder, std::chrono::milliseconds after,
+                   std::string_view correlation) override;
+  void publish_change_raw(const typed_message& state) override;
+
+private:
+  void set_reminder(std::string_view name, const reminder_time& when, const typed_message& m) override;
+  void erase_reminder(std::string_view name) override;
+  void set_timer(std::string_view name, std::chrono::milliseconds delay, bool repeats,
+                 const typed_message& m) override;
+  void erase_timer(std::string_view name) override;
+  [[nodiscard]] std::string ask_prefix() const override;
+  void send_question(const std::string& id, std::string_view to, const typed_message& question,
+                     std::chrono::milliseconds within, const typed_message* late) override;
+  void on_stash() override;
+  void on_forget() override;
+
+  [[nodiscard]] envelope_ptr make(std::string_view exchange, std::string_view key, const typed_message& m,
+                                  const extras& with) const;
+  void deliver(envelope_ptr message, bool must_exist, std::string_view to);
+  [[nodiscard]] actor_entries& entries_to_change() const;
+  void write_reminder(std::string_view reminder, std::int64_t due, envelope_ptr message,
+                      std::chrono::milliseconds period);
+
+  parts p_;
+};
+
+}  // namespace posthorn
