@@ -10,6 +10,7 @@
 #include "durable/handler/durable_actor.hpp"
 #include "durable/kinds/actor_owners.hpp"
 #include "durable/kinds/crash_log.hpp"
+#include "durable/kinds/kind_hook.hpp"
 #include "durable/kinds/kind_sweeps.hpp"
 #include "durable/state/history.hpp"
 #include "durable/timers/reminders.hpp"
@@ -160,6 +161,7 @@ result<void> check_kind(const actor_kind& kind) {
 }  // namespace
 
 result<void> actor_registry::add(std::vector<std::shared_ptr<const actor_kind>> kinds) {
+  if (before_adding_kinds != nullptr) before_adding_kinds(kinds);
   std::vector<std::shared_ptr<supervisor>> members;
   std::map<std::string, shard_rule> rules;
   for (const auto& kind : kinds) {

@@ -13,6 +13,6 @@ class raw_turn;
 namespace posthorn::workers {
 
 // Applies the effects, the reply and the state of a result whose verdict is "done".
-void play_turn(const item& result, raw_turn& turn);
+void play_turn(const item& outcome, raw_turn& turn);
 
 }  // namespace posthorn::workers
