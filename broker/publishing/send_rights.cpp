@@ -1,5 +1,6 @@
 #include "broker/publishing/send_rights.hpp"
 
+#include "access/service_rights.hpp"
 #include "base/readable_text.hpp"
 #include "broker/interfaces/actor_directory.hpp"
 #include "broker/interfaces/internal_actors.hpp"
@@ -51,12 +52,12 @@ send_rights::answer send_rights::admit(const guarded_receivers& receivers, envel
   const auto key = requests::options::of(properties).key;
   if (receivers.size() == 1 && !first.is_topic && message->exchange().empty() &&
       has_form_of_reply(first.name, properties) && key.empty()) {
-    if (!node_.has_strict_sends) return std::nullopt;
     // A worker may copy all properties of its request.
-    if (const auto address = reply_to_of(properties); address && *address != first.name) {
+    if (const auto address = reply_to_of(properties);
+        address && *address != first.name && needs_write({std::string{*address}})) {
       if (auto no = check_address(*address)) return no;
     }
-    if (may_.permissions().allows(permission::write, first.name)) return std::nullopt;
+    if (!needs_write(first) || may_write(first)) return std::nullopt;
     return add_mark_header(message, requests::reply_only_header);
   }
   if (auto no = check(receivers, message->exchange(), properties)) return no;
@@ -76,7 +77,7 @@ send_rights::answer send_rights::check_receivers(const guarded_receivers& receiv
       const bool is_reply = correlation_id_of(properties).value_or("").starts_with(reserved_name_prefix);
       if (type == requests::steps_type) no = check_run_request(to, /*only_reads=*/true);
       if (!no && (is_reply || is_run_command(type))) no = check_run_request(to, /*only_reads=*/false);
-    } else if (exchange.empty()) {
+    } else if (exchange.empty() || is_served(node_, to)) {
       no = check_write(to);
     }
     if (no) return no;
@@ -107,6 +108,12 @@ send_rights::answer send_rights::check_moved(const envelope& copy) const {
   return check(receivers, copy.exchange(), properties);
 }
 
+send_rights::answer send_rights::check_will(const envelope& will) const {
+  auto receivers = find_guarded(node_, where_, will.exchange(), will.routing_key(), will.properties());
+  std::erase_if(receivers, [this](const guarded_receiver& to) { return !is_served(node_, to); });
+  return check(receivers, will.exchange(), will.properties());
+}
+
 send_rights::answer send_rights::check_address(std::string_view key) const {
   const auto receivers = find_guarded(node_, where_, "", key);
   return receivers.empty() ? std::nullopt : check_write(receivers.front());
@@ -124,10 +131,20 @@ send_rights::answer send_rights::check_dead_letters(const declare_queue& command
   return exchange && exchange->empty() && key ? check_address(*key) : std::nullopt;
 }
 
+bool send_rights::needs_write(const guarded_receiver& to) const {
+  return node_.has_strict_sends || is_served(node_, to);
+}
+
+bool send_rights::may_write(const guarded_receiver& to) const {
+  const auto& given = may_.permissions();
+  return given.allows(permission::write, to.name) ||
+         (is_served(node_, to) && may_write_actor(given, to.name));
+}
+
 send_rights::answer send_rights::check_write(const guarded_receiver& to) const {
-  if (may_.permissions().allows(permission::write, to.name)) return std::nullopt;
+  if (may_write(to)) return std::nullopt;
   node_.counters.unpermitted_sends->inc();
-  if (node_.has_strict_sends) return no_access("write", to);
+  if (needs_write(to)) return no_access("write", to);
   advise_setting(to);
   return std::nullopt;
 }

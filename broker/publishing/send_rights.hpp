@@ -35,6 +35,8 @@ public:
                              std::span<const std::byte> properties) const;
   // The same for the copy of a message that a user moves. It may be a request that was made over HTTP.
   [[nodiscard]] answer check_moved(const envelope& copy) const;
+  // Checks the actors of workers that an MQTT will would reach now.
+  [[nodiscard]] answer check_will(const envelope& will) const;
   // Checks only the right to send to this routing key of the default exchange.
   [[nodiscard]] answer check_address(std::string_view key) const;
   // Checks the address to which a new queue would send its dead letters.
@@ -43,6 +45,8 @@ public:
 private:
   [[nodiscard]] answer check_receivers(const guarded_receivers& receivers, std::string_view exchange,
                                        std::span<const std::byte> properties) const;
+  [[nodiscard]] bool needs_write(const guarded_receiver& to) const;
+  [[nodiscard]] bool may_write(const guarded_receiver& to) const;
   [[nodiscard]] answer check_write(const guarded_receiver& to) const;
   [[nodiscard]] answer check_run_request(const guarded_receiver& run, bool only_reads) const;
   [[nodiscard]] refusal no_access(std::string_view which, const guarded_receiver& to) const;

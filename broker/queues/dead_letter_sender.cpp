@@ -41,6 +41,16 @@ bool add_letter(outgoing& next, const journal& from, queue_port& to, const envel
   return true;
 }
 
+// The publisher has chosen the letter's routing key, and its right to that name was never checked.
+bool has_forbidden_key(const queue_port& from, const topology& where, const envelope& letter) {
+  const auto& node = from.origin->node;
+  for (const auto& to : find_guarded(node, where, "", letter.routing_key(), letter.properties())) {
+    if (node.has_strict_sends && from.path.empty()) return true;
+    if (is_served(node, to) && to.name != from.origin->name) return true;
+  }
+  return false;
+}
+
 }  // namespace
 
 bool dead_letter_sender::send(dead_letter& dead, const mailbox_rules& rules, outgoing& next, effects& fx,
@@ -123,12 +133,8 @@ bool dead_letter_sender::send_copies(dead_letter& dead, const mailbox_rules& rul
   }
   std::vector<std::string_view> histories;
   auto queues = route_of(*where, **copy, {.chance = node_.next_chance(), .histories = &histories});
-  // The publisher has chosen the routing key, and its right to that name was never checked.
-  const bool is_forbidden =
-      node_.has_strict_sends && rules.dead_letter_exchange->empty() && !rules.dead_letter_routing_key &&
-      port_.path.empty() &&
-      !find_guarded(node_, *where, "", (*copy)->routing_key(), (*copy)->properties()).empty();
-  if (is_forbidden) {
+  if (rules.dead_letter_exchange->empty() && !rules.dead_letter_routing_key &&
+      has_forbidden_key(port_, *where, **copy)) {
     if (all_or_none) return false;
     node_.discards.note(discard_cause::dead_letter_forbidden, vhost->name(), port_.origin->name,
                         route_detail("", (*copy)->routing_key()));

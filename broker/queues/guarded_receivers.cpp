@@ -1,6 +1,7 @@
 #include "broker/queues/guarded_receivers.hpp"
 
 #include "broker/interfaces/actor_directory.hpp"
+#include "broker/interfaces/catalog_port.hpp"
 #include "broker/interfaces/internal_actors.hpp"
 #include "broker/interfaces/requests.hpp"
 #include "broker/node_context.hpp"
@@ -20,6 +21,7 @@ bool is_guarded_actor(std::string_view name) { return !is_internal_actor(name) &
 guarded_receivers guarded_among(const std::vector<queue_ptr>& queues, std::string_view exchange) {
   guarded_receivers out;
   for (const auto& queue : queues) {
+    if (!may_be_guarded(*queue)) continue;
     if (queue->of_actor && is_guarded_actor(queue->name)) out.push_back({queue->name});
     if (queue->role == stream_role::partition && exchange.empty())
       out.push_back({queue->name.substr(0, queue->name.rfind('-')), true});
@@ -40,6 +42,11 @@ guarded_receivers find_guarded(const node_context& node, const topology& where, 
   if (!vhost || vhost->name() != where.vhost() || key.find('/') == std::string_view::npos) return {};
   if (!is_guarded_actor(key) || !(is_name_of_router(key) || node.durable->knows(key))) return {};
   return {{std::string{key}}};
+}
+
+bool is_served(const node_context& node, const guarded_receiver& receiver) {
+  return !receiver.is_topic &&
+         node.access->snapshot()->service_of_kind(kind_in_name(receiver.name)) != nullptr;
 }
 
 envelope_ptr without_private_key(const envelope_ptr& message) {

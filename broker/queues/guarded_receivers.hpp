@@ -19,8 +19,9 @@ struct guarded_receiver {
 };
 using guarded_receivers = std::vector<guarded_receiver>;
 
+// The publisher to a subscription needs rights only on the exchange.
 [[nodiscard]] inline bool may_be_guarded(const queue_definition& queue) noexcept {
-  return queue.of_actor || queue.role == stream_role::partition;
+  return (queue.of_actor && !queue.is_subscription) || queue.role == stream_role::partition;
 }
 
 // Returns the guarded receivers among the queues to which this exchange has routed a message.
@@ -30,6 +31,9 @@ using guarded_receivers = std::vector<guarded_receiver>;
 [[nodiscard]] guarded_receivers find_guarded(const node_context& node, const topology& where,
                                              std::string_view exchange, std::string_view key,
                                              std::span<const std::byte> properties = {});
+
+// Returns true for an actor of a worker's kind, which is guarded whatever `access.strict_sends` says.
+[[nodiscard]] bool is_served(const node_context& node, const guarded_receiver& receiver);
 
 // A queue accepts any header. Without this, its dead letter could record a reply under another user's HTTP key.
 [[nodiscard]] envelope_ptr without_private_key(const envelope_ptr& message);

@@ -140,6 +140,7 @@ void client::open() {
     const auto* const exchange = session.snapshot().find_exchange(will->exchange());
     if (exchange != nullptr && exchange->definition.internal)
       return c_.fail(reason::not_authorized, "mqtt.exchange is an internal exchange");
+    if (c_.fail_if(session.permissions().sends(c_.shared.node, session.snapshot()).check_will(*will))) return;
   }
   if (const auto entry = c_.shared.owner.access()->find_vhost(c_.vhost()))
     c_.vhost_identity = entry->identity;

@@ -64,6 +64,8 @@ struct queue_definition {
   bool of_actor = false;
   group_id group{};                       // the journal group that replicates it, for the rest of its life
   stream_role role = stream_role::plain;  // A topology derives it from the arguments.
+  // A subscription has routed the message to this actor. No topology contains such a definition.
+  bool is_subscription = false;
 
   // Clients and lists do not see the coordinators of consumer groups.
   [[nodiscard]] bool is_hidden() const noexcept { return role == stream_role::coordinator; }

@@ -5,6 +5,7 @@
 //   GET  /actors/openapi.json
 //
 // The first two require the permission to write to the name KIND/ID in the virtual host "/".
+#include "access/service_rights.hpp"
 #include "base/readable_text.hpp"
 #include "broker/interfaces/requests.hpp"
 #include "management/api/core/given_values.hpp"
@@ -25,7 +26,9 @@ namespace {
 std::variant<kind_description, response> callable_kind(const call& asked) {
   if (asked.node.durable == nullptr || asked.node.mail == nullptr) return nothing_here(asked);
   const auto actor = actor_in_path(asked);
-  if (!asked.permissions("/")->allows(permission::write, actor)) {
+  const auto given = asked.permissions("/");
+  const bool is_served = asked.access->service_of_kind(asked["kind"]) != nullptr;
+  if (!(is_served ? may_write_actor(*given, actor) : given->allows(permission::write, actor))) {
     return error_response(403, "the user " + in_quotes(asked.who->name) + " has no write permission on " +
                                    in_quotes(actor) + " in the virtual host '/'");
   }
