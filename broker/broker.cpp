@@ -23,6 +23,7 @@
 #include "broker/otlp/otlp_collector.hpp"
 #include "broker/otlp/span_exporter.hpp"
 #include "broker/publishing/event_exchange.hpp"
+#include "broker/publishing/service_subscriptions.hpp"
 #include "broker/queues/broker_events.hpp"
 #include "broker/queues/mailbox_actor.hpp"
 #include "broker/queues/queue_port.hpp"
@@ -372,6 +373,7 @@ result<void> broker::start_tree(recovered_store recovered) {
   node.actors_vhost = *ports.find("/");
   vhosts_ = std::make_shared<const vhost_map>(std::move(ports));
   open_actor_directory(node, recovered, settings_.data_directory);
+  follow_service_subscriptions(node);
   child_definition all_actors;
   all_actors.spec.name = "actors";
   all_actors.as_supervisor = node.durable->tree();

@@ -63,6 +63,7 @@ node_counters::node_counters(caf::actor_system& system) {
   browsed = counter("messages-browsed", "Copies of messages that were sent to browsers.");
   unpermitted_sends =
       counter("unpermitted-sends", "Sends to an actor or topic without write permission on its name.");
+  subscribed = counter("subscribed-messages", "Messages that subscriptions passed to durable actors.");
   replicas_patched = counter("replicas-patched", "Replicas whose segments were repaired in place.");
   offsets_corrected =
       counter("offsets-corrected", "Fetched group offsets that were moved back over lost records.");

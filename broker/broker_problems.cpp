@@ -9,6 +9,7 @@
 #include "broker/limits/quota_registry.hpp"
 #include "broker/monitoring/queue_problems.hpp"
 #include "broker/publishing/send_rights.hpp"
+#include "broker/publishing/service_subscriptions.hpp"
 #include "broker/queues/queue.hpp"
 #include "broker/queues/unread_queues.hpp"
 #include "broker/queues/vhost.hpp"
@@ -138,6 +139,7 @@ std::vector<problem> broker::problems() const {
   node.discards.find_problems(out);
   node.quotas->find_problems(out);
   find_unchecked_sends(node, out);
+  find_subscription_problems(node, out);
   auth_chain_->find_problems(out);
   if (node.others != nullptr) node.others->find_stalled_outboxes(node, out);
   find_topic_problems(node, vhosts(), out);

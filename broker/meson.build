@@ -24,7 +24,7 @@ broker = static_library('broker',
   'queues/trash.cpp', 'queues/unhandled_letters.cpp', 'queues/unread_queues.cpp', 'queues/vhost.cpp',
   'queues/waiting_letters.cpp', 'queues/when_read.cpp', 'telemetry/client_flow.cpp', 'telemetry/discards.cpp',
   'telemetry/failure_streak.cpp', 'telemetry/flow_meter.cpp', 'telemetry/node_totals.cpp', 'telemetry/problems.cpp',
-  'telemetry/trace_context.cpp',
+  'telemetry/trace_context.cpp', 'publishing/service_subscriptions.cpp', 'queues/subscribed_actor.cpp',
   override_options: hot_code, cpp_pch: caf_pch, kwargs: broker_settings)
 broker_cold = static_library('broker_cold',
   'broker_access.cpp', 'broker_metrics.cpp', 'broker_problems.cpp', 'auth/access_token.cpp', 'auth/jwks_cache.cpp',

@@ -73,6 +73,7 @@ struct node_counters {
   caf::telemetry::int_counter* unpermitted_sends;
   caf::telemetry::int_counter* replicas_patched;
   caf::telemetry::int_counter* offsets_corrected;
+  caf::telemetry::int_counter* subscribed;
 
   void count(supervisor_effects::event_kind kind) noexcept {
     actor_events[static_cast<std::size_t>(kind)]->inc();

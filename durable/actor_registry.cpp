@@ -339,7 +339,9 @@ queue_ptr actor_registry::definition_of(std::string_view name) {
 }
 
 std::shared_ptr<queue_port> actor_registry::port_for(const queue_definition& queue) {
-  return queue.of_actor ? find(queue.name) : port_of(queue).shared_from_this();
+  if (!queue.of_actor) return port_of(queue).shared_from_this();
+  if (!queue.is_subscription) return find(queue.name);
+  return knows(queue.name) ? port_of(queue).shared_from_this() : nullptr;
 }
 
 std::vector<std::shared_ptr<queue_port>> actor_registry::route(const topology& where, const envelope& message,

@@ -331,14 +331,16 @@ private:
   topology_ptr follow_topic() {
     const auto vhost = port_.origin->vhost.lock();
     auto where = vhost ? vhost->snapshot() : nullptr;
-    if (!where || where->version() == followed_version_) return where;
+    if (!where) return nullptr;
+    const auto version = where->version() + where->live()->actors_version();
+    if (version == followed_version_) return where;
     const auto* const own = where->find_queue(port_.origin->name);
     const auto* const exchange = where->find_exchange(parts_->context.topic);
     if (own == nullptr || (*own)->id != port_.id || exchange == nullptr || !exchange->topic) return nullptr;
-    followed_version_ = where->version();
+    followed_version_ = version;
     parts_->context.settings = exchange->topic->settings;
     parts_->context.vhost_name = where->vhost();
-    parts_->feeds.follow(*exchange);
+    parts_->feeds.follow(*where, *exchange);
     parts_->cleaner.check_soon();
     return where;
   }

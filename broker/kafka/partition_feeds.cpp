@@ -1,12 +1,13 @@
 #include "broker/kafka/partition_feeds.hpp"
 
-#include "actors/supervisor.hpp"
 #include "base/backoff.hpp"
 #include "broker/interfaces/actor_directory.hpp"
 #include "broker/interfaces/internal_actors.hpp"
 #include "broker/queues/queue_port.hpp"
+#include "broker/queues/subscribed_actor.hpp"
 #include "broker/queues/target_capacity.hpp"
 #include "mailbox/kafka/feed.hpp"
+#include "mailbox/message/subscribed_message.hpp"
 
 #include <algorithm>
 #include <stdexcept>
@@ -41,17 +42,18 @@ partition_feeds::partition_feeds(partition_context& of, log_reads& reads, const 
   }
 }
 
-void partition_feeds::follow(const exchange_state& topic) {
+void partition_feeds::follow(const topology& where, const exchange_state& topic) {
   std::map<std::string, binding_ptr> newest;
-  topic.bindings.for_each([&](const std::string&, const binding_ptr& binding) {
-    auto& known = newest[feed_key_tag + std::to_string(feed_id(*binding).value)];
-    if (!known || known->id < binding->id) known = binding;
-  });
+  for (const auto& [destination, binding] : feeds_of(where, topic))
+    newest[feed_key_tag + std::to_string(feed_id(*binding).value)] = binding;
   for (auto at = all_.begin(); at != all_.end();) {
     if (const auto& [key, one] = *at++; one.cursor && !newest.contains(key)) remove(key);
   }
   for (const auto& [key, binding] : newest) {
-    if (auto& one = all_[key]; !one.cursor || one.arguments != binding->arguments) start(one, *binding);
+    auto& one = all_[key];
+    if (!one.cursor || one.arguments != binding->arguments ||
+        one.subscribed_type.has_value() != (binding->id == subscription_binding))
+      start(one, *binding);
   }
 }
 
@@ -68,8 +70,10 @@ void partition_feeds::start(feed& one, const binding_definition& binding) {
   one.destination = binding.destination;
   one.arguments = binding.arguments;
   one.dead_letter_exchange = feed_argument(*arguments, "x-dead-letter-exchange");
+  const auto type = feed_argument(*arguments, "x-type");
+  one.subscribed_type = binding.id == subscription_binding ? type : std::nullopt;
   one.cursor = std::make_shared<record_cursor>(
-      of_, reads_, from, feed_marks{of_.port.origin->name, feed_argument(*arguments, "x-type").value_or("")});
+      of_, reads_, from, feed_marks{of_.port.origin->name, one.subscribed_type ? "" : type.value_or("")});
 }
 
 void partition_feeds::rewind_to_end() {
@@ -146,6 +150,7 @@ std::optional<partition_feeds::obstacle> partition_feeds::forward_record(const f
                                                                          const envelope_ptr& message,
                                                                          outgoing& write,
                                                                          const topology& where) {
+  if (one.subscribed_type) return forward_subscribed(one, *message, write, where);
   auto& actors = *of_.node.durable;
   std::shared_ptr<queue_port> target;
   if (const auto* const queue = where.find_queue(one.destination)) {
@@ -154,10 +159,31 @@ std::optional<partition_feeds::obstacle> partition_feeds::forward_record(const f
              of_.node.actors_vhost.lock() == of_.port.origin->vhost.lock()) {
     const auto id = message->routing_key();
     const auto name = one.destination + std::string{id};
-    if (id.empty() || name.size() > envelope::name_size_max || path_part(id) != id)
-      return dead_letter(one, *message, write, where);
+    if (!is_valid_actor_id(one.destination, id)) return dead_letter(one, *message, write, where);
     if (actors.knows(name) && !is_internal_actor(name)) target = actors.find(name);
   }
+  return forward_to(target, message, write, where);
+}
+
+std::optional<partition_feeds::obstacle> partition_feeds::forward_subscribed(const feed& one,
+                                                                             const envelope& record,
+                                                                             outgoing& write,
+                                                                             const topology& where) {
+  const auto id = record.routing_key();
+  if (!is_valid_actor_id(one.destination, id)) {
+    of_.node.discards.note(discard_cause::invalid_actor_id, where.vhost(), one.destination,
+                           "partition " + quoted_name(of_.port.origin->name) + ", key " + quoted_name(id));
+    return std::nullopt;
+  }
+  auto stopped = forward_to(of_.node.durable->find(one.destination + std::string{id}),
+                            subscribed_message(record, *one.subscribed_type), write, where);
+  if (!stopped) of_.node.counters.subscribed->inc();
+  return stopped;
+}
+
+std::optional<partition_feeds::obstacle> partition_feeds::forward_to(
+    const std::shared_ptr<queue_port>& target, const envelope_ptr& message, outgoing& write,
+    const topology& where) {
   if (!target) return obstacle{"no node runs this kind of actors"};
   if (!has_capacity(*target, *message) || !send(*target, message, write)) return obstacle{};
   if (of_.node.flows.is_on())

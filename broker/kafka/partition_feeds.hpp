@@ -16,8 +16,8 @@ public:
   // Throws if a stored position is malformed.
   partition_feeds(partition_context& of, log_reads& reads, const partition_records& records);
 
-  // Starts and ends feeds so that they match the bindings of the topic.
-  void follow(const exchange_state& topic);
+  // Starts and ends feeds so that they match the bindings and subscriptions of the topic.
+  void follow(const topology& where, const exchange_state& topic);
   // Moves each feed that waits beyond the end of the log back to it.
   void rewind_to_end();
   // Adds the next messages and positions to a write.
@@ -43,6 +43,7 @@ private:
     std::optional<std::string> dead_letter_exchange{};
     std::optional<std::int64_t> next_try{}, unbound_since{};
     std::int64_t pause = 0;
+    std::optional<std::string> subscribed_type{};  // nullopt unless the feed is a kind's subscription
   };
   // Why a record was not forwarded. Without a reason, its receiver is only busy.
   struct obstacle {
@@ -55,6 +56,11 @@ private:
                                      const topology& where, std::size_t& size);
   [[nodiscard]] std::optional<obstacle> forward_record(const feed& one, const envelope_ptr& message,
                                                        outgoing& write, const topology& where);
+  [[nodiscard]] std::optional<obstacle> forward_subscribed(const feed& one, const envelope& record,
+                                                           outgoing& write, const topology& where);
+  [[nodiscard]] std::optional<obstacle> forward_to(const std::shared_ptr<queue_port>& target,
+                                                   const envelope_ptr& message, outgoing& write,
+                                                   const topology& where);
   [[nodiscard]] std::optional<obstacle> dead_letter(const feed& one, const envelope& message, outgoing& write,
                                                     const topology& where);
   [[nodiscard]] bool has_capacity(queue_port& to, const envelope& message) const;

@@ -3,6 +3,7 @@
 #include "broker/interfaces/internal_actors.hpp"
 #include "broker/interfaces/replication.hpp"
 #include "broker/queues/batch_encryption.hpp"
+#include "broker/queues/subscribed_actor.hpp"
 #include "broker/queues/vhost.hpp"
 #include "mailbox/message/addressed_message.hpp"
 #include "mailbox/routing/delayed.hpp"
@@ -12,6 +13,20 @@
 #include <utility>
 
 namespace posthorn {
+namespace {
+
+bool add_subscribed(outgoing& write, const journal& from, const subscribed_actor& to,
+                    const envelope& published, std::int64_t now) {
+  const auto message = to.convert(published);
+  // An actor that falls asleep just now wakes with another port.
+  for (std::shared_ptr<queue_port> tried; const auto port = to.find_port(); tried = port) {
+    if (port == tried) break;
+    if (write.add(from, *port, message, now)) return true;
+  }
+  return false;
+}
+
+}  // namespace
 
 struct outgoing::capacity_claim {
   explicit capacity_claim(std::weak_ptr<queue_port> of) : port{std::move(of)} {}
@@ -34,7 +49,9 @@ bool outgoing::add(const journal& from, queue_port& to, const envelope_ptr& mess
 
 bool outgoing::add(const journal& from, queue_port& to, const envelope_ptr& message, std::int64_t now,
                    const envelope_ptr& encrypted) {
-  if (!to.is_forwarding_port() && (from.group() != group_id{} || to.is_replicated())) [[unlikely]] {
+  if (to.is_forwarding_port()) [[unlikely]] {
+    if (to.subscriber) return add_subscribed(*this, from, *to.subscriber, *message, now);
+  } else if (from.group() != group_id{} || to.is_replicated()) [[unlikely]] {
     const auto way = to.origin->node.groups->way_to(from, to, message);
     return way.port &&
            add_here(*way.port, to, way.message, now, way.message == message ? encrypted : nullptr);
@@ -167,6 +184,7 @@ void flow_batch::add_route(flow_meter& meter, const std::string& vhost, flow_end
   }
   for (const auto& to : targets) {
     if (to->described == mqtt_subscribers_queue) add(meter, {vhost, from, {flow_role::queue, to->described}});
+    if (to->subscriber) add(meter, {vhost, from, flow_end::of_mailbox(to->subscriber->mailbox->name, true)});
     if (to->is_forwarding_port() || to->exchange || to->origin->name.empty()) continue;
     const bool is_actor = !to->path.empty();
     if (is_actor && to->origin->name.starts_with("clients/")) continue;

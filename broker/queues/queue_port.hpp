@@ -23,6 +23,7 @@
 
 namespace posthorn {
 
+struct subscribed_actor;
 struct quota_account;
 
 // The origin stands in the port before there is an actor, and never changes.
@@ -268,6 +269,8 @@ struct queue_port final : mailbox_port, std::enable_shared_from_this<queue_port>
   std::atomic<std::int64_t> next_try_at{0};
   // The same: the name of the type whose message has its turn now, which stands in its kind. Null: none has.
   std::atomic<const std::string*> in_turn{nullptr};
+  // Null unless this is the forwarding port of a subscription. It is fixed after construction.
+  std::shared_ptr<const subscribed_actor> subscriber;
 
 private:
   void wake();

@@ -1,6 +1,7 @@
 #include "broker/queues/target_capacity.hpp"
 
 #include "broker/interfaces/replication.hpp"
+#include "broker/queues/subscribed_actor.hpp"
 
 namespace posthorn {
 
@@ -80,11 +81,16 @@ bool has_capacity_for(const queue_port& queue, std::uint64_t size) {
 }
 
 capacity capacity_of_outbox(const journal& from, queue_port& to, std::int64_t now) {
+  if (to.subscriber) return capacity_of(from, to, now);
   const auto outbox = outbox_between_ports(from, to);
   return outbox ? capacity_by_own_limits(*outbox, now) : capacity::free;
 }
 
 capacity capacity_of(const journal& from, queue_port& to, std::int64_t now) {
+  if (to.subscriber) {
+    const auto actor = to.subscriber->find_port();
+    return actor ? capacity_of(from, *actor, now) : capacity::outbox_stalled;
+  }
   if (const auto queue = port_within(from, to))
     return is_full_with_coming(*queue) ? capacity::full : capacity::free;
   if (to.is_full()) return capacity::full;

@@ -17,8 +17,7 @@ constexpr std::array<discard_wording, discard_cause_count> discard_wordings{{
      "set dead-letter-exchange in the queue's policy, or set delivery-limit (-1 means no limit)"},
     {"dead_letter_unroutable", "queue", "dropped because the dead-letter exchange had no route",
      "declare the dead-letter exchange, and bind a queue to it"},
-    {"dead_letter_forbidden", "queue",
-     "not dead-lettered to an actor or topic because of access.strict_sends",
+    {"dead_letter_forbidden", "queue", "not dead-lettered to an actor or topic that needs write permission",
      "name the receiver in the queue's dead-letter-routing-key, or bind it to a dead-letter exchange"},
     {"link_unroutable", "link", "dropped because the destination had no route",
      "bind a queue to the destination exchange, or give it an alternate exchange"},
@@ -34,6 +33,8 @@ constexpr std::array<discard_wording, discard_cause_count> discard_wordings{{
      "publish less from actors, or use QoS 1 with persistent sessions"},
     {"subscription_refused", "user", "refused", "grant the missing permission, or raise the limit",
      problem_kind::subscription_refused},
+    {"invalid_actor_id", "kind", "skipped by a subscription because the key names no actor",
+     "publish with a short id that is not empty, and has no space, control character, '/' or '%'"},
 }};
 
 std::string discard_subject(const discard_wording& words, const std::string& vhost, const std::string& name) {

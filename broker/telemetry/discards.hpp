@@ -23,9 +23,10 @@ enum class discard_cause : std::uint8_t {
   mqtt_packet_size,        // a client id
   mqtt_overload,           // an exchange
   subscription_refused,    // a user
+  invalid_actor_id,        // a kind
 };
 inline constexpr std::size_t discard_cause_count =
-    static_cast<std::size_t>(discard_cause::subscription_refused) + 1;
+    static_cast<std::size_t>(discard_cause::invalid_actor_id) + 1;
 [[nodiscard]] std::string_view to_string(discard_cause cause) noexcept;
 // Returns the `detail` for an unroutable message.
 [[nodiscard]] std::string route_detail(std::string_view exchange, std::string_view routing_key);

@@ -119,7 +119,7 @@ private:
     sent.note_passage(vhost_, histories_, message);
     for (const auto& port : targets_) {
       turn_.send_to({&port, 1}, message);
-      if (sent.parcels.empty() || port->is_forwarding_port()) continue;
+      if (sent.parcels.empty() || (port->is_forwarding_port() && !port->subscriber)) continue;
       sent.claim_capacity(*message);
       sent.parcels.back().messages.is_admitted = true;
     }
@@ -143,7 +143,7 @@ private:
   bool has_capacity() {
     const auto& context = turn_.context();
     for (const auto& port : targets_) {
-      if (port->is_forwarding_port() && port->durable)
+      if (port->is_forwarding_port() && port->durable && !port->subscriber)
         return stop(outcome::blocked, "the program lacks the kind of " + port->described);
       switch (capacity_of(context.writes, *port, context.when.now)) {
         case capacity::free: break;

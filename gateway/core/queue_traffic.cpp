@@ -1,6 +1,7 @@
 #include "gateway/core/queue_traffic.hpp"
 
 #include "actors/woken_together.hpp"
+#include "broker/queues/subscribed_actor.hpp"
 
 #include <algorithm>
 
@@ -149,6 +150,13 @@ queue_traffic::parcel& queue_traffic::find_parcel(const queue_ptr& queue) {
   auto& p = parcels_[parcel_count_++];
   p.queue = queue;
   return p;
+}
+
+// All messages for one actor share a parcel, so that they keep their order across subscriptions.
+void queue_traffic::publish_subscribed(const queue_definition& queue, const envelope& message,
+                                       publisher_id from, std::uint64_t number) {
+  const auto& to = *port_of(queue).subscriber;
+  parcel_for(to.mailbox).publishes.messages.push_back({to.convert(message), from, number});
 }
 
 void queue_traffic::drop_gathered() noexcept {

@@ -133,7 +133,13 @@ public:
     large_size_ = size > in_flight_max / 2 ? size : 0;
     if (in_flight_ > in_flight_max + large_size_) is_full_ = true;
     const publisher_id from{(client_.value << 16) | c.incarnation};
-    for (const auto& queue : queues) parcel_for(queue).publishes.messages.push_back({message, from, number});
+    for (const auto& queue : queues) {
+      if (queue->is_subscription) [[unlikely]] {
+        publish_subscribed(*queue, *message, from, number);
+      } else {
+        parcel_for(queue).publishes.messages.push_back({message, from, number});
+      }
+    }
     return number;
   }
   // Returns null if the publisher's channel is closed.
@@ -267,6 +273,8 @@ private:
     return find_parcel(queue);
   }
   parcel& find_parcel(const queue_ptr& queue);
+  void publish_subscribed(const queue_definition& queue, const envelope& message, publisher_id from,
+                          std::uint64_t number);
   void look_for_room() noexcept {
     if (is_full_ && in_flight_ <= in_flight_max / 2 + large_size_) is_full_ = false;
   }

@@ -6,7 +6,11 @@
 namespace posthorn::gateway {
 
 std::size_t transaction::publish::size() const noexcept {
-  return sizeof(publish) + message->footprint() + queues.capacity() * sizeof(queue_ptr) +
+  // The route to a subscribed actor owns two ports.
+  constexpr std::size_t subscription_size = 3000;
+  std::size_t owned = 0;
+  for (const auto& queue : queues) owned += queue && queue->is_subscription ? subscription_size : 0;
+  return sizeof(publish) + owned + message->footprint() + queues.capacity() * sizeof(queue_ptr) +
          replies.consumers.capacity() * sizeof(reply_consumer_ptr);
 }
 

@@ -14,6 +14,7 @@
 
 namespace posthorn {
 
+struct binding_definition;
 struct queue_definition;
 using queue_ptr = std::shared_ptr<const queue_definition>;
 
@@ -31,6 +32,22 @@ public:
   [[nodiscard]] virtual std::vector<std::string> binding_keys(std::string_view /*exchange*/) const {
     return {};
   }
+};
+
+// The subscriptions of kinds of durable actors. The key of a message names its actor.
+class actor_subscriptions {
+public:
+  actor_subscriptions() = default;
+  virtual ~actor_subscriptions() = default;
+  actor_subscriptions(const actor_subscriptions&) = delete;
+  actor_subscriptions& operator=(const actor_subscriptions&) = delete;
+
+  // Appends a pseudo queue with `is_subscription` for each match. A trial reports no invalid ids.
+  virtual void route(std::string_view exchange, std::string_view key, bool is_trial,
+                     std::vector<queue_ptr>& out) const = 0;
+  virtual void add_binding_keys(std::string_view exchange, std::vector<std::string>& out) const = 0;
+  // Returns the subscriptions to Kafka topics.
+  [[nodiscard]] virtual const std::vector<std::shared_ptr<const binding_definition>>& feeds() const = 0;
 };
 
 // All copies of a virtual host's topology share one slot.
@@ -55,13 +72,27 @@ public:
   }
   [[nodiscard]] std::vector<std::string> binding_keys(std::string_view exchange) const {
     const auto subscriptions = subscriptions_.load();
-    return subscriptions ? subscriptions->binding_keys(exchange) : std::vector<std::string>{};
+    auto keys = subscriptions ? subscriptions->binding_keys(exchange) : std::vector<std::string>{};
+    if (const auto kinds = actors()) kinds->add_binding_keys(exchange, keys);
+    return keys;
   }
 
+  // These are null if no kind has a subscription. Only one thread may set them.
+  void set_actors(const std::shared_ptr<const actor_subscriptions>& subscriptions) {
+    actors_.store(subscriptions);
+    has_actors_.store(subscriptions != nullptr);
+    actors_version_.fetch_add(1);
+    changed();
+  }
+  [[nodiscard]] std::shared_ptr<const actor_subscriptions> actors() const { return actors_.load(); }
+  [[nodiscard]] bool has_actors() const noexcept { return has_actors_.load(std::memory_order_acquire); }
+  [[nodiscard]] std::uint64_t actors_version() const noexcept { return actors_version_.load(); }
+
 private:
-  std::atomic<bool> was_set_{false};
-  std::atomic<std::uint64_t> change_count_{0};
+  std::atomic<bool> was_set_{false}, has_actors_{false};
+  std::atomic<std::uint64_t> change_count_{0}, actors_version_{0};
   std::atomic<std::shared_ptr<const live_subscriptions>> subscriptions_;
+  std::atomic<std::shared_ptr<const actor_subscriptions>> actors_;
 };
 
 }  // namespace posthorn

@@ -100,6 +100,25 @@ queue_ptr chosen_partition(const topology& where, const exchange_state& topic, s
   return kafka::find_partition(where, topic.definition.name, index);
 }
 
+// Returns true if a subscription matches.
+bool route_to_subscribed(const live_slot& live, const exchange_state& exchange, std::string_view key,
+                         const passage& with, std::vector<queue_ptr>& out) {
+  const auto before = out.size();
+  if (const auto kinds = live.actors(); kinds && !exchange.topic)
+    kinds->route(exchange.definition.name, key, with.is_trial, out);
+  return out.size() != before;
+}
+
+// An actor gets a message once. Its first matching subscription replaces the others, and its bindings.
+void keep_first_subscriptions(std::span<queue_ptr> queues) {
+  for (const auto& first : queues) {
+    if (!first->is_subscription) continue;
+    for (auto& other : queues) {
+      if (other->of_actor && other->name == first->name) other = first;
+    }
+  }
+}
+
 }  // namespace
 
 // An exchange that remembers messages keeps one if it leads somewhere: nobody has to remember a message that went nowhere.
@@ -147,6 +166,7 @@ void topology::route(const exchange_state& start, std::string_view routing_key,
     return headers.emplace(decoded ? std::move(*decoded) : field_table{});
   };
   std::vector<const exchange_state*> to_visit, visited;
+  const bool has_subscriptions = live_->has_actors();
   if (start.definition.name.empty()) {
     // Every queue is bound to the default exchange by its name: [amqp 14].
     for_each_key([&](std::string_view key) {
@@ -224,11 +244,15 @@ void topology::route(const exchange_state& start, std::string_view routing_key,
       case exchange_type::delayed:
       case exchange_type::deduplicating: break;  // no plain types
     }
+    if (has_subscriptions) [[unlikely]]
+      routed |= route_to_subscribed(*live_, *exchange, routing_key, with, out);
     if (!routed && !exchange->alternate.empty()) {
       if (const auto* alternate = find_exchange(exchange->alternate)) to_visit.push_back(alternate);
     }
   }
   if (out.size() - begin > 1) {
+    if (has_subscriptions) [[unlikely]]
+      keep_first_subscriptions(std::span{out}.subspan(begin));
     const auto first = out.begin() + static_cast<std::ptrdiff_t>(begin);
     std::sort(first, out.end(), [](const queue_ptr& a, const queue_ptr& b) { return a->id < b->id; });
     out.erase(std::unique(first, out.end()), out.end());

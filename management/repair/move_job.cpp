@@ -266,7 +266,7 @@ private:
     if (pick.copy && pick.targets.empty())
       pick.targets.push_back(node_.actors->find(pick.copy->routing_key()));
     for (const auto& target : pick.targets) {
-      if (target && target->described == mqtt_subscribers_queue) continue;
+      if (target && (target->subscriber || target->described == mqtt_subscribers_queue)) continue;
       if (!target || (target->is_forwarding_port() && !target->is_proxy()))
         return refused("its target cannot be reached");
       if (is_full(*working_port{*target})) return refused(target->described + " is full");

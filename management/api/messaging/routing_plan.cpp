@@ -76,6 +76,13 @@ private:
   field_table headers_;
 };
 
+bool has_subscribers(const topology& where, const exchange_state& exchange, std::string_view key) {
+  const auto& name = exchange.definition.name;
+  std::vector<queue_ptr> actors;
+  if (const auto kinds = where.live()->actors()) kinds->route(name, key, /*is_trial=*/true, actors);
+  return !actors.empty() || (exchange.routes_as == exchange_type::topic && where.live()->route(name, key));
+}
+
 }  // namespace
 
 routing_plan plan_of(const topology& where, const exchange_state& exchange, std::string_view routing_key,
@@ -90,7 +97,7 @@ routing_plan plan_of(const topology& where, const exchange_state& exchange, std:
   encode_properties(when_due, encoded);
   const auto octets = std::as_bytes(std::span{encoded});
   routing_plan out;
-  where.route(exchange, routing_key, octets, out.queues, {.is_first = true});
+  where.route(exchange, routing_key, octets, out.queues, {.is_first = true, .is_trial = true});
   const fitting_bindings fitting{where, routing_key, octets, out.queues};
   std::vector<const exchange_state*> to_visit{&exchange}, visited;
   while (!to_visit.empty()) {
@@ -109,9 +116,9 @@ routing_plan plan_of(const topology& where, const exchange_state& exchange, std:
       if (const auto* const next = where.find_exchange(one->destination)) to_visit.push_back(next);
     }
     const bool is_default = at->definition.name.empty();  // to which every queue is bound by its name
-    const bool has_subscribers =
-        at->routes_as == exchange_type::topic && where.live()->route(at->definition.name, routing_key);
-    if (!bindings.empty() || has_subscribers || is_default || at->topic || at->alternate.empty()) continue;
+    if (!bindings.empty() || has_subscribers(where, *at, routing_key) || is_default || at->topic ||
+        at->alternate.empty())
+      continue;
     if (const auto* const next = where.find_exchange(at->alternate)) {
       out.alternates.push_back(at->alternate);
       to_visit.push_back(next);

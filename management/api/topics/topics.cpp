@@ -49,17 +49,7 @@ const queue_summary* partition_among(const partition_summaries& all, const excha
   return found == all.end() || !found->second.stream ? nullptr : &found->second;
 }
 
-// All bindings to one destination are one feed, with the arguments of the newest.
-std::map<std::string, binding_ptr> feeds_by_destination(const exchange_state& topic) {
-  std::map<std::string, binding_ptr> out;
-  topic.bindings.for_each([&out](const std::string&, const binding_ptr& one) {
-    auto& newest = out[one->destination];
-    if (!newest || newest->id.value < one->id.value) newest = one;
-  });
-  return out;
-}
-
-json::object topic_as_json(const exchange_state& topic, const std::string& vhost,
+json::object topic_as_json(const exchange_state& topic, const topology& where,
                            const partition_summaries& all) {
   std::uint64_t records = 0, bytes = 0;
   double rate = 0;
@@ -74,7 +64,7 @@ json::object topic_as_json(const exchange_state& topic, const std::string& vhost
   }
   json::object out;
   out["name"] = text_of(topic.definition.name);
-  out["vhost"] = text_of(vhost);
+  out["vhost"] = text_of(where.vhost());
   out["id"] = text_of(kafka::topic_id_text(topic.topic->id));
   out["state"] = text_of(state);
   out["partition_count"] = topic.topic->partition_count;
@@ -82,7 +72,7 @@ json::object topic_as_json(const exchange_state& topic, const std::string& vhost
   out["records"] = records;
   out["bytes"] = bytes;
   out["publish_rate"] = rate;
-  out["feed_count"] = feeds_by_destination(topic).size();
+  out["feed_count"] = kafka::feeds_of(where, topic).size();
   auto& config = out["config"].emplace_object();
   for (const auto& [name, value] : topic.topic->config) config[name] = text_of(value);
   return out;
@@ -135,12 +125,13 @@ response describe_topic(topic_job& job) {
     if (const auto* const one = partition_among(all, *topic, probes[i].partition))
       partitions.push_back(partition_as_json(probes[i].partition, *one, statuses[i]));
   }
-  for (const auto& [destination, binding] : feeds_by_destination(*topic)) {
+  for (const auto& [destination, binding] : kafka::feeds_of(*where, *topic)) {
     auto feed = binding_as_json(*binding, where->vhost());
     feed["lag"] = feed_lag_of(*binding, statuses);
+    if (binding->id == kafka::subscription_binding) feed["subscription"] = true;
     feeds.push_back(std::move(feed));
   }
-  auto out = topic_as_json(*topic, where->vhost(), all);
+  auto out = topic_as_json(*topic, *where, all);
   out["partitions"] = std::move(partitions);
   out["feeds"] = std::move(feeds);
   return json_response(out);
@@ -219,7 +210,7 @@ response list_topics(const call& asked) {
     });
     if (topics.empty()) continue;
     const auto all = partitions_in(asked, *where);
-    for (const auto& [name, topic] : topics) out.push_back(topic_as_json(*topic, where->vhost(), all));
+    for (const auto& [name, topic] : topics) out.push_back(topic_as_json(*topic, *where, all));
   }
   return object_list(asked.request.query, out);
 }

@@ -1,0 +1,132 @@
+#include "broker/publishing/service_subscriptions.hpp"
+
+#include "base/readable_text.hpp"
+#include "broker/interfaces/catalog_port.hpp"
+#include "broker/queues/subscribed_actor.hpp"
+#include "broker/queues/vhost.hpp"
+#include "broker/queues/vhost_topics.hpp"
+#include "mailbox/kafka/feed.hpp"
+#include "mailbox/routing/id_pattern.hpp"
+
+#include <map>
+#include <utility>
+
+namespace posthorn {
+namespace {
+
+template <class Visit>
+void for_each_current_subscription(const access_registry& catalog, const Visit& visit) {
+  for (const auto& [name, service] : catalog.services()) {
+    const auto* const release = service.find_release(service.current);
+    if (release == nullptr) continue;
+    for (const auto& kind : release->kinds) {
+      for (const auto& one : kind.subscriptions) visit(kind.name, one);
+    }
+  }
+}
+
+binding_ptr feed_of_subscription(const std::string& kind, const subscription_manifest& wanted) {
+  auto feed = std::make_shared<binding_definition>();
+  feed->id = kafka::subscription_binding;
+  feed->source = wanted.topic;
+  feed->destination = kind + '/';
+  feed->durable = true;
+  encode_table({{"x-type", field_value::of_string(wanted.message)}}, feed->arguments);
+  return feed;
+}
+
+class current_subscriptions final : public actor_subscriptions {
+public:
+  current_subscriptions(node_context& node, const access_registry& catalog) : node_{node} {
+    for_each_current_subscription(catalog, [this](const std::string& kind, const subscription_manifest& one) {
+      if (one.topic.empty()) {
+        by_exchange_.emplace(one.exchange, entry{kind + '/', id_pattern{one.pattern}, one.message});
+      } else {
+        feeds_.push_back(feed_of_subscription(kind, one));
+      }
+    });
+  }
+
+  [[nodiscard]] bool empty() const noexcept { return by_exchange_.empty() && feeds_.empty(); }
+
+  void route(std::string_view exchange, std::string_view key, bool is_trial,
+             std::vector<queue_ptr>& out) const override {
+    for (auto [at, end] = by_exchange_.equal_range(exchange); at != end; ++at) {
+      const auto& one = at->second;
+      const auto id = one.pattern.match(key);
+      if (!id) continue;
+      if (key.size() <= envelope::name_size_max && is_valid_actor_id(one.prefix, *id)) {
+        out.push_back(subscription_queue(node_, one.prefix + std::string{*id}, one.type));
+      } else if (!is_trial) {
+        node_.discards.note(discard_cause::invalid_actor_id, "/", one.prefix, route_detail(exchange, key));
+      }
+    }
+  }
+
+  void add_binding_keys(std::string_view exchange, std::vector<std::string>& out) const override {
+    for (auto [at, end] = by_exchange_.equal_range(exchange); at != end; ++at)
+      out.push_back(at->second.pattern.binding_key());
+  }
+
+  [[nodiscard]] const std::vector<binding_ptr>& feeds() const override { return feeds_; }
+
+private:
+  struct entry {
+    std::string prefix;
+    id_pattern pattern;
+    std::string type;
+  };
+
+  node_context& node_;
+  std::multimap<std::string, entry, std::less<>> by_exchange_;  // It keeps the order of the manifest.
+  std::vector<binding_ptr> feeds_;
+};
+
+// Returns the feeds before and after the change.
+topology::changes apply_subscriptions(node_context& node, const access_registry& catalog, live_slot& slot) {
+  const auto next = std::make_shared<const current_subscriptions>(node, catalog);
+  topology::changes out;
+  if (const auto before = slot.actors()) {
+    for (const auto& feed : before->feeds()) out.emplace_back(binding_removed{feed});
+  }
+  for (const auto& feed : next->feeds()) out.emplace_back(binding_added{feed});
+  slot.set_actors(next->empty() ? nullptr : next);
+  return out;
+}
+
+}  // namespace
+
+void follow_service_subscriptions(node_context& node) {
+  const auto slot = node.actors_vhost.lock()->snapshot()->live();
+  auto followed = node.access->snapshot();
+  apply_subscriptions(node, *followed, *slot);
+  node.access->listen(slot.get(), [&node, slot, followed]() mutable {
+    const auto before = std::exchange(followed, node.access->snapshot());
+    if (&before->services() == &followed->services()) return;
+    const auto changes = apply_subscriptions(node, *followed, *slot);
+    if (const auto vhost = node.actors_vhost.lock()) notify_partitions(*vhost->snapshot(), changes);
+  });
+}
+
+void find_subscription_problems(const node_context& node, std::vector<problem>& out) {
+  const auto vhost = node.actors_vhost.lock();
+  if (!vhost) return;
+  const auto where = vhost->snapshot();
+  const auto check = [&](const std::string& kind, const subscription_manifest& one) {
+    const bool wants_topic = !one.topic.empty();
+    const auto& name = wants_topic ? one.topic : one.exchange;
+    const auto* const source = where->find_exchange(name);
+    if (source != nullptr && !source->is_hidden() && wants_topic == (source->topic != nullptr)) return;
+    const std::string wanted = wants_topic ? "Kafka topic " : "exchange ";
+    problem found{problem_kind::subscription_refused, "kind " + in_quotes(kind + '/'),
+                  "the handler " + in_quotes(one.message) + " gets no messages, because there is no " +
+                      wanted + in_quotes(name)};
+    found.remedy = source == nullptr
+                       ? "create the " + wanted + "in the virtual host '/'"
+                       : "subscribe to a Kafka topic with `topic`, and to an exchange with `exchange`";
+    out.push_back(std::move(found));
+  };
+  for_each_current_subscription(*node.access->snapshot(), check);
+}
+
+}  // namespace posthorn

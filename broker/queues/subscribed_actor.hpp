@@ -1,0 +1,34 @@
+// A durable actor as a subscription reaches it. Routing returns it as a pseudo queue, whose port converts each
+// message and passes it to the actor's mailbox.
+//
+// Threads   any; it is immutable.
+#pragma once
+
+#include "mailbox/message/envelope.hpp"
+#include "mailbox/routing/topology.hpp"
+
+#include <memory>
+#include <string>
+#include <string_view>
+
+namespace posthorn {
+
+struct node_context;
+struct queue_port;
+
+struct subscribed_actor {
+  node_context& node;
+  queue_ptr mailbox;  // It takes converted messages.
+  std::string type;
+
+  [[nodiscard]] envelope_ptr convert(const envelope& published) const;
+  // Wakes the actor. Returns null if this node does not know its kind.
+  [[nodiscard]] std::shared_ptr<queue_port> find_port() const;
+};
+
+[[nodiscard]] queue_ptr subscription_queue(node_context& node, std::string actor, std::string type);
+
+// `prefix` is "KIND/".
+[[nodiscard]] bool is_valid_actor_id(std::string_view prefix, std::string_view id);
+
+}  // namespace posthorn
