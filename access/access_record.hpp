@@ -7,8 +7,12 @@
 namespace posthorn {
 
 struct record_kind {
-  static constexpr char user = 'u', vhost = 'v', node = 'g', group = 'j';
+  static constexpr char user = 'u', vhost = 'v', node = 'g', group = 'j', service = 's', deleted_kind = 'd';
 };
+
+[[nodiscard]] inline bool is_service_record(std::string_view name) noexcept {
+  return name.starts_with(record_kind::service) || name.starts_with(record_kind::deleted_kind);
+}
 
 [[nodiscard]] inline std::string record_name(char kind, std::string_view name) {
   return std::string(1, kind) + std::string{name};

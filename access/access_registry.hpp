@@ -9,6 +9,8 @@
 //   of a virtual host  its description, limits, policies and parameters    "v" and its name
 //   of the node        global parameters, the book of browsers' passes, and what was kept unread   "g"
 //   of a journal group its founders and kinds (access/group_record.hpp)    "j" and its id
+//   of a service       its releases (access/service_json.hpp)              "s" and its name
+//   of a deleted kind  its last manifest, because its actors stay          "d" and its name
 //
 // The text of the first three is RabbitMQ's file of definitions (access/definitions/definitions.hpp), reduced to what it holds.
 //
@@ -125,6 +127,28 @@ struct put_parameter {
 };
 // The cluster has this name, if the node has such a parameter.
 inline constexpr std::string_view cluster_name_parameter = "cluster_name";
+// The node at which a service is registered. The catalog's actor fills it in.
+struct service_host {
+  std::optional<node_number> home{};  // nullopt on a standalone node
+  bool supports_workers = true;
+  // Returns true if the node's program has the kind, or its store has actors of it.
+  std::function<bool(const std::string& kind)> has_kind{};
+};
+// Stores a new release with the shards of its kinds, and makes it the current one. A known release changes nothing.
+struct put_release {
+  std::shared_ptr<const service_manifest> manifest{};  // from `parse_manifest`
+  std::int64_t date = 0;
+  std::set<std::string> in_use{};  // these releases are kept, however old they are
+  service_host host{};
+};
+// With `fall_back_from`, nothing changes unless that release is still the current one.
+struct select_release {
+  std::string service, release, fall_back_from{};
+};
+// Its kinds become *deleted kinds*: they take no new messages, and keep their actors and shards.
+struct remove_service {
+  std::string name;
+};
 // Takes users, virtual hosts, permissions, limits and policies. Passwords are hashed by then. All entries that can be taken
 // are taken together.
 struct import_definitions {
@@ -135,6 +159,7 @@ struct import_definitions {
   bool is_alone = false;
   // Without one, links and the federation keys of policies are inactive.
   std::optional<link_author> author{};
+  service_host host{};
 };
 // Keeps parts of files of definitions that mean nothing here, so that exports give them back
 // (access/definitions/unread_definitions.hpp).
@@ -181,7 +206,7 @@ using access_command =
                  remove_topic_permissions, forget_exchange, put_vhost, close_vhost, forget_vhost, put_policy,
                  remove_policy, put_vhost_limit, put_user_limit, put_parameter, import_definitions,
                  keep_unread, begin_passes, end_passes, claim_kind, forget_kinds, claim_kinds,
-                 put_shard_rules, edit_keys>;
+                 put_shard_rules, edit_keys, put_release, select_release, remove_service>;
 
 // A command that succeeds has made, changed or removed something.
 enum class access_answer : std::uint8_t { created, changed, removed };
@@ -278,6 +303,17 @@ public:
   // These two return null if there is none. The result lives until this value changes.
   [[nodiscard]] const stored_service* find_service(std::string_view name) const;
   [[nodiscard]] const stored_service* service_of_kind(std::string_view kind) const;
+  [[nodiscard]] bool is_deleted_kind(std::string_view kind) const;
+  // Returns the kinds of all services, and the deleted kinds.
+  [[nodiscard]] std::set<std::string> worker_kinds() const;
+  // Returns the manifest that describes one of `worker_kinds`, and null for any other kind.
+  [[nodiscard]] const service_manifest* manifest_of_kind(std::string_view kind) const;
+  // Returns false if a service or a deleted kind may have changed since the earlier copy.
+  [[nodiscard]] bool has_same_services(const access_registry& earlier) const noexcept {
+    return services_ == earlier.services_ && deleted_kinds_.size() == earlier.deleted_kinds_.size();
+  }
+  // Returns `refused` if a C++ program cannot have the kind, because workers have its name or that of its service.
+  [[nodiscard]] result<void> check_program_kind(const std::string& kind, const shard_rule& rule) const;
 
   // That somebody gave the cluster; empty: nobody did.
   [[nodiscard]] std::string cluster_name() const;
@@ -316,6 +352,17 @@ private:
   result<access_answer> apply(const claim_kinds& c, touched& out);
   result<access_answer> apply(const put_shard_rules& c, touched& out);
   result<access_answer> apply(const edit_keys& c, touched& out);
+  result<access_answer> apply(const put_release& c, touched& out);
+  result<access_answer> apply(const select_release& c, touched& out);
+  result<access_answer> apply(const remove_service& c, touched& out);
+  result<access_answer> claim(const claim_kinds& c, touched& out);
+  result<access_answer> claim_service(const stored_service& service, const service_host& host, touched& out);
+  [[nodiscard]] result<void> check_new_service(const std::string& name) const;
+  [[nodiscard]] result<void> check_new_release(const service_manifest& next, const service_host& host) const;
+  void set_service(const std::string& name, std::optional<stored_service> next);
+  result<void> import_service(const stored_service& service, const service_host& host, touched& out);
+  [[nodiscard]] std::optional<std::string> service_record(std::string_view name) const;
+  result<void> restore_service_record(std::string_view name, std::string_view text);
   void add_placements(const group_record& group);
   void remove_placements(const group_record& group);
   void end_passes_of(const std::string& user, touched& out);
@@ -324,6 +371,7 @@ private:
   std::size_t import_users(const definitions& all, import_report& report, touched& out);
   std::size_t import_rules(const import_definitions& c, import_report& report, touched& out);
   std::size_t import_parameters(const import_definitions& c, import_report& report, touched& out);
+  std::size_t import_services(const import_definitions& c, import_report& report, touched& out);
   // False: there was none.
   bool forget_kept(const unread_choice& chosen, touched& out);
   // Calls `edit` with a copy of the entry, and keeps the copy if it returns true.
@@ -340,6 +388,8 @@ private:
   persistent_map<std::shared_ptr<const group_record>> groups_;        // by the names of their records
   persistent_map<std::shared_ptr<const kind_placement>> placements_;  // derived from the groups
   std::shared_ptr<const service_map> services_ = std::make_shared<const service_map>();
+  persistent_map<std::string> kind_services_;  // derived from the services
+  persistent_map<std::shared_ptr<const service_manifest>> deleted_kinds_;
   boost::json::array global_parameters_;
   std::shared_ptr<const boost::json::object> unread_ = std::make_shared<const boost::json::object>();
   std::shared_ptr<const session_token_registry> passes_ = std::make_shared<const session_token_registry>();

@@ -17,6 +17,13 @@ result<access_answer> access_registry::apply(const claim_kind& c, touched& out) 
 }
 
 result<access_answer> access_registry::apply(const claim_kinds& c, touched& out) {
+  for (const auto& [kind, rule] : c.kinds) {
+    if (auto checked = check_program_kind(kind, rule); !checked) return checked.error();
+  }
+  return claim(c, out);
+}
+
+result<access_answer> access_registry::claim(const claim_kinds& c, touched& out) {
   // A service keeps the numbers with which it was created.
   std::map<std::string, shard_rule> services;
   shard_rules_.for_each([&](const std::string& kind, const shard_rule& rule) {

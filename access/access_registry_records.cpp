@@ -131,6 +131,7 @@ definitions access_registry::exported(std::optional<std::string_view> vhost) con
   if (!vhost) {
     out.global_parameters = global_parameters_;
     out.unread = *unread_;
+    for (const auto& [name, service] : *services_) out.services.push_back(service);
   } else {
     for (const auto& [section, list] : *unread_) {
       if (!list.is_array()) continue;
@@ -163,6 +164,7 @@ std::vector<std::shared_ptr<const group_record>> access_registry::groups() const
 
 std::optional<std::string> access_registry::record(std::string_view name) const {
   expects(!name.empty(), "a record has a name");
+  if (is_service_record(name)) return service_record(name);
   if (name.front() == record_kind::group) {
     const auto* group = groups_.find(name);
     return group != nullptr ? std::optional{(*group)->text()} : std::nullopt;
@@ -223,12 +225,18 @@ access_registry::touched access_registry::record_names() const {
   users_.for_each_user([&](const user& who) { out.insert(record_name(record_kind::user, who.name)); });
   for (const auto& entry : vhosts()) out.insert(record_name(record_kind::vhost, entry->what.name));
   for (const auto& group : groups()) out.insert(group->name());
+  for (const auto& [name, service] : *services_) out.insert(record_name(record_kind::service, name));
+  deleted_kinds_.for_each([&](const std::string& kind, const auto&) {
+    out.insert(record_name(record_kind::deleted_kind, kind));
+  });
   return out;
 }
 
 result<void> access_registry::replace(std::string_view name, const std::optional<std::string>& text) {
   if (name.starts_with(record_kind::user)) users_.erase(name.substr(1));
   if (name.starts_with(record_kind::vhost)) vhosts_.erase(name.substr(1));
+  if (name.starts_with(record_kind::service)) set_service(std::string{name.substr(1)}, std::nullopt);
+  if (name.starts_with(record_kind::deleted_kind)) deleted_kinds_.erase(name.substr(1));
   if (name.starts_with(record_kind::node)) passes_ = std::make_shared<const session_token_registry>();
   if (const auto* group = groups_.find(name)) {
     remove_placements(**group);
@@ -248,6 +256,10 @@ result<void> access_registry::restore(std::string_view name, std::string_view te
     add_placements(*group);
     groups_.set(name, std::make_shared<const group_record>(std::move(*group)));
     return {};
+  }
+  if (is_service_record(name)) {
+    const auto read = restore_service_record(name, text);
+    return read ? read : damaged(read.error().text);
   }
   auto parsed = json_value(text);
   if (!parsed) return damaged(parsed.error().text);

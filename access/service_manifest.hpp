@@ -11,6 +11,7 @@
 #include <string>
 #include <vector>
 
+#include "access/shard_rule.hpp"
 #include "base/result.hpp"
 
 namespace posthorn {
@@ -53,10 +54,13 @@ struct service_manifest {
 
   // Returns null if the release lacks the kind.
   [[nodiscard]] const kind_manifest* find_kind(std::string_view name) const;
+  [[nodiscard]] shard_rule shard_rule_of(const kind_manifest& kind) const;
 };
 
 // `access_registry::services` has one for each service.
 struct stored_service {
+  static constexpr std::size_t kinds_max = 256, releases_max = 300;
+
   struct release {
     std::shared_ptr<const service_manifest> manifest{};
     std::int64_t registered_at = 0;
@@ -75,8 +79,10 @@ struct stored_service {
 };
 using service_map = std::map<std::string, stored_service, std::less<>>;
 
-// Checks all names and limits.
-[[nodiscard]] result<service_manifest> parse_manifest(std::string_view json);
+// Checks the names, and how the parts fit together.
+[[nodiscard]] result<void> check_manifest(const service_manifest& manifest);
+// Checks all names and limits. These two are in service_json.cpp.
+[[nodiscard]] result<service_manifest> parse_manifest(std::string_view text);
 [[nodiscard]] std::string manifest_text(const service_manifest& manifest);
 
 }  // namespace posthorn

@@ -7,6 +7,11 @@
 
 namespace posthorn {
 
+bool node_context::members_support_workers() const noexcept {
+  constexpr std::uint16_t workers_protocol = 14;
+  return schema == nullptr || schema->protocol() >= workers_protocol;
+}
+
 bool node_context::members_support_identities() const noexcept {
   constexpr std::uint16_t identities_protocol = 13;
   return schema == nullptr || schema->protocol() >= identities_protocol;

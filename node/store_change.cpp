@@ -69,7 +69,7 @@ fs::path former_store(const fs::path& directory, std::uint64_t further) {
 result<void> make_store_with(const access_registry& access, const fs::path& directory) {
   std::vector<access_record> records;
   for (const auto& name : access.record_names()) {
-    if (name.front() != record_kind::node && name.front() != record_kind::group)
+    if (name.front() != record_kind::node && name.front() != record_kind::group && !is_service_record(name))
       records.push_back({name, access.record(name)});
   }
   const auto made = store::open({.directory = directory, .log_size = 0});

@@ -2,6 +2,7 @@
 
 #include "access/definitions/definitions_entry.hpp"
 #include "access/definitions/unread_definitions.hpp"
+#include "access/service_json.hpp"
 #include "base/closest_word.hpp"
 #include "base/json_text.hpp"
 #include "base/saved_text.hpp"
@@ -20,7 +21,7 @@ namespace json = boost::json;
 
 const std::vector<std::string> sections = {
     "users",  "vhosts",    "permissions", "topic_permissions", "policies", "parameters", "global_parameters",
-    "queues", "exchanges", "bindings"};
+    "queues", "exchanges", "bindings",    "posthorn_services"};
 
 // A file says these things of itself, and of the virtual host that it came from.
 constexpr std::array remarks = {"rabbit_version",
@@ -71,6 +72,9 @@ public:
               &definitions_reader::on_policy,
               {"vhost", "name", "pattern", "apply-to", "definition", "priority"}},
              {"parameters", &definitions_reader::on_parameter, {"vhost", "component", "name", "value"}},
+             {"posthorn_services",
+              &definitions_reader::on_service,
+              {"name", "current", "fell_back_from", "releases"}},
          }) {
       for_each(name, read, fields);
     }
@@ -391,6 +395,13 @@ private:
     return {};
   }
 
+  result<void> on_service(const definitions_entry& e) {
+    auto service = read_service(e.fields());
+    if (!service) return service.error();
+    out_.services.push_back(std::move(*service));
+    return {};
+  }
+
   const json::object& from_;
   std::optional<std::string_view> vhost_;
   definitions out_;
@@ -531,6 +542,9 @@ json::object to_json(const definitions& all, std::string_view version) {
   out.emplace("queues", all.queues);
   out.emplace("exchanges", all.exchanges);
   out.emplace("bindings", all.bindings);
+  json::array services;
+  for (const auto& service : all.services) services.emplace_back(service_as_json(service));
+  if (!services.empty()) out.emplace("posthorn_services", std::move(services));
   export_unread(all.unread, out);
   return out;
 }

@@ -13,6 +13,7 @@
 //   parameters          of component operator_policy and vhost-limits; all others are kept as they are
 //   global_parameters, queues, exchanges, bindings
 //                       as they came
+//   posthorn_services   name, current, releases (access/service_json.hpp); only if there are any
 //   rabbit_version, rabbitmq_version
 //                       only the major version is read; the caller supplies the one to write
 //
@@ -28,6 +29,7 @@
 #include "access/password.hpp"
 #include "access/permissions.hpp"
 #include "access/policy.hpp"
+#include "access/service_manifest.hpp"
 #include "access/user.hpp"
 #include "base/result.hpp"
 
@@ -92,6 +94,7 @@ struct definitions {
   boost::json::object unread;
   import_report report;  // of reading
   bool is_from_rabbitmq_3 = false;
+  std::vector<stored_service> services{};
 };
 
 // `octets` is a file as it was saved (base/saved_text.hpp). `vhost` is for what names none, as in a file that was exported

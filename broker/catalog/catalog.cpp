@@ -3,6 +3,7 @@
 #include "actors/supervisor.hpp"
 #include "base/fault_injection.hpp"
 #include "broker/catalog/catalog_proposer.hpp"
+#include "broker/catalog/service_host.hpp"
 #include "broker/catalog/vhost_keys.hpp"
 #include "broker/limits/quota_registry.hpp"
 #include "broker/queues/broker_events.hpp"
@@ -113,6 +114,7 @@ private:
 
   void handle(access_request& message) {
     if (failures_.is_stopped() && message.answer) return message.answer(refused(failures_.why_stopped()));
+    set_service_host(node_, message.command);
     if (node_.schema != nullptr) return proposer_.on(std::move(message));
     add(std::move(message));
   }

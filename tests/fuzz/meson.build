@@ -17,6 +17,7 @@ fuzz_libraries = {
       'access/limits.cpp', 'access/password.cpp', 'access/pattern.cpp', 'access/permissions.cpp', 'access/policy.cpp',
       'access/policy_index.cpp', 'access/policy_json.cpp', 'access/policy_key.cpp', 'access/promotion.cpp',
       'access/links/link_parameters.cpp', 'access/links/link_uri.cpp', 'access/links/parameter_reader.cpp',
+      'access/service_json.cpp', 'access/service_manifest.cpp', 'access/shard_rule.cpp',
       'access/replica_count.cpp', 'access/user.cpp', 'access/scram_verifier.cpp', 'access/identity.cpp', 'access/user_accounts.cpp'],
     'packages': ['re2'],
   },
@@ -51,7 +52,7 @@ fuzz_libraries = {
     'sources': ['access/access_registry.cpp', 'access/access_registry_kinds.cpp', 'access/access_registry_records.cpp',
       'access/group_record.cpp', 'access/links/federation_policy.cpp', 'access/links/link_definitions.cpp',
       'access/links/vhost_links.cpp', 'access/quota.cpp', 'access/recovery_record.cpp', 'access/session_token.cpp',
-      'access/shard_rule.cpp', 'access/split_plan.cpp', 'access/topology_rules.cpp',
+      'access/access_registry_services.cpp', 'access/split_plan.cpp', 'access/topology_rules.cpp',
       'cluster/schema/schema.cpp', 'cluster/schema/schema_codec.cpp', 'cluster/schema/schema_groups.cpp',
       'cluster/schema/schema_members.cpp', 'cluster/schema/schema_recovery.cpp', 'cluster/schema/schema_shards.cpp',
       'cluster/schema/schema_succession.cpp', 'cluster/schema/schema_topics.cpp', 'cluster/schema/topology_difference.cpp'],
@@ -89,7 +90,7 @@ fuzz_library_of = {'archive_fuzz': 'persist', 'cluster_frame_fuzz': 'consensus',
   'kafka_request_fuzz': 'kafka_codec', 'zmtp_fuzz': 'zmtp', 'ldap_fuzz': 'ldap', 'settings_fuzz': 'settings',
   'amqp10_address_fuzz': 'amqp10', 'amqp10_flow_fuzz': 'amqp10',
   'amqp10_frame_fuzz': 'amqp10', 'amqp10_message_fuzz': 'amqp10',
-  'metadata_fuzz': 'metadata', 'raft_log_fuzz': 'consensus',
+  'manifest_fuzz': 'metadata', 'metadata_fuzz': 'metadata', 'raft_log_fuzz': 'consensus',
   'stomp_fuzz': 'stomp', 'token_fuzz': 'oauth', 'store_record_fuzz': 'persist', 'websocket_fuzz': 'websocket'}
 
 fuzz_deps = {'amqp10': amqp10_codec_dep, 'mqtt': mqtt_codec_dep, 'stomp': stomp_codec_dep, 'zmtp': zmtp_codec_dep, 'kafka_codec': kafka_codec_dep}

@@ -26,10 +26,12 @@ void each_defined_object(definitions all, const Visit& visit) {
                                                                 {"global_parameters", "global_parameter"},
                                                                 {"exchanges", "exchange"},
                                                                 {"queues", "queue"},
-                                                                {"bindings", "binding"}};
+                                                                {"bindings", "binding"},
+                                                                {"posthorn_services", "service"}};
   all.unread.clear();  // it is kept for exports, and is not in effect
   auto sections = to_json(all, "");
   for (const auto& [section, kind] : kinds) {
+    if (!sections.contains(section)) continue;
     for (auto& entry : sections.at(section).as_array()) {
       if (entry.is_object()) visit(kind, entry.get_object());
     }

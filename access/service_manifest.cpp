@@ -1,0 +1,210 @@
+#include "access/service_manifest.hpp"
+
+#include "access/definitions/definitions_entry.hpp"
+#include "base/readable_text.hpp"
+
+#include <algorithm>
+
+namespace posthorn {
+namespace {
+
+constexpr std::size_t manifest_types_max = 1000, manifest_list_max = 64, manifest_address_size_max = 255;
+
+// These names appear in URLs, in paths of the supervision tree and in keys of the store.
+struct manifest_name_rule {
+  std::size_t size_max;
+  std::string_view punctuation;
+};
+constexpr manifest_name_rule kind_names{64, "_-."}, release_names{128, "_-.+:@"}, handler_names{64, "_-.:$"},
+    entry_names{32, "_-.$"};
+
+result<void> check_manifest_name(const std::string& what, std::string_view name, manifest_name_rule rule) {
+  const auto fits = [&rule](char c) {
+    return (c >= 'a' && c <= 'z') || (c >= 'A' && c <= 'Z') || (c >= '0' && c <= '9') ||
+           rule.punctuation.find(c) != std::string_view::npos;
+  };
+  const auto cannot = [&](const std::string& remedy) {
+    return refused(in_quotes(shortened(name)) + " cannot be the name of " + what + ": " + remedy);
+  };
+  if (name.empty() || name.size() > rule.size_max || !std::all_of(name.begin(), name.end(), fits)) {
+    return cannot("use 1 to " + std::to_string(rule.size_max) + " ASCII letters, digits and characters of " +
+                  in_quotes(rule.punctuation));
+  }
+  if (name.front() == '.' || name.front() == '-') return cannot("it must not start with '.' or '-'");
+  return {};
+}
+
+error reserved_for_node(const std::string& what, const std::string& name) {
+  return refused(in_quotes(name) + " cannot be the name of " + what +
+                 ": it is reserved for the node, so choose another");
+}
+
+bool has_node_prefix(std::string_view name) {
+  return name.starts_with("amq.") || name.starts_with("posthorn.");
+}
+
+result<void> check_handler_names(const kind_manifest& kind) {
+  std::set<std::string_view> seen;
+  for (const auto* const all : {&kind.messages, &kind.queries, &kind.signals}) {
+    const std::string what = all == &kind.messages  ? "a message"
+                             : all == &kind.queries ? "a query"
+                                                    : "a signal";
+    for (const auto& [name, message] : *all) {
+      if (auto checked = check_manifest_name(what, name, handler_names); !checked) return checked;
+      const bool is_of_runs = name == kind_manifest::start_type || name == kind_manifest::progress_type;
+      if (name.starts_with("posthorn.") || name.starts_with("0x") || (all == &kind.signals && is_of_runs))
+        return reserved_for_node(what, name);
+      if (!seen.insert(name).second) return refused(in_quotes(name) + " is both a message and " + what);
+    }
+  }
+  if (seen.empty()) return refused("it has no handlers: add a message");
+  if (seen.size() > manifest_types_max)
+    return refused("it has more than " + std::to_string(manifest_types_max) + " handlers");
+  return {};
+}
+
+result<void> check_entry_names(const kind_manifest& kind) {
+  for (const auto* const all : {&kind.indexes, &kind.maps}) {
+    for (const auto& name : *all) {
+      auto checked = check_manifest_name(all == &kind.maps ? "a map" : "an index", name, entry_names);
+      if (!checked) return checked;
+    }
+  }
+  if (std::max({kind.indexes.size(), kind.maps.size(), kind.subscriptions.size()}) > manifest_list_max)
+    return refused("it has more than " + std::to_string(manifest_list_max) +
+                   " indexes, maps or subscriptions");
+  return {};
+}
+
+// Refuses what would have no effect for an actor, or for a workflow.
+result<void> check_parts_apply(const kind_manifest& kind) {
+  const kind_manifest defaults;
+  if (!kind.is_workflow) {
+    if (!kind.signals.empty()) return refused("only a workflow has signals: use messages");
+    if (kind.retention != defaults.retention)
+      return refused("only a workflow has 'retention': use 'forgetAfter'");
+    return {};
+  }
+  if (kind.messages.size() != 1 || !kind.messages.contains(kind_manifest::start_type))
+    return refused("a workflow has exactly one message, 'start': use signals for the others");
+  const std::pair<const char*, bool> parts[] = {{"queries", !kind.queries.empty()},
+                                                {"indexes", !kind.indexes.empty()},
+                                                {"maps", !kind.maps.empty()},
+                                                {"version", kind.version != 0},
+                                                {"changes", !kind.changes.empty()},
+                                                {"forgetAfter", kind.forget_after != 0},
+                                                {"stashMax", kind.stash_max != defaults.stash_max}};
+  for (const auto& [name, is_set] : parts) {
+    if (is_set) return refused("only an actor has " + in_quotes(name) + ": remove it");
+  }
+  return {};
+}
+
+result<void> check_kind_options(const kind_manifest& kind) {
+  if (kind.retry_min > kind.retry_max) {
+    return refused("'retryMin' is " + std::to_string(kind.retry_min) +
+                   " ms, and must not exceed 'retryMax', " + std::to_string(kind.retry_max) + " ms");
+  }
+  if (kind.shard_by.size() > 1) return refused("'shardBy' must be one ASCII character, such as '.'");
+  // The default exchange would return a dead letter to its actor.
+  if (kind.dead_letter_exchange == "") return refused("'deadLetterExchange' is empty: name an exchange");
+  if (std::max(kind.changes.size(), kind.dead_letter_exchange.value_or("").size()) >
+      manifest_address_size_max)
+    return refused("'changes' and 'deadLetterExchange' have at most 255 bytes");
+  return {};
+}
+
+bool has_one_id_word(const std::string& pattern) {
+  return ('.' + pattern + '.').find(".{id}.") != std::string::npos &&
+         pattern.find("{id}") == pattern.rfind("{id}");
+}
+
+result<void> check_kind_subscriptions(const kind_manifest& kind) {
+  std::set<std::string_view> topics;
+  for (const auto& one : kind.subscriptions) {
+    if (one.exchange.empty() != one.pattern.empty() || one.exchange.empty() == one.topic.empty())
+      return refused("a subscription has either an 'exchange' and a 'pattern', or a Kafka 'topic'");
+    if (std::max({one.exchange.size(), one.pattern.size(), one.topic.size()}) > manifest_address_size_max)
+      return refused("the exchange, pattern and topic of a subscription have at most 255 bytes");
+    if (one.topic.empty() && !has_one_id_word(one.pattern))
+      return refused("the pattern " + in_quotes(one.pattern) +
+                     " must have the word {id} exactly once, as in 'delivered.{id}'");
+    if (!one.topic.empty() && !topics.insert(one.topic).second)
+      return refused("it subscribes to the topic " + in_quotes(one.topic) + " twice");
+    if (!kind.messages.contains(one.message) && !kind.signals.contains(one.message))
+      return refused("a subscription names " + in_quotes(shortened(one.message)) +
+                     ", which is not one of its messages");
+    if (std::count(kind.subscriptions.begin(), kind.subscriptions.end(), one) > 1)
+      return refused("a subscription of " + in_quotes(one.message) + " is listed twice");
+  }
+  return {};
+}
+
+result<void> check_kind_manifest(const kind_manifest& kind) {
+  const auto& name = kind.name;
+  if (auto checked = check_manifest_name("a kind", name, kind_names); !checked) return checked;
+  if (has_node_prefix(name) || name == "reminders" || name == "clients" || name == "routers")
+    return reserved_for_node("a kind", name);
+  for (const auto check : {check_parts_apply, check_handler_names, check_entry_names, check_kind_options,
+                           check_kind_subscriptions}) {
+    if (const auto checked = check(kind); !checked)
+      return with_context("the kind " + in_quotes(name) + " is invalid: ", checked.error());
+  }
+  return {};
+}
+
+}  // namespace
+
+result<void> check_manifest(const service_manifest& manifest) {
+  if (auto checked = check_manifest_name("a service", manifest.service, kind_names); !checked) return checked;
+  if (has_node_prefix(manifest.service)) return reserved_for_node("a service", manifest.service);
+  if (auto checked = check_manifest_name("a release", manifest.release, release_names); !checked)
+    return checked;
+  if (manifest.kinds.empty() || manifest.kinds.size() > stored_service::kinds_max)
+    return refused("a service must have 1 to " + std::to_string(stored_service::kinds_max) + " kinds");
+  for (const auto& kind : manifest.kinds) {
+    if (auto checked = check_kind_manifest(kind); !checked) return checked;
+    if (manifest.find_kind(kind.name) != &kind)
+      return refused("the kind " + in_quotes(kind.name) + " is listed twice");
+    if (auto checked = check_shard_rule(kind.name, manifest.shard_rule_of(kind)); !checked) return checked;
+  }
+  return {};
+}
+
+const kind_manifest* service_manifest::find_kind(std::string_view name) const {
+  const auto found =
+      std::find_if(kinds.begin(), kinds.end(), [name](const auto& one) { return one.name == name; });
+  return found == kinds.end() ? nullptr : &*found;
+}
+
+shard_rule service_manifest::shard_rule_of(const kind_manifest& kind) const {
+  return {service, shards, replicas,
+          kind.shard_by.empty() ? shard_key{}
+                                : shard_key{shard_key::part::before_separator, kind.shard_by.front()}};
+}
+
+const service_manifest* stored_service::find_release(std::string_view which) const {
+  for (const auto& one : releases) {
+    if (one.manifest->release == which) return one.manifest.get();
+  }
+  return nullptr;
+}
+
+const service_manifest* stored_service::release_with(std::string_view kind) const {
+  if (const auto* const own = find_release(current); own != nullptr && own->find_kind(kind) != nullptr)
+    return own;
+  for (auto one = releases.rbegin(); one != releases.rend(); ++one) {
+    if (one->manifest->find_kind(kind) != nullptr) return one->manifest.get();
+  }
+  return nullptr;
+}
+
+std::set<std::string> stored_service::kinds() const {
+  std::set<std::string> out;
+  for (const auto& one : releases) {
+    for (const auto& kind : one.manifest->kinds) out.insert(kind.name);
+  }
+  return out;
+}
+
+}  // namespace posthorn

@@ -1,0 +1,23 @@
+#include "broker/catalog/service_host.hpp"
+
+#include "broker/interfaces/actor_directory.hpp"
+#include "broker/node_context.hpp"
+#include "persist/store.hpp"
+
+namespace posthorn {
+
+void set_service_host(const node_context& node, access_command& command) {
+  auto* const release = std::get_if<put_release>(&command);
+  auto* const file = std::get_if<import_definitions>(&command);
+  if (release == nullptr && file == nullptr) return;
+  auto& host = release != nullptr ? release->host : file->host;
+  if (node.others != nullptr) host.home = node.number;
+  host.supports_workers = node.members_support_workers();
+  host.has_kind = [&node](const std::string& kind) {
+    const auto stored = node.store.actor_paths(actor_directory::path_of(kind) + '/', "", 1);
+    if (!stored) node.on_store_failure("cannot read the actors from the store: " + stored.error().text);
+    return !stored->empty() || node.durable->has_kind(kind);
+  };
+}
+
+}  // namespace posthorn

@@ -1,0 +1,40 @@
+// Reads the input as the manifest of a service.
+//
+// Invariants:
+//   1. The text of an accepted manifest is read as an equal manifest.
+//   2. A new catalog stores an accepted manifest, and another catalog can read its records.
+//   3. Registering the manifest there again writes nothing.
+//   4. The records of the deleted service can be read, too.
+#include "access/access_registry.hpp"
+#include "tests/fuzz/invariant.hpp"
+
+using namespace posthorn;
+using namespace posthorn::fuzz;
+
+namespace {
+
+access_registry reread(const access_registry& from) {
+  access_registry out;
+  for (const auto& name : from.record_names())
+    require(out.restore(name, from.record(name).value()).has_value(), "a record can be read");
+  return out;
+}
+
+}  // namespace
+
+extern "C" int LLVMFuzzerTestOneInput(const std::uint8_t* data, std::size_t size) {
+  const auto first = parse_manifest({reinterpret_cast<const char*>(data), size});
+  if (!is_accepted(first)) return 0;
+  const auto second = parse_manifest(manifest_text(*first));
+  require(second && *second == *first, "a manifest survives a round trip");
+  const put_release command{std::make_shared<const service_manifest>(*first)};
+  access_registry catalog;
+  access_registry::touched touched;
+  require(catalog.on(command, touched).has_value(), "a valid manifest is stored");
+  catalog = reread(catalog);
+  touched.clear();
+  require(catalog.on(command, touched) && touched.empty(), "an equal manifest writes nothing");
+  require(catalog.on(remove_service{first->service}, touched).has_value(), "a service can be deleted");
+  require(reread(catalog).is_deleted_kind(first->kinds.front().name), "a deleted kind is remembered");
+  return 0;
+}
