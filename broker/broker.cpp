@@ -393,7 +393,9 @@ result<void> broker::start_tree(recovered_store recovered) {
     r->finished.set_value(why);
   });
   if (settings_.simulated != nullptr) settings_.simulated->run();
-  return runtime_->root->wait_until_started();
+  auto started = runtime_->root->wait_until_started();
+  if (started) node.durable->start();
+  return started;
 }
 
 void broker::stop(std::string_view how) {

@@ -1,8 +1,10 @@
 // The part of the registry that only the broker calls: its start, metrics and problems.
+#include "broker/interfaces/catalog_port.hpp"
 #include "broker/telemetry/metrics_text.hpp"
 #include "durable/activities/activity_calls.hpp"
 #include "durable/actor_registry.hpp"
 #include "durable/kinds/poison_problems.hpp"
+#include "durable/workers/worker_hub.hpp"
 #include "durable/workflows/run_problems.hpp"
 
 #include <algorithm>
@@ -18,6 +20,18 @@ void add_led_shards(const actor_registry& actors, metrics_text& lines) {
   lines.begin("posthorn_actor_shards_led", "gauge",
               "Shards of a kind of durable actors that this node leads.");
   for (const auto& kind : kinds) lines.add(actors.led_shard_count(kind), {{"kind", kind}});
+}
+
+void add_releases(const service_map& services, metrics_text& lines) {
+  if (services.empty()) return;
+  lines.begin("posthorn_service_release", "gauge",
+              "Stored releases of a service: 1 for the current one, otherwise 0.");
+  for (const auto& [name, service] : services) {
+    for (const auto& one : service.releases) {
+      const auto& release = one.manifest->release;
+      lines.add(std::uint64_t{release == service.current}, {{"service", name}, {"release", release}});
+    }
+  }
 }
 
 void add_kinds(const node_context& node, metrics_text& out) {
@@ -67,6 +81,8 @@ void actor_registry::each_meter(
 void actor_registry::add_metrics(metrics_text& out) const {
   add_kinds(node_, out);
   add_led_shards(*this, out);
+  add_releases(node_.access->snapshot()->services(), out);
+  workers_->add_metrics(out);
 }
 
 void actor_registry::find_problems(std::vector<problem>& out) const {
@@ -75,9 +91,11 @@ void actor_registry::find_problems(std::vector<problem>& out) const {
   }
   for (auto& one : find_poison_problems(node_, *crashes_)) out.push_back(std::move(one));
   workflows::find_failed_compensations(node_, out);
+  workers_->find_problems(out);
 }
 
 void actor_registry::stop_threads() {
+  stop_services();
   for (const auto& threads : activities()) threads->stop();
 }
 

@@ -12,12 +12,14 @@
 #include "durable/kinds/crash_log.hpp"
 #include "durable/kinds/kind_hook.hpp"
 #include "durable/kinds/kind_sweeps.hpp"
+#include "durable/kinds/served_kind.hpp"
 #include "durable/state/history.hpp"
 #include "durable/timers/reminders.hpp"
 #include "durable/turns/actor_port.hpp"
 #include "durable/turns/failed_attempts.hpp"
 #include "durable/turns/json_bodies.hpp"
 #include "durable/turns/key_epochs.hpp"
+#include "durable/workers/worker_hub.hpp"
 #include "mailbox/message/outbox_ids.hpp"
 
 #include <algorithm>
@@ -93,6 +95,7 @@ actor_registry::actor_registry(node_context& node, std::map<mailbox_id, std::str
           [log = node.log](const std::string& line) { log(node_context::severity::error, line); })},
       step_failures_{std::make_unique<failed_attempts>()},
       sweeps_{std::make_unique<kind_sweeps>(node)},
+      workers_{posthorn::workers::make_worker_hub(node)},
       with_messages_{std::move(with_messages)},
       mailboxes_{std::move(mailboxes)} {
   if (node.simulated == nullptr) watch_fatal_signals();
@@ -112,27 +115,12 @@ actor_registry::actor_registry(node_context& node, std::map<mailbox_id, std::str
               .value();
 }
 
-actor_registry::~actor_registry() = default;
+actor_registry::~actor_registry() { stop_services(); }
 
 namespace {
 
 error kind_exists(const std::string& name) {
   return refused("a kind of actors named '" + name + "' already exists");
-}
-
-// Its dead-letter queue can now count the letters that need attention, and its workers' queue can confirm recalls.
-void wake_queues_of(const node_context& node, const actor_kind& kind) {
-  const auto vhost = node.actors_vhost.lock();
-  if (!vhost) return;
-  const auto where = vhost->snapshot();
-  const auto wake = [&where](const std::string& name) {
-    const auto* const queue = where->find_queue(name);
-    if (queue == nullptr || !*queue || !(*queue)->port) return;
-    auto& port = port_of(**queue);
-    if (const auto own = port.is_proxy() ? port.led.load() : port.shared_from_this()) own->post(arrived{});
-  };
-  wake(kind.dead_letter_queue());
-  if (kind.worker_queue) wake(kind.name);
 }
 
 result<void> check_kind(const actor_kind& kind) {
@@ -160,12 +148,29 @@ result<void> check_kind(const actor_kind& kind) {
 
 }  // namespace
 
+// Its dead-letter queue can now count the letters that need attention, and its workers' queue can confirm recalls.
+void actor_registry::wake_queues_of(const actor_kind& kind) const {
+  const auto vhost = node_.actors_vhost.lock();
+  if (!vhost) return;
+  const auto where = vhost->snapshot();
+  const auto wake = [&where](const std::string& name) {
+    const auto* const queue = where->find_queue(name);
+    if (queue == nullptr || !*queue || !(*queue)->port) return;
+    auto& port = port_of(**queue);
+    if (const auto own = port.is_proxy() ? port.led.load() : port.shared_from_this()) own->post(arrived{});
+  };
+  wake(kind.dead_letter_queue());
+  if (kind.worker_queue) wake(kind.name);
+}
+
 result<void> actor_registry::add(std::vector<std::shared_ptr<const actor_kind>> kinds) {
   if (before_adding_kinds != nullptr) before_adding_kinds(kinds);
   std::vector<std::shared_ptr<supervisor>> members;
   std::map<std::string, shard_rule> rules;
   for (const auto& kind : kinds) {
     if (auto checked = check_kind(*kind); !checked) return checked;
+    if (auto checked = node_.access->snapshot()->check_program_kind(kind->name, kind->shards); !checked)
+      return checked;
     if (!rules.emplace(kind->name, kind->shards).second) return kind_exists(kind->name);
     auto made = supervisor::make(node_.system, {.how = strategy::dynamic}, {}, node_.on_supervision_event);
     if (!made) return made.error();
@@ -198,10 +203,11 @@ result<void> actor_registry::add(std::vector<std::shared_ptr<const actor_kind>> 
       tree_->add(std::move(child));
     }
     for (const auto* entry : added) wake_all(*entry);
+    added_count_ += added.size();
     tell = on_kinds_added_;
   }
   if (tell) tell();
-  for (const auto& kind : kinds) wake_queues_of(node_, *kind);
+  for (const auto& kind : kinds) wake_queues_of(*kind);
   if (!homes_) store_shard_rules(node_, std::move(rules));
   reminders_->post(leads_changed{});
   return {};
@@ -261,7 +267,7 @@ std::shared_ptr<queue_port> actor_registry::wake(const kind_entry& of, const std
     return nullptr;  // no name of an actor
   }
   actor_state state;
-  if (lead) sweeps_->begin(of.kind, lead);
+  if (lead && !deleted_kinds_.contains(of.kind->name)) sweeps_->begin(of.kind, lead);
   const auto removed = removing_.find(name);
   const bool is_new = !*stored || removed != removing_.end();
   if (!is_new) {
@@ -362,6 +368,14 @@ result<void> actor_registry::check_type(std::string_view name, std::string_view 
   const std::lock_guard guard{mutex_};
   const auto* kind = kind_of(name);
   if (kind == nullptr || kind->kind->find_handler(type) != nullptr) return {};
+  if (const auto& served = kind->kind->served) {
+    if (served->other_types.contains(type)) return {};
+    std::string known;
+    for (const auto& [one, form] : kind->kind->forms) known += (known.empty() ? "" : ", ") + one;
+    return refused("the kind '" + kind->kind->name + "' has no handler '" + readable_type(type) +
+                   "': the release '" + served->release + "' of the service '" + served->service + "' has " +
+                   known);
+  }
   return refused("the kind '" + kind->kind->name + "' does not handle messages of type '" +
                  readable_type(type) + "', so '" + std::string{name} +
                  "' would never process it: add it with on<Message>(…)");
@@ -386,6 +400,9 @@ error actor_registry::why_nowhere(std::string_view name) const {
     return kinds_.contains(kind);
   }();
   const auto nothing = "nothing has the name '" + std::string{name} + "': ";
+  if (node_.access->snapshot()->is_deleted_kind(kind))
+    return refused(nothing + "the service of the kind '" + kind +
+                   "' was deleted; start a worker that has the kind");
   if (has_kind && id.empty())
     return refused(nothing + "this is the name of a kind; add the id of one of its actors, as in \"" + kind +
                    "/1\"");

@@ -28,6 +28,7 @@
 namespace posthorn {
 
 class supervisor;
+class access_port;
 class activity_threads;
 class actor_owners;
 class crash_log;
@@ -83,7 +84,7 @@ public:
   [[nodiscard]] const std::shared_ptr<posthorn::workers::worker_hub>& workers() const noexcept {
     return workers_;
   }
-  // Grows when a kind is replaced or removed. Its awake actors then get an empty `arrived`, and call `find_kind`.
+  // Grows when a stored kind changes. Its awake actors then get an empty `arrived`, and call `find_kind`.
   [[nodiscard]] std::uint64_t kinds_version() const noexcept { return kinds_version_; }
   [[nodiscard]] router_table& routers() noexcept { return routers_; }
   [[nodiscard]] const std::shared_ptr<crash_log>& crashes() const noexcept { return crashes_; }
@@ -168,6 +169,8 @@ public:
   void add_metrics(metrics_text& out) const override;
   void find_problems(std::vector<problem>& out) const override;
   void stop_threads() override;
+  // It is in actor_registry_services.cpp.
+  void start() override;
 
   // A group has this record in `receipts_of(group)`: the last mailbox id that it had given out when it last removed
   // an actor.
@@ -184,7 +187,7 @@ private:
   struct lead_entry {
     std::shared_ptr<journal> writes;
     mailbox_id last_mailbox{};    // the next new actor gets the id behind it; 0: it is not read yet
-    std::size_t woken_kinds = 0;  // this many kinds existed when its actors with messages were woken
+    std::size_t woken_kinds = 0;  // `added_count_` when its actors with messages were woken
     std::shared_ptr<const key_epochs> epochs{};  // null until it is needed
   };
   [[nodiscard]] std::shared_ptr<queue_port> find_in(const journal* lead, std::string_view name);
@@ -195,6 +198,12 @@ private:
   void remove(const queue_port& port);
   void wake_actors_of(const std::shared_ptr<journal>& lead);
   [[nodiscard]] const kind_entry* kind_of(std::string_view name) const;
+  using kind_map = std::map<std::string, std::shared_ptr<const actor_kind>, std::less<>>;
+  void follow_services();
+  void stop_services();
+  [[nodiscard]] ports put_stored_kinds(const kind_map& changed, const access_registry& access);
+  void put_stored_kind(const std::shared_ptr<const actor_kind>& kind, bool is_deleted);
+  void wake_queues_of(const actor_kind& kind) const;
   void wake_all(const kind_entry& of);
   std::shared_ptr<queue_port> wake(const kind_entry& of, const std::string& name, recovered_mailbox recovered,
                                    const std::shared_ptr<journal>& lead = {});
@@ -210,8 +219,15 @@ private:
   std::atomic<std::uint64_t> kinds_version_{0};
   std::unique_ptr<actor_owners> homes_;  // null: the node is alone
 
+  std::weak_ptr<access_port> catalog_;
+  std::mutex services_mutex_;  // guards `followed_`, and is taken before `mutex_`
+  std::shared_ptr<const access_registry> followed_;
+
   mutable std::mutex mutex_;  // guards what follows
   std::map<std::string, kind_entry, std::less<>> kinds_;
+  // Only `find_led` reaches the actors of deleted services, so that messages in transit do not block their outboxes.
+  std::map<std::string, kind_entry, std::less<>> deleted_kinds_;
+  std::size_t added_count_ = 0;  // grows whenever `kinds_` gets a new name
   string_map<std::shared_ptr<queue_port>> awake_;
   // Forgotten actors whose removal is not yet readable in the store.
   std::map<std::string, std::pair<group_id, mailbox_id>, std::less<>> removing_;

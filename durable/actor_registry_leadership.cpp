@@ -55,7 +55,7 @@ void actor_registry::wake_actors_of(const std::shared_ptr<journal>& lead) {
     return found != leads_.end() && found->second.writes == lead ? &found->second : nullptr;
   };
   std::unique_lock held{mutex_};
-  const auto kind_count = kinds_.size();
+  const auto kind_count = added_count_;
   if (entry() == nullptr || entry()->woken_kinds == kind_count) return;
   for (const auto& kind : node_.access->snapshot()->kinds_of(lead->group())) {
     const auto own = kinds_.find(kind);
@@ -100,6 +100,10 @@ std::shared_ptr<queue_port> actor_registry::find_led(std::string_view name) { re
 std::shared_ptr<queue_port> actor_registry::find_in(const journal* lead, std::string_view name) {
   const std::lock_guard guard{mutex_};
   const auto* kind = kind_of(name);
+  if (kind == nullptr && name.find('/') != std::string_view::npos) {
+    if (const auto deleted = deleted_kinds_.find(kind_in_name(name)); deleted != deleted_kinds_.end())
+      kind = &deleted->second;
+  }
   const auto own = leads_.find(group_of(name));
   if (kind == nullptr || own == leads_.end() || (lead != nullptr && own->second.writes.get() != lead))
     return nullptr;

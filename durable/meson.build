@@ -24,6 +24,7 @@ durable = static_library('durable',
   workflow_capnp[1],
   override_options: hot_code, cpp_pch: small_pch['broker'], kwargs: durable_settings)
 durable_cold = static_library('durable_cold',
+  'actor_registry_services.cpp', 'served/stored_kinds.cpp', 'workers/service_commands.cpp',
   'kinds/poison_problems.cpp', 'testing/test_node.cpp', 'workflows/retry_plan.cpp', 'workflows/run_problems.cpp',
   'workflows/run_report.cpp',
   workflow_capnp[1],

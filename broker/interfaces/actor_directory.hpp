@@ -56,6 +56,8 @@ public:
   // The supervisor of all kinds, and that of the mailboxes of clients.
   [[nodiscard]] virtual const std::shared_ptr<supervisor>& tree() const noexcept = 0;
   [[nodiscard]] virtual const std::shared_ptr<supervisor>& clients() const noexcept = 0;
+  // Adds the kinds that the catalog stores, and follows their changes. Call it after the tree has started.
+  virtual void start() = 0;
   // Stops the threads of activities. Call it after the tree has stopped.
   virtual void stop_threads() = 0;
 
@@ -69,7 +71,7 @@ public:
 void open_actor_directory(node_context& node, recovered_store& recovered,
                           const std::filesystem::path& data_directory);
 
-// Makes a formerly standalone node the owner of the kinds that have actors in its store.
+// Makes a formerly standalone node the owner of the kinds that have actors or manifests in its store.
 result<void> claim_stored_kinds(const node_context& node, access_registry& access,
                                 access_registry::touched& touched);
 

@@ -36,7 +36,7 @@ void kind_leaders::on_own_kinds() {
   if (is_closed_) return;
   own_.clear();
   network_->node.actors->each_kind([this](const actor_kind& kind, const kind_stats&) {
-    own_[kind.name] = kind_version{kind.schema_version, kind.release};
+    if (!kind.served) own_[kind.name] = kind_version{kind.schema_version, kind.release};
   });
   for (const auto& kind : singletons_) own_[kind] = kind_version{};
   // A kind has no group while a member runs an older version, which would not know the frame.
@@ -182,7 +182,12 @@ std::vector<leader_candidate> kind_leaders::candidates_for(const group_record& g
 
 bool kind_leaders::is_shard_target(group_id shard, node_number leader, node_number target) const {
   if (is_closed_) return false;
-  const auto kinds = network_->node.access->snapshot()->kinds_of(shard);
+  const auto access = network_->node.access->snapshot();
+  const auto kinds = access->kinds_of(shard);
+  const auto is_of_workers = [&](const std::string& kind) {
+    return access->manifest_of_kind(kind) != nullptr;
+  };
+  if (!kinds.empty() && std::all_of(kinds.begin(), kinds.end(), is_of_workers)) return true;
   const auto program_of = [&](node_number node) {
     if (node == network_->node.number) return restricted_to(own_, kinds);
     const auto found = others_.find(node);

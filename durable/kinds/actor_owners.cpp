@@ -126,7 +126,11 @@ std::optional<node_number> actor_owners::home_of(std::string_view name) const {
   if (slash == std::string_view::npos || name.size() > envelope::name_size_max) return std::nullopt;
   const auto id = name.substr(slash + 1);
   if (id.empty() || path_part(id) != id) return std::nullopt;
-  if (!is_name_of_client(name)) return node_.access->snapshot()->home_of_kind(kind_in_name(name));
+  if (!is_name_of_client(name)) {
+    const auto access = node_.access->snapshot();
+    const auto kind = name.substr(0, slash);
+    return access->is_deleted_kind(kind) ? std::nullopt : access->home_of_kind(kind);
+  }
   connection_id client;
   if (std::from_chars(id.data(), id.data() + id.size(), client.value).ec != std::errc{}) return std::nullopt;
   const auto home = node_of(client);
@@ -169,6 +173,9 @@ std::shared_ptr<queue_port> actor_owners::new_proxy(std::string_view name, node_
 
 result<void> claim_stored_kinds(const node_context& node, access_registry& access,
                                 access_registry::touched& touched) {
+  for (const auto& kind : access.worker_kinds()) {
+    if (auto claimed = access.on(claim_kind{kind, node.number}, touched); !claimed) return claimed.error();
+  }
   for (std::string after;;) {
     const auto next = node.store.actor_paths(actor_registry::path_of(""), after, 1);
     if (!next) return next.error();

@@ -37,8 +37,8 @@ public:
   }
   // Stores the shard rules that the program has for kinds without shards. Returns false while some are missing.
   [[nodiscard]] bool store_wished_rules();
-  // Returns the owner node of an actor ("kind/id") or of a client's mailbox; nullopt if it has no owner, or
-  // the name is of neither form.
+  // Returns the owner node of an actor ("kind/id") or of a client's mailbox; nullopt if it has no owner, its
+  // kind is deleted, or the name is of neither form.
   [[nodiscard]] std::optional<node_number> home_of(std::string_view name) const;
   [[nodiscard]] std::shared_ptr<queue_port> proxy_for(std::string_view name, node_number home,
                                                       group_id group);

@@ -48,7 +48,7 @@ struct kind_sweeps::sweep {
 
   std::mutex mutex;  // guards what follows
   std::set<std::string> complete;
-  bool is_done = false;
+  bool is_done = false, is_paused = false;
   std::string after, next_after;  // paths; the orders under way are for those in between
   std::size_t open_count = 0;
   std::string failure;
@@ -75,6 +75,28 @@ void kind_sweeps::begin(const std::shared_ptr<const actor_kind>& kind, const std
   if (const auto kept = lines_of(one->complete); kept != *stored) write(*one, kept, nullptr);
 }
 
+// The store may lag behind the former sweep's writes, so its record is replaced without reading it.
+void kind_sweeps::replace(const std::shared_ptr<const actor_kind>& kind, bool is_paused) {
+  const auto wanted = wanted_items(*kind);
+  const std::lock_guard guard{mutex_};
+  for (auto& [key, one] : sweeps_) {
+    if (key.second != kind->name) continue;
+    const auto former = one;
+    std::unique_lock held{former->mutex};
+    former->is_paused = is_paused;
+    if (wanted == wanted_items(*former->kind)) continue;
+    one = std::make_shared<sweep>();
+    one->kind = kind;
+    one->lead = former->lead;
+    one->group = former->group;
+    one->is_paused = is_paused;
+    one->complete = former->complete;
+    held.unlock();
+    std::erase_if(one->complete, [&wanted](const auto& item) { return !wanted.contains(item); });
+    write(*one, lines_of(one->complete), nullptr);
+  }
+}
+
 void kind_sweeps::on_lead_ended(group_id group) {
   const std::lock_guard guard{mutex_};
   std::erase_if(sweeps_, [group](const auto& one) { return one.first.first == group; });
@@ -94,7 +116,7 @@ bool kind_sweeps::go_on() {
     const std::lock_guard guard{mutex_};
     for (const auto& [key, one] : sweeps_) {
       const std::lock_guard own{one->mutex};
-      if (one->is_done || one->open_count != 0) continue;
+      if (one->is_done || one->is_paused || one->open_count != 0) continue;
       const bool waits = node_.now() < one->retry_at || !supports_orders(node_);
       if (!waits) due.push_back(one);
       some_wait = some_wait || waits;
@@ -116,6 +138,9 @@ void kind_sweeps::step(const std::shared_ptr<sweep>& one) {
   if (!paths->empty()) one->next_after = paths->back();
   held.unlock();
   if (paths->empty()) {
+    const std::lock_guard all{mutex_};
+    const auto current = sweeps_.find({one->group, one->kind->name});
+    if (current == sweeps_.end() || current->second != one) return;
     // The journal keeps this function, so it must not own the journal.
     return write(*one, lines_of(wanted_items(*one->kind)), [weak = std::weak_ptr{one}] {
       const auto done = weak.lock();

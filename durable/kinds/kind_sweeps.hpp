@@ -25,6 +25,8 @@ public:
 
   // Call it before an actor of the kind wakes in the journal. `lead` is null for the node's own journal.
   void begin(const std::shared_ptr<const actor_kind>& kind, const std::shared_ptr<journal>& lead);
+  // Begins the kind's sweeps again if it needs other items now. Call it before an actor gets the new kind.
+  void replace(const std::shared_ptr<const actor_kind>& kind, bool is_paused);
   void on_lead_ended(group_id group);
   // Orders the next actors to refresh themselves. Returns false if it has to be called again after a pause.
   // Otherwise `node_context::on_reminders` asks for the next call.

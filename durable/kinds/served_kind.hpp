@@ -13,6 +13,7 @@ struct served_kind {
   kind_manifest manifest{};
   // Only other stored releases handle these types. Their messages are set aside.
   std::set<std::string, std::less<>> other_types{};
+  friend bool operator==(const served_kind&, const served_kind&) = default;
 };
 
 }  // namespace posthorn

@@ -1,0 +1,118 @@
+// The part of the registry that follows the services in the catalog.
+#include "durable/actor_registry.hpp"
+
+#include "actors/supervisor.hpp"
+#include "base/readable_text.hpp"
+#include "broker/interfaces/catalog_port.hpp"
+#include "durable/kinds/kind_sweeps.hpp"
+#include "durable/served/stored_kinds.hpp"
+#include "durable/timers/reminders.hpp"
+#include "durable/workers/worker_hub.hpp"
+
+namespace posthorn {
+namespace {
+
+void log_service_changes(const node_context& node, const access_registry& before,
+                         const access_registry& after) {
+  for (const auto& [name, service] : after.services()) {
+    if (const auto* const former = before.find_service(name);
+        former == nullptr || former->current != service.current) {
+      node.log(node_context::severity::info,
+               "the current release of the service " + in_quotes(name) + " is " + in_quotes(service.current));
+    }
+  }
+  for (const auto& [name, service] : before.services()) {
+    if (after.find_service(name) != nullptr) continue;
+    node.log(node_context::severity::info,
+             "the service " + in_quotes(name) +
+                 " is deleted; the states, messages and reminders of its actors stay in the store");
+  }
+}
+
+}  // namespace
+
+void actor_registry::start() {
+  catalog_ = node_.access;
+  node_.access->listen(this, [this] { follow_services(); });
+  follow_services();
+}
+
+void actor_registry::stop_services() {
+  if (const auto catalog = catalog_.lock()) catalog->listen(this, nullptr);
+  workers_->stop();
+}
+
+void actor_registry::follow_services() {
+  const std::lock_guard guard{services_mutex_};
+  const auto access = node_.access->snapshot();
+  const auto before = std::exchange(followed_, access);
+  if (before && access->has_same_services(*before)) return;
+  if (before) log_service_changes(node_, *before, *access);
+  auto names = access->worker_kinds();
+  // A recovered cluster may have lost the newest records.
+  if (before) names.merge(before->worker_kinds());
+  kind_map changed;
+  for (const auto& name : names) {
+    const auto present = find_kind(name);
+    auto next = access->manifest_of_kind(name) != nullptr
+                    ? posthorn::workers::make_stored_kind(*access, name, present)
+                    : present;
+    if (next && (next != present || access->service_of_kind(name) == nullptr))
+      changed.emplace(name, std::move(next));
+  }
+  if (!changed.empty()) {
+    for (const auto& port : put_stored_kinds(changed, *access)) {
+      port->post(change_rules{});
+      port->post(arrived{});
+    }
+    for (const auto& [name, kind] : changed) wake_queues_of(*kind);
+    reminders_->post(leads_changed{});
+  }
+  workers_->on_services_changed();
+}
+
+// Returns the awake actors of these kinds.
+actor_directory::ports actor_registry::put_stored_kinds(const kind_map& changed,
+                                                        const access_registry& access) {
+  const std::lock_guard guard{mutex_};
+  ++kinds_version_;
+  for (const auto& [name, kind] : changed) put_stored_kind(kind, access.service_of_kind(name) == nullptr);
+  ports out;
+  for (const auto& [name, port] : awake_) {
+    if (!changed.contains(kind_in_name(name))) continue;
+    if (const auto* const entry = kind_of(name)) port->set_rules(entry->rules);
+    out.push_back(port);
+  }
+  return out;
+}
+
+// The caller holds the lock. A kind keeps its supervisor and its counters through all changes.
+void actor_registry::put_stored_kind(const std::shared_ptr<const actor_kind>& kind, bool is_deleted) {
+  const auto& name = kind->name;
+  const bool was_live = kinds_.contains(name);
+  if (was_live && !kinds_.at(name).kind->served) {
+    return node_.log(node_context::severity::error,
+                     "workers registered the kind " + in_quotes(name) +
+                         " while this program added it: rename one of the two");
+  }
+  auto& to = is_deleted ? deleted_kinds_ : kinds_;
+  to.insert((is_deleted ? kinds_ : deleted_kinds_).extract(name));
+  if (!to.contains(name)) {
+    child_definition child;
+    child.spec.name = name;
+    child.as_supervisor =
+        supervisor::make(node_.system, {.how = strategy::dynamic}, {}, node_.on_supervision_event).value();
+    to.emplace(name,
+               kind_entry{kind, child.as_supervisor, {}, kind_stats{node_.system, name, kind->is_workflow}});
+    tree_->add(std::move(child));
+  }
+  auto& entry = to.at(name);
+  entry.kind = kind;
+  entry.rules = kind->mailbox();
+  sweeps_->replace(kind, is_deleted);
+  if (was_live || is_deleted) return;
+  ++added_count_;
+  wake_all(entry);
+}
+
+}  // namespace posthorn
