@@ -30,7 +30,7 @@ durable_cold = static_library('durable_cold',
   workflow_capnp[1],
   override_options: cold_code, cpp_pch: small_pch['broker'], kwargs: durable_settings)
 durable_workers = static_library('durable_workers',
-  'workers/item.cpp',
   'workers/turn_player.cpp', 'workers/turn_recorder.cpp',
+  'workers/calls.cpp', 'workers/frame.cpp', 'workers/item.cpp',
   override_options: hot_code, cpp_pch: small_pch['broker'], kwargs: durable_settings)
 durable_dep = declare_dependency(link_with: [durable, durable_workers, durable_cold, lease_schema], sources: lease_capnp[1], dependencies: broker_dep)

@@ -3,9 +3,20 @@
 #include "mailbox/message/outbox_ids.hpp"
 #include "mailbox/message/properties.hpp"
 
+#include <sodium.h>
+
 #include <algorithm>
+#include <array>
 
 namespace posthorn::requests {
+
+std::string scoped_digest(std::string_view account, std::string_view key) {
+  const auto both = std::to_string(account.size()).append(1, ':').append(account).append(key);
+  std::array<unsigned char, crypto_hash_sha256_BYTES> digest{};
+  crypto_hash_sha256(digest.data(), reinterpret_cast<const unsigned char*>(both.data()), both.size());
+  std::array<char, 2 * crypto_hash_sha256_BYTES + 1> digits{};
+  return sodium_bin2hex(digits.data(), digits.size(), digest.data(), digest.size());
+}
 
 std::string correlation_for(std::string_view actor, std::string_view prefix, std::string_view rest) {
   return std::string{prefix}.append(std::to_string(lasting_hash(actor))).append(1, '.').append(rest);

@@ -36,6 +36,8 @@ inline constexpr std::string_view key_retention_header = "x-idempotency-ttl";
 inline constexpr std::string_view private_key_prefix = "posthorn.private.",
                                   shared_key_prefix = "posthorn.shared.";
 inline constexpr std::string_view shared_key_header = "x-shared-key";
+// Returns the digest of a user's account name and its key.
+[[nodiscard]] std::string scoped_digest(std::string_view account, std::string_view key);
 [[nodiscard]] constexpr bool is_digest_key(std::string_view key) noexcept {
   return key.size() == 64 && key.find_first_not_of("0123456789abcdef") == std::string_view::npos;
 }

@@ -5,9 +5,6 @@
 #include "broker/interfaces/internal_actors.hpp"
 #include "broker/interfaces/requests.hpp"
 
-#include <sodium.h>
-
-#include <array>
 #include <atomic>
 #include <memory>
 #include <utility>
@@ -19,14 +16,6 @@ namespace {
 constexpr std::size_t trace_header_size_max = 512;
 // A message that needs no reply waits this long for a busy actor to compare its key.
 constexpr std::chrono::seconds conflict_wait{1};
-
-std::string scoped_key(const std::string& user, const std::string& key) {
-  const auto both = std::to_string(user.size()) + ':' + user + key;
-  std::array<unsigned char, crypto_hash_sha256_BYTES> digest{};
-  crypto_hash_sha256(digest.data(), reinterpret_cast<const unsigned char*>(both.data()), both.size());
-  std::array<char, 2 * crypto_hash_sha256_BYTES + 1> digits{};
-  return sodium_bin2hex(digits.data(), digits.size(), digest.data(), digest.size());
-}
 
 }  // namespace
 
@@ -91,8 +80,8 @@ void actor_request::set_header(std::string_view name, field_value value) {
 }
 
 void actor_request::set_key(const std::string& key) {
-  set_header(requests::key_header,
-             field_value::of_string(scoped_key(account_name(order_.user, order_.external.get()), key)));
+  set_header(requests::key_header, field_value::of_string(requests::scoped_digest(
+                                       account_name(order_.user, order_.external.get()), key)));
 }
 
 void actor_request::require_reply() { set_header(requests::reply_always_header, field_value::of_bool(true)); }
