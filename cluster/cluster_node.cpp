@@ -91,6 +91,7 @@ public:
   void begin_serving(broker& running, std::function<void()> on_ready) override {
     serves_ = true;
     actors_ = remote_actors::start(*links_, *group_, *groups_, running);
+    has_actors_ = true;
     links_->post([this, &running, told = std::move(on_ready)] {
       on_ready_ = told;
       try {
@@ -147,6 +148,9 @@ public:
   [[nodiscard]] journal_groups& groups() noexcept override { return *groups_; }
   [[nodiscard]] standby_watch& standbys() noexcept override { return *standbys_; }
   [[nodiscard]] remote_actors& actors() noexcept override { return *actors_; }
+  [[nodiscard]] result<std::vector<std::string>> select_actors(const actor_selection& which) override {
+    return has_actors_ ? actors_->select(which) : other_nodes::select_actors(which);
+  }
   [[nodiscard]] std::optional<std::chrono::milliseconds> clock_skew_of(node_number member) const override {
     return clocks_->skew_of(member);
   }
@@ -411,6 +415,7 @@ private:
   std::unique_ptr<failover> failover_;
   std::unique_ptr<standby_watch> standbys_;
   std::shared_ptr<remote_actors> actors_;
+  std::atomic<bool> has_actors_{false};  // Other threads may use `actors_` from then on.
 };
 
 }  // namespace

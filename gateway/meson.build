@@ -21,7 +21,7 @@ gateway_sources = files(
 gateway_cold_sources = []
 gateway_codecs = [amqp091_codec]
 # Each folder adds to these three lists. A library for each protocol would need a precompiled header of its own.
-foreach folder : ['mqtt', 'stomp', 'kafka', 'amqp10', 'zmtp', 'links']
+foreach folder : ['mqtt', 'stomp', 'kafka', 'amqp10', 'zmtp', 'worker', 'links']
   subdir(folder)
 endforeach
 

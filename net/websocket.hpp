@@ -39,6 +39,8 @@ public:
   // after a close frame or an error is ignored.
   [[nodiscard]] std::size_t decode(std::span<std::byte> chunk);
   [[nodiscard]] state status() const noexcept { return state_; }
+  // Returns true if the input so far ends with a complete message.
+  [[nodiscard]] bool is_between_messages() const noexcept { return !is_in_message_ && header_size_ == 0; }
   // Returns the payload of the latest ping that was not answered yet.
   [[nodiscard]] std::optional<std::string> take_ping() { return std::exchange(ping_, std::nullopt); }
 

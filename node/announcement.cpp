@@ -71,6 +71,7 @@ void announce_ready(const settings& chosen, const open_doors& doors, node_log& l
   const auto stomp = announce_protocol("stomp", "STOMP  ", chosen.web_stomp_ws_path, doors.amqp, log);
   const auto kafka = announce_protocol("kafka", "Kafka  ", {}, doors.amqp, log);
   const auto zmtp = announce_protocol("zmtp", "ZeroMQ ", {}, doors.amqp, log);
+  const auto sdk = announce_protocol("workers", "SDK    ", {"/ws"}, doors.amqp, log);
   log.write(log_level::info, "the node is ready",
             {{"node", chosen.node_name},
              {"version", std::string{product_version}},
@@ -98,7 +99,7 @@ void announce_ready(const settings& chosen, const open_doors& doors, node_log& l
     if (chosen.http_tls_listen) https += exposure_of(*chosen.http_tls_listen);
     std::cout << chosen.node_name << " is ready; Ctrl+C stops it\n  AMQP   " << amqp
               << exposure_of(chosen.amqp_listen) << (amqps.empty() ? std::string{} : "\n  AMQPS  " + amqps)
-              << web_amqp << mqtt << stomp << kafka << zmtp << "\n  HTTP   " << http
+              << web_amqp << mqtt << stomp << kafka << zmtp << sdk << "\n  HTTP   " << http
               << exposure_of(chosen.http_listen)
               << " in a browser; /healthz, /metrics and /api for programs\n"
               << (https.empty() ? std::string{} : "  HTTPS  " + https + '\n')

@@ -20,6 +20,7 @@ namespace posthorn {
 
 class gateway_links;
 class mailbox_logic;
+struct actor_selection;
 struct member_keys;
 struct node_context;
 struct problem;
@@ -65,6 +66,10 @@ public:
   [[nodiscard]] virtual gateway_links* kafka_gateways() noexcept { return nullptr; }
   // Appends what each other member has reported about its keys.
   virtual void list_keys(std::vector<member_keys>&) const {}
+  // Lists durable actors at the leaders of their shards. It blocks, so it needs a thread of the caller's own.
+  [[nodiscard]] virtual result<std::vector<std::string>> select_actors(const actor_selection&) {
+    return error{errc::unreachable, "this node cannot reach the actors of other nodes yet"};
+  }
 };
 
 }  // namespace posthorn

@@ -22,6 +22,7 @@ std::string login_remark(const broker::login_result& login) {
 }
 
 bool members_support(const node_context& node, spoken protocol) noexcept {
+  if (protocol == spoken::workers) return node.members_support_workers();
   if (protocol == spoken::amqp10 || protocol == spoken::zmtp) return node.members_support_amqp10();
   return protocol == spoken::amqp || node.members_support_gateways();
 }

@@ -48,6 +48,9 @@ public:
   [[nodiscard]] net::websocket_decoder::state websocket_state() const noexcept {
     return websocket_ ? websocket_->status() : net::websocket_decoder::state::open;
   }
+  [[nodiscard]] bool is_between_messages() const noexcept {
+    return websocket_ && websocket_->is_between_messages();
+  }
   // Returns the payload in a chunk of a WebSocket's input, and answers pings.
   [[nodiscard]] bytes unwrap(std::span<std::byte> chunk);
   // The output so far is complete. On a WebSocket, what is new becomes a message.

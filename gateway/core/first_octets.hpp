@@ -16,11 +16,12 @@ enum class spoken : std::uint8_t {
   proxy,       // the PROXY protocol, of either version; behind it, any of the others
   http,        // a request of HTTP/1
   unknown,
-  mqtt,    // a CONNECT packet
-  stomp,   // a CONNECT or STOMP frame
-  kafka,   // It is never recognised, and needs a port of its own.
-  amqp10,  // a protocol header of AMQP 1.0, or of its SASL or TLS layer
-  zmtp,    // It is never recognised, because its listener decides the destination.
+  mqtt,     // a CONNECT packet
+  stomp,    // a CONNECT or STOMP frame
+  kafka,    // It is never recognised, and needs a port of its own.
+  amqp10,   // a protocol header of AMQP 1.0, or of its SASL or TLS layer
+  zmtp,     // It is never recognised, because its listener decides the destination.
+  workers,  // It is never recognised, because it runs only over WebSocket.
 };
 
 // Decides with the fewest octets that will do, never with more than `first_octets_max`.

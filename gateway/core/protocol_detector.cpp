@@ -187,7 +187,7 @@ bool protocol_detector::upgrade(const http::websocket_upgrade& request, std::siz
     if (!request.origin.empty()) {
       const http::allowed_origins allowed{one.entry.allow_origins};
       if (!allowed.sites.empty() && !allowed.allow(request.origin)) {
-        refuse_request("403 Forbidden", "web_" + listener_protocol(one.traits.name) +
+        refuse_request("403 Forbidden", settings_section(one.traits.name, /*is_websocket=*/true) +
                                             ".allow_origins does not list the page's origin");
         return true;
       }

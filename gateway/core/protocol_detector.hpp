@@ -37,7 +37,7 @@ struct listener_role {
 
   // The section of the settings that has the listener: "amqp", "mqtt", "web_stomp".
   [[nodiscard]] std::string section() const {
-    return only == nullptr ? "amqp" : (is_websocket ? "web_" : "") + listener_protocol(only->traits.name);
+    return only == nullptr ? "amqp" : settings_section(only->traits.name, is_websocket);
   }
 };
 

@@ -65,7 +65,8 @@ bool reply_consumer::deliver_reply(envelope_ptr message) {
     return true;
   }
   const auto size = message->footprint();
-  if (under_way.fetch_add(size, std::memory_order_relaxed) > under_way_max) {
+  if (under_way.fetch_add(size, std::memory_order_relaxed) > size_max.load(std::memory_order_relaxed)) {
+    has_dropped = true;
     under_way.fetch_sub(size, std::memory_order_relaxed);
     return false;
   }

@@ -9,7 +9,7 @@
 // afterwards counts as routed, and is gone. A reply is in memory only. One for which its receiver has no room, because it
 // does not read its socket, is gone as well.
 //
-// Threads   reply_addresses: any; of a reply_consumer everything but `under_way` is fixed.
+// Threads   reply_addresses: any; of a reply_consumer everything but its atomics is fixed.
 #pragma once
 
 #include "broker/messages.hpp"
@@ -45,6 +45,8 @@ struct reply_consumer {
   consumer_id id{};
   other_nodes* by_way_of = nullptr;  // it waits on the node that its address names; null: on this one
   std::atomic<std::size_t> under_way{0};
+  std::atomic<std::size_t> size_max{under_way_max};  // The consumer may raise its limit.
+  std::atomic<bool> has_dropped{false};              // A reply was dropped at that limit.
 
   // Any thread. False: there is no room for it, and it is gone.
   bool deliver_reply(envelope_ptr message);

@@ -59,7 +59,8 @@ void serve(boost::asio::io_context& io, node_context& node) {
 
 // A port that is in use may be free later; one that is not allowed stays so.
 error listen_error(const std::string& what, const listener_role& role, bool is_forbidden) {
-  auto flag = "--" + role.section() + (role.tls_only ? "s" : "");
+  auto flag = "--" + role.section();
+  if (role.tls_only) flag += flag.ends_with('s') ? "-tls" : "s";
   std::ranges::replace(flag, '_', '-');
   const auto how = role.endpoint_index ? "in " + role.section() + ".endpoint" : "with " + flag + " HOST:PORT";
   return {is_forbidden ? errc::refused : errc::unreachable,

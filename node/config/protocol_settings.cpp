@@ -5,6 +5,7 @@
 #include "gateway/listener_names.hpp"
 #include "gateway/mqtt/gateway.hpp"
 #include "gateway/stomp/gateway.hpp"
+#include "gateway/worker/gateway.hpp"
 #include "gateway/zmtp/gateway.hpp"
 #include "node/config/part_settings.hpp"
 
@@ -152,11 +153,20 @@ gateway::protocol_entry zmtp_entry_of(const settings& chosen) {
   return entry;
 }
 
+gateway::protocol_entry workers_entry_of(const settings& chosen) {
+  const gateway::listen_address shared_ports{gateway::listen_mode::shared};
+  return {.gateway = worker_gateway::make_gateway({chosen.workers_silence_timeout, chosen.workers_debug}),
+          .web_listen = chosen.workers_listen.is_auto ? shared_ports : listener_of(chosen.workers_listen.at),
+          .web_tls_listen = listener_of(chosen.workers_tls_listen),
+          .allow_origins = origins_of(chosen.workers_allow_origins),
+          .connection_max = chosen.workers_max_connections};
+}
+
 }  // namespace
 
 std::vector<gateway::protocol_entry> protocols_of(const settings& chosen) {
-  return {mqtt_entry_of(chosen), stomp_entry_of(chosen), kafka_entry_of(chosen), amqp10_entry_of(chosen),
-          zmtp_entry_of(chosen)};
+  return {mqtt_entry_of(chosen),   stomp_entry_of(chosen), kafka_entry_of(chosen),
+          amqp10_entry_of(chosen), zmtp_entry_of(chosen),  workers_entry_of(chosen)};
 }
 
 }  // namespace posthorn

@@ -107,6 +107,7 @@ void check_tls_listeners(const settings& values, setting_faults& wrong) {
   check("stomp", values.stomp_tls_listen);
   check("web_stomp", values.web_stomp_tls_listen);
   check("kafka", values.kafka_tls_listen);
+  check("workers", values.workers_tls_listen);
 }
 
 void check_kafka(const settings& values, setting_faults& wrong) {

@@ -330,6 +330,13 @@ struct settings {
   std::uint64_t zmtp_max_subscriptions = 0;
   std::uint64_t zmtp_subscriber_backlog = 0;
 
+  protocol_address workers_listen;
+  std::optional<listen_address> workers_tls_listen;
+  site_list workers_allow_origins;
+  std::uint64_t workers_max_connections = 0;
+  std::chrono::milliseconds workers_silence_timeout{};
+  bool workers_debug = false;
+
   std::optional<listen_address> cluster_listen, cluster_advertise;
   address_list cluster_nodes;
   discovery_source cluster_discovery;

@@ -26,7 +26,7 @@ LAYERS = {
     "cluster": ["links", "consensus", "groups", "store", "schema", "actors", "queues", "leads", "failover", "adoption",
                 "recovery", "succession", "standby", "discovery", "clock", "simulator"],
     "dashboard": [],
-    "gateway": ["core", "amqp091", "mqtt", "stomp", "kafka", "amqp10", "zmtp", "links"],
+    "gateway": ["core", "amqp091", "mqtt", "stomp", "kafka", "amqp10", "zmtp", "worker", "links"],
     "client": [],
     "management": ["views", "api", "live", "peers", "repair", "local"],
     "posthorn": ["slim"],

@@ -1,0 +1,249 @@
+#include "gateway/worker/calling.hpp"
+
+#include "base/readable_text.hpp"
+#include "broker/interfaces/requests.hpp"
+#include "durable/actor_registry.hpp"
+#include "gateway/worker/effect_rights.hpp"
+
+#include <algorithm>
+#include <charconv>
+
+namespace posthorn::worker_gateway {
+
+using workers::call_error;
+using workers::reply_item;
+
+namespace {
+
+call_error call_error_of(refusal::kind why) noexcept {
+  if (why == refusal::kind::not_found) return call_error::not_found;
+  if (why == refusal::kind::access_refused) return call_error::forbidden;
+  return why == refusal::kind::resource_error ? call_error::unavailable : call_error::invalid;
+}
+
+std::string_view type_property_of(const envelope& message) {
+  return text_property(message.properties(), property::type).value_or("");
+}
+
+// Returns a message that fetches the reply again without a second effect, or null if there is none.
+envelope_ptr repetition_of(const node_context& node, const topology& where, const envelope_ptr& request) {
+  const auto to = request->routing_key();
+  if (where.find_queue(to) != nullptr || is_name_of_router(to)) return nullptr;
+  const auto kind = node.actors->find_kind(kind_in_name(to));
+  return kind && kind->is_query(type_property_of(*request)) ? request : workers::poll_for_reply(*request);
+}
+
+}  // namespace
+
+calling::calling(gateway::connection& client, item_output& out, actor_searches& searches)
+    : client_{client},
+      session_{client.session()},
+      channel_{session_.channel()},
+      node_{client.server().node.context()},
+      out_{out},
+      searches_{searches},
+      account_{session_.account()} {
+  channel_.confirming = channel_.explains_rejections = true;
+  session_.consume_replies(channel_, "replies");
+  channel_.replies->size_max = replies_size_max;
+}
+
+bool calling::receive(const workers::item& call) {
+  const workers::fields given{call};
+  if (given.text("t") != "call")
+    throw workers::invalid_item{"a connection without a manifest can send only 'call' items"};
+  const auto id = given.number("id");
+  try {
+    const auto verb = workers::verb_of_call(call);
+    const bool is_search = verb == workers::call_verb::find;
+    if (is_search ? search_count_ == searches_max : session_.traffic().is_full() || !session_.admit()) {
+      client_.stall();
+      return false;
+    }
+    if (is_search) {
+      start_search(id, call);
+    } else if (verb == workers::call_verb::request) {
+      start_request(id, call);
+    } else {
+      start_send(id, call);
+    }
+  } catch (const workers::invalid_item& wrong) {
+    out_.send(reply_item(id, call_error::invalid, wrong.what()));
+  }
+  return true;
+}
+
+// At the limit, a request is refused. If it stalled the input, it could block the signal that the others wait for.
+void calling::start_request(std::int64_t id, const workers::item& call) {
+  if (requests_.size() == requests_max || requests_size_ >= requests_size_max)
+    return out_.send(reply_item(id, call_error::unavailable, "this connection has too many open requests"));
+  const auto within = workers::fields{call}.number_or("within");
+  const auto number = channel_.published.last() + 1;
+  open_request request{
+      id, workers::envelope_of_call(call, {account_, channel_.replies->address, std::to_string(number)})};
+  if (const auto no = publish(request.message)) return refuse(id, *no);
+  const auto now = node_.now();
+  if (within != 0) request.deadline = now + within;
+  // With many open requests, a late reply is more likely than a lost one.
+  if (node_.others != nullptr) request.poll_at = now + first_poll_delay + std::ssize(requests_) / 4;
+  requests_size_ += request.message->footprint();
+  due_.emplace_hint(due_.end(), request.due(), number);
+  requests_.emplace_hint(requests_.end(), number, std::move(request));
+  arm_timer();
+}
+
+void calling::start_send(std::int64_t id, const workers::item& call) {
+  if (const auto no = publish(workers::envelope_of_call(call, {account_}))) return refuse(id, *no);
+  sends_.push_back({channel_.published.last(), id});
+}
+
+void calling::start_search(std::int64_t id, const workers::item& call) {
+  auto which = workers::selection_of_call(call);
+  if (!session_.permissions()->permissions().allows(permission::read, which.prefix))
+    return refuse(id, missing_right("read", which.prefix, session_.user()));
+  if (!node_.actors->knows(which.prefix + '0'))
+    return refuse(id,
+                  {refusal::kind::not_found, "there is no kind " + in_quotes(kind_in_name(which.prefix))});
+  ++search_count_;
+  searches_.start(node_, std::move(which),
+                  [this, id, to = client_.handle()](actor_searches::found_names found) {
+                    to.post([this, id, names = std::move(found)] {
+                      --search_count_;
+                      out_.send(reply_item(id, names));
+                    });
+                  });
+}
+
+// --- routing ------------------------------------------------------------------------------------------------------
+
+std::optional<refusal> calling::publish(envelope_ptr message) {
+  if (auto no = session_.check_message(message->properties(), message->body().size())) return no;
+  const bool is_for_actor =
+      message->exchange().empty() && session_.snapshot().find_queue(message->routing_key()) == nullptr;
+  if (auto no = is_for_actor ? route_to_actor(*message) : session_.route(channel_, message)) return no;
+  session_.forward(channel_, std::move(message), channel_.route.queues);
+  return std::nullopt;
+}
+
+// `broker_session::route` would require write on the default exchange, and reject a key that is scoped to its user.
+std::optional<refusal> calling::route_to_actor(const envelope& message) {
+  if (auto no = check_actor_rights(message)) return no;
+  const auto name = message.routing_key();
+  auto found = find_actor_mailbox(node_, *session_.vhost(), name);
+  if (!found && !is_internal_actor(name) &&
+      (session_.lease() != lease_state::held || node_.actors->knows(name)))
+    return refusal{refusal::kind::resource_error, in_quotes(name) + " cannot be reached now"};
+  if (!found) return refusal{refusal::kind::not_found, node_.actors->why_nowhere(name).text};
+  auto& route = channel_.route;
+  route.version = 0;
+  route.replies = {};
+  route.figures = session_.snapshot().find_exchange("")->figures;
+  route.queues.clear();
+  route.queues.push_back(std::move(found));
+  return std::nullopt;
+}
+
+std::optional<refusal> calling::check_actor_rights(const envelope& message) {
+  const auto& may = session_.permissions();
+  const auto name = message.routing_key(), type = type_property_of(message);
+  if (type != requests::steps_type && !may_send_to_actor(may, node_, name))
+    return missing_right("write", name, session_.user());
+  if (!type.starts_with("posthorn.") || type == requests::poll_type) return std::nullopt;
+  return may.sends(node_, session_.snapshot())
+      .check({{std::string{name}}}, "", without_private_key(envelope_ptr{&message})->properties());
+}
+
+// --- replies ------------------------------------------------------------------------------------------------------
+
+void calling::refuse(std::int64_t id, const refusal& why) {
+  out_.send(reply_item(id, call_error_of(why.why), why.text));
+}
+
+workers::item calling::rejection(std::int64_t id, std::uint64_t number) const {
+  return reply_item(id, call_error::unavailable,
+                    channel_.rejection_of(number).is_full ? "the receiver's mailbox is full"
+                                                          : "the receiver cannot store messages now");
+}
+
+void calling::on_settled(std::uint64_t last, std::span<const std::uint64_t> rejected) {
+  for (const auto number : rejected) {
+    if (const auto found = requests_.find(number); found != requests_.end())
+      finish(found, rejection(found->second.id, number));
+  }
+  for (; !sends_.empty() && sends_.front().number <= last; sends_.pop_front()) {
+    const auto [number, id] = sends_.front();
+    out_.send(std::ranges::binary_search(rejected, number) ? rejection(id, number) : reply_item(id));
+  }
+}
+
+void calling::on_reply(const envelope& message) {
+  const auto correlation = correlation_id_of(message.properties()).value_or("");
+  std::uint64_t number = 0;
+  std::from_chars(correlation.data(), correlation.data() + correlation.size(), number);
+  const auto found = requests_.find(number);
+  if (found == requests_.end()) return;
+  auto& request = found->second;
+  if (const auto type = type_property_of(message);
+      type != requests::pending_type && type != requests::unknown_type)
+    return finish(found, reply_item(request.id, message));
+  request.poll_delay = std::min(request.poll_delay, pending_poll_delay_max);
+  if (node_.others != nullptr) plan_poll(found, node_.now() + request.poll_delay);
+}
+
+void calling::finish(request_map::iterator request, const workers::item& last) {
+  out_.send(last);
+  due_.erase({request->second.due(), request->first});
+  requests_size_ -= request->second.message->footprint();
+  requests_.erase(request);
+}
+
+// --- timeouts and lost replies ------------------------------------------------------------------------------------
+
+void calling::plan_poll(request_map::iterator request, std::int64_t at) {
+  due_.erase({request->second.due(), request->first});
+  request->second.poll_at = at;
+  due_.emplace(request->second.due(), request->first);
+}
+
+// Unanswered polls wait in the actor's mailbox, so their delay doubles without a limit.
+void calling::poll(request_map::iterator request, std::int64_t now) {
+  if (session_.is_blocked() || session_.traffic().is_full() || client_.is_congested())
+    return plan_poll(request, now + first_poll_delay);
+  auto message = repetition_of(node_, session_.snapshot(), request->second.message);
+  if (!message) return plan_poll(request, never);
+  if (const auto no = publish(std::move(message)); no && no->why != refusal::kind::resource_error)
+    return finish(request, reply_item(request->second.id, call_error_of(no->why), no->text));
+  plan_poll(request, node_.others == nullptr ? never : now + (request->second.poll_delay *= 2));
+}
+
+void calling::arm_timer() {
+  if (!requests_.empty() && !std::exchange(is_timer_armed_, true))
+    client_.call_after(tick, [this] { on_tick(); });
+}
+
+void calling::on_tick() {
+  constexpr std::size_t at_once_max = 2000;
+  is_timer_armed_ = false;
+  const auto now = node_.now();
+  if (auto& replies = *channel_.replies;
+      replies.under_way < replies_size_max / 2 && replies.has_dropped.exchange(false)) {
+    for (auto request = requests_.begin(); request != requests_.end(); ++request) {
+      request->second.poll_delay = first_poll_delay;
+      plan_poll(request, now);
+    }
+  }
+  for (std::size_t count = 0; count < at_once_max && !due_.empty() && due_.begin()->first <= now; ++count) {
+    const auto request = requests_.find(due_.begin()->second);
+    expects(request != requests_.end(), "only an open request is due");
+    if (request->second.deadline > now) {
+      poll(request, now);
+      continue;
+    }
+    finish(request, reply_item(request->second.id, call_error::timeout,
+                               in_quotes(request->second.message->routing_key()) +
+                                   " did not reply in time, and may still handle the request"));
+  }
+  arm_timer();
+}
+
+}  // namespace posthorn::worker_gateway

@@ -1,0 +1,81 @@
+// A connection that calls: it publishes the messages of its client, and answers each call once.
+//
+// All requests share one direct reply address, and a request's correlation id is its number on the channel. Direct
+// replies are not stored, so a leader that fails or a client that reads slowly can lose one. Then the connection
+// polls the actor for the reply that is recorded under the request's key, or repeats a query.
+//
+// Threads   its connection's, within an event.
+// Limits    see the constants. The broker session limits unconfirmed messages.
+#pragma once
+
+#include "durable/workers/calls.hpp"
+#include "gateway/worker/actor_searches.hpp"
+#include "gateway/worker/item_output.hpp"
+
+#include <deque>
+#include <map>
+#include <set>
+
+namespace posthorn::worker_gateway {
+
+class calling {
+public:
+  calling(gateway::connection& client, item_output& out, actor_searches& searches);
+
+  // Returns false if the input is stalled, and the call has to be offered again. Throws `invalid_item` if the
+  // item is not a call with an id.
+  [[nodiscard]] bool receive(const workers::item& call);
+  void on_reply(const envelope& message);
+  void on_settled(std::uint64_t last, std::span<const std::uint64_t> rejected);
+
+private:
+  static constexpr std::size_t requests_max = 65'536, requests_size_max = std::size_t{256} << 20;
+  static constexpr std::size_t replies_size_max = std::size_t{64} << 20, searches_max = 16;
+  // Times are milliseconds of the node's clock.
+  static constexpr std::int64_t never = INT64_MAX, first_poll_delay = 1000, pending_poll_delay_max = 30'000;
+  static constexpr std::chrono::milliseconds tick{50};
+
+  struct open_request {
+    std::int64_t id = 0;
+    envelope_ptr message{};
+    std::int64_t deadline = never, poll_at = never, poll_delay = first_poll_delay;
+
+    [[nodiscard]] std::int64_t due() const noexcept { return std::min(deadline, poll_at); }
+  };
+  struct open_send {
+    std::uint64_t number = 0;
+    std::int64_t id = 0;
+  };
+  using request_map = std::map<std::uint64_t, open_request>;
+
+  void start_request(std::int64_t id, const workers::item& call);
+  void start_send(std::int64_t id, const workers::item& call);
+  void start_search(std::int64_t id, const workers::item& call);
+  [[nodiscard]] std::optional<refusal> publish(envelope_ptr message);
+  [[nodiscard]] std::optional<refusal> route_to_actor(const envelope& message);
+  [[nodiscard]] std::optional<refusal> check_actor_rights(const envelope& message);
+  void refuse(std::int64_t id, const refusal& why);
+  [[nodiscard]] workers::item rejection(std::int64_t id, std::uint64_t number) const;
+
+  void finish(request_map::iterator request, const workers::item& last);
+  void plan_poll(request_map::iterator request, std::int64_t at);
+  void poll(request_map::iterator request, std::int64_t now);
+  void arm_timer();
+  void on_tick();
+
+  gateway::connection& client_;
+  gateway::broker_session& session_;
+  gateway::session_channel& channel_;
+  node_context& node_;
+  item_output& out_;
+  actor_searches& searches_;
+  const std::string account_;
+
+  request_map requests_;                                  // by their numbers
+  std::set<std::pair<std::int64_t, std::uint64_t>> due_;  // the time and number of each request
+  std::deque<open_send> sends_;
+  std::size_t requests_size_ = 0, search_count_ = 0;
+  bool is_timer_armed_ = false;
+};
+
+}  // namespace posthorn::worker_gateway

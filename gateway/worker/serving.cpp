@@ -1,0 +1,124 @@
+#include "gateway/worker/serving.hpp"
+
+#include "access/service_rights.hpp"
+#include "durable/actor_registry.hpp"
+#include "durable/workers/service_commands.hpp"
+#include "gateway/worker/effect_rights.hpp"
+
+#include <deque>
+#include <mutex>
+
+namespace posthorn::worker_gateway {
+
+// The hub fills it on any thread.
+class serving::outbox final : public workers::worker_connection {
+public:
+  outbox(gateway::connection_handle to, serving& owner) : to_{std::move(to)}, owner_{&owner} {}
+
+  bool push(workers::item next) override {
+    const std::lock_guard guard{mutex_};
+    if (has_overflowed_) return false;
+    values_size_ += size_if_value(next);
+    has_overflowed_ = values_size_ > values_size_max;
+    items_.push_back(std::move(next));
+    return items_.size() == 1 || has_overflowed_;
+  }
+  void wake() override {
+    to_.post([owner = owner_] { owner->write_waiting(); });
+  }
+
+  [[nodiscard]] std::optional<workers::item> pop() {
+    const std::lock_guard guard{mutex_};
+    if (items_.empty()) return std::nullopt;
+    std::optional next{std::move(items_.front())};
+    items_.pop_front();
+    values_size_ -= size_if_value(*next);
+    return next;
+  }
+  [[nodiscard]] bool has_overflowed() const {
+    const std::lock_guard guard{mutex_};
+    return has_overflowed_;
+  }
+
+private:
+  static std::size_t size_if_value(const workers::item& one) {
+    constexpr std::size_t part_overhead = 256;
+    if (workers::fields{one}.text_or("t") != "value") return 0;
+    return bodies_size(one) + part_overhead * (1 + one.bodies.size());
+  }
+
+  const gateway::connection_handle to_;
+  serving* const owner_;      // Only an event of the connection may use it.
+  mutable std::mutex mutex_;  // guards what follows
+  std::deque<workers::item> items_;
+  std::size_t values_size_ = 0;
+  bool has_overflowed_ = false;
+};
+
+serving::serving(gateway::connection& client, item_output& out, workers::worker_info info)
+    : client_{client},
+      out_{out},
+      node_{client.server().node.context()},
+      info_{std::move(info)},
+      hub_{node_.actors->workers()},
+      outbox_{std::make_shared<outbox>(client.handle(), *this)} {}
+
+void serving::start(std::function<void(workers::worker_id)> on_attached) {
+  enforce_rights();
+  if (client_.is_closing()) return;
+  const auto attach = [this, then = std::move(on_attached)](const result<void>& stored) {
+    if (!stored) return out_.fail(stored.error().text, stored.error().code != errc::refused);
+    id_ = hub_->attach(info_, outbox_);
+    if (id_ == 0) return out_.close("the node is stopping", /*may_retry=*/true);
+    enforce_rights();
+    if (!client_.is_closing()) then(id_);
+  };
+  workers::register_release(node_, info_.manifest,
+                            [attach, to = client_.handle()](const result<void>& stored) {
+                              to.post([attach, stored] { attach(stored); });
+                            });
+}
+
+void serving::enforce_rights() {
+  auto& session = client_.session();
+  const auto access = client_.server().node.access();
+  const auto* const stored = access->find_service(info_.manifest->service);
+  if (id_ != 0 && (stored == nullptr || stored->find_release(info_.manifest->release) == nullptr)) {
+    end(gateway::end_cause::forced);
+    return out_.close("the worker's release was removed", /*may_retry=*/true);
+  }
+  const auto no =
+      check_manifest_rights(*session.permissions().operator->(), *info_.manifest, stored, session.snapshot());
+  if (!no) return;
+  end(gateway::end_cause::forced);
+  out_.fail(no->text, /*may_retry=*/false);
+}
+
+void serving::receive(std::vector<workers::item> items) {
+  const effect_rights rights{client_.session(), node_, *info_.manifest};
+  for (auto& one : items) rights.enforce(one);
+  if (const auto taken = hub_->receive(id_, std::move(items)); !taken)
+    out_.fail(taken.error().text, /*may_retry=*/true);
+}
+
+void serving::write_waiting() {
+  if (outbox_->has_overflowed())
+    return out_.fail(
+        "the answers to this worker's reads exceed " + std::to_string(values_size_max) + " bytes",
+        /*may_retry=*/true);
+  bool has_added = false;
+  while (!client_.is_congested()) {
+    const auto next = outbox_->pop();
+    if (!next) break;
+    out_.add(*next);
+    has_added = true;
+  }
+  if (has_added) out_.end_frame();
+}
+
+void serving::end(gateway::end_cause cause) {
+  using enum gateway::end_cause;
+  if (id_ != 0) hub_->detach(std::exchange(id_, 0), cause == lost || cause == closed || cause == failure);
+}
+
+}  // namespace posthorn::worker_gateway

@@ -1,0 +1,39 @@
+// A connection that serves: it registers its release, and passes items between its worker and the hub. It
+// publishes nothing itself, so alarms do not block it.
+//
+// Threads   its connection's, within an event.
+// Limits    Items wait while the socket is congested. Credit limits the tasks among them, and `values_size_max`
+//           the answers to reads.
+#pragma once
+
+#include "durable/workers/worker_hub.hpp"
+#include "gateway/worker/item_output.hpp"
+
+namespace posthorn::worker_gateway {
+
+class serving {
+public:
+  serving(gateway::connection& client, item_output& out, workers::worker_info info);
+
+  // Calls `on_attached` before the first task is written, or closes the connection.
+  void start(std::function<void(workers::worker_id)> on_attached);
+  void receive(std::vector<workers::item> items);
+  void write_waiting();
+  // Closes the connection if the user may not serve this release, or if it was removed.
+  void enforce_rights();
+  void end(gateway::end_cause cause);
+
+private:
+  class outbox;
+  static constexpr std::size_t values_size_max = std::size_t{256} << 20;
+
+  gateway::connection& client_;
+  item_output& out_;
+  node_context& node_;
+  const workers::worker_info info_;
+  const std::shared_ptr<workers::worker_hub> hub_;
+  const std::shared_ptr<outbox> outbox_;
+  workers::worker_id id_ = 0;  // 0 unless it is attached
+};
+
+}  // namespace posthorn::worker_gateway

@@ -1,0 +1,171 @@
+#include "gateway/worker/session.hpp"
+
+namespace posthorn::worker_gateway {
+
+namespace {
+
+gateway::login_request login_of_hello(const workers::fields& hello, const gateway::connection& client) {
+  using gateway::login_by;
+  if (!hello.has("user") && !hello.has("password") && !hello.has("token"))
+    return {client.certificate_user().empty() ? login_by::anonymous : login_by::certificate};
+  const auto user = hello.text_or("user");
+  if (user.size() > envelope::name_size_max) return {login_by::malformed};
+  return {login_by::password, std::string{user},
+          std::string{hello.text_or("token", hello.text_or("password"))}};
+}
+
+std::string properties_of_hello(const workers::fields& hello) {
+  field_table table;
+  if (hello.has("name")) table.add("connection_name", field_value::of_string(hello.text("name")));
+  if (hello.has("sdk")) table.add("product", field_value::of_string(hello.text("sdk")));
+  std::string encoded;
+  encode_table(table, encoded);
+  return encoded.substr(sizeof(std::uint32_t));
+}
+
+}  // namespace
+
+std::size_t session::on_input(gateway::bytes input) {
+  const std::string_view all{reinterpret_cast<const char*>(input.data()), input.size()};
+  std::size_t used = 0;
+  try {
+    while (!is_waiting_ && (frame_size_ != 0 || read_frame(all.substr(used))) && handle_items()) {
+      used += std::exchange(frame_size_, 0);
+      if (client_.should_pause()) break;
+    }
+  } catch (const workers::invalid_item& wrong) {
+    out_.fail(wrong.what(), is_greeted());
+  }
+  if (is_waiting_) client_.stall();
+  return used;
+}
+
+bool session::read_frame(std::string_view input) {
+  const auto size = reader_.read(input);
+  if (!size) throw workers::invalid_item{size.error().text};
+  if (*size == 0 && !input.empty() && client_.socket().is_between_messages())
+    throw workers::invalid_item{
+        "the frame is malformed: its lengths do not add up to the size of its message"};
+  if (!client_.session().is_open()) {
+    if (!reader_.items().empty()) {
+      log_in(reader_.items().front());
+      return false;
+    }
+    if (*size == 0 && input.size() >= gateway::size_before_login_max)
+      throw workers::invalid_item{"the first frame is too large: send the manifest as a body"};
+  }
+  if (*size == 0) return false;
+  frame_size_ = *size;
+  items_ = reader_.take();
+  handled_count_ = 0;
+  return true;
+}
+
+bool session::handle_items() {
+  if (!is_greeted() && !items_.empty()) {
+    greet(items_.front());
+    items_.erase(items_.begin());
+    if (is_waiting_) return false;
+  }
+  if (serving_) serving_->receive(std::exchange(items_, {}));
+  while (handled_count_ < items_.size()) {
+    if (client_.is_congested()) client_.stall();
+    if (client_.is_stalled() || !calling_->receive(items_[handled_count_])) return false;
+    if (++handled_count_ < items_.size() && client_.should_pause()) return false;
+  }
+  std::vector<workers::item>{}.swap(items_);
+  return true;
+}
+
+// --- the start ----------------------------------------------------------------------------------------------------
+
+void session::log_in(const workers::item& hello) {
+  const workers::fields given{hello};
+  if (given.text("t") != "hello") throw workers::invalid_item{"the first item must be 'hello'"};
+  const gateway::open_request wanted{
+      .vhost = "/", .protocol = "SDK 1", .properties = properties_of_hello(given)};
+  client_.session().log_in(login_of_hello(given, client_),
+                           [this, wanted](broker::login verdict) { open(verdict, wanted); });
+  is_waiting_ = true;
+}
+
+void session::open(broker::login verdict, const gateway::open_request& wanted) {
+  is_waiting_ = false;
+  // The broker session has logged and counted a refused login.
+  if (verdict == broker::login::overloaded)
+    return out_.close("the login cannot be checked now: try again later", /*may_retry=*/true);
+  if (verdict != broker::login::accepted)
+    return out_.close(
+        "the login was refused: the credentials are missing, wrong, or not valid from this address",
+        /*may_retry=*/false);
+  if (const auto no = client_.session().open(wanted))
+    return out_.fail(no->text, no->why != gateway::open_refusal::kind::access_refused);
+  arm_timer();
+}
+
+void session::greet(const workers::item& hello) {
+  auto info = workers::read_hello(hello);
+  if (!info.manifest) {
+    calling_.emplace(client_, out_, searches_);
+    return welcome(0);
+  }
+  info.user = client_.session().user();
+  info.address = client_.peer();
+  is_waiting_ = true;
+  serving_.emplace(client_, out_, std::move(info)).start([this](workers::worker_id id) { welcome(id); });
+}
+
+void session::welcome(workers::worker_id id) {
+  is_waiting_ = false;
+  out_.add(workers::welcome_item(client_.server().node.node_name(), id, silence_max_));
+  out_.end_frame();
+}
+
+// --- heartbeats ---------------------------------------------------------------------------------------------------
+
+void session::arm_timer() {
+  if (silence_max_.count() != 0)
+    client_.set_timer(silence_max_ / ticks_per_silence + std::chrono::milliseconds{1});
+}
+
+// Ticks are counted instead of time, so a node that was frozen does not blame its workers.
+void session::on_timer() {
+  const bool has_received =
+      std::exchange(received_at_tick_, client_.bytes_received()) != client_.bytes_received();
+  const bool has_sent = std::exchange(sent_at_tick_, client_.bytes_sent()) != client_.bytes_sent();
+  // While the node does not read, the client counts as alive if it takes its output.
+  const bool is_excused = client_.is_reading_suspended() && (has_sent || !client_.is_write_blocked());
+  silent_ticks_ = has_received || is_excused ? 0 : silent_ticks_ + 1;
+  if (silent_ticks_ == ticks_per_silence)
+    return out_.fail("the client was silent for " + std::to_string(silence_max_.count()) +
+                         " ms (workers.silence_timeout): a handler may have blocked its process",
+                     /*may_retry=*/true);
+  if (++ticks_ % ticks_per_heartbeat == 0 && !client_.is_write_blocked()) out_.end_frame();
+  arm_timer();
+}
+
+// --- other events -------------------------------------------------------------------------------------------------
+
+void session::on_drained() {
+  if (serving_) serving_->write_waiting();
+}
+
+void session::on_permissions_changed() {
+  if (serving_) serving_->enforce_rights();
+}
+
+void session::on_close_request(gateway::end_cause, const std::string& reason) {
+  out_.close(reason, /*may_retry=*/true);
+}
+
+void session::on_end(gateway::end_cause cause, const std::string&) {
+  if (serving_) serving_->end(cause);
+}
+
+void session::describe(client_report& report) const {
+  report.frame_max = workers::frame_size_max;
+  report.heartbeat =
+      static_cast<std::uint16_t>(std::chrono::ceil<std::chrono::seconds>(silence_max_).count());
+}
+
+}  // namespace posthorn::worker_gateway

@@ -1,0 +1,72 @@
+// One connection of the worker protocol: its frames, its login, and its heartbeats.
+//
+//   log_in --> open --> greet --> serving or calling
+//
+// The login starts as soon as the JSON of the first frame is there, so that a large manifest is read only after it.
+//
+// Threads   its connection's, within an event.
+#pragma once
+
+#include "gateway/worker/calling.hpp"
+#include "gateway/worker/serving.hpp"
+
+namespace posthorn::worker_gateway {
+
+class session final : public gateway::protocol {
+public:
+  session(gateway::connection& client, actor_searches& searches, std::chrono::milliseconds silence_max)
+      : client_{client}, searches_{searches}, silence_max_{silence_max}, out_{client} {}
+
+  std::size_t on_input(gateway::bytes input) override;
+  void on_timer() override;
+  void on_drained() override;
+  void on_close_request(gateway::end_cause cause, const std::string& reason) override;
+  void on_end(gateway::end_cause cause, const std::string& reason) override;
+  void describe(client_report& report) const override;
+  void on_permissions_changed() override;
+
+  void on_delivery(gateway::session_channel&, const gateway::channel_holder&, const delivery& what,
+                   std::uint64_t) override {
+    calling_->on_reply(*what.message);
+  }
+  void on_settled(gateway::session_channel&, std::uint64_t last,
+                  std::span<const std::uint64_t> rejected) override {
+    calling_->on_settled(last, rejected);
+  }
+  // The only consumer takes direct replies, and ends with the connection.
+  void on_consumer_ended(gateway::session_channel&, const gateway::channel_holder&,
+                         gateway::consumer_end) override {}
+
+private:
+  static constexpr unsigned ticks_per_silence = 8, ticks_per_heartbeat = 2;
+
+  // These two return false if the input cannot go on now.
+  [[nodiscard]] bool read_frame(std::string_view input);
+  [[nodiscard]] bool handle_items();
+  void log_in(const workers::item& hello);
+  void open(broker::login verdict, const gateway::open_request& wanted);
+  void greet(const workers::item& hello);
+  void welcome(workers::worker_id id);
+  void arm_timer();
+  [[nodiscard]] bool is_greeted() const noexcept { return serving_ || calling_; }
+
+  gateway::connection& client_;
+  actor_searches& searches_;
+  const std::chrono::milliseconds silence_max_;  // 0: no limit
+  item_output out_;
+
+  workers::frame_reader reader_{workers::body_size_max};
+  // A frame stays in the connection's input until all its items are handled.
+  std::vector<workers::item> items_;
+  std::size_t handled_count_ = 0, frame_size_ = 0;
+  bool is_waiting_ = false;  // for the login or the registration
+
+  // `greet` sets one of these.
+  std::optional<serving> serving_;
+  std::optional<calling> calling_;
+
+  unsigned ticks_ = 0, silent_ticks_ = 0;
+  std::uint64_t received_at_tick_ = 0, sent_at_tick_ = 0;
+};
+
+}  // namespace posthorn::worker_gateway

@@ -1,0 +1,13 @@
+// The options of the table [workers] in docs/configuration.md, except its listeners.
+#pragma once
+
+#include <chrono>
+
+namespace posthorn::worker_gateway {
+
+struct settings {
+  std::chrono::milliseconds silence_timeout{10'000};  // 0: no limit
+  bool debug = false;  // lifts that limit, and the timeouts of turns and queries
+};
+
+}  // namespace posthorn::worker_gateway
