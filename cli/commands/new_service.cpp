@@ -163,7 +163,8 @@ struct project_template {
 project_template template_for(const std::string& language, const std::string& name) {
   if (language == "ts") {
     return {typescript_project, "npm install /path/to/posthorn-" + std::string{product_version} + ".tgz",
-            "\n  npm run dev\n\n`npm ci && npm pack` in Posthorn's sdk/typescript makes that package.\n"};
+            "\n  npm run dev\n\n`npm ci && npm run build && npm pack` in Posthorn's sdk/typescript makes "
+            "that package.\n"};
   }
   const auto run = " && ninja -C build test && ./build/" + name + '\n';
   if (has_clang()) return {files, "CXX=clang++ meson setup build", run};

@@ -77,7 +77,7 @@ test('a counter survives a crash', async t => {
     npm run dev
     curl -u guest:guest localhost:15672/actors/counter/a/add --json '{"amount": 1}'
 
-`npm ci && npm pack` in Posthorn's `sdk/typescript` makes the package for the first command.
+`npm ci && npm run build && npm pack` in Posthorn's `sdk/typescript` makes the package for the first command.
 `npm test` runs the tests, and `npm run types` checks the types. `npm start` runs a worker for the node in `POSTHORN_URL`.
 )"},
 };
