@@ -54,6 +54,9 @@ enum class problem_kind : std::uint8_t {
   topic_setting,         // a setting of a Kafka topic has no effect
   unchecked_sends,       // a user sends to an actor or topic without write permission on its name
   not_durable,           // a fault for tests makes the node confirm what is not on disk
+  no_worker,             // messages wait for a worker of their service
+  release_fallback,      // a service has left its current release, because that had no worker
+  worker_stuck,          // a worker does not end its aborted tasks
 };
 inline constexpr std::array all_problem_kinds{problem_kind::journal,
                                               problem_kind::memory,
@@ -85,7 +88,10 @@ inline constexpr std::array all_problem_kinds{problem_kind::journal,
                                               problem_kind::subscription_refused,
                                               problem_kind::topic_setting,
                                               problem_kind::unchecked_sends,
-                                              problem_kind::not_durable};
+                                              problem_kind::not_durable,
+                                              problem_kind::no_worker,
+                                              problem_kind::release_fallback,
+                                              problem_kind::worker_stuck};
 // Returns the enumerator's name, such as "given_up".
 [[nodiscard]] std::string_view to_string(problem_kind) noexcept;
 
