@@ -30,6 +30,8 @@ durable_cold = static_library('durable_cold',
   workflow_capnp[1],
   override_options: cold_code, cpp_pch: small_pch['broker'], kwargs: durable_settings)
 durable_workers = static_library('durable_workers',
+  'workers/admission.cpp', 'workers/dispatcher.cpp', 'workers/dispatcher_choice.cpp', 'workers/hub_message.cpp', 'workers/hub_reports.cpp',
+  'workers/hub_state.cpp', 'workers/release_table.cpp', 'workers/worker_hub.cpp', 'workers/worker_pool.cpp',
   'workers/turn_player.cpp', 'workers/turn_recorder.cpp',
   'workers/calls.cpp', 'workers/frame.cpp', 'workers/item.cpp',
   override_options: hot_code, cpp_pch: small_pch['broker'], kwargs: durable_settings)

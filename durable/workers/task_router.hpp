@@ -19,7 +19,7 @@ using worker_id = std::uint64_t;  // unique in the cluster; 0: none
 // Each has its own credit. The tasks of runs count as turns, and those of indexes as queries.
 enum class lane : std::uint8_t { turns, queries, steps };
 
-// A worker runs one `suspect` task at a time, beside its other work. While it runs one `alone`, it has no other turns,
+// A worker runs one `suspect` task of each lane at a time, beside its other work. While it runs one `alone`, it has no other turns,
 // and only queries without isolation.
 enum class isolation : std::uint8_t { none, suspect, alone };
 

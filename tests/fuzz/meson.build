@@ -79,7 +79,7 @@ fuzz_libraries = {
     'libraries': ['ldap'],
     'packages': ['tomlplusplus'],
   },
-  'worker': {'sources': ['durable/workers/frame.cpp']},
+  'worker': {'sources': ['durable/workers/frame.cpp', 'durable/workers/hub_message.cpp', 'durable/workers/item.cpp']},
   'page': {'sources': ['persist/lmdb/page_layout.cpp']},
   'proxy': {'sources': ['net/network.cpp', 'net/proxy_protocol.cpp']},
   'websocket': {'sources': ['net/http/websocket_upgrade.cpp', 'net/network.cpp', 'net/websocket.cpp'], 'packages': ['openssl']},
@@ -92,7 +92,7 @@ fuzz_library_of = {'archive_fuzz': 'persist', 'cluster_frame_fuzz': 'consensus',
   'amqp10_address_fuzz': 'amqp10', 'amqp10_flow_fuzz': 'amqp10',
   'amqp10_frame_fuzz': 'amqp10', 'amqp10_message_fuzz': 'amqp10',
   'manifest_fuzz': 'metadata', 'metadata_fuzz': 'metadata', 'raft_log_fuzz': 'consensus',
-  'worker_frame_fuzz': 'worker',
+  'worker_frame_fuzz': 'worker', 'worker_relay_fuzz': 'worker',
   'stomp_fuzz': 'stomp', 'token_fuzz': 'oauth', 'store_record_fuzz': 'persist', 'websocket_fuzz': 'websocket'}
 
 fuzz_deps = {'amqp10': amqp10_codec_dep, 'mqtt': mqtt_codec_dep, 'stomp': stomp_codec_dep, 'zmtp': zmtp_codec_dep, 'kafka_codec': kafka_codec_dep}

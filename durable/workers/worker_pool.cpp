@@ -1,0 +1,307 @@
+#include "durable/workers/worker_pool.hpp"
+
+#include <algorithm>
+#include <utility>
+
+#include "access/service_manifest.hpp"
+
+namespace posthorn::workers {
+
+namespace {
+
+hub_message offer_message(const worker_report& of) {
+  const auto& manifest = *of.info.manifest;
+  const auto& credit = of.info.credit;
+  worker_offer offer{.service = manifest.service,
+                     .release = manifest.release,
+                     .tasks_max = {credit[0].tasks, credit[1].tasks, credit[2].tasks},
+                     .is_draining = of.is_draining};
+  for (const auto& kind : manifest.kinds) offer.kinds.push_back({kind.name, kind.version});
+  return {.verb = hub_verb::offer, .worker = of.id, .content = item_of(offer)};
+}
+
+credit_limit credit_of_lane(const fields& credit, const std::string& name) {
+  if (!credit.has(name)) throw invalid_item{"the field 'credit' lacks '" + name + "'"};
+  const auto limit = credit.object(name);
+  if (limit.number("tasks") == 0) throw invalid_item{"the credit for " + name + " must be at least 1 task"};
+  return {static_cast<std::size_t>(limit.number("tasks")), static_cast<std::size_t>(limit.number("bytes"))};
+}
+
+}  // namespace
+
+worker_credit credit_in(const item& from) {
+  const auto credit = fields{from}.object("credit");
+  return {credit_of_lane(credit, "turns"), credit_of_lane(credit, "queries"),
+          credit_of_lane(credit, "steps")};
+}
+
+// --- workers ---
+
+void worker_pool::attach(worker_id id, worker_info info, std::shared_ptr<worker_connection> connection) {
+  admission gate{info.manifest->kinds.size(), info.credit};
+  const auto [added, is_new] =
+      workers_.emplace(id, worker{{id, std::move(info), out_.date}, std::move(connection), std::move(gate)});
+  expects(is_new, "a worker's id is unique");
+  broadcast(offer_message(added->second.report));
+}
+
+result<void> worker_pool::receive(worker_id from, std::vector<item> items) {
+  const auto found = workers_.find(from);
+  if (found == workers_.end()) return refused("the worker is not attached");
+  auto& sender = found->second;
+  bool has_changed = false;
+  try {
+    for (auto& next : items) {
+      const auto type = fields{next}.text("t");
+      has_changed = has_changed || type == "credit" || type == "drain";
+      on_item(sender, std::move(next));
+    }
+  } catch (const invalid_item& failure) {
+    return refused(failure.what());
+  }
+  if (has_changed) broadcast(offer_message(sender.report));
+  admit(sender);
+  if (sender.stuck < stuck_max) return {};
+  return overloaded(std::to_string(sender.stuck) + " aborted tasks have not ended: restart the worker");
+}
+
+void worker_pool::detach(worker_id id, bool is_to_blame) {
+  const auto found = workers_.find(id);
+  if (found == workers_.end()) return;
+  auto& gone = found->second;
+  const bool is_lost = is_to_blame && !gone.report.is_draining && gone.stuck < stuck_max;
+  if (is_lost) ++counters_of(gone).losses;
+  for (auto& [grant, open] : gone.tasks) {
+    check_at(gone, open, never_due);
+    if (open.is == task::phase::started) report(gone, open, is_lost ? hub_verb::lost : hub_verb::interrupted);
+  }
+  broadcast({.verb = hub_verb::gone, .worker = id});
+  out_.prompt.dropped.push_back(std::move(gone.connection));
+  workers_.erase(found);
+}
+
+void worker_pool::on_item(worker& from, item next) {
+  const fields all{next};
+  const auto type = all.text("t");
+  if (type == "drain") {
+    from.report.is_draining = true;
+    return;
+  }
+  if (type == "credit") {
+    from.report.info.credit = credit_in(next);
+    return from.gate.set_credit(from.report.info.credit);
+  }
+  const bool is_result = type == "result" || type == "miss";
+  if (!is_result && type != "read" && type != "end")
+    throw invalid_item{"a worker that serves may send only result, miss, end, read, credit and drain"};
+  const auto grant = parse_grant(all.text("grant"));
+  if (grant == 0) throw invalid_item{"the field 'grant' must be the 16 hexadecimal digits of a task"};
+  // A worker that has reconnected may still report the tasks of its previous connection.
+  const auto found = from.tasks.find(grant);
+  if (found == from.tasks.end() || found->second.is != task::phase::started) return;
+  if (type == "read") return on_read(from, found->second, std::move(next));
+  const bool ends = !is_result || all.flag("end");
+  if (is_result) on_result(from, found->second, std::move(next));
+  if (ends) end(from, found->second);
+}
+
+void worker_pool::on_read(worker& from, task& which, item read) {
+  if (which.is_aborted) return;
+  if (++which.reads > reads_max)
+    throw invalid_item{"a task has more than " + std::to_string(reads_max) + " unanswered reads"};
+  from.gate.set_reading(which.claim, true);
+  report(from, which, hub_verb::output, std::move(read));
+}
+
+void worker_pool::on_result(worker& from, task& which, item outcome) {
+  const auto& terms = which.claim.terms;
+  if (++which.results > terms.results_max)
+    throw invalid_item{"a task has too many results: its limit is " + std::to_string(terms.results_max)};
+  if (which.timeout_at != never_due) which.timeout_at = out_.now + terms.timeout;
+  report(from, which, hub_verb::output, std::move(outcome));
+}
+
+void worker_pool::end(worker& at, task& which) {
+  which.is = task::phase::ended;
+  --at.report.open[index_of(which.claim.terms.in)];
+  ++at.report.ended;
+  if (which.claim.is == credit_claim::phase::removed) --at.stuck;
+  check_at(at, which, never_due);
+  at.gate.stop_running(which.claim);
+  report(at, which, hub_verb::ended);
+  if (which.is_released) erase(at, which);
+}
+
+// --- leaders ---
+
+void worker_pool::on_message(node_number from, hub_message message) {
+  const auto addressed = workers_.find(message.worker);
+  if (addressed == workers_.end()) return;  // `gone` is on its way
+  auto& at = addressed->second;
+  if (message.verb == hub_verb::claim) return on_claim(at, from, message);
+  const auto found = at.tasks.find(message.grant);
+  if (found == at.tasks.end()) return;
+  auto& which = found->second;
+  if (which.claim.leader != from || which.claim.ticket != message.ticket) return;
+  if (message.verb == hub_verb::start) return on_start(at, which, std::move(message.content));
+  if (message.verb == hub_verb::value) return on_value(at, which, std::move(message.content));
+  if (message.verb == hub_verb::abort) return abort(at, which);
+  release(at, which);
+  admit(at);
+}
+
+void worker_pool::on_claim(worker& at, node_number from, const hub_message& message) {
+  // A claim that crossed a `reset` is still here when its leader repeats it.
+  if (const auto stale = at.tasks.find(message.grant); stale != at.tasks.end()) {
+    expects(stale->second.is == task::phase::claimed, "a task starts at most once");
+    erase(at, stale->second);
+  }
+  expects(message.terms.kind < at.report.info.manifest->kinds.size(), "a leader claims only offered kinds");
+  auto& added = at.tasks[message.grant];
+  added.claim = {from, message.ticket, message.grant, message.terms};
+  at.gate.add(added.claim);
+  admit(at);
+  // After `busy`, the leader asks other workers, too. A task that runs alone would then stall them all.
+  if (added.claim.is == credit_claim::phase::waiting && message.terms.isolated != isolation::alone)
+    report(at, added, hub_verb::busy);
+}
+
+void worker_pool::on_start(worker& at, task& which, item content) {
+  expects(which.is == task::phase::claimed, "a task starts at most once");
+  expects(which.claim.is == credit_claim::phase::running, "a task starts with a permit");
+  if (content.head.empty()) return report(at, which, hub_verb::lost);
+  const auto& terms = which.claim.terms;
+  which.is = task::phase::started;
+  ++at.report.open[index_of(terms.in)];
+  ++counters_of(at).tasks;
+  if (terms.timeout > 0 && (has_timeouts_ || terms.in == lane::steps)) {
+    which.timeout_at = out_.now + terms.timeout;
+    check_at(at, which, which.timeout_at);
+  }
+  content.head["grant"] = grant_text(which.claim.grant);
+  out_.write(at.connection, std::move(content));
+}
+
+void worker_pool::on_value(worker& at, task& which, item content) {
+  if (which.is != task::phase::started || which.is_aborted || content.head.empty()) return;
+  if (which.reads > 0) --which.reads;
+  at.gate.set_reading(which.claim, which.reads > 0);
+  content.head["grant"] = grant_text(which.claim.grant);
+  out_.write(at.connection, std::move(content));
+}
+
+void worker_pool::abort(worker& at, task& which) {
+  if (which.is != task::phase::started || std::exchange(which.is_aborted, true)) return;
+  at.gate.set_reading(which.claim, false);
+  out_.write(at.connection, {.head = {{"t", "abort"}, {"grant", grant_text(which.claim.grant)}}});
+  expect_end(at, which);
+}
+
+void worker_pool::release(worker& at, task& which) {
+  if (which.is != task::phase::started) return erase(at, which);
+  which.is_released = true;
+  if (which.results < which.claim.terms.results_max) abort(at, which);
+  expect_end(at, which);
+}
+
+void worker_pool::erase(worker& at, task& which) {
+  const auto grant = which.claim.grant;
+  at.gate.remove(which.claim);
+  at.tasks.erase(grant);
+}
+
+void worker_pool::admit(worker& at) {
+  if (at.report.is_draining) return;
+  for (const auto* const claim : at.gate.admit())
+    out_.send(claim->leader, {hub_verb::permit, at.report.id, claim->grant, claim->ticket});
+}
+
+void worker_pool::offer_all(node_number to) {
+  for (const auto& [id, one] : workers_) out_.send(to, offer_message(one.report));
+}
+
+void worker_pool::on_leader_lost(node_number leader) {
+  for (auto& [id, one] : workers_) {
+    for (auto next = one.tasks.begin(); next != one.tasks.end();) {
+      auto& which = (next++)->second;
+      if (which.claim.leader == leader) release(one, which);
+    }
+    admit(one);
+  }
+}
+
+void worker_pool::report(const worker& at, const task& which, hub_verb verb, item content) {
+  if (which.is_released) return;
+  out_.send(which.claim.leader,
+            {verb, at.report.id, which.claim.grant, which.claim.ticket, std::move(content)});
+}
+
+void worker_pool::broadcast(const hub_message& message) {
+  out_.send(out_.self, message);
+  for (const auto peer : peers_) out_.send(peer, message);
+}
+
+// --- time ---
+
+void worker_pool::expect_end(const worker& at, task& which) {
+  if (which.stuck_at != never_due || which.claim.is == credit_claim::phase::removed) return;
+  which.stuck_at = out_.now + stuck_after;
+  if (which.stuck_at < which.check_at) check_at(at, which, which.stuck_at);
+}
+
+void worker_pool::check_at(const worker& at, task& which, std::int64_t time) {
+  if (which.check_at != never_due) checks_.erase({which.check_at, at.report.id, which.claim.grant});
+  which.check_at = time;
+  if (time != never_due) checks_.emplace(time, at.report.id, which.claim.grant);
+}
+
+std::int64_t worker_pool::next_due() const {
+  return checks_.empty() ? never_due : std::get<0>(*checks_.begin());
+}
+
+void worker_pool::on_time() {
+  while (next_due() <= out_.now) {
+    const auto [time, id, grant] = *checks_.begin();
+    auto& at = workers_.at(id);
+    on_check(at, at.tasks.at(grant));
+    admit(at);
+  }
+}
+
+void worker_pool::on_check(worker& at, task& which) {
+  if (which.timeout_at <= out_.now) {
+    which.timeout_at = never_due;
+    ++counters_of(at).timeouts;
+    report(at, which, hub_verb::timed_out);
+    abort(at, which);
+    at.gate.stop_running(which.claim);
+  }
+  if (which.stuck_at <= out_.now) {
+    which.stuck_at = never_due;
+    at.gate.remove(which.claim);
+    if (at.stuck++ == 0) at.stuck_since = out_.date;
+  }
+  check_at(at, which, std::min(which.timeout_at, which.stuck_at));
+}
+
+// --- reports ---
+
+service_counters& worker_pool::counters_of(const worker& which) {
+  return out_.counters[which.report.info.manifest->service];
+}
+
+std::vector<worker_report> worker_pool::reports() const {
+  std::vector<worker_report> out;
+  for (const auto& [id, one] : workers_) out.push_back(one.report);
+  return out;
+}
+
+std::vector<stuck_report> worker_pool::stuck() const {
+  std::vector<stuck_report> out;
+  for (const auto& [id, one] : workers_) {
+    if (one.stuck > 0) out.push_back({one.report.info.manifest->service, id, one.stuck, one.stuck_since});
+  }
+  return out;
+}
+
+}  // namespace posthorn::workers

@@ -1,0 +1,320 @@
+// The policy of the worker hub, on three nodes whose messages pass through the codec.
+#include "durable/workers/hub_state.hpp"
+
+#include <catch2/catch_test_macros.hpp>
+
+#include "base/random.hpp"
+#include "broker/interfaces/journal.hpp"
+#include "broker/telemetry/problems.hpp"
+#include "durable/workers/hub_reports.hpp"
+
+namespace posthorn::workers::hub_test {
+
+// Notes items as "WORKER:TYPE GRANT", and events as "EVENT GRANT".
+struct observer final : task_owner, worker_connection {
+  observer(std::string& all, worker_id of) : log{all}, id{of} {}
+  bool push(task_event event) override {
+    constexpr std::array names{"item", "slow",        "timed_out", "ended",
+                               "lost", "interrupted", "unstarted", "changed"};
+    return note(names.at(static_cast<std::size_t>(event.what)), event.grant);
+  }
+  bool push(item next) override {
+    return note(std::to_string(id) + ':' + std::string{fields{next}.text("t")},
+                parse_grant(fields{next}.text("grant")));
+  }
+  void wake() override {}
+  bool note(const std::string& what, grant_id grant) {
+    log += (log.empty() ? "" : ", ") + what + ' ' + std::to_string(grant);
+    return true;
+  }
+  std::string& log;
+  worker_id id;
+};
+
+struct leased_journal final : journal {
+  bool has_lease() const override { return is_valid; }
+  void write(write_batch) override {}
+  batch_limits batch_max() const noexcept override { return {}; }
+  bool hands_out_unwritten() const noexcept override { return false; }
+  result<std::vector<loaded_message>> load(mailbox_id, const load_request&) const override { return {}; }
+  result<recovered_mailbox> survey(mailbox_id, recovered_mailbox empty) const override { return empty; }
+  bool is_valid = true;
+};
+
+// The tens of a worker's id or a grant, modulo 3, are the number of its node. Functions return what was observed.
+struct hubs {
+  hubs() {
+    for (std::uint64_t number = 0; number < 3; ++number) {
+      auto& added = nodes.emplace_back(node_number{number});
+      for (const auto step : {1U, 2U}) added.on_peer_up({(number + step) % 3});
+    }
+    use("a");
+  }
+  static std::shared_ptr<const service_manifest> manifest(const std::string& release) {
+    return std::make_shared<service_manifest>(
+        service_manifest{.service = "shop",
+                         .release = release,
+                         .kinds = {{.name = "stock", .version = release == "b" ? 1U : 0U}}});
+  }
+  hub_state& of(std::uint64_t id) { return nodes[id / 10 % 3]; }
+  bool carry(hub_state& from, hub_state& to) {
+    from.settle();
+    const auto sent = from.out.to_others.extract(to.out.self);
+    if (!sent) return false;
+    std::vector<std::byte> bytes;
+    for (const auto& one : sent.mapped()) encode_hub_message(one, bytes);
+    auto arrived = decode_hub_messages(bytes);
+    for (auto& one : arrived.value()) to.on_peer_message(from.out.self, std::move(one));
+    to.settle();
+    return true;
+  }
+  std::string seen() {
+    for (auto& one : nodes) one.settle();
+    for (bool goes_on = !is_delayed; std::exchange(goes_on, false);) {
+      for (std::size_t link = 0; link < 9; ++link)
+        goes_on = carry(nodes[link / 3], nodes[link % 3]) || goes_on;
+    }
+    return std::exchange(log, {});
+  }
+  std::string use(const std::string& release) {
+    for (auto& one : nodes)
+      one.set_services({{"shop", {"shop", release, {{manifest("a")}, {manifest("b")}}}}});
+    return seen();
+  }
+  std::string attach(worker_id id, std::size_t tasks, const std::string& release = "a") {
+    const credit_limit limit{tasks, 100};
+    of(id).pool.attach(id, {.manifest = manifest(release), .credit = {limit, limit, limit}},
+                       std::make_shared<observer>(log, id));
+    return seen();
+  }
+  std::string detach(worker_id id) {
+    of(id).pool.detach(id, true);
+    return seen();
+  }
+  std::string submit(grant_id grant, task_spec spec = {}) {
+    spec.service = "shop";
+    spec.kind = "stock";
+    item task;
+    task.head["t"] = "task";
+    of(grant).tasks.submit(grant, std::move(spec), std::move(task), std::make_shared<observer>(log, 0));
+    return seen();
+  }
+  std::string send(worker_id from, std::string_view type, grant_id grant = 0, bool ends = false) {
+    const item next{.head = {{"t", type}, {"grant", grant_text(grant)}, {"end", ends}}};
+    return of(from).pool.receive(from, {next}) ? seen() : "error";
+  }
+  std::string finish(grant_id grant) {
+    of(grant).tasks.finish(grant);
+    return seen();
+  }
+  std::string complete(worker_id at, grant_id grant) {
+    send(at, "result", grant);
+    finish(grant);
+    return send(at, "end", grant);
+  }
+  std::string advance(std::int64_t by) {
+    for (auto& one : nodes) {
+      one.out.now += by;
+      if (one.next_due() <= one.out.now) one.on_time();
+    }
+    return seen();
+  }
+  std::string problems() {
+    std::vector<problem> all;
+    find_worker_problems(nodes[0], {}, all);
+    return all.empty() ? "" : all.front().reason;
+  }
+
+  std::string log;
+  std::deque<hub_state> nodes;
+  bool is_delayed = false;
+};
+
+TEST_CASE_METHOD(hubs, "a worker's credit returns when a task has ended and is finished", "[hub]") {
+  CHECK(submit(1, {.cost = 500}) == "");
+  CHECK(problems() == "messages wait: release 'a' of the service 'shop' has no worker");
+  CHECK(attach(10, 2) == "10:task 1");
+  for (const grant_id grant : {2U, 3U, 4U}) CHECK(submit(grant) == "");
+  CHECK(problems() == "");
+  CHECK(submit(5, {.in = lane::queries}) == "10:task 5");
+  CHECK(send(10, "result", 1, true) == "item 1, ended 1");
+  CHECK(backlog_of(nodes[0]).at(0).tasks == 3);
+  finish(1);
+  CHECK(backlog_of(nodes[0]).at(0).tasks == 1);
+  CHECK(finish(2) == "10:abort 2");
+  CHECK(send(10, "result", 2, true) == "10:task 4");
+}
+
+TEST_CASE_METHOD(hubs, "a task takes its preferred worker, a local one, or the first that is free", "[hub]") {
+  for (const worker_id id : {1U, 10U, 20U}) attach(id, 1);
+  CHECK(submit(21, {.preferred = 10}) == "10:task 21");
+  CHECK(submit(22) == "20:task 22");
+  CHECK(submit(11) == "1:task 11");
+  CHECK(submit(1) == "");
+  CHECK(complete(20, 22) == "20:task 1");
+  CHECK(complete(1, 11) == "");
+}
+
+TEST_CASE_METHOD(hubs, "leaders take turns at a busy worker", "[hub]") {
+  attach(1, 1);
+  for (const grant_id grant : {1U, 2U, 3U, 11U, 12U, 21U}) submit(grant);
+  grant_id running = 1;
+  for (const grant_id next : {11U, 21U, 2U, 12U, 3U})
+    CHECK(complete(1, std::exchange(running, next)) == "1:task " + std::to_string(next));
+}
+
+TEST_CASE_METHOD(hubs, "a worker's items count only for its own grants, and within limits", "[hub]") {
+  attach(1, 1);
+  submit(1);
+  attach(2, 1);
+  CHECK(send(2, "result", 1, true) == "");
+  CHECK(send(2, "call", 1) == "error");
+  for (std::size_t count = 0; count < worker_pool::reads_max; ++count)
+    REQUIRE(send(1, "read", 1) == "item 1");
+  CHECK(send(1, "read", 1) == "error");
+  CHECK(send(1, "result", 1) == "item 1");
+  CHECK(send(1, "result", 1) == "error");
+  CHECK(detach(1) == "lost 1");
+}
+
+TEST_CASE_METHOD(hubs, "isolated tasks neither overlap nor starve the others", "[hub]") {
+  attach(1, 9);
+  CHECK(submit(1, {.isolated = isolation::suspect}) == "1:task 1");
+  CHECK(submit(11, {.isolated = isolation::suspect}) == "");
+  CHECK(submit(2) == "1:task 2");
+  CHECK(complete(1, 1) == "1:task 11");
+  for (const grant_id grant : {3U, 23U}) CHECK(submit(grant, {.isolated = isolation::alone}) == "");
+  CHECK(submit(4) == "");
+  CHECK(complete(1, 11) == "");
+  CHECK(complete(1, 2) == "1:task 3");
+  CHECK(submit(5, {.in = lane::queries}) == "1:task 5");
+  CHECK(complete(1, 3) == "1:task 4");
+  // The turn may be waiting for this query.
+  CHECK(submit(6, {.in = lane::queries, .isolated = isolation::alone}) == "");
+  CHECK(send(1, "read", 4) == "item 4, 1:task 6");
+  CHECK(complete(1, 6) == "");
+  CHECK(complete(1, 4) == "1:task 23");
+}
+
+TEST_CASE_METHOD(hubs, "a task that never ends times out, and then loses its credit", "[hub]") {
+  using std::chrono::milliseconds;
+  CHECK(submit(1, {.results_max = 2, .timeout = milliseconds{100}, .needs_worker_now = true}) == "slow 1");
+  submit(2, {.patience = milliseconds{500}});
+  CHECK(advance(500) == "slow 2");
+  CHECK(attach(1, 1) == "1:task 1");
+  CHECK(advance(99) == "");
+  send(1, "result", 1);
+  CHECK(advance(99) == "");
+  CHECK(advance(1) == "1:abort 1, timed_out 1");
+  CHECK(advance(worker_pool::stuck_after) == "1:task 2");
+  CHECK(problems().ends_with("aborted over a minute ago"));
+  CHECK(send(1, "end", 1) == "ended 1");
+  CHECK(problems() == "");
+  CHECK(nodes[0].next_due() == never_due);
+}
+
+TEST_CASE_METHOD(hubs, "a task starts only under a valid lease", "[hub]") {
+  const auto lead = std::make_shared<leased_journal>();
+  attach(10, 1);
+  submit(1);
+  for (const grant_id grant : {2U, 3U}) submit(grant, {.lead = lead});
+  lead->is_valid = false;
+  CHECK(complete(10, 1) == "");
+  CHECK(nodes[0].out.deferrable.leases.size() == 2);
+  nodes[0].tasks.abort(2);
+  lead->is_valid = true;
+  for (const grant_id grant : {2U, 3U}) nodes[0].tasks.on_lease(grant);
+  CHECK(seen() == "unstarted 2, 10:task 3");
+}
+
+TEST_CASE_METHOD(hubs, "a task leaves its release after a drain, or a minute after a loss", "[hub]") {
+  attach(10, 9);
+  attach(20, 9, "b");
+  CHECK(submit(1, {.version_min = 1}) == "");
+  CHECK(problems().ends_with("has a lower one"));
+  nodes[0].releases.watch(9, "shop", nodes[0].releases.generation("shop"),
+                          std::make_shared<observer>(log, 0));
+  CHECK(use("b") == "changed 9, 20:task 1");
+  CHECK(submit(2, {.release = "a"}) == "10:task 2");
+  SECTION("drain") {
+    send(10, "drain");
+    CHECK(submit(3, {.release = "a"}) == "20:task 3");
+    CHECK(detach(10) == "interrupted 2");
+  }
+  SECTION("loss") {
+    CHECK(detach(10) == "lost 2");
+    CHECK(submit(3, {.release = "a"}) == "");
+    CHECK(advance(59'999) == "");
+    CHECK(advance(1) == "20:task 3");
+  }
+  SECTION("loss of the current release") {
+    detach(20);
+    advance(59'999);
+    CHECK(nodes[1].out.deferrable.fallbacks.empty());
+    advance(1);
+    CHECK(nodes[1].out.deferrable.fallbacks.at(0).to == "a");
+    CHECK(nodes[0].out.deferrable.fallbacks.empty());
+  }
+}
+
+TEST_CASE_METHOD(hubs, "a link that one side has lost interrupts and aborts its tasks", "[hub]") {
+  attach(10, 1);
+  for (const grant_id grant : {1U, 2U}) submit(grant);
+  nodes[0].on_peer_down({1});
+  nodes[0].on_peer_up({1});
+  CHECK(seen() == "interrupted 1, 10:abort 1");
+  CHECK(send(10, "result", 1, true) == "10:task 2");
+}
+
+void take_random_step(hubs& all, std::uint64_t& seed, std::array<worker_id, 3>& workers, grant_id& last) {
+  const auto below = [&seed](std::uint64_t limit) { return next_random(seed) % limit; };
+  const auto choice = below(40), here = below(3), there = (here + 1 + below(2)) % 3;
+  if (choice == 0) {
+    // The session goes on, so messages that are in flight still arrive.
+    auto in_flight = all.nodes[here].out.to_others.extract({there});
+    all.nodes[here].on_peer_down({there});
+    all.nodes[here].out.to_others.insert(std::move(in_flight));
+    all.nodes[here].on_peer_up({there});
+  } else if (choice == 1) {
+    all.detach(workers[here]);
+    all.attach(workers[here] += 30, 2);
+  } else if (choice < 8) {
+    all.submit(last += 10, {.in = static_cast<lane>(below(2)),
+                            .isolated = static_cast<isolation>(below(4) % 3),
+                            .cost = below(120)});
+  } else if (choice < 12) {
+    all.finish(below(last / 10 + 1) * 10);
+  } else if (choice < 25) {
+    all.send(workers[here], "end", below(last / 10 + 1) * 10 + 10);
+  } else {
+    all.carry(all.nodes[here], all.nodes[there]);
+  }
+  all.seen();
+}
+
+TEST_CASE("no credit leaks when claims cross losses and resets", "[hub]") {
+  for (std::uint64_t history = 1; history <= 200; ++history) {
+    INFO("history " << history);
+    hubs all;
+    std::array<worker_id, 3> workers{1, 11, 21};
+    for (const auto id : workers) all.attach(id, 2);
+    auto seed = history;
+    grant_id last = 0;
+    all.is_delayed = true;
+    for (int step = 0; step < 200; ++step) take_random_step(all, seed, workers, last);
+    all.is_delayed = false;
+    for (grant_id grant = 10; grant <= last; grant += 10) {
+      all.finish(grant);
+      for (const auto id : workers) all.send(id, "end", grant);
+    }
+    for (std::size_t pair = 0; pair < 9; ++pair) {
+      const auto id = workers[pair / 3];
+      last += 10;
+      REQUIRE(all.submit(last, {.isolated = isolation::alone, .preferred = id, .cost = 500}) ==
+              std::to_string(id) + ":task " + std::to_string(last));
+      all.complete(id, last);
+    }
+  }
+}
+
+}  // namespace posthorn::workers::hub_test
