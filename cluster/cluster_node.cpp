@@ -25,6 +25,7 @@
 #include "cluster/store/stored_replicas.hpp"
 #include "cluster/succession/successions.hpp"
 #include "durable/actor_registry.hpp"
+#include "durable/workers/worker_hub.hpp"
 #include "persist/lmdb/file_system.hpp"
 #include "persist/replicas/replicas.hpp"
 
@@ -90,6 +91,8 @@ public:
 
   void begin_serving(broker& running, std::function<void()> on_ready) override {
     serves_ = true;
+    worker_hub_ = node_->actors->workers();
+    worker_hub_->set_links(worker_relay_.get());
     actors_ = remote_actors::start(*links_, *group_, *groups_, running);
     has_actors_ = true;
     links_->post([this, &running, told = std::move(on_ready)] {
@@ -108,6 +111,7 @@ public:
     if (actors_) actors_->stop();
     if (serves_) hand_leads_over();
     links_->stop();
+    if (worker_hub_) worker_hub_->set_links(nullptr);
     if (discovery_) discovery_->stop();
     failover_->detach();
     leads_->detach();
@@ -241,6 +245,7 @@ private:
     address_ = links_->self().address;
     gateways_ = std::make_unique<gateway_relay>(*links_, topic::gateways, [this] { return outline(); });
     kafka_gateways_ = std::make_unique<gateway_relay>(*links_, topic::kafka, [this] { return outline(); });
+    worker_relay_ = std::make_unique<gateway_relay>(*links_, topic::workers, [this] { return outline(); });
     clocks_ = std::make_unique<clock_watch>(*links_, *group_, node.clock, log_);
     key_reports_ = std::make_unique<key_reports>(node, *links_, *group_);
     replicas_ = make_replica_store(node, *links_, around_->store_limits());
@@ -402,7 +407,8 @@ private:
   std::unique_ptr<shared_schema> schema_;
   std::unique_ptr<remote_queues> queues_;
   std::unique_ptr<schema_replica> group_;
-  std::unique_ptr<gateway_relay> gateways_, kafka_gateways_;
+  std::unique_ptr<gateway_relay> gateways_, kafka_gateways_, worker_relay_;
+  std::shared_ptr<workers::worker_hub> worker_hub_;
   std::unique_ptr<clock_watch> clocks_;
   std::unique_ptr<key_reports> key_reports_;
   std::unique_ptr<replica_store> replicas_;

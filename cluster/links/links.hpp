@@ -53,7 +53,8 @@ enum class topic : std::uint8_t {
   crashes = 37,
   gateways = 44,
   kafka = 46,
-  keys = 48
+  keys = 48,
+  workers = 65
 };
 
 // Topics that are not bulk use the connection for small frames.
