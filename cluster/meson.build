@@ -66,7 +66,7 @@ cluster_cold = static_library('cluster_cold',
   override_options: cold_code, cpp_pch: small_pch['broker'], kwargs: cluster_settings)
 cluster_dep = declare_dependency(link_with: [cluster, cluster_cold], dependencies: [cluster_core_dep, durable_dep])
 
-# Whole nodes in one thread: `test_cluster`, and the project's own simulator tests. posthornd does not link it.
+# Whole nodes in one thread: `test_cluster`, `posthornd --test-server`, and the project's own simulator tests.
 # Its unit tests run hundreds of histories, so it is optimized.
 cluster_simulator = static_library('cluster_simulator', cluster_schema_headers,
   'simulator/disk.cpp', 'simulator/fault_schedule.cpp', 'simulator/hosted_program.cpp', 'simulator/network.cpp',

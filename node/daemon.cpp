@@ -5,6 +5,7 @@
 #include "node/exit_code.hpp"
 #include "node/run.hpp"
 #include "node/standard_output.hpp"
+#include "node/test_server/test_server.hpp"
 
 #include <unistd.h>
 
@@ -44,6 +45,7 @@ int run_daemon(int argc, const char* const* argv, const fault_plan& faults, cons
     return print(daemon_help(options->what == action::help_all));
   }
   if (options->what == action::version) return print("posthornd " + std::string{product_version} + '\n');
+  if (options->what == action::test_server) return to_int(test_server::serve_standard_streams());
 
   auto sources = sources_of_process();
   if (options->config_file) sources.file = *options->config_file;

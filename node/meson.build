@@ -17,6 +17,12 @@ node_base = static_library('node_base',
 node_base_dep = declare_dependency(link_with: node_base, include_directories: root_inc, compile_args: version_args,
   dependencies: [cluster_core_dep, amqp091_codec_dep])
 
+# `posthornd --test-server`
+test_server = static_library('test_server',
+  'test_server/simulated_nodes.cpp', 'test_server/test_calls.cpp', 'test_server/test_connection.cpp',
+  'test_server/test_server.cpp', 'test_server/test_session.cpp',
+  include_directories: root_inc, dependencies: cluster_simulator_dep, override_options: cold_code, cpp_pch: small_pch['broker'])
+
 node = static_library('node',
   'admin_socket.cpp', 'announcement.cpp', 'daemon.cpp', 'first_definitions.cpp', 'first_start.cpp', 'membership.cpp',
   'membership_promotion.cpp', 'run.cpp', 'start_failure.cpp', 'start_watch.cpp', 'stopped_server.cpp', 'stopped_node.cpp',
@@ -24,7 +30,7 @@ node = static_library('node',
   'config/auth_config.cpp', 'config/otlp_config.cpp', 'config/part_settings.cpp', 'config/protocol_settings.cpp',
   include_directories: root_inc, dependencies: [node_base_dep, management_dep, spdlog_dep], override_options: cold_code,
   cpp_pch: small_pch['broker'])
-node_dep = declare_dependency(link_with: node, include_directories: root_inc,
+node_dep = declare_dependency(link_with: [node, test_server], include_directories: root_inc,
   dependencies: [node_base_dep, management_dep, hot_first_dep])
 
 posthornd_program = executable('posthornd', 'posthornd.cpp', include_directories: root_inc, dependencies: node_dep,

@@ -37,6 +37,8 @@ public:
   void add(const program& more);
   // Starts the node, unless it runs.
   void start(std::size_t place);
+  // Runs until the node has handed over its leaderships; for at most a second.
+  void hand_over(std::size_t place);
   // With `instead`, the node's programs are replaced.
   void restart(std::size_t place, const program& instead = {});
   void repair();
@@ -55,7 +57,6 @@ private:
   };
 
   [[nodiscard]] program_parts parts_of(const std::vector<program>& programs, std::size_t place) const;
-  void hand_over(std::size_t place);
   void throw_failures();
   [[nodiscard]] bool is_healthy() const;
   void crash_all();

@@ -133,6 +133,10 @@ struct client::state : std::enable_shared_from_this<client::state> {
     encode_own_properties(m, reply_to, correlation, properties);
     auto message = make_envelope(
         exchange, key, std::as_bytes(std::span{properties.data(), properties.size()}), true, m.body);
+    return submit(std::move(message), correlation);
+  }
+
+  std::future<result<void>> submit(envelope_ptr message, std::string_view correlation) {
     pending entry;
     entry.question = correlation;
     auto out = entry.sent.get_future();
@@ -249,7 +253,9 @@ struct client::state : std::enable_shared_from_this<client::state> {
 
   // --- questions ---
 
-  std::future<result<envelope_ptr>> ask(std::string_view to, const typed_message& m,
+  // `send_request(correlation)` publishes the request.
+  template <class Send>
+  std::future<result<envelope_ptr>> ask(std::string_view to, const Send& send_request,
                                         std::chrono::milliseconds timeout) {
     std::string question;
     std::future<result<envelope_ptr>> out;
@@ -262,7 +268,7 @@ struct client::state : std::enable_shared_from_this<client::state> {
       entry.timeout = timeout;
       out = entry.answered.get_future();
     }
-    auto sent = publish("", to, m, name, question);
+    auto sent = send_request(question);
     if (sent.wait_for(std::chrono::seconds{0}) == std::future_status::ready) {
       if (auto done = sent.get(); !done) answer(question, done.error());
     }
@@ -418,7 +424,18 @@ std::future<result<void>> client::publish_raw(std::string_view exchange, std::st
 
 std::future<result<envelope_ptr>> client::ask_raw(std::string_view to, const typed_message& m,
                                                   std::chrono::milliseconds deadline) {
-  return state_->ask(to, m, deadline);
+  const auto send = [&](std::string_view id) { return state_->publish("", to, m, state_->name, id); };
+  return state_->ask(to, send, deadline);
+}
+
+std::future<result<void>> client::publish_envelope(envelope_ptr message) {
+  return state_->submit(std::move(message), "");
+}
+
+std::future<result<envelope_ptr>> client::ask_envelope(std::string_view to, const request_maker& make,
+                                                       std::chrono::milliseconds deadline) {
+  const auto send = [&](std::string_view id) { return state_->submit(make(state_->name, id), id); };
+  return state_->ask(to, send, deadline);
 }
 
 std::future<result<void>> client::declare_exchange(std::string_view name, exchange_type type,

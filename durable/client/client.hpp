@@ -39,6 +39,11 @@ public:
   // Sends it; the future has the answer, or says that none came in time. One that comes after the deadline is dropped.
   [[nodiscard]] std::future<result<envelope_ptr>> ask_raw(std::string_view to, const typed_message& m,
                                                           std::chrono::milliseconds deadline);
+  // These two are like the last two, for a message that has its own properties. They do not check it.
+  [[nodiscard]] std::future<result<void>> publish_envelope(envelope_ptr message);
+  using request_maker = std::function<envelope_ptr(std::string_view reply_to, std::string_view correlation)>;
+  [[nodiscard]] std::future<result<envelope_ptr>> ask_envelope(std::string_view to, const request_maker& make,
+                                                               std::chrono::milliseconds deadline);
 
   // Durable exchanges and queues of the vhost "/". Each is done, durably, when its future is ready; the rules and their
   // texts are AMQP's: what is there in the same way, or is not there to be removed, is no error.

@@ -139,6 +139,10 @@ public:
   [[nodiscard]] std::uint64_t fingerprint() const noexcept { return simulation_.fingerprint(); }
 
 protected:
+  // Like `advance`, but stops as soon as the node is idle and `is_done` returns true.
+  void advance_until(std::chrono::milliseconds time, const std::function<bool()>& is_done) {
+    (void)simulation_.advance_until(time, is_done);
+  }
   // Adds a router now, and again after each restart.
   void add_router(const router_definition& definition);
   // To an actor, a probe or a queue.

@@ -18,6 +18,8 @@ result<daemon_options> parse_daemon_options(const std::vector<std::string>& argu
   bool wants_all = false;
   bool wants_version = false;
   bool wants_config = false;
+  bool wants_test_server = false;
+  app.add_flag("--test-server", wants_test_server);
   app.add_flag("-h,--help", wants_help);
   app.add_flag("--help-all", wants_all);
   app.add_flag("--version", wants_version);
@@ -55,6 +57,10 @@ result<daemon_options> parse_daemon_options(const std::vector<std::string>& argu
              : wants_version ? action::version
              : wants_config  ? action::print_config
                              : action::run;
+  if (wants_test_server && !wants_help) {
+    if (arguments.size() != 1) return refused("--test-server takes no other options");
+    out.what = action::test_server;
+  }
   if (config->count() != 0) out.config_file = config_file;
   const auto rows = setting_table();
   for (std::size_t i = 0; i < given.size(); ++i) {
@@ -135,6 +141,7 @@ std::string daemon_help(bool is_whole) {
   };
   line("--config FILE", "TOML configuration file (or POSTHORN_CONFIG)");
   line("--print-config", "print each setting and its source");
+  if (is_whole) line("--test-server", "run nodes in virtual time for an SDK's tests");
   line("--version, --help, --help-all", "print and exit; --help-all: every setting");
   for (const auto& row : setting_table()) {
     if (row.flag.empty() || (is_rare(row) && !is_whole)) continue;

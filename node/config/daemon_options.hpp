@@ -15,7 +15,7 @@
 namespace posthorn {
 
 struct daemon_options {
-  enum class action { run, help, help_all, version, print_config };
+  enum class action { run, help, help_all, version, print_config, test_server };
   action what = action::run;
   std::optional<std::string> config_file;
   std::vector<std::pair<std::string, std::string>> settings;  // flag and value

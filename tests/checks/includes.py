@@ -30,7 +30,7 @@ LAYERS = {
     "client": [],
     "management": ["views", "api", "live", "peers", "repair", "local"],
     "posthorn": ["slim"],
-    "node": ["config"],
+    "node": ["config", "test_server"],
     "cli": ["terminal", "bench", "cluster", "rabbitmq", "migrate", "commands"],
 }
 # The children of each folder that has any. A layer is a child of "".

@@ -1,0 +1,193 @@
+#include "node/test_server/test_calls.hpp"
+
+#include "access/definitions/topology_definitions.hpp"
+#include "base/readable_text.hpp"
+#include "broker/broker.hpp"
+#include "broker/interfaces/catalog_port.hpp"
+#include "broker/interfaces/requests.hpp"
+#include "durable/actor_registry.hpp"
+#include "durable/workers/calls.hpp"
+#include "mailbox/message/properties.hpp"
+
+#include <algorithm>
+
+namespace posthorn::test_server {
+
+namespace {
+
+using workers::call_error, workers::fields, workers::item, workers::reply_item;
+
+constexpr std::string_view test_account = "test";
+constexpr std::chrono::milliseconds request_time_max = std::chrono::years{100}, reply_poll_interval{2000};
+
+template <class Future>
+bool is_decided(const Future& future) {
+  return future.valid() && future.wait_for(std::chrono::seconds{0}) == std::future_status::ready;
+}
+
+item failed_reply(std::int64_t id, const error& why) {
+  return reply_item(id, why.code == errc::refused ? call_error::invalid : call_error::unavailable, why.text);
+}
+
+open_call ready_reply(item reply) {
+  return [known = std::move(reply)] { return known; };
+}
+
+open_call reply_when_done(std::int64_t id, std::future<result<void>> change) {
+  return [id, done = change.share()]() -> std::optional<item> {
+    if (!is_decided(done)) return std::nullopt;
+    return done.get() ? reply_item(id) : failed_reply(id, done.get().error());
+  };
+}
+
+class open_request {
+public:
+  open_request(simulated_nodes& nodes, const running_node& via, const item& call)
+      : nodes_{nodes}, via_{via}, call_{call}, asked_at_{nodes.now()} {
+    const fields given{call};
+    const std::chrono::milliseconds within{given.number_or("within")};
+    const auto limit = within.count() == 0 ? request_time_max : std::min(within, request_time_max);
+    due_at_ = asked_at_ + limit.count();
+    const auto kind = via.context.actors->find_kind(kind_in_name(given.text("to")));
+    const bool is_query = kind && kind->queries.contains(given.text("type"));
+    may_poll_ = nodes.count() > 1 && (is_query || given.has("key"));
+    polls_by_key_ = !is_query;
+    first_ = ask(limit, /*by_key=*/false);
+  }
+
+  std::optional<item> operator()() {
+    if (!is_decided(first_)) return may_poll_ ? poll() : std::nullopt;
+    const auto& reply = first_.get();
+    if (reply) return reply_item(id(), **reply);
+    if (nodes_.now() >= due_at_) return reply_item(id(), call_error::timeout, reply.error().text);
+    return failed_reply(id(), reply.error());
+  }
+
+private:
+  using later_reply = std::shared_future<result<envelope_ptr>>;
+
+  [[nodiscard]] std::int64_t id() const { return fields{call_}.number("id"); }
+
+  later_reply ask(std::chrono::milliseconds limit, bool by_key) {
+    const auto make = [&](std::string_view reply_to, std::string_view correlation) {
+      const auto request = workers::envelope_of_call(call_, {test_account, reply_to, correlation});
+      return by_key ? workers::poll_for_reply(*request) : request;
+    };
+    return via_.calls.ask_envelope(fields{call_}.text("to"), make, limit).share();
+  }
+
+  // A change of leader can lose the reply.
+  std::optional<item> poll() {
+    if (is_decided(polled_) && polled_.get()) {
+      const auto& reply = **polled_.get();
+      const auto type = text_property(reply.properties(), property::type);
+      if (type != requests::pending_type && type != requests::unknown_type) return reply_item(id(), reply);
+    }
+    if (nodes_.now() - asked_at_ >= reply_poll_interval.count()) {
+      asked_at_ = nodes_.now();
+      polled_ = ask(reply_poll_interval, polls_by_key_);
+    }
+    return std::nullopt;
+  }
+
+  simulated_nodes& nodes_;
+  running_node via_;
+  item call_;
+  std::int64_t asked_at_, due_at_ = 0;
+  bool may_poll_ = false, polls_by_key_ = false;
+  later_reply first_, polled_;
+};
+
+result<std::vector<std::string>> names_at_leaders(simulated_nodes& nodes, const node_context& via,
+                                                  const actor_selection& which) {
+  const auto access = via.access->snapshot();
+  const auto* const placed = access->placement_of(kind_in_name(which.prefix));
+  if (nodes.count() == 1 || placed == nullptr) return via.actors->names(which);
+  std::vector<std::string> all;
+  for (const auto& [position, group] : placed->groups) {
+    const auto* leader = nodes.leader_of(group);
+    if (leader == nullptr) return error{errc::unreachable, "a shard has no leader"};
+    const auto names = leader->actors->names(which, {group});
+    if (!names) return names.error();
+    all.insert(all.end(), names->begin(), names->end());
+  }
+  std::sort(all.begin(), all.end());
+  all.resize(std::min(all.size(), which.count_max));
+  return all;
+}
+
+open_call start_search(simulated_nodes& nodes, const node_context& via, std::int64_t id, const item& call) {
+  return [&nodes, &via, id, which = workers::selection_of_call(call)]() -> std::optional<item> {
+    const auto names = names_at_leaders(nodes, via, which);
+    if (!names && names.error().code == errc::unreachable) return std::nullopt;
+    return reply_item(id, names);
+  };
+}
+
+open_call start_state_read(simulated_nodes& nodes, const node_context& via, std::int64_t id,
+                           const std::string& name) {
+  if (!via.actors->knows(name))
+    return ready_reply(reply_item(id, call_error::not_found, via.actors->why_nowhere(name).text));
+  return [&nodes, id, name, group = via.actors->group_of(name)]() -> std::optional<item> {
+    const auto* leader = nodes.leader_of(group);
+    if (leader == nullptr) return std::nullopt;
+    const auto found = leader->actors->state_of(name);
+    if (!found) return failed_reply(id, found.error());
+    auto reply = reply_item(id);
+    if (*found && !(*found)->state.empty()) reply.head.emplace("body", reply.add_body((*found)->state));
+    return reply;
+  };
+}
+
+open_call start_take(client& calls, std::int64_t id, std::string_view queue) {
+  return [id, taken = calls.take(queue).share()]() -> std::optional<item> {
+    if (!is_decided(taken)) return std::nullopt;
+    if (!taken.get()) return reply_item(id, call_error::not_found, taken.get().error().text);
+    const auto& message = *taken.get();
+    if (!message) return reply_item(id);
+    auto reply = reply_item(id, *message);
+    reply.head["exchange"] = message->exchange();
+    reply.head["routingKey"] = message->routing_key();
+    reply.head["headers"] = posthorn::to_json(decode_table(headers_of(message->properties())).value());
+    return reply;
+  };
+}
+
+std::string_view name_field(const fields& given, std::string_view field) {
+  const auto name = given.text(field);
+  if (name.size() > envelope::name_size_max) throw workers::invalid_item{"a name must not exceed 255 bytes"};
+  return name;
+}
+
+std::future<result<void>> start_declaration(client& calls, const fields& given, bool is_replicated) {
+  if (!given.has("exchange")) {
+    mailbox_rules rules;
+    rules.quorum = is_replicated;
+    return calls.declare_queue(name_field(given, "queue"), rules);
+  }
+  const auto exchange = name_field(given, "exchange");
+  if (given.has("queue"))
+    return calls.bind(name_field(given, "queue"), exchange, name_field(given, "pattern"));
+  const auto type = exchange_type_of(given.text("type"));
+  if (!type) throw workers::invalid_item{in_quotes(given.text("type")) + " is not an exchange type"};
+  return calls.declare_exchange(exchange, *type);
+}
+
+}  // namespace
+
+open_call start_call(simulated_nodes& nodes, const running_node& via, const item& call) {
+  const fields given{call};
+  const auto id = given.number("id");
+  const auto name = given.text("do");
+  if (name == "state") return start_state_read(nodes, via.context, id, std::string{given.text("actor")});
+  if (name == "take") return start_take(via.calls, id, name_field(given, "queue"));
+  if (name == "declare") return reply_when_done(id, start_declaration(via.calls, given, nodes.count() > 1));
+  const auto verb = workers::verb_of_call(call);
+  if (verb == workers::call_verb::find) return start_search(nodes, via.context, id, call);
+  // This also checks a request, before the client waits for its reply.
+  auto message = workers::envelope_of_call(call, {test_account});
+  if (verb == workers::call_verb::request) return open_request{nodes, via, call};
+  return reply_when_done(id, via.calls.publish_envelope(std::move(message)));
+}
+
+}  // namespace posthorn::test_server
