@@ -25,7 +25,7 @@ programs = [
   ['cluster', ['cluster'], [cluster_core_dep], false, ['unit', 'concurrency']],
   ['gateway', ['net', 'gateway', 'client', 'management'], [management_dep, client_dep], true, ['unit', 'concurrency']],
   ['node', ['node', 'cli'], [node_dep, cli_dep], true, ['unit']],
-  ['simulator', ['simulator'], [simulator_dep], true, ['unit']],
+  ['simulator', ['simulator', 'scenarios'], [simulator_dep], true, ['unit']],
 ]
 
 unit_tests = []
@@ -44,7 +44,8 @@ foreach row : programs
   if program == 'cluster'
     arguments += {'cpp_args': '-DPOSTHORN_SIMULATOR_COUNT=' + (simulates_much ? '1000' : '8')}
   elif program == 'simulator'
-    arguments += {'cpp_args': '-DPOSTHORN_SIMULATOR_COUNT=' + (simulates_much ? '300' : '4')}
+    arguments += {'cpp_args': ['-DPOSTHORN_SIMULATOR_COUNT=' + (simulates_much ? '300' : '4'),
+      '-DPOSTHORN_SCENARIOS="@0@"'.format(meson.current_source_dir() / 'scenarios/scenarios.json')]}
   endif
   # The code under test is optimized. The tests are compiled in half the time without, but the models of mailbox/ and the
   # cluster's simulator would then run for minutes longer.

@@ -42,7 +42,7 @@ PROGRAMS = {
     "cluster": ("cluster",),
     "gateway": ("net", "gateway", "client", "management"),
     "node": ("posthorn", "node", "cli"),
-    "simulator": ("cluster", "simulator"),
+    "simulator": ("cluster", "simulator", "scenarios"),
 }
 PROGRAMS_WITHOUT_CAF = {"mailbox", "access", "persist"}
 

@@ -1,0 +1,154 @@
+// Runs the table of scenarios with handlers in process. The SDKs run the same table: tests/scenarios/README.md.
+#include "durable/workers/calls.hpp"
+#include "posthorn/slim/testing.hpp"
+#include "tests/scenarios/scenario_kinds.hpp"
+
+#include <boost/json/serialize.hpp>
+#include <catch2/catch_test_macros.hpp>
+
+#include <fstream>
+#include <sstream>
+
+namespace scenarios {
+
+using namespace std::chrono_literals;
+
+class player : posthorn::test_node {
+public:
+  explicit player(deployment& code) : code_{code} {
+    add(box_kind(code), posthorn::workflow_kind<Script, Line>("flow", flow_code{code}).signals<Line>());
+    declare_queue("published");
+    bind("published", "amq.topic", "#");
+  }
+
+  json play(const json& action) {
+    const auto verb = text_at(action, 0);
+    json seen;
+    if (verb == "send") {
+      send<Script>(text_at(action, 1), script_of(action.at(2)));
+    } else if (verb == "signal") {
+      send<Line>(text_at(action, 1), line_of(text_at(action, 2)));
+    } else if (verb == "open") {
+      open_ = request_for(action);
+    } else if (verb == "advance") {
+      advance(time_at(action, 1));
+    } else if (verb == "failAt") {
+      fail_at(text_at(action, 1));
+    } else if (verb == "crash" || verb == "restart" || verb == "deploy") {
+      if (verb == "deploy") code_.is_fixed = action.at(1) == "fixed";
+      verb == "crash" ? crash_and_restart() : restart();
+      if (open_) submit(*open_);
+    } else if (verb == "cancel" || verb == "retry" || verb == "skip" || verb == "terminate") {
+      send_raw(text_at(action, 1), posthorn::detail::run_order("posthorn." + verb));
+    } else {
+      seen = observe(verb, action);
+    }
+    run();
+    return seen;
+  }
+
+private:
+  struct request {
+    posthorn::workers::item call;
+    std::future<posthorn::result<posthorn::envelope_ptr>> reply;
+  };
+
+  json observe(const std::string& verb, const json& action) {
+    if (verb == "ask") return reply_to(request_for(action));
+    if (verb == "await") return reply_to(std::exchange(open_, std::nullopt).value());
+    if (verb == "published") return routing_keys_in("published");
+    if (verb == "dead") return routing_keys_in("box.dead").size();
+    if (verb == "crashes") return crashes_;
+    const auto name = text_at(action, 1);
+    if (verb == "query") return ask<bank::Ask, Line>(name)->getText().cStr();
+    if (verb == "state") return state<Notes>(name)->getText().cStr();
+    if (verb == "run") return posthorn::json_value(describe_run(name)).value().at("state");
+    REQUIRE(verb == "find");
+    const auto names = find("box").where("text", name).page(100).value();
+    return boost::json::array(names.begin(), names.end());
+  }
+
+  boost::json::array routing_keys_in(std::string_view queue) {
+    boost::json::array keys;
+    while (const auto message = take(queue)) keys.emplace_back(message->routing_key());
+    return keys;
+  }
+
+  request request_for(const json& action) {
+    request made;
+    const auto key = action.as_array().size() > 3 ? text_at(action, 3) : std::to_string(++last_key_);
+    made.call.head = {{"do", "request"}, {"to", action.at(1)}, {"type", "Script"}, {"key", key}, {"body", 0}};
+    made.call.bodies = {
+        posthorn::json_text(boost::json::object{{"json", posthorn::json_text(action.at(2))}})};
+    submit(made);
+    return made;
+  }
+
+  void submit(request& which) {
+    const auto make = [&](std::string_view address, std::string_view correlation) {
+      return posthorn::workers::envelope_of_call(which.call, {"test", address, correlation});
+    };
+    which.reply = client().ask_envelope("the actor", make, 1000h);
+  }
+
+  // Like an SDK, it repeats the request after a crash.
+  json reply_to(request which) {
+    run();
+    if (has_crashed()) {
+      ++crashes_;
+      crash_and_restart();
+      submit(which);
+    }
+    const auto reply = done(std::move(which.reply));
+    const auto type = posthorn::text_property(reply->properties(), posthorn::property::type);
+    if (type == posthorn::requests::done_type) return nullptr;
+    if (type == posthorn::requests::conflict_type) return boost::json::object{{"error", "conflict"}};
+    const auto body =
+        posthorn::json_value({reinterpret_cast<const char*>(reply->body().data()), reply->body().size()})
+            .value();
+    if (type == posthorn::error_reply_type) return boost::json::object{{"error", body}};
+    return body.at("text");
+  }
+
+  deployment& code_;
+  std::optional<request> open_;
+  int last_key_ = 0, crashes_ = 0;
+};
+
+bool is_expected(const json& seen, const json& expected) {
+  if (!seen.is_object() || !expected.is_object()) return seen == expected;
+  return seen.at("error").as_string().find(expected.at("error").as_string()) != boost::json::string::npos;
+}
+
+// Returns the first difference.
+std::string play_scenario(const json& steps) {
+  deployment code;
+  player node{code};
+  for (const auto& step : steps.as_array()) {
+    const auto seen = node.play(step.at("do"));
+    const auto* const expected = step.as_object().if_contains("is");
+    if (!is_expected(seen, expected != nullptr ? *expected : json{}))
+      return posthorn::json_text(step) + " gave " + posthorn::json_text(seen);
+  }
+  return "";
+}
+
+TEST_CASE("the table of scenarios holds in process", "[scenarios]") {
+  std::ostringstream text;
+  text << std::ifstream{POSTHORN_SCENARIOS}.rdbuf();
+  const auto table = posthorn::json_value(text.str()).value();
+  REQUIRE(!table.as_array().empty());
+  for (const auto& scenario : table.as_array()) {
+    if (scenario.as_object().contains("sdkOnly")) continue;
+    INFO(scenario.at("name"));
+    CHECK(play_scenario(scenario.at("steps")) == "");
+  }
+}
+
+TEST_CASE("a scenario with a wrong expectation fails", "[scenarios]") {
+  for (const auto* steps : {R"([{"do": ["state", "box/a"], "is": "x"}])",
+                            R"([{"do": ["ask", "box/a", [["reject", "no"]]], "is": {"error": "yes"}}])"})
+    CHECK(play_scenario(posthorn::json_value(steps).value()) != "");
+}
+
+}  // namespace scenarios
