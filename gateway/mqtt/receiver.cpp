@@ -1,11 +1,21 @@
 #include "gateway/mqtt/receiver.hpp"
 
 #include "broker/queues/scheduled_delivery.hpp"
+#include "broker/queues/subscribed_actor.hpp"
 #include "gateway/mqtt/addresses.hpp"
 #include "gateway/mqtt/message.hpp"
 #include "gateway/mqtt/topic.hpp"
 
 namespace posthorn::mqtt {
+namespace {
+
+bool is_full_destination(const queue_ptr& queue) {
+  const auto& port = port_of(*queue);
+  const auto actor = port.subscriber ? port.subscriber->find_port() : nullptr;
+  return actor ? actor->is_full() : port.is_full();
+}
+
+}  // namespace
 
 void receiver::resume(const std::set<std::uint16_t>& unreleased) {
   for (const auto id : unreleased) unreleased_.emplace(id, false);
@@ -154,8 +164,7 @@ void receiver::forward(envelope_ptr message, std::uint8_t qos, unacknowledged& e
   channel.confirming = channel.confirming || qos != 0;
   if (qos != 2 || !c_.is_persistent) {
     entry.number = session.forward(channel, std::move(message), *queues);
-  } else if (std::any_of(queues->begin(), queues->end(),
-                         [](const queue_ptr& one) { return port_of(*one).is_full(); })) {
+  } else if (std::any_of(queues->begin(), queues->end(), is_full_destination)) {
     entry.ack.code = reason::quota_exceeded;
   } else {
     session.count_publish(channel, *message, *queues);
