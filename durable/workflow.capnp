@@ -48,11 +48,13 @@ struct Run {  # The state of a run's actor.
   undoneAt @25 :Int64;   # When it or an ancestor was last compensated and started again.
   parentUndoneAt @26 :Int64;  # The latest such time that its parent has sent.
   retriedAt @27 :Int64;       # When an operator last retried it.
+  release @28 :Text;         # The release of the worker that last ran its code.
 }
 
-struct Value {  # A flat message, or bytes without a type.
+struct Value {  # A flat message, JSON, or bytes without a type.
   type @0 :UInt64;
   body @1 :Data;
+  jsonType @2 :Text;  # The name of its type if it is JSON. `type` is then a hash of this.
 }
 
 struct Entry {
@@ -72,6 +74,25 @@ struct Entry {
   isRefusal @13 :Bool;
   isClosing @14 :Bool;
   resumesLosers @15 :Bool;
+  served @16 :Served;  # Only the runs of workers have it.
+}
+
+struct Served {
+  jsonType @0 :Text;       # That of the entry's value.
+  functionStep @1 :UInt32;  # The step at which the code has given the function to run. 0: it is a message.
+  undoes @2 :UInt32;        # The step on whose outcome this compensation depends. 0: none.
+  hasUndo @3 :Bool;
+  attempts @4 :UInt32;
+  retryMin @5 :Int64;
+  retryMax @6 :Int64;
+  timeout @7 :Int64;
+}
+
+struct Attempts {  # An entry of the map "attempts": the earlier attempts of a function.
+  failed @0 :UInt32;
+  lost @1 :UInt32;
+  unsureUntil @2 :Int64;  # One of them may be running until then, by the node's clock for durations.
+  hasOverdue @3 :Bool;    # One has timed out, and had not ended.
 }
 
 struct WorkerCall {  # An entry of the map "calls".

@@ -64,8 +64,6 @@ inline constexpr std::uint8_t urgent_priority = 255;
 
 // A worker's reply has this type.
 inline constexpr std::string_view result_type = "posthorn.result";
-// A run sends this to itself for each attempt of a step that is a function.
-inline constexpr std::string_view attempt_type = "posthorn.attempt";
 inline constexpr std::string_view done_type = "posthorn.done";
 // The key was used before, with another message.
 inline constexpr std::string_view conflict_type = "posthorn.conflict";

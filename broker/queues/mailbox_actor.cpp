@@ -27,6 +27,9 @@ constexpr std::int64_t linger_time = 5;
 void drop_unfinished_effects() { mailbox_actor::fx() = effects{}; }
 
 mailbox_actor::mailbox_actor(queue_port& port, const recovered_mailbox& recovered)
+    : mailbox_actor{port, recovered, /*may_end_node=*/!port.path.empty()} {}
+
+mailbox_actor::mailbox_actor(queue_port& port, const recovered_mailbox& recovered, bool may_end_node)
     : port_{port},
       origin_{*port.origin},
       node_{origin_.node},
@@ -39,7 +42,7 @@ mailbox_actor::mailbox_actor(queue_port& port, const recovered_mailbox& recovere
   peers_.explain_rejections(origin_.name);
   if (!origin_.journal.hands_out_unwritten()) box_.hand_out_written_only();
   if (port.is_replicated()) {
-    box_.replicate(/*may_end_node=*/!port.path.empty());
+    box_.replicate(may_end_node);
     records_ = std::make_unique<leader_records>(port, recovered);
   }
   // Nobody knows when the messages of the store came: they count as if it were now.
@@ -269,7 +272,7 @@ bool mailbox_actor::only_publishers_wait() const noexcept {
 }
 
 void mailbox_actor::write() {
-  if (!writer_.is_free()) return;
+  if (!writer_.is_free() || is_write_held_) return;
   const bool defers = !deadlines_.empty() && defers_write();
   if (letters_.some_wait()) box_.demand_batch();
   if (records_) [[unlikely]] {

@@ -42,6 +42,8 @@ class reserved_parcels;
 class mailbox_actor : public salvageable_logic {
 public:
   mailbox_actor(queue_port& port, const recovered_mailbox& recovered);
+  // `may_end_node` says that a handler in this process takes the messages.
+  mailbox_actor(queue_port& port, const recovered_mailbox& recovered, bool may_end_node);
   ~mailbox_actor() override;
 
   void discard(queue_message& message) override;
@@ -163,6 +165,7 @@ protected:
   std::unique_ptr<recalled_requests> recalls_;  // null unless workers of an activity consume from the queue
   bool is_linger_armed_ = false;                // a `linger_tick` will come
   bool removed_ = false;
+  bool is_write_held_ = false;  // the next batch waits a moment for the result of a worker
 
 private:
   friend void drop_unfinished_effects();

@@ -37,6 +37,7 @@ public:
   // Adds the trace headers to an outgoing message.
   void add_to(field_table& headers) const;
 
+  [[nodiscard]] const std::string& traceparent() const noexcept { return parent_; }
   [[nodiscard]] std::string trace_id() const { return parent_.substr(3, 32); }
   [[nodiscard]] std::string span_id() const { return parent_.substr(36, 16); }
   // Whether the caller records this trace: the lowest bit of the flags.

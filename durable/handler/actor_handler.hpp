@@ -1,5 +1,5 @@
-// The handler of a durable actor's mailbox. Four files implement it: durable_actor.cpp runs turns and queries,
-// durable_actor_calls.cpp starts and cancels the calls of an activity,
+// The handler of a durable actor's mailbox. Five files implement it: durable_actor.cpp runs turns and queries,
+// durable_actor_calls.cpp starts and cancels the calls of an activity, durable_actor_workers.cpp waits for workers,
 // durable_actor_requests.cpp decides which requests need a turn and how they end, and durable_actor_orders.cpp
 // forgets the actor and follows the node's orders.
 //
@@ -15,6 +15,7 @@
 #include "durable/turns/message_handler.hpp"
 #include "durable/turns/node_turn.hpp"
 #include "durable/turns/recorded_replies.hpp"
+#include "durable/turns/remote_turns.hpp"
 
 #include <chrono>
 #include <functional>
@@ -42,8 +43,16 @@ public:
   void save(outgoing& to, sequence used) override;
   [[nodiscard]] letter_fate mark_letter(dead_letter& dead) const override;
   void complete_batch(outgoing& to, sequence used) override;
-  void on_batch_taken() override { entries_.on_batch_taken(); }
-  void on_batch_written() override { entries_.on_batch_written(); }
+  void on_batch_taken() override {
+    entries_.on_batch_taken();
+    if (remote_) remote_->on_batch_taken();
+  }
+  void on_batch_written() override {
+    entries_.on_batch_written();
+    if (remote_) remote_->on_batch_written();
+  }
+  [[nodiscard]] remote_turns* remote() const override { return remote_.get(); }
+  bool update_kind() override;
   [[nodiscard]] bool is_query(const envelope& message) const override;
   void answer_query(const envelope_ptr& query, outgoing& sent, std::int64_t now) override;
   [[nodiscard]] bool may_sleep_at_once() const override { return !exists() || !was_asked_; }
@@ -98,6 +107,19 @@ private:
   answer only_send(request& asked, const std::function<void(raw_turn&)>& send);
   void record_reply(const request& asked, std::string_view key, recorded_reply record);
 
+  void answer_poll(raw_turn& turn);
+  [[nodiscard]] bool is_repeated(request& asked);
+
+  // --- durable_actor_workers.cpp ---
+  void open_remote();
+  answer take_remote(const delivery& message, outgoing& sent, const occasion& when);
+  answer run_remote(request& asked);
+  [[nodiscard]] std::optional<turn_request> predict(const delivery& message);
+  [[nodiscard]] turn_request describe(const request& asked) const;
+  [[nodiscard]] bool is_answer(const request& asked) const;
+  // Returns null unless workers keep the format of the state to themselves.
+  [[nodiscard]] remote_turns* state_owner() const { return kind_->is_workflow ? nullptr : remote_.get(); }
+
   // --- durable_actor_calls.cpp ---
   void end_call(sequence at, raw_turn& turn, turn_span& span);
   void cancel_call(const request& asked, raw_turn& turn);
@@ -140,6 +162,9 @@ private:
   bool recovered_ = false;
   bool changed_ = false;
   bool to_be_written_ = false;  // the state itself, whatever the journal has
+  bool is_kind_removed_ = false;
+  std::uint64_t kinds_version_ = UINT64_MAX;  // of the registry, when `kind_` was looked up
+  std::unique_ptr<remote_turns> remote_;      // null unless workers run the code
 };
 
 }  // namespace posthorn

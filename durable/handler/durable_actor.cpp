@@ -58,10 +58,11 @@ actor_handler::actor_handler(node_context& node, queue_port& port, std::shared_p
       callers_{state_.questions},
       last_event_{state_.last_event} {
   if (kind_->activity.run) calls_ = std::make_unique<queue_calls>(std::move(threads), entries_);
+  if (kind_->make_remote != nullptr) open_remote();
 }
 
 result<void> actor_handler::begin() {
-  if (state_.schema_version > kind_->schema_version && state_.life == actor_life::living) {
+  if (state_.schema_version > kind_->schema_version && state_.life == actor_life::living && !remote_) {
     node_.actors->report_newer_state(port_.group, kind_->name, state_.schema_version);
     return refused("the state of actor '" + name_ + "' was written by version " +
                    std::to_string(state_.schema_version) + " of its schema; this program knows " +
@@ -73,7 +74,10 @@ result<void> actor_handler::begin() {
     to_be_written_ = to_be_written_ || state_.schema_version != stored_version;
     if (!migrated) return migrated;
     // A turn could not read it, and its message would go to the dead letters for that.
-    if (const auto checked = state_.state.empty() ? result<void>{} : check_tree(state_.state); !checked) {
+    if (const auto checked = state_.state.empty() || kind_->state_format == body_format::json
+                                 ? result<void>{}
+                                 : check_tree(state_.state);
+        !checked) {
       return refused("the state of actor '" + name_ + "' " + checked.error().text +
                      "; its messages are kept, and nothing was changed");
     }
@@ -88,6 +92,8 @@ result<void> actor_handler::begin() {
 
 message_handler::answer actor_handler::take(const delivery& message, outgoing& sent, const occasion& when) {
   entries_.discard_turn();
+  if (remote_) [[unlikely]]
+    return take_remote(message, sent, when);
   if (const auto order = order_text::in(*message.message)) return take_order(*order, message, sent, when);
   was_asked_ = true;
   request asked{message, sent, when};
@@ -134,6 +140,9 @@ message_handler::answer actor_handler::run_turn(request& asked, const actor_kind
     const turn_mark mark{port_, type_name};
     const message_in_progress in_case_of_crash{handling};
     has_changed_directly = run_handler(asked, handle, turn, span);
+  } catch (const turn_waits& waits) {
+    span.discard();
+    return {.what = waits.how, .why = {}, .changed = false};
   } catch (const unreadable_message& e) {
     return ended(of(verdict::rejected, e.what()));
   } catch (const permanent_failure& e) {
@@ -205,7 +214,8 @@ message_handler::answer actor_handler::commit(const request& asked, raw_turn& tu
     out.what = verdict::stashed;
     out.changed = !sent.empty() || (next && *next != state_.state);
     if (!out.changed) return out;
-  } else if (!asked.correlation.empty() && std::erase(state_.questions, asked.correlation) != 0) {
+  } else if (!asked.correlation.empty() && (!remote_ || is_answer(asked)) &&
+             std::erase(state_.questions, asked.correlation) != 0) {
     sent.writes.timers.push_back(no_deadline(asked.correlation));
     to_be_written_ = true;
   }
@@ -239,7 +249,7 @@ void actor_handler::save(outgoing& to, sequence used) {
     return;
   }
   to_be_written_ = false;
-  state_.schema_version = kind_->schema_version;
+  if (!remote_) state_.schema_version = kind_->schema_version;
   state_.type = kind_->state_type;
   if (state_.last_event != last_event_ && !kind_->journal.keep_events) {
     to.writes.prune_events.emplace_back(state_.path, last_event_);
@@ -262,8 +272,10 @@ void actor_handler::complete_batch(outgoing& to, sequence used) {
 }
 
 bool actor_handler::is_query(const envelope& message) const {
-  return !kind_->queries.empty() &&
-         kind_->is_query(text_property(message.properties(), property::type).value_or(""));
+  if (kind_->queries.empty() && !remote_) return false;
+  const auto type = text_property(message.properties(), property::type).value_or("");
+  // A poll must not wait behind a turn that waits for a worker.
+  return kind_->is_query(type) || (remote_ && type == requests::poll_type);
 }
 
 void actor_handler::answer_query(const envelope_ptr& query, outgoing& sent, std::int64_t now) {
@@ -281,6 +293,7 @@ void actor_handler::answer_query(const envelope_ptr& query, outgoing& sent, std:
   parts.is_unstored = true;
   node_turn turn{parts};
   const auto type = text_property(query->properties(), property::type).value_or("");
+  if (type == requests::poll_type && remote_) return answer_poll(turn);
   const auto type_name = name_of_type(type);
   turn_span span{node_, trace, *query, name_, kind_->name, type_name};
   const crash_log::handling handling{
@@ -290,7 +303,8 @@ void actor_handler::answer_query(const envelope_ptr& query, outgoing& sent, std:
   if (!failure) {
     try {
       const message_in_progress in_case_of_crash{handling};
-      (*kind_->find_handler(type))(turn, query->body(), turn.format());
+      state_owner() != nullptr ? remote_->run_query(turn)
+                               : (*kind_->find_handler(type))(turn, query->body(), turn.format());
     } catch (...) {
       failure = current_exception_text();
     }
@@ -344,7 +358,7 @@ void actor_handler::derive(raw_turn& turn) {
   const auto& next = turn.new_state();
   const bool has_changed = next && !kind_->journal.same_state(*next, state_.state);
   if ((has_changed || !is_indexed_) && supports_orders(node_))
-    update_indexes(*kind_, next ? *next : state_.state, entries_);
+    update_indexes(*kind_, next ? *next : state_.state, entries_, state_owner());
   if (has_changed) publish_change(*kind_, *next, turn);
 }
 

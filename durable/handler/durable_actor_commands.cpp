@@ -121,9 +121,17 @@ message_handler::answer actor_handler::forget_by_order(const delivery& message, 
 
 message_handler::answer actor_handler::refresh(outgoing& sent, const occasion& when) {
   if (!recovered_) return of(verdict::failed, port_.described + " cannot start: see `posthorn status`");
+  const bool needs_values = state_owner() == nullptr || (!is_indexed_ && !kind_->indexes.empty());
+  if (remote_ && needs_values) {
+    using state = remote_turns::readiness::state;
+    const auto values = remote_->prepare_indexes();
+    if (values.is != state::ready)
+      return of(values.is == state::pending ? verdict::pending : verdict::failed,
+                port_.described + ": " + values.why);
+  }
   try {
     erase_former_indexes(*kind_, entries_);
-    update_indexes(*kind_, state_.state, entries_);
+    if (needs_values) update_indexes(*kind_, state_.state, entries_, state_owner());
   } catch (const std::exception& e) {
     return of(verdict::failed, port_.described + ": " + e.what());
   }

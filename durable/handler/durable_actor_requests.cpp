@@ -5,6 +5,7 @@
 #include "broker/queues/vhost.hpp"
 #include "durable/encoding/known_types.hpp"
 #include "durable/handler/actor_handler.hpp"
+#include "durable/kinds/served_kind.hpp"
 #include "mailbox/message/properties.hpp"
 #include "mailbox/message/with_header.hpp"
 
@@ -23,6 +24,8 @@ typed_message message_in(const recorded_reply& record) {
 // Returns the key of the request's record: see `requests::private_key_prefix`.
 std::string key_of_record(const requests::options& given, recorded_replies& replies) {
   if (given.key.starts_with(requests::private_key_prefix)) {
+    // No earlier release has recorded a key with a TTL.
+    if (given.key_ttl != 0) return given.key;
     const auto digest = given.key.substr(requests::private_key_prefix.size());
     return requests::is_digest_key(digest) && !replies.find(given.key) && replies.find(digest) ? digest
                                                                                                : given.key;
@@ -78,6 +81,17 @@ message_handler::answer actor_handler::take_numbered(request& asked) {
   return out;
 }
 
+// It changes nothing but the key of the request, as `take_numbered` and `take_keyed` would.
+bool actor_handler::is_repeated(request& asked) {
+  const auto numbered = sender_number_of(asked.message.message->properties());
+  if (!numbered || (*numbered && senders_.has(**numbered))) return true;
+  auto& key = asked.options.key;
+  if (kind_->is_query(asked.type)) key.clear();
+  if (key.empty()) return false;
+  key = key_of_record(asked.options, replies_);
+  return key.size() > requests::key_size_max || replies_.find(key);
+}
+
 message_handler::answer actor_handler::take_keyed(request& asked) {
   const auto& key = asked.options.key = key_of_record(asked.options, replies_);
   if (key.size() > requests::key_size_max)
@@ -128,6 +142,17 @@ message_handler::answer actor_handler::take_repeated(request& asked, recorded_re
   return out;
 }
 
+void actor_handler::answer_poll(raw_turn& turn) {
+  const auto given = requests::options::of(turn.message().properties());
+  const auto key = key_of_record(given, replies_);
+  if (key.starts_with(requests::private_key_prefix) && has_come_indirectly(turn.message())) return;
+  const auto record = key.size() > requests::key_size_max ? std::nullopt : replies_.find(key);
+  if (record && !record->type.empty()) return turn.reply_raw(message_in(*record));
+  const bool may_wait = record || port_.ready + port_.held + port_.delayed != 0;
+  turn.reply_status(turn.caller(), may_wait ? requests::pending_type : requests::unknown_type,
+                    raw_turn::reply_way::now);
+}
+
 message_handler::answer actor_handler::take_deferred_reply(request& asked, std::string_view key) {
   auto record = replies_.find(key).value_or(recorded_reply{});
   if (!record.type.empty()) return without_effect();
@@ -158,11 +183,13 @@ message_handler::answer actor_handler::take_new(request& asked) {
          (handle == nullptr && reply_to_of(asked.message.message->properties()))))
       return take_deferred_reply(asked, rest.substr(1));
     // A reply races with its deadline, and the other of the two has come first.
-    if (handle != nullptr && asked.correlation.starts_with(question_prefix(state_.mailbox)) &&
+    if ((handle != nullptr || remote_) && asked.correlation.starts_with(question_prefix(state_.mailbox)) &&
         std::ranges::find(state_.questions, asked.correlation) == state_.questions.end())
       return without_effect();
   }
   if (calls_ && asked.type != requests::cancel_type && is_abandoned(asked)) return without_effect();
+  if (remote_ && (handle != nullptr || is_answer(asked))) [[unlikely]]
+    return run_remote(asked);
   return handle == nullptr ? without_handler(asked) : run_turn(asked, *handle);
 }
 
@@ -174,7 +201,9 @@ message_handler::answer actor_handler::without_handler(request& asked) {
   if (asked.type.empty()) return of(verdict::rejected, "a message without the property `type`");
   // Programs name their messages by numbers. One of an earlier release may have sent this one, and a later one may know it;
   // a name that nobody knows is a slip of some client.
-  const bool is_of_program = asked.type.starts_with("0x");
+  const bool is_of_program = kind_->served
+                                 ? kind_->served->other_types.contains(asked.type) && asked.when.timer.empty()
+                                 : asked.type.starts_with("0x");
   const auto name = readable_type(asked.type);
   return of(is_of_program ? verdict::unknown : verdict::rejected,
             "the kind '" + kind_->name + "' does not handle messages of type '" + name + "'" +
@@ -243,7 +272,7 @@ message_handler::answer actor_handler::only_send(request& asked, const std::func
 }
 
 void actor_handler::record_reply(const request& asked, std::string_view key, recorded_reply record) {
-  replies_.put(key, std::move(record), asked.sent.writes, asked.when.now);
+  replies_.put(key, std::move(record), asked.sent.writes, asked.when.now, asked.options.key_ttl);
   if (state_.life == actor_life::forgotten) plan_removal(asked.sent, asked.when.now);
 }
 

@@ -6,6 +6,7 @@
 #include "durable/timers/reminders.hpp"
 #include "durable/turns/message_handler.hpp"
 #include "durable/turns/pending_replies.hpp"
+#include "durable/turns/remote_turns.hpp"
 #include "durable/turns/turn_runner.hpp"
 
 #include <algorithm>
@@ -19,12 +20,15 @@ namespace {
 
 // Beside those of a mailbox_actor and a turn_runner.
 constexpr std::uint64_t idle_tick = 3;
+// A message waits this many milliseconds for the result of its worker before it is written. One sync then serves both.
+constexpr std::int64_t write_hold_max = 10;
 
 class actor_mailbox final : public mailbox_actor {
 public:
   actor_mailbox(queue_port& port, const recovered_mailbox& recovered, const backoff& pause,
                 std::unique_ptr<message_handler> handler)
-      : mailbox_actor{port, recovered}, turns_{node_, port_, box_, pause, std::move(handler)} {
+      : mailbox_actor{port, recovered, /*may_end_node=*/handler->remote() == nullptr},
+        turns_{node_, port_, box_, pause, std::move(handler)} {
     // Nobody consumes here who might be lost; and each watch would stay with the watched connection when the actor has long
     // fallen asleep.
     watches_peers_ = false;
@@ -63,6 +67,7 @@ public:
     mailbox_actor::salvage(into);
     port_.in_turn = nullptr;
     replies_.reject_all();
+    close_remote();
     end_problems();
   }
 
@@ -72,6 +77,8 @@ private:
 
   void take_effects(std::int64_t now) override {
     const auto before = turns_.count();
+    if (turns_.remote() != nullptr) [[unlikely]]
+      poll_workers(now);
     share_.watch(fx().deliveries, arrivals_, now);
     if (turns_.take(fx(), next_, now)) last_used_ = now;
     share_.on_turns(turns_.count() - before, turns_.has_failed(), box_);
@@ -81,6 +88,8 @@ private:
       port_.figures().add(queue_event::acknowledged, done);
     }
     if (turns_.has_failed()) noted_.give_all_back(box_);
+    if (turns_.remote() != nullptr) [[unlikely]]
+      after_remote_turns(now);
     dispatch(now);  // dead letters, and messages for the next turns
     take_urgent(now);
     hold_back_noted();
@@ -88,6 +97,35 @@ private:
     turns_.keep(fx());
     for (auto& d : fx().dead_letters) give_up(d, now);
   }
+
+  // --- workers ---
+
+  void poll_workers(std::int64_t now) {
+    if (!turns_.poll_workers(fx())) return;
+    dispatch(now);
+    hold_back_noted();
+  }
+
+  void after_remote_turns(std::int64_t now) {
+    (void)turns_.poll_workers(fx());
+    for (auto& order : std::exchange(pending_orders_, {})) take_order(std::move(order), now);
+    const bool may_hold = !records_ && node_.simulated == nullptr && !writer_.is_finishing() &&
+                          next_.empty() && box_.first_unwritten() <= turns_.pending();
+    if (!may_hold) {
+      port_.write_due = held_until_ = 0;
+    } else if (held_until_ == 0) {
+      port_.write_due = held_until_ = now + write_hold_max;
+      node_.deferred.add(port_, held_until_);
+    }
+    is_write_held_ = now < held_until_;
+  }
+
+  void close_remote() {
+    pending_orders_.clear();
+    if (turns_.remote() != nullptr) turns_.remote()->close();
+  }
+
+  // --- turns ---
 
   void take_urgent(std::int64_t now) {
     while (turns_.fetch_urgent(fx(), now) || fx().load) {
@@ -178,7 +216,7 @@ private:
         box_.ready_count() + box_.held_count() + box_.delayed_count() + box_.waiting_dead_count();
     const bool at_rest = waiting == 0 && !writer_.is_writing() && !box_.has_unsent() && next_.empty() &&
                          peers_.consumers().empty() && turns_.at_rest() && replies_.empty() &&
-                         !(records_ && records_->wants_batch());
+                         pending_orders_.empty() && !(records_ && records_->wants_batch());
     if (!at_rest || !node_.actors->go_to_sleep(port_, turns_.handler().is_removable(node_.now())))
       return false;
     removed_ = true;
@@ -210,18 +248,20 @@ private:
   }
 
   void handle(order_actor& message) {
-    auto order = std::move(message.order);
     const auto now = node_.now();
-    if (order->what == order_text::verb::forget) port_.create_actor();
-    if (auto taken = turns_.take_order(order_text{order->what}.as_message(origin_.name), fx(), next_, now);
-        !taken) {
-      order->report(taken);
-    } else {
-      last_turn_in_ = batches_taken_ + 1;
-      replies_.add(std::move(order), last_turn_in_);
-    }
+    if (message.order->what == order_text::verb::forget) port_.create_actor();
+    if (turns_.remote() != nullptr) (void)turns_.poll_workers(fx());
+    take_order(std::move(message.order), now);
     has_served_ = true;
     run(now);
+  }
+
+  void take_order(std::shared_ptr<actor_command> order, std::int64_t now) {
+    const auto taken = turns_.take_order(order_text{order->what}.as_message(origin_.name), fx(), next_, now);
+    if (!taken) return pending_orders_.push_back(std::move(order));
+    if (!*taken) return order->report(*taken);
+    last_turn_in_ = batches_taken_ + 1;
+    replies_.add(std::move(order), last_turn_in_);
   }
 
   // --- requests ---
@@ -281,6 +321,7 @@ private:
     timers_under_way_.reset();
     end_problems();
     replies_ = {};
+    close_remote();
     share_.report(port_, 0);
     mailbox_actor::handle(message);
   }
@@ -297,6 +338,8 @@ private:
   pending_replies replies_;
   pending_replies::batch_number batches_taken_ = 0, batches_written_ = 0, last_message_in_ = 0,
                                 last_turn_in_ = 0;
+  std::vector<std::shared_ptr<actor_command>> pending_orders_;  // they wait for a worker
+  std::int64_t held_until_ = 0;
   bool is_idle_armed_ = false;
   bool has_served_ = false;  // it has had a turn, a query or an order since it woke
 };

@@ -1,6 +1,7 @@
 #include "durable/turns/derived_data.hpp"
 
 #include "base/exception_text.hpp"
+#include "durable/turns/remote_turns.hpp"
 
 #include <capnp/message.h>
 #include <capnp/serialize.h>
@@ -11,14 +12,14 @@ namespace {
 
 std::optional<actor_entries::value> index_value(const actor_kind& kind, const std::string& name,
                                                 std::span<const std::byte> state,
-                                                const actor_entries& entries) {
+                                                const actor_entries& entries, const remote_turns* remote) {
   const auto failure = [&](const std::string& what) {
     return turn_error{"the index '" + name + "' of the kind '" + kind.name + "' " + what +
                       "; nothing was changed: fix its function, which must accept every state"};
   };
   std::optional<std::string> text;
   try {
-    text = kind.indexes.at(name)(state);
+    text = remote != nullptr ? remote->index_value(name) : kind.indexes.at(name)(state);
   } catch (...) {
     throw failure("threw an exception (" + current_exception_text() + ")");
   }
@@ -32,9 +33,10 @@ std::optional<actor_entries::value> index_value(const actor_kind& kind, const st
 
 }  // namespace
 
-void update_indexes(const actor_kind& kind, std::span<const std::byte> state, actor_entries& entries) {
+void update_indexes(const actor_kind& kind, std::span<const std::byte> state, actor_entries& entries,
+                    const remote_turns* remote) {
   for (const auto& [name, indexer] : kind.indexes) {
-    auto value = index_value(kind, name, state, entries);
+    auto value = index_value(kind, name, state, entries, remote);
     auto key = actor_entry::index_tag + name;
     if (entries.get(key) != value) entries.set(std::move(key), std::move(value));
   }

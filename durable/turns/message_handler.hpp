@@ -4,6 +4,7 @@
 // is started again.
 #pragma once
 
+#include "base/ring.hpp"
 #include "broker/queues/outgoing.hpp"
 #include "broker/telemetry/problems.hpp"
 #include "durable/kinds/kind_stats.hpp"
@@ -21,6 +22,8 @@
 
 namespace posthorn {
 
+class remote_turns;
+
 // A turn may ask about this beside its message.
 struct occasion {
   std::int64_t now = 0;                     // milliseconds since 1970
@@ -32,7 +35,8 @@ struct occasion {
   bool others_wait = false;    // the mailbox has further messages, or a volatile timer is set
   // Turns that run in a row share this snapshot, since taking one writes to memory that all threads use. May be null.
   std::shared_ptr<const topology>* where = nullptr;
-  const mailbox* box = nullptr;  // null unless the message is in it
+  const mailbox* box = nullptr;            // null unless the message is in it
+  const ring<delivery>* behind = nullptr;  // the messages whose turns follow; may be null
 };
 
 class message_handler {
@@ -43,12 +47,14 @@ public:
     rejected,  // it goes to the dead letters
     failed,    // there is no trace of the turn; the message comes again, and the actor is started anew
     unknown,   // this program does not know what it is: it waits for one that does
+    pending,   // it waits for a worker, and so do the messages behind it
+    parked,    // it waits for a worker, and others pass it: see `remote_turns::news`
   };
   // If the turn was rejected or failed, only `why` counts.
   struct answer {
     verdict what = verdict::done;
     std::string why;
-    bool changed = true;   // of one that is set aside: something is to be written all the same
+    bool changed = true;   // a message that is stashed or pending needs a batch only if this is true
     bool unstash = false;  // what was set aside before this turn comes again
     std::vector<timer_change> timers{};
     std::chrono::nanoseconds prepared_for{0};           // counts as part of the turn
@@ -66,6 +72,10 @@ public:
   [[nodiscard]] virtual bool has_independent_messages() const { return false; }
   // Starts the work that precedes the message's turn, unless it has started already. Returns true if it has ended.
   virtual bool prepare(const delivery&) { return true; }
+  // Returns null unless workers run the code.
+  [[nodiscard]] virtual remote_turns* remote() const { return nullptr; }
+  // Takes over a new release of the kind. Returns false if there is none.
+  virtual bool update_kind() { return false; }
   // One turn. `sent` is empty, and counts only when the answer is `done` or `stashed`.
   virtual answer take(const delivery& message, outgoing& sent, const occasion& when) = 0;
   enum class letter_fate : std::uint8_t { unhandled, handled, dropped };

@@ -1,4 +1,5 @@
 #include "durable/turns/pending_replies.hpp"
+#include "durable/turns/remote_turns.hpp"
 
 #include <algorithm>
 #include <iterator>
@@ -26,12 +27,30 @@ void pending_replies::take_queries(publish_batch& publishes, const message_handl
 
 bool pending_replies::run(message_handler& handler, batch_number written, batch_number last_turn,
                           std::int64_t now) {
+  auto* const remote = handler.remote();
+  if (remote != nullptr && remote->delays_queries()) return false;
   bool has_run = false;
   while (!waiting_.empty() && waiting_.front().after <= written) {
     auto& next = waiting_.front();
-    for (const auto& one : next.messages) handler.answer_query(one.message, next.replies, now);
+    std::erase_if(next.messages, [&](const arrival& one) {
+      const auto number = remote != nullptr ? remote->start_query(one.message) : 0;
+      if (number == 0) {
+        handler.answer_query(one.message, next.replies, now);
+      } else {
+        in_workers_.emplace(number, queries{0, next.from, {one}});
+      }
+      return number != 0;
+    });
     next.after = last_turn;
-    answered_.splice(answered_.end(), waiting_, waiting_.begin());
+    next.messages.empty() ? waiting_.pop_front()
+                          : answered_.splice(answered_.end(), waiting_, waiting_.begin());
+    has_run = true;
+  }
+  while (const auto number = remote != nullptr ? remote->next_ended_query() : 0) {
+    auto& ended = answered_.emplace_back(std::move(in_workers_.at(number)));
+    in_workers_.erase(number);
+    handler.answer_query(ended.messages.front().message, ended.replies, now);
+    ended.after = last_turn;
     has_run = true;
   }
   return has_run;
@@ -51,6 +70,7 @@ void pending_replies::release(journal& of, batch_number written) {
 void pending_replies::reject_all() {
   answered_.splice(answered_.end(), waiting_);
   for (const auto& one : std::exchange(answered_, {})) one.settle(/*is_rejected=*/true);
+  for (const auto& [number, one] : std::exchange(in_workers_, {})) one.settle(/*is_rejected=*/true);
   orders_.clear();
 }
 

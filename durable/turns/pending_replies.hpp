@@ -15,6 +15,7 @@
 
 #include <cstdint>
 #include <list>
+#include <map>
 #include <memory>
 
 namespace posthorn {
@@ -39,7 +40,7 @@ public:
   void reject_all();
 
   [[nodiscard]] bool empty() const noexcept {
-    return waiting_.empty() && answered_.empty() && orders_.empty();
+    return waiting_.empty() && answered_.empty() && in_workers_.empty() && orders_.empty();
   }
 
 private:
@@ -54,6 +55,7 @@ private:
 
   // An empty list needs no memory, and most actors have no queries.
   std::list<queries> waiting_, answered_;
+  std::map<std::uint64_t, queries> in_workers_;  // one query each, by its number
   std::list<std::pair<batch_number, std::shared_ptr<actor_command>>> orders_;
 };
 

@@ -85,11 +85,14 @@ std::optional<recorded_reply> recorded_replies::find(std::string_view key) const
   return out;
 }
 
-void recorded_replies::put(std::string_view key, recorded_reply record, atomic_writes& to, std::int64_t now) {
+void recorded_replies::put(std::string_view key, recorded_reply record, atomic_writes& to, std::int64_t now,
+                           std::int64_t ttl) {
   const auto first = first_expiry();
   const auto stored_key = stored_reply_key(entries_, key);
-  if (record.expires_at != 0) entries_.set(expiry_key(record.expires_at, stored_key), std::nullopt);
+  const bool was_recorded = record.expires_at != 0;
+  if (was_recorded) entries_.set(expiry_key(record.expires_at, stored_key), std::nullopt);
   record.expires_at = now + (record.type.empty() ? pending_retention : requests::key_retention).count();
+  if (ttl != 0 && !record.type.empty()) record.expires_at = std::min(record.expires_at, now + ttl);
   field_array waiting;
   for (const auto& one : record.waiting) waiting.push_back(field_value::of_string(one.text()));
   std::string encoded;
@@ -104,6 +107,7 @@ void recorded_replies::put(std::string_view key, recorded_reply record, atomic_w
   entries_.set(record_tag + stored_key, actor_entries::value{table.begin(), table.end()});
   entries_.set(expiry_key(record.expires_at, stored_key), actor_entries::value{});
   entries_.commit_turn(to);
+  if (was_recorded || !first || record.expires_at < *first) first_.reset();
   if (!first || record.expires_at < *first) set_timer(to, now);
 }
 
@@ -113,6 +117,7 @@ void recorded_replies::erase_expired(atomic_writes& to, std::int64_t now) {
     entries_.set(record_tag + one.key.substr(expiry_prefix_size), std::nullopt);
     entries_.set(std::move(one.key), std::nullopt);
   }
+  first_.reset();
   entries_.commit_turn(to);
   set_timer(to, now);
 }
@@ -126,8 +131,9 @@ void recorded_replies::set_timer(atomic_writes& to, std::int64_t now) const {
 }
 
 std::optional<std::int64_t> recorded_replies::first_expiry() const {
+  if (first_) return first_;
   const auto first = entries_.page({expiry_tag}, {}, 1);
-  return first.empty() ? std::nullopt : std::optional{expiry_in(first.front())};
+  return first_ = first.empty() ? std::nullopt : std::optional{expiry_in(first.front())};
 }
 
 }  // namespace posthorn

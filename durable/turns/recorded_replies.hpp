@@ -40,8 +40,9 @@ public:
   recorded_replies(actor_entries& entries, const std::string& path) : entries_{entries}, path_{path} {}
 
   [[nodiscard]] std::optional<recorded_reply> find(std::string_view key) const;
-  // These three commit the changed entries to `to`.
-  void put(std::string_view key, recorded_reply record, atomic_writes& to, std::int64_t now);
+  // These three commit the changed entries to `to`. A `ttl` shortens the time for which a reply is kept.
+  void put(std::string_view key, recorded_reply record, atomic_writes& to, std::int64_t now,
+           std::int64_t ttl = 0);
   // Erases a batch of expired records, and sets the timer for the next.
   void erase_expired(atomic_writes& to, std::int64_t now);
   // Sets the timer again, after all timers of the actor were cancelled.
@@ -53,6 +54,8 @@ private:
 
   actor_entries& entries_;
   const std::string& path_;
+  // Caches `first_expiry`, which would read the store for each new record.
+  mutable std::optional<std::int64_t> first_;
 };
 
 }  // namespace posthorn

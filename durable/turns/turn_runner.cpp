@@ -5,6 +5,7 @@
 #include "base/readable_text.hpp"
 #include "base/result.hpp"
 #include "broker/queues/salvaged_state.hpp"
+#include "durable/turns/remote_turns.hpp"
 #include "mailbox/message/properties.hpp"
 
 #include <algorithm>
@@ -51,12 +52,13 @@ turn_runner::turn_runner(node_context& node, queue_port& port, mailbox& box, con
       handler_{std::move(handler)},
       own_{node_context::next_id<consumer_id>(node.last_consumer)},
       aside_{node_context::next_id<consumer_id>(node.last_consumer)},
-      unknown_{node_context::next_id<consumer_id>(node.last_consumer)} {
+      unknown_{node_context::next_id<consumer_id>(node.last_consumer)},
+      parked_{remote_ != nullptr ? node_context::next_id<consumer_id>(node.last_consumer) : consumer_id{}} {
   consumer_spec spec;
   spec.id = own_;
   spec.prefetch = static_cast<std::uint32_t>(handler_->turns_at_once());
   spec.credit = plenty;
-  spec.may_end_node = true;
+  spec.may_end_node = remote_ == nullptr;
   box_.add_consumer(spec);
 }
 
@@ -65,6 +67,8 @@ void turn_runner::begin(worker_actor::pointer self, effects& fx) {
   timers_.clear();
   port_.turns.clear_timers();
   armed_ = 0;
+  is_pending_ = false;
+  if (remote_ != nullptr) remote_->interrupt();
   if (stashed_ != 0) give_back_all(fx);
   if (from_ != 0) {
     const auto left = std::max<std::int64_t>(0, from_ - node_.now());
@@ -107,11 +111,33 @@ void turn_runner::keep_prepared(effects& from) {
   });
 }
 
+bool turn_runner::poll_workers(effects& fx) {
+  const bool has_new_release = handler_->update_kind();
+  const auto news = remote_->poll();
+  if (news.has_any || has_new_release) is_pending_ = false;
+  const bool retries = has_unknown_ && (news.retries_stopped || has_new_release);
+  if (!retries && !has_new_release && news.unparked.empty()) return false;
+  keep(fx);
+  box_.give_back(parked_, news.unparked, fx, blame::no);
+  if (retries) give_back_unknown(fx);
+  if (retries || news.keeps_order) give_back_untaken(fx);
+  // The release may fix what these messages have failed on.
+  if (has_new_release) {
+    box_.end_delays();
+    end_pause();
+  }
+  return true;
+}
+
+bool turn_runner::at_rest() const {
+  return to_take_.empty() && timers_.empty() && (remote_ == nullptr || remote_->at_rest());
+}
+
 bool turn_runner::take(effects& fx, outgoing& to, std::int64_t now) {
   keep(fx);
   const auto sends_enough = [&] { return node_.disk_low && size_of_sent(to) >= sent_max_on_full_disk; };
   batch_is_full_ = sends_enough();
-  if (!may_take(now)) return false;
+  if (is_pending_ || !may_take(now)) return false;
   if (!timers_.empty()) timers_.fall_due(now, {port_.last_sequence.load(std::memory_order_relaxed)});
   // A turn takes no virtual time.
   const auto clock = [this] { return node_.simulated != nullptr ? 0 : actor_status::now(); };
@@ -122,8 +148,14 @@ bool turn_runner::take(effects& fx, outgoing& to, std::int64_t now) {
     const bool timer = timer_is_next(taken == 0 || box_.ready_count() == 0);
     if (!timer && to_take_.empty()) break;
     if (taken != 0 && (batch_is_full_ = sends_enough())) break;
+    const auto end = timer ? take_timer(fx, to, now) : take_message(fx, to, buffers, now);
+    if (end >= turn_end::pending) [[unlikely]] {
+      is_pending_ = end == turn_end::pending;
+      if (is_pending_) break;
+      continue;
+    }
     ++unwritten_;
-    const bool went_well = timer ? take_timer(fx, to, now) : take_message(fx, to, buffers, now);
+    const bool went_well = end == turn_end::taken;
     // The end of one turn is the begin of the next.
     const auto ended = clock();
     const auto took = ended - std::exchange(begun, ended) + prepared_for_.count();
@@ -154,18 +186,21 @@ void turn_runner::save(outgoing& to) {
     handler_->save(to, {port_.last_sequence.load(std::memory_order_relaxed)});
 }
 
-result<void> turn_runner::take_order(const envelope_ptr& order, effects& fx, outgoing& to, std::int64_t now) {
+std::optional<result<void>> turn_runner::take_order(const envelope_ptr& order, effects& fx, outgoing& to,
+                                                    std::int64_t now) {
   delivery message;
   message.to = own_;
   message.message = order;
   outgoing sent;
   auto answer = run(message, sent, {now, stashed_, &timers_});
+  if (answer.what == message_handler::verdict::pending) return std::nullopt;
+  is_pending_ = false;
   if (answer.what != message_handler::verdict::done) return refused(answer.why);
   if (answer.is_forgotten && std::exchange(unable_, false))
     node_.problems.end(problem_kind::unable, port_.path);
   carry_out(std::move(sent), answer, to, fx);
   save(to);
-  return {};
+  return result<void>{};
 }
 
 // A message of a timer has its turn behind the messages that are older.
@@ -193,9 +228,14 @@ message_handler::answer turn_runner::run_traced(const delivery& message, outgoin
   const auto& actor = port_.origin->name;
   const auto type = handler_->name_of_type(text_property(traced.properties(), property::type).value_or(""));
   auto& tracer = node_.tracer;
-  tracer.note(traced, station_kind::delivered, actor,
-              message.attempts == 0 ? "" : "try " + std::to_string(message.attempts + 1));
+  if (std::exchange(traced_, {}) != message.at || message.at == sequence{})
+    tracer.note(traced, station_kind::delivered, actor,
+                message.attempts == 0 ? "" : "try " + std::to_string(message.attempts + 1));
   auto answer = handler_->take(message, sent, when);
+  if (answer.what == verdict::pending || answer.what == verdict::parked) {
+    traced_ = message.at;
+    return answer;
+  }
   if (answer.what != verdict::done && answer.what != verdict::stashed) {
     tracer.note(traced, answer.what == verdict::rejected ? station_kind::rejected : station_kind::failed,
                 actor, answer.why);
@@ -207,16 +247,18 @@ message_handler::answer turn_runner::run_traced(const delivery& message, outgoin
   return answer;
 }
 
-bool turn_runner::take_message(effects& fx, outgoing& to, turn_buffers& buffers, std::int64_t now) {
+turn_runner::turn_end turn_runner::take_message(effects& fx, outgoing& to, turn_buffers& buffers,
+                                                std::int64_t now) {
   auto& sent = buffers.sent;
-  const auto message = std::move(to_take_.front());
+  auto message = std::move(to_take_.front());
   to_take_.pop_front();
   expects(message.at != sequence{} && message.message != nullptr, "a turn gets a message of the mailbox");
   expects(sent.parcels.empty() && sent.writes.transfers.empty(), "a turn sends nothing of an earlier one");
   const sequence_range which[] = {{message.at, message.at}};
   const bool others_wait =
       box_.ready_count() + box_.held_count() + box_.delayed_count() > 1 || !timers_.empty();
-  auto answer = run(message, sent, {now, stashed_, &timers_, {}, 0, others_wait, &buffers.where, &box_});
+  auto answer =
+      run(message, sent, {now, stashed_, &timers_, {}, 0, others_wait, &buffers.where, &box_, &to_take_});
   const bool counts =
       answer.what == message_handler::verdict::done || answer.what == message_handler::verdict::stashed;
   if (!counts || !answer.changed) sent = {};
@@ -229,22 +271,27 @@ bool turn_runner::take_message(effects& fx, outgoing& to, turn_buffers& buffers,
         box_.finish(own_, which, fx);
       }
       carry_out(std::move(sent), answer, to, fx);
-      return true;
+      return turn_end::taken;
     case message_handler::verdict::stashed:
       carry_out(std::move(sent), answer, to, fx);
       box_.set_aside(own_, aside_, which);
       ++stashed_;
-      return true;
+      return turn_end::taken;
     case message_handler::verdict::rejected:
       box_.reject(own_, which, fx);
       note_death(fx, message.at, answer.why);
-      return true;
+      return turn_end::taken;
     case message_handler::verdict::unknown:
       box_.set_aside(own_, unknown_, which);
-      if (std::exchange(has_unknown_, true)) return true;
+      if (std::exchange(has_unknown_, true)) return turn_end::taken;
       node_.log(node_context::severity::warning, port_.described + " keeps a message: " + answer.why);
       node_.problems.begin(answer.problem, port_.path, answer.why, node_.clock.date());
-      return true;
+      return turn_end::taken;
+    case message_handler::verdict::pending:
+      if (answer.changed) box_.demand_batch();
+      to_take_.push_front(std::move(message));
+      return turn_end::pending;
+    case message_handler::verdict::parked: box_.set_aside(own_, parked_, which); return turn_end::parked;
     case message_handler::verdict::failed: break;
   }
   // The messages behind it keep their order, and are not to blame.
@@ -253,23 +300,31 @@ bool turn_runner::take_message(effects& fx, outgoing& to, turn_buffers& buffers,
   note_death(fx, message.at, answer.why);
   failed_ = std::move(answer.why);
   wait_after_failure(now, message.attempts);
-  return false;
+  return turn_end::failed;
 }
 
-bool turn_runner::take_timer(effects& fx, outgoing& to, std::int64_t now) {
-  const auto due = timers_.take();
-  port_.turns.on_timer_taken(due);
+turn_runner::turn_end turn_runner::take_timer(effects& fx, outgoing& to, std::int64_t now) {
+  // A timer whose turn may have to wait stays set until that has run.
+  const auto due = remote_ != nullptr ? *timers_.waiting() : timers_.take();
+  if (remote_ == nullptr) port_.turns.on_timer_taken(due);
   delivery message;
   message.to = own_;
   message.message = due.message;
   outgoing sent;
   auto answer = run(message, sent, {now, stashed_, &timers_, due.timer, due.due});
+  if (answer.what == message_handler::verdict::pending) {
+    if (answer.changed) box_.demand_batch();
+    return turn_end::pending;
+  }
+  if (remote_ != nullptr) port_.turns.on_timer_taken(timers_.take());
   switch (answer.what) {
-    case message_handler::verdict::done: carry_out(std::move(sent), answer, to, fx); return true;
+    case message_handler::verdict::done: carry_out(std::move(sent), answer, to, fx); return turn_end::taken;
     case message_handler::verdict::rejected:
       node_.log(node_context::severity::warning, port_.described + " rejected the message of its timer '" +
                                                      due.timer + "', which is discarded: " + answer.why);
-      return true;
+      return turn_end::taken;
+    case message_handler::verdict::pending:
+    case message_handler::verdict::parked:
     case message_handler::verdict::stashed:
     case message_handler::verdict::unknown:
       expects(false, "the message of a timer is not set aside");
@@ -278,7 +333,7 @@ bool turn_runner::take_timer(effects& fx, outgoing& to, std::int64_t now) {
   }
   failed_ = "the turn of the timer '" + due.timer + "' failed, and its message is discarded: " + answer.why;
   wait_after_failure(now, 0);
-  return false;
+  return turn_end::failed;
 }
 
 // The turn went well: everything that it sent, changed and set is to be written.
@@ -318,6 +373,8 @@ void turn_runner::give_back_unknown(effects& fx) {
 void turn_runner::give_back_untaken(effects& fx) {
   // The work on these messages is done, and they have no order to keep.
   if (handler_->prepares()) return;
+  is_pending_ = false;
+  if (remote_ != nullptr) remote_->interrupt();
   std::vector<sequence_range> behind;
   for (std::size_t i = 0; i < to_take_.size(); ++i) behind.push_back({to_take_[i].at, to_take_[i].at});
   to_take_.clear();
@@ -375,7 +432,8 @@ void turn_runner::tell_of_failures() {
   }
   if (!is_failing_ || box_.delayed_count() != 0) return;
   // A message that comes again is held while its delivery is written, before it can be taken.
-  const bool has_next = !to_take_.empty() || (!has_unknown_ && box_.held_count() > stashed_);
+  const bool has_next =
+      !to_take_.empty() || (!has_unknown_ && remote_ == nullptr && box_.held_count() > stashed_);
   if (last_failed_ && has_next) return;
   is_failing_ = false;
   node_.problems.end(problem_kind::failing, port_.path);

@@ -56,8 +56,15 @@ public:
   bool take(effects& fx, outgoing& to, std::int64_t now);
   // There is more to take at once.
   [[nodiscard]] bool wants_turn(std::int64_t now) const {
-    return (!to_take_.empty() || timers_.waiting() != nullptr) && may_take(now);
+    return (!to_take_.empty() || timers_.waiting() != nullptr) && !is_pending_ && may_take(now);
   }
+  // Takes what workers have sent. Returns true if messages went back to the mailbox.
+  bool poll_workers(effects& fx);
+  // Returns the message whose turn waits for a worker, or 0.
+  [[nodiscard]] sequence pending() const noexcept {
+    return is_pending_ && !to_take_.empty() ? to_take_.front().at : sequence{};
+  }
+  [[nodiscard]] remote_turns* remote() const noexcept { return remote_; }
   void on_timer_tick() noexcept { armed_ = 0; }
   // Gives all messages back to the mailbox, those included that were set aside, so that they are ready there.
   void give_back_all(effects& fx);
@@ -77,8 +84,9 @@ public:
     handler_->on_batch_taken();
   }
   // Runs an order of durable/kinds/actor_command.hpp as a turn, even while the actor cannot handle messages.
-  [[nodiscard]] result<void> take_order(const envelope_ptr& order, effects& fx, outgoing& to,
-                                        std::int64_t now);
+  // Returns nullopt if it waits for a worker, and has to be repeated.
+  [[nodiscard]] std::optional<result<void>> take_order(const envelope_ptr& order, effects& fx, outgoing& to,
+                                                       std::int64_t now);
   [[nodiscard]] message_handler& handler() const noexcept { return *handler_; }
   [[nodiscard]] bool is_able() const noexcept { return !unable_; }
   // Turns that went well.
@@ -90,7 +98,7 @@ public:
   // How long it stays awake without a message; 0: for ever.
   [[nodiscard]] std::chrono::milliseconds idle_after() const { return handler_->idle_after(); }
   // Nothing would be lost if it fell asleep.
-  [[nodiscard]] bool at_rest() const noexcept { return to_take_.empty() && timers_.empty(); }
+  [[nodiscard]] bool at_rest() const;
 
 private:
   [[nodiscard]] bool may_take(std::int64_t now) const;
@@ -100,9 +108,9 @@ private:
     outgoing sent;  // is empty between turns
     std::shared_ptr<const topology> where;
   };
-  // One turn. False: it failed.
-  bool take_message(effects& fx, outgoing& to, turn_buffers& buffers, std::int64_t now);
-  bool take_timer(effects& fx, outgoing& to, std::int64_t now);
+  enum class turn_end : std::uint8_t { taken, failed, pending, parked };
+  turn_end take_message(effects& fx, outgoing& to, turn_buffers& buffers, std::int64_t now);
+  turn_end take_timer(effects& fx, outgoing& to, std::int64_t now);
   message_handler::answer run(const delivery& message, outgoing& sent, const occasion& when);
   message_handler::answer run_traced(const delivery& message, outgoing& sent, const occasion& when);
   void carry_out(outgoing&& sent, message_handler::answer& answer, outgoing& to, effects& fx);
@@ -124,6 +132,8 @@ private:
   const consumer_id own_;      // takes messages
   const consumer_id aside_;    // holds those that are set aside
   const consumer_id unknown_;  // holds those of unknown types
+  remote_turns* const remote_ = handler_->remote();
+  const consumer_id parked_;  // holds those that are parked
 
   worker_actor::pointer self_ = nullptr;      // the actor of now
   ring<delivery> to_take_;                    // messages that wait for their turns
@@ -143,6 +153,8 @@ private:
   bool has_unknown_ = false;   // the same
   std::size_t unwritten_ = 0;  // turns that are in no batch yet
   bool batch_is_full_ = false;
+  bool is_pending_ = false;  // the next turn waits for a worker
+  sequence traced_{};        // the tracer knows that this pending message was delivered
 };
 
 }  // namespace posthorn

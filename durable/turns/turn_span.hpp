@@ -37,6 +37,8 @@ public:
 
   // For an activity, whose call ran before the turn that ends it.
   void began_earlier(std::chrono::nanoseconds by) noexcept { began_ -= by.count(); }
+  // The turn waits for a worker, and runs again.
+  void discard() noexcept { trace_ = nullptr; }
   void failed(const std::string& why) {
     if (trace_ != nullptr) failure_ = why.empty() ? "the turn failed" : why;
   }

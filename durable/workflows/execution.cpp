@@ -20,6 +20,7 @@ std::uint64_t input_type_of(const step_spec& spec) { return spec.input ? spec.in
 std::string step_in_words(const step_spec& spec) {
   std::string out{to_string(spec.kind)};
   if (!spec.name.empty()) out += ' ' + in_quotes(spec.name);
+  if (spec.input && !spec.input->json_type.empty()) return out + " with " + spec.input->json_type;
   if (input_type_of(spec) != 0) out += " with " + readable_type(type_text(input_type_of(spec)));
   if (spec.result_type != 0 && spec.kind != step_kind::signal)
     out += " for " + readable_type(type_text(spec.result_type));
@@ -33,13 +34,7 @@ std::string_view to_string(step_end end) noexcept {
   return index < names.size() ? names[index] : "unknown";
 }
 
-std::string_view to_string(step_kind kind) noexcept {
-  constexpr std::array<std::string_view, 11> names{"ask",    "call",       "child",     "sleep",
-                                                   "signal", "compensate", "send",      "publish",
-                                                   "run",    "version",    "on_failure"};
-  const auto index = static_cast<std::size_t>(kind);
-  return index < names.size() ? names[index] : "unknown";
-}
+std::string_view to_string(step_kind kind) noexcept { return traits_of(kind).name; }
 
 // The destructors in the frames may still call this object.
 execution::~execution() {
@@ -85,6 +80,16 @@ void execution::deliver(std::uint32_t step, step_outcome outcome, std::int64_t n
   new_entries_.push_back({history_entry::event::ended, step, now, open_.at(step)->spec, outcome});
   new_entries_.back().resumes_losers = resumes_losers_ = resumes_losers;
   end_step(step, std::move(outcome));
+}
+
+step_spec* execution::find_open(std::uint32_t step) {
+  const auto found = open_.find(step);
+  return found == open_.end() ? nullptr : &found->second->spec;
+}
+
+std::uint32_t execution::first_open(const std::function<bool(const step_spec&)>& matches) const {
+  const auto found = std::ranges::find_if(open_, [&](const auto& one) { return matches(one.second->spec); });
+  return found == open_.end() ? 0 : found->first;
 }
 
 void execution::end_step(std::uint32_t step, step_outcome outcome) {

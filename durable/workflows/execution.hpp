@@ -9,6 +9,7 @@
 // Errors    `run_stopped`, after which only its new entries are of use.
 #pragma once
 
+#include "durable/workflows/run_code.hpp"
 #include "durable/workflows/waits.hpp"
 
 #include <deque>
@@ -25,37 +26,41 @@ namespace posthorn::workflows {
 // Such as "ask 'show/s7' with Hold for Held".
 [[nodiscard]] std::string step_in_words(const step_spec& spec);
 
-class execution {
+class execution final : public run_code {
 public:
   // Creates the outermost coroutine, which has not run yet.
   using body = std::function<std::shared_ptr<wait>(execution& run, value_ptr input)>;
   static constexpr std::uint32_t steps_max = 100'000;
   static constexpr unsigned depth_max = 200;
 
-  explicit execution(std::string name) : name_{std::move(name)} {}
-  ~execution();
+  // `code` outlives it. Without one, only the first form of `replay` works.
+  explicit execution(std::string name, const body* code = nullptr) : name_{std::move(name)}, code_{code} {}
+  ~execution() override;
   execution(const execution&) = delete;
   execution& operator=(const execution&) = delete;
 
   // --- for the turn ---
 
-  // `now` is the time of the steps that the code starts behind the history.
   void replay(const body& code, std::vector<history_entry> history, std::int64_t now);
-  // Ends an open step, and runs the code until it waits again.
-  void deliver(std::uint32_t step, step_outcome outcome, std::int64_t now, bool resumes_losers = true);
+  void replay(std::vector<history_entry> history, std::int64_t now) override {
+    replay(*code_, std::move(history), now);
+  }
+  void deliver(std::uint32_t step, step_outcome outcome, std::int64_t now,
+               bool resumes_losers = true) override;
   [[nodiscard]] const std::map<std::uint32_t, std::shared_ptr<step_wait>>& open_steps() const noexcept {
     return open_;
   }
-  [[nodiscard]] std::vector<history_entry> take_new_entries() { return std::exchange(new_entries_, {}); }
-  [[nodiscard]] value_ptr take_progress() { return std::exchange(progress_, nullptr); }
-  // Returns how the outermost coroutine has ended, if it has.
-  [[nodiscard]] std::optional<step_outcome> ending();
-  [[nodiscard]] bool has_ended() const noexcept { return root_ && root_->has_ended(); }
-  [[nodiscard]] bool has_stopped() const noexcept { return !stop_reason_.empty(); }
-  // After a replay that has stopped: the number of entries that the code has matched.
-  [[nodiscard]] std::size_t matched_count() const noexcept { return next_; }
-  // The input of `continue_with`, or null.
-  [[nodiscard]] const value_ptr& continuation() const noexcept { return continuation_; }
+  [[nodiscard]] step_spec* find_open(std::uint32_t step) override;
+  [[nodiscard]] std::uint32_t first_open(const std::function<bool(const step_spec&)>& matches) const override;
+  [[nodiscard]] std::vector<history_entry> take_new_entries() override {
+    return std::exchange(new_entries_, {});
+  }
+  [[nodiscard]] value_ptr take_progress() override { return std::exchange(progress_, nullptr); }
+  [[nodiscard]] std::optional<step_outcome> ending() override;
+  [[nodiscard]] bool has_ended() const noexcept override { return root_ && root_->has_ended(); }
+  [[nodiscard]] bool has_stopped() const noexcept override { return !stop_reason_.empty(); }
+  [[nodiscard]] std::size_t matched_count() const noexcept override { return next_; }
+  [[nodiscard]] const value_ptr& continuation() const noexcept override { return continuation_; }
 
   // --- for the code ---
 
@@ -81,7 +86,7 @@ public:
   std::uint32_t open(std::shared_ptr<step_wait> step);
   void close(std::uint32_t step);
   // The code may catch the exception, but the run stops all the same.
-  [[noreturn]] void stop(const std::string& why);
+  [[noreturn]] void stop(const std::string& why) override;
 
 private:
   struct task {
@@ -97,6 +102,7 @@ private:
   [[nodiscard]] bool accepts_steps() const;
 
   const std::string name_;
+  const body* const code_;
   std::vector<history_entry> history_;  // empty unless it is being replayed
   std::size_t next_ = 0;
   std::vector<history_entry> new_entries_;

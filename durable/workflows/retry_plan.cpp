@@ -11,9 +11,7 @@ namespace {
 
 class retry_planner {
 public:
-  retry_planner(const std::string& run, const execution::body& code,
-                const std::vector<history_entry>& history)
-      : run_{run}, code_{code} {
+  retry_planner(const code_maker& code, const std::vector<history_entry>& history) : code_{code} {
     for (const auto& entry : history) {
       const bool is_by_run =
           entry.outcome.end == step_end::withdrawn && entry.outcome.reason == run_ended_reason;
@@ -56,22 +54,21 @@ private:
     for (std::size_t at = 0; at < all_.size(); ++at) {
       if (!dropped.contains(at)) entries.push_back(all_[at]);
     }
-    execution probe{run_};
+    const auto probe = code_();
     try {
-      probe.replay(code_, entries, all_[last_].at);
+      probe->replay(entries, all_[last_].at);
     } catch (const run_stopped& stopped) {
       mismatch_ = stopped.what();
-      if (probe.matched_count() < last_ + 1 - dropped.size()) return false;
-      entries.resize(probe.matched_count());
+      if (probe->matched_count() < last_ + 1 - dropped.size()) return false;
+      entries.resize(probe->matched_count());
     }
-    code_ends_ = probe.has_ended();
+    code_ends_ = probe->has_ended();
     kept_ = std::move(entries);
     dropped_ = std::move(dropped);
     return true;
   }
 
-  const std::string& run_;
-  const execution::body& code_;
+  const code_maker& code_;
   std::vector<history_entry> all_, kept_;
   std::size_t last_ = 0;  // the position of the last outcome in `all_`
   std::set<std::size_t> dropped_;
@@ -82,9 +79,9 @@ private:
 
 }  // namespace
 
-std::vector<history_entry> plan_retry(const std::string& run, const execution::body& code,
-                                      const std::vector<history_entry>& history, bool was_cancelled) {
-  auto kept = retry_planner{run, code, history}.plan(was_cancelled);
+std::vector<history_entry> plan_retry(const code_maker& code, const std::vector<history_entry>& history,
+                                      bool was_cancelled) {
+  auto kept = retry_planner{code, history}.plan(was_cancelled);
   const auto before = states_of(history), after = states_of(kept);
   std::vector<history_entry> late;
   for (auto& entry : kept) {

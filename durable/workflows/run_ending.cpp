@@ -57,7 +57,11 @@ void run_turn::fail(const std::string& why) {
 void run_turn::compensate_next() {
   expects(run_.state == run_state::compensating, "only a compensating run starts compensations");
   if (!history_.closing.empty()) return;
+  std::vector<history_entry> entries;
+  std::vector<step_state> steps;
   while (auto spec = history_.pop_undo()) {
+    if (spec->undoes != 0 && steps.empty()) steps = states_of(entries = history_.read());
+    if (spec->undoes != 0 && !steps.at(spec->undoes - 1).needs_undo()) continue;
     spec->kind = step_kind::compensate;
     history_entry start{history_entry::event::started, run_.step_count + 1, 0, std::move(*spec)};
     steps_.address(start);
@@ -77,6 +81,30 @@ void run_turn::end_compensation(step_outcome how) {
   steps_.end(
       {history_entry::event::ended, run_.step_count, turn_.now(), {step_kind::compensate}, std::move(how)});
   compensate_next();
+  history_.save();
+}
+
+// The undo of a request is sent however late that succeeds, even if the run has ended by then.
+void run_turn::on_reply_after_unknown(std::uint32_t step) {
+  if (step > run_.step_count ||
+      text_property(turn_.message().properties(), property::type) == requests::due_type)
+    return;
+  const auto entries = history_.read();
+  const auto steps = states_of(entries);
+  const auto& spec = steps.at(step - 1).start->spec;
+  if (!steps[step - 1].is_unknown() || !spec.has_undo || spec.is_function()) return;
+  const auto how = outcome_of_reply(spec);
+  history_.append({history_entry::event::late, step, turn_.now(), {}, how});
+  const bool has_compensated = run_.state == run_state::failed || run_.state == run_state::cancelled;
+  const bool owes_undo = how.end == step_end::done &&
+                         (has_compensated || run_.state == run_state::compensating) &&
+                         !history_.has_undo_of(step);
+  if (owes_undo) history_.push_undo(steps.at(step).start->spec);
+  if (run_.has_ended()) note_unresolved();
+  if (owes_undo && has_compensated) {
+    run_.state = run_state::compensating;
+    compensate_next();
+  }
   history_.save();
 }
 
@@ -127,6 +155,8 @@ void run_turn::tell(const reply_address& caller, raw_turn::reply_way how) {
     return turn_.reply_error(caller, run_.warning.empty() ? run_.failure : run_.failure + "; " + run_.warning,
                              how);
   if (!run_.result) return turn_.reply_status(caller, requests::done_type, how);
+  if (!run_.result->json_type.empty())
+    return turn_.reply_raw(caller, {run_.result->json_type, run_.result->body, body_format::json}, how);
   if (const auto schema = find_type(run_.result->type))
     return reply_in_format(turn_, caller, *schema, run_.result->body, how);
   turn_.reply_error(caller, "the result of the run has a type that this program does not know", how);
@@ -155,6 +185,7 @@ void run_turn::leave_code() {
   }
   turn_.memory().reset();
   turn_.retry_stopped();
+  if (host_ != nullptr) host_->leave_code();
 }
 
 void run_turn::on_cancel(const std::string& reason) {
@@ -207,6 +238,7 @@ void run_turn::on_skip(std::uint32_t step) {
   if (found->is_closing()) {
     steps_.close(start, {step_end::unknown, nullptr, "an operator has ended the wait for it"});
   } else if (found->is_open()) {
+    if (start.spec.is_function()) leave_code();
     steps_.end({history_entry::event::ended, start.step, turn_.now(), start.spec, {step_end::skipped}});
   } else {
     history_.append({history_entry::event::late, start.step, turn_.now(), {}, {step_end::skipped}});
@@ -296,7 +328,7 @@ bool run_turn::restart() {
     begin_history(run_.next_input ? run_.next_input : entries.front().spec.input);
   } else {
     try {
-      entries = plan_retry(turn_.self(), workflow_.code, entries, run_.is_cancelled);
+      entries = plan_retry([this] { return make_code(/*is_probe=*/true); }, entries, run_.is_cancelled);
     } catch (const run_stopped& stopped) {
       if (text_property(turn_.message().properties(), property::type) == requests::retry_type)
         throw permanent_failure{stopped.what()};

@@ -4,7 +4,9 @@
 #include "durable/encoding/flat_records.hpp"
 #include "durable/encoding/known_types.hpp"
 #include "durable/workflow.capnp.h"
+#include "mailbox/message/outbox_ids.hpp"
 
+#include <algorithm>
 #include <array>
 
 namespace posthorn::workflows {
@@ -13,21 +15,45 @@ namespace {
 
 namespace stored = stored_workflow;
 
-constexpr std::string_view history_map = "history", signal_map = "signals", undo_map = "undo";
+constexpr std::string_view history_map = "history", signal_map = "signals", undo_map = "undo",
+                           attempt_map = "attempts";
 // A record with a tail of this size still fits one page of the store. Most runs never need a chunk.
 constexpr std::size_t tail_size_max = 1536;
 
 // Keys of one length sort by their numbers.
 std::string numbered_key(std::uint64_t number) { return type_text(number).substr(2); }
 
-value_ptr value_from(std::uint64_t type, capnp::Data::Reader body) {
-  return std::make_shared<const value>(value{type, byte_vector(body)});
+value_ptr value_from(std::uint64_t type, capnp::Data::Reader body, capnp::Text::Reader json_type) {
+  return std::make_shared<const value>(value{type, byte_vector(body), text_string(json_type)});
+}
+
+value_ptr value_from(stored::Value::Reader in) {
+  return value_from(in.getType(), in.getBody(), in.getJsonType());
+}
+
+void encode_served(stored::Served::Builder out, const step_spec& spec, const value_ptr& carried) {
+  if (carried) out.setJsonType(carried->json_type);
+  out.setFunctionStep(spec.function_step);
+  out.setUndoes(spec.undoes);
+  out.setHasUndo(spec.has_undo);
+  out.setAttempts(spec.policy.attempts);
+  out.setRetryMin(spec.policy.retry_min);
+  out.setRetryMax(spec.policy.retry_max);
+  out.setTimeout(spec.policy.timeout);
+}
+
+void decode_served(stored::Served::Reader in, step_spec& spec) {
+  spec.function_step = in.getFunctionStep();
+  spec.undoes = in.getUndoes();
+  spec.has_undo = in.getHasUndo();
+  spec.policy = {in.getAttempts(), in.getRetryMin(), in.getRetryMax(), in.getTimeout()};
 }
 
 void put_value(raw_turn& turn, std::string_view map, std::string_view key, std::uint64_t type,
-               std::span<const std::byte> body) {
+               std::span<const std::byte> body, const std::string& json_type = {}) {
   const auto flat = flat_record<stored::Value>(body.size(), [&](stored::Value::Builder out) {
     out.setType(type);
+    if (!json_type.empty()) out.setJsonType(json_type);
     out.setBody(data_reader(body));
   });
   turn.map_put(map, key, {type_text(capnp::typeId<stored::Value>()), flat});
@@ -36,7 +62,7 @@ void put_value(raw_turn& turn, std::string_view map, std::string_view key, std::
 value_ptr read_value(const std::vector<std::byte>& flat) {
   auto reader = record_reader(flat);
   const auto root = reader.getRoot<stored::Value>();
-  return value_from(root.getType(), root.getBody());
+  return value_from(root);
 }
 
 std::vector<std::byte> encode_entry(const history_entry& entry) {
@@ -52,6 +78,8 @@ std::vector<std::byte> encode_entry(const history_entry& entry) {
     }
     if (const auto& text = is_end ? entry.outcome.reason : entry.spec.routing_key; !text.empty())
       out.setText(text);
+    if (carried ? !carried->json_type.empty() : !is_end && entry.spec.is_function())
+      encode_served(out.initServed(), entry.spec, carried);
     out.setIsRefusal(entry.outcome.is_refusal);
     out.setIsClosing(entry.is_closing);
     out.setResumesLosers(entry.resumes_losers);
@@ -73,7 +101,8 @@ void decode_entries(const std::vector<std::byte>& bytes, std::vector<history_ent
     entry.what = static_cast<history_entry::event>(in.getWhat());
     entry.step = in.getStep();
     entry.at = in.getAt();
-    auto carried = in.hasValue() ? value_from(in.getValueType(), in.getValue()) : nullptr;
+    auto carried =
+        in.hasValue() ? value_from(in.getValueType(), in.getValue(), in.getServed().getJsonType()) : nullptr;
     entry.is_closing = in.getIsClosing();
     entry.resumes_losers = in.getResumesLosers();
     if (entry.what >= history_entry::event::ended) {
@@ -89,6 +118,7 @@ void decode_entries(const std::vector<std::byte>& bytes, std::vector<history_ent
                     in.getCallId(),
                     entry.at,
                     text_string(in.getReceiver())};
+      if (in.hasServed()) decode_served(in.getServed(), entry.spec);
     }
     words = kj::arrayPtr(reader.getEnd(), words.end());
   }
@@ -101,6 +131,10 @@ history_entry entry_in(const std::vector<std::byte>& map_value) {
 }
 
 }  // namespace
+
+value json_value_of(std::string_view type, std::span<const std::byte> body) {
+  return {lasting_hash(type), {body.begin(), body.end()}, std::string{type}};
+}
 
 std::string_view to_string(run_state state) noexcept {
   constexpr std::array<std::string_view, 7> names{"none",   "running",   "compensating", "completed",
@@ -130,8 +164,8 @@ run_record record_in(std::span<const std::byte> stored_record) {
   record.started_at = in.getStartedAt();
   record.ended_at = in.getEndedAt();
   for (const auto caller : in.getCallers()) record.callers.push_back(text_string(caller));
-  if (in.hasResult()) record.result = value_from(in.getResult().getType(), in.getResult().getBody());
-  if (in.hasProgress()) record.progress = value_from(in.getProgress().getType(), in.getProgress().getBody());
+  if (in.hasResult()) record.result = value_from(in.getResult());
+  if (in.hasProgress()) record.progress = value_from(in.getProgress());
   record.failure = text_string(in.getFailure());
   record.is_cancelled = in.getIsCancelled();
   record.retries = in.getRetries();
@@ -148,12 +182,12 @@ run_record record_in(std::span<const std::byte> stored_record) {
   record.has_failed_compensation = in.getHasFailedCompensation();
   record.warning = text_string(in.getWarning());
   record.restart = static_cast<run_restart>(in.getRestart());
-  if (in.hasNextInput())
-    record.next_input = value_from(in.getNextInput().getType(), in.getNextInput().getBody());
+  if (in.hasNextInput()) record.next_input = value_from(in.getNextInput());
   record.parent = text_string(in.getParent());
   record.undone_at = in.getUndoneAt();
   record.parent_undone_at = in.getParentUndoneAt();
   record.retried_at = in.getRetriedAt();
+  record.release = text_string(in.getRelease());
   return record;
 }
 
@@ -195,6 +229,7 @@ run_history::run_history(raw_turn& turn)
 void run_history::save() {
   const auto set_value = [](stored::Value::Builder out, const value& from) {
     out.setType(from.type);
+    if (!from.json_type.empty()) out.setJsonType(from.json_type);
     out.setBody(data_reader(from.body));
   };
   turn_.set_state_bytes(flat_record<stored::Run>(record.tail.size(), [&](stored::Run::Builder out) {
@@ -227,6 +262,7 @@ void run_history::save() {
     out.setUndoneAt(record.undone_at);
     out.setParentUndoneAt(record.parent_undone_at);
     out.setRetriedAt(record.retried_at);
+    if (!record.release.empty()) out.setRelease(record.release);
   }));
 }
 
@@ -262,6 +298,7 @@ void run_history::append(const history_entry& entry) {
 
 void run_history::clear() {
   if (record.chunk_count != 0) turn_.map_clear(history_map);
+  if (!record.release.empty()) turn_.map_clear(attempt_map);
   record.chunk_count = record.entry_count = record.step_count = 0;
   record.history_size = 0;
   record.tail.clear();
@@ -269,7 +306,7 @@ void run_history::clear() {
 
 void run_history::keep_signal(const value& signal) {
   put_value(turn_, signal_map, numbered_key(signal.type) + numbered_key(++record.last_signal), signal.type,
-            signal.body);
+            signal.body, signal.json_type);
   ++record.signal_count;
 }
 
@@ -294,6 +331,30 @@ std::vector<value_ptr> run_history::signals(std::size_t count_max) const {
 
 void run_history::clear_undo() {
   if (std::exchange(record.undo_count, 0) != 0) turn_.map_clear(undo_map);
+}
+
+bool run_history::has_undo_of(std::uint32_t step) const {
+  return record.undo_count != 0 &&
+         std::ranges::any_of(turn_.map_page(undo_map, {}, record.undo_count),
+                             [step](const auto& one) { return entry_in(one.value).spec.undoes == step; });
+}
+
+std::optional<attempt_record> run_history::attempts_of(std::uint32_t step) const {
+  const auto found = turn_.map_get(attempt_map, numbered_key(step));
+  if (!found) return std::nullopt;
+  auto reader = record_reader(*found);
+  const auto in = reader.getRoot<stored::Attempts>();
+  return attempt_record{in.getFailed(), in.getLost(), in.getUnsureUntil(), in.getHasOverdue()};
+}
+
+void run_history::set_attempts(std::uint32_t step, const attempt_record& attempts) {
+  const auto flat = flat_record<stored::Attempts>(0, [&](stored::Attempts::Builder out) {
+    out.setFailed(attempts.failed);
+    out.setLost(attempts.lost);
+    out.setUnsureUntil(attempts.unsure_until);
+    out.setHasOverdue(attempts.has_overdue);
+  });
+  turn_.map_put(attempt_map, numbered_key(step), {type_text(capnp::typeId<stored::Attempts>()), flat});
 }
 
 void run_history::push_undo(const step_spec& spec) {

@@ -44,9 +44,20 @@ struct run_record {
   run_restart restart = run_restart::none;
   value_ptr next_input{};
   std::int64_t undone_at = 0, parent_undone_at = 0, retried_at = 0;
+  std::string release{};
 
   [[nodiscard]] bool has_ended() const noexcept { return state >= run_state::completed; }
 };
+
+// The fields of `Attempts` in the same file.
+struct attempt_record {
+  std::uint32_t failed = 0, lost = 0;
+  std::int64_t unsure_until = 0;
+  bool has_overdue = false;
+};
+
+// Returns a JSON value of this type.
+[[nodiscard]] value json_value_of(std::string_view type, std::span<const std::byte> body);
 
 // Returns an empty record if there are no bytes.
 [[nodiscard]] run_record record_in(std::span<const std::byte> stored_record);
@@ -93,6 +104,11 @@ public:
   void push_undo(const step_spec& spec);
   [[nodiscard]] std::optional<step_spec> pop_undo();
   void clear_undo();
+  [[nodiscard]] bool has_undo_of(std::uint32_t step) const;
+
+  // A function has a record once one of its attempts has failed or was lost.
+  [[nodiscard]] std::optional<attempt_record> attempts_of(std::uint32_t step) const;
+  void set_attempts(std::uint32_t step, const attempt_record& attempts);
 
   run_record record;
   step_set unsent;   // The receiver of the first is missing or full, and the others wait behind it.

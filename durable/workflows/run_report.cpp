@@ -36,8 +36,11 @@ json::value shown_value(const value_ptr& what) {
   if (!what) return nullptr;
   json::object out{{"type", what->type == 0 ? "value" : readable_type(type_text(what->type))},
                    {"body", nullptr}};
+  if (!what->json_type.empty()) out["type"] = what->json_type;
   if (what->body.size() > shown_size_max) return out;
-  if (what->type == 0) {
+  if (!what->json_type.empty()) {
+    out["body"] = parsed_body(what->body);
+  } else if (what->type == 0) {
     out["body"] = std::string_view{reinterpret_cast<const char*>(what->body.data()), what->body.size()};
   } else if (const auto schema = find_type(what->type)) {
     try {
@@ -153,6 +156,7 @@ std::string report_of_run(raw_turn& turn, std::span<const std::byte> query) {
   out["problem"] = text_or_null(problem.empty() ? run.warning : problem);
   out["started_at"] = time_or_null(run.started_at);
   out["ended_at"] = time_or_null(run.ended_at);
+  if (!run.release.empty()) out["release"] = run.release;
   out["retries"] = run.retries;
   out["execution"] = std::to_string(run.nonce);
   out["step_count"] = run.step_count;

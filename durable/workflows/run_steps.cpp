@@ -16,6 +16,11 @@ namespace {
 
 std::string reminder_of(std::uint32_t step) { return "step " + std::to_string(step); }
 
+std::string attempt_reminder_of(std::uint32_t step) { return "attempt " + std::to_string(step); }
+
+// A run waits this long for a closing step, unless its activity has another limit.
+constexpr std::chrono::milliseconds closing_time_limit = std::chrono::minutes{1};
+
 bool has_reminder(const step_spec& spec) { return spec.kind == step_kind::sleep || spec.limit.count() > 0; }
 
 bool may_be_running(const history_entry& ended) {
@@ -23,7 +28,8 @@ bool may_be_running(const history_entry& ended) {
   if (how == step_end::done) return false;
   // An activity may give a call up while an attempt that has timed out goes on.
   if (ended.spec.kind == step_kind::call) return !ended.outcome.is_refusal;
-  return ended.spec.kind == step_kind::child && how != step_end::failed;
+  if (ended.spec.kind == step_kind::function) return true;
+  return (ended.spec.kind == step_kind::child || ended.spec.has_undo) && how != step_end::failed;
 }
 
 }  // namespace
@@ -36,6 +42,7 @@ std::string run_steps::correlation_of(std::uint32_t step) const {
 // A call and its cancellation must reach the same queue of an activity, which a router would not ensure.
 std::string run_steps::receiver_of(const step_spec& spec) const {
   if (!spec.receiver.empty()) return spec.receiver;
+  if (spec.is_function()) return spec.name;
   const bool may_be_activity = spec.kind == step_kind::compensate && spec.name.find('/') == std::string::npos;
   if (spec.kind != step_kind::call && !(may_be_activity && turn_.is_actor(spec.name + "/1")))
     return spec.name;
@@ -44,13 +51,15 @@ std::string run_steps::receiver_of(const step_spec& spec) const {
 }
 
 bool run_steps::gets_reply(const step_spec& spec) const {
-  return spec.kind == step_kind::compensate ? turn_.is_actor(receiver_of(spec)) : has_outcome(spec.kind);
+  return spec.kind == step_kind::compensate ? spec.is_function() || turn_.is_actor(receiver_of(spec))
+                                            : has_outcome(spec.kind);
 }
 
 void run_steps::address(history_entry& start) const {
   auto& spec = start.spec;
   spec.started_at = start.at = turn_.now();
-  if (spec.kind != step_kind::call && spec.kind != step_kind::compensate) return;
+  if (spec.kind != step_kind::call && spec.kind != step_kind::compensate && spec.kind != step_kind::function)
+    return;
   if (auto receiver = receiver_of(spec); receiver != spec.name) spec.receiver = std::move(receiver);
   // An older member would ignore the id, and so give the attempts that it runs another key.
   if (spec.call_id == 0 && turn_.supports_sagas()) spec.call_id = random_id(turn_.context().node) | 1U;
@@ -60,8 +69,9 @@ void run_steps::address(history_entry& start) const {
 
 void run_steps::send(const history_entry& start, bool is_retry) {
   const auto& spec = start.spec;
-  if (spec.kind > step_kind::publish) return;
+  if (!traits_of(spec.kind).is_sent) return;
   if (has_reminder(spec)) turn_.remind_step(reminder_of(start.step), spec.limit, correlation_of(start.step));
+  if (spec.is_function()) return ask_for_attempt(start.step);
   if (!spec.input) return;
   if (history_.unsent.empty()) {
     if (try_post(start, is_retry)) return;
@@ -92,7 +102,10 @@ bool run_steps::try_post(const history_entry& start, bool is_retry) {
 
 void run_steps::post(const history_entry& start, bool is_retry) {
   const auto& spec = start.spec;
-  const typed_message message{type_text(spec.input->type), spec.input->body};
+  const auto& input = *spec.input;
+  const auto message = input.json_type.empty()
+                           ? typed_message{type_text(input.type), input.body}
+                           : typed_message{input.json_type, input.body, body_format::json};
   if (spec.kind == step_kind::publish) return turn_.publish_raw(spec.name, spec.routing_key, message);
   if (!gets_reply(spec)) return turn_.post_raw(spec.name, message, {});
   const auto receiver = receiver_of(spec);
@@ -120,6 +133,12 @@ void run_steps::ask_for_resend() {
                     {requests::correlation_for(turn_.self(), requests::step_prefix, resend_id)});
 }
 
+void run_steps::ask_for_attempt(std::uint32_t step, std::chrono::milliseconds after) {
+  const auto correlation = correlation_of(step).append(attempt_suffix);
+  if (after.count() > 0) return turn_.remind_step(attempt_reminder_of(step), after, correlation);
+  turn_.post_status(turn_.self(), requests::due_type, {correlation});
+}
+
 void run_steps::resend() {
   for (std::uint32_t sent = 0; const auto next = history_.unsent.first_after(sent); sent = next->step) {
     const bool is_retry = next->at == history_.record.retried_at;
@@ -143,10 +162,11 @@ void run_steps::end(history_entry entry) {
   if (history_.unsent.erase(entry.step)) {
     // The steps behind it need not wait for the back-off.
     turn_.retry_stopped();
-  } else if (may_be_running(entry)) {
+  } else if (may_be_running(entry) && entry.step != settled_) {
     entry.is_closing = turn_.supports_sagas();
     cancel(entry);
-  } else if (spec.kind == step_kind::compensate && how > step_end::failed && receiver_of(spec) != spec.name) {
+  } else if (spec.kind == step_kind::compensate && how > step_end::failed &&
+             (spec.is_function() || receiver_of(spec) != spec.name)) {
     cancel(entry);
   }
   history_.append(entry);
@@ -166,12 +186,19 @@ void run_steps::cancel(const history_entry& ended) {
         spec.name, {std::string{requests::cancel_type}, std::as_bytes(std::span{body}), body_format::json},
         {}, /*must_exist=*/false);
   }
+  if (spec.is_function() || spec.kind == step_kind::ask) {
+    if (ended.is_closing) wait_for_closing(ended.step, turn_.now() + closing_time_limit.count());
+    if (!spec.is_function()) return;
+    // The abort must not come before this turn is durable.
+    turn_.cancel_reminder(attempt_reminder_of(ended.step));
+    return ask_for_attempt(ended.step);
+  }
   field_table headers;
   if (ended.is_closing) {
     const auto activity = turn_.context().node.actors->find_kind(spec.name);
     const auto deadline =
-        end_of_wait(turn_.now(), activity && activity->is_activity() ? activity->activity.time_limit
-                                                                     : std::chrono::minutes{1});
+        end_of_wait(turn_.now(),
+                    activity && activity->is_activity() ? activity->activity.time_limit : closing_time_limit);
     wait_for_closing(ended.step, deadline);
     headers.set(requests::started_header, field_value::of_long(spec.started_at));
     headers.set(requests::cancelled_header, field_value::of_long(turn_.now()));
@@ -211,7 +238,9 @@ void run_steps::wait_for_closing(std::uint32_t step, std::int64_t until) {
 
 void run_steps::close(const history_entry& closing, step_outcome how) {
   history_.closing.erase(closing.step);
-  if (closing.spec.kind == step_kind::call) turn_.cancel_reminder(reminder_of(closing.step));
+  if (closing.spec.kind != step_kind::child) turn_.cancel_reminder(reminder_of(closing.step));
+  // The run stops waiting for its attempts.
+  if (closing.spec.kind == step_kind::function && how.end == step_end::unknown) ask_for_attempt(closing.step);
   if (how.end == step_end::unknown) turn_.count(run_event::unknown_outcome);
   history_.append({history_entry::event::late, closing.step, turn_.now(), {}, std::move(how)});
 }

@@ -5,7 +5,8 @@
 //
 // A step is *unsent* while its receiver, or that of an earlier step, is missing or full. A message from the run to
 // itself then tries again; it fails like any turn, and so has a back-off and is a listed problem. A call or a child
-// is *closing* from its cancellation until its receiver confirms that it has ended.
+// is *closing* from its cancellation until its receiver confirms that it has ended. So is a function until its attempts
+// have ended, and a request with an undo until its reply.
 //
 // Ownership   lives as long as its turn.
 // Threads     the handler's.
@@ -25,6 +26,8 @@ public:
   static constexpr std::string_view resend_id = "resend";
   // It follows the correlation id of a closing call when its time limit has passed.
   static constexpr std::string_view overdue_suffix = ".overdue";
+  // It follows that of a function in the message by which the run starts or checks its attempts.
+  static constexpr std::string_view attempt_suffix = ".attempt";
 
   run_steps(raw_turn& turn, run_history& history) : turn_{turn}, history_{history} {}
 
@@ -47,6 +50,11 @@ public:
   // The turn of the message with `resend_id`. Throws if the first unsent step still cannot be sent.
   void resend();
 
+  // Sends the message with `attempt_suffix`, at once or by a reminder.
+  void ask_for_attempt(std::uint32_t step, std::chrono::milliseconds after = {});
+  // No attempt of this function is running, so its end needs no cancellation.
+  void mark_settled(std::uint32_t step) noexcept { settled_ = step; }
+
   // Records what became of a closing step.
   void close(const history_entry& closing, step_outcome how);
   void wait_for_closing(std::uint32_t step, std::int64_t until);
@@ -62,6 +70,7 @@ private:
   raw_turn& turn_;
   run_history& history_;
   std::map<std::uint32_t, history_entry> omitted_;
+  std::uint32_t settled_ = 0;
 };
 
 }  // namespace posthorn::workflows

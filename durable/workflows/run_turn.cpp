@@ -1,13 +1,16 @@
 #include "durable/workflows/run_turn.hpp"
 
+#include "base/json_parse.hpp"
 #include "base/readable_text.hpp"
 #include "broker/interfaces/requests.hpp"
 #include "broker/node_context.hpp"
 #include "durable/encoding/known_types.hpp"
+#include "durable/encoding/message_tree.hpp"
 #include "durable/kinds/actor_command.hpp"
 #include "durable/kinds/kind_stats.hpp"
 #include "durable/turns/json_bodies.hpp"
 #include "durable/turns/key_epochs.hpp"
+#include "durable/turns/remote_turns.hpp"
 #include "mailbox/message/properties.hpp"
 
 #include <algorithm>
@@ -17,7 +20,7 @@
 namespace posthorn::workflows {
 
 struct run_turn::kept_execution {
-  std::unique_ptr<execution> code;
+  std::unique_ptr<run_code> code;
   std::uint64_t nonce = 0;
   std::uint32_t entry_count = 0;
   std::string stop_reason;
@@ -31,25 +34,57 @@ bool run_turn::has_defect(std::string_view name) const {
   return turn_.context().node.faults.in_workflows == name;
 }
 
-void run_turn::with_execution(const std::function<void(execution&)>& work, bool is_new) {
+std::unique_ptr<run_code> run_turn::make_code(bool is_probe) const {
+  if (host_ != nullptr) return host_->make_code(is_probe);
+  return std::make_unique<execution>(turn_.self(), &workflow_.code);
+}
+
+void run_turn::stop_without_code(const std::string& why) {
+  const auto reason = "the run " + in_quotes(turn_.self()) + " has stopped: " + why;
+  turn_.memory() = std::make_shared<kept_execution>(kept_execution{nullptr, 0, 0, reason});
+  throw run_stopped{reason};
+}
+
+void run_turn::wake_later() {
+  turn_.post_status(turn_.self(), requests::due_type, {steps_.correlation_of(0)});
+}
+
+void run_turn::with_execution(const std::function<void(run_code&)>& work, bool is_new) {
   auto& memory = turn_.memory();
   if (!memory) memory = std::make_shared<kept_execution>();
   const auto kept = std::static_pointer_cast<kept_execution>(memory);
   // A later message must not overtake the one that waits.
   if (!kept->stop_reason.empty()) throw run_stopped{kept->stop_reason};
+  if (host_ != nullptr && !is_new) host_->keep_order();
   auto code = std::move(kept->code);
-  const auto goes_on = [this, nonce = run_.nonce] {
-    return run_.state == run_state::running && run_.nonce == nonce;
-  };
-  bool has_taken_message = is_new;
+  const bool replays = !code || kept->nonce != run_.nonce || kept->entry_count != run_.entry_count;
+  const auto nonce = run_.nonce;
+  const auto entry_count = run_.entry_count;
+  const auto goes_on = [&] { return run_.state == run_state::running && run_.nonce == nonce; };
+  bool has_taken_message = is_new, has_replayed = false, has_checkpoint = false;
   try {
-    if (!code || kept->nonce != run_.nonce || kept->entry_count != run_.entry_count) {
-      code = std::make_unique<execution>(turn_.self());
-      code->replay(workflow_.code, history_.read(), turn_.now());
+    if (replays) {
+      code = make_code(/*is_probe=*/false);
+      code->replay(history_.read(), turn_.now());
+      has_replayed = true;
       advance(*code);
     }
+    code->set_checkpoint();
+    has_checkpoint = run_.entry_count == entry_count;
     has_taken_message = true;
     if (work && goes_on()) work(*code);
+  } catch (const turn_waits& waits) {
+    // A run starts without a worker, too, so that operators can list and cancel it.
+    if (is_new && !has_replayed && waits.how == message_handler::verdict::parked) {
+      history_.save();
+      return wake_later();
+    }
+    // A replay that has added nothing need not be repeated.
+    if (has_checkpoint) {
+      code->restore_checkpoint();
+      *kept = {std::move(code), nonce, entry_count, {}};
+    }
+    throw;
   } catch (const run_stopped& stopped) {
     const bool records = has_taken_message && code->has_stopped() && !has_defect("outcome_lost");
     if (records) record_before_stop(*code);
@@ -63,7 +98,7 @@ void run_turn::with_execution(const std::function<void(execution&)>& work, bool 
 }
 
 // A cancellation needs the outcome and the compensations. Steps after them are left out, so that a fix may change them.
-void run_turn::record_before_stop(execution& code) {
+void run_turn::record_before_stop(run_code& code) {
   auto entries = code.take_new_entries();
   while (!entries.empty() && entries.back().what != history_entry::event::ended &&
          entries.back().spec.kind != step_kind::on_failure)
@@ -71,7 +106,7 @@ void run_turn::record_before_stop(execution& code) {
   carry_out(code, std::move(entries));
   history_.save();
   // This message waits in the place of the one that was taken. It lists the problem, and wakes the run under a new program.
-  turn_.post_status(turn_.self(), requests::due_type, {steps_.correlation_of(0)});
+  wake_later();
 }
 
 void run_turn::on_start(value input) {
@@ -119,7 +154,7 @@ void run_turn::begin_history(value_ptr input) {
   history_.clear();
   run_.nonce = random_id(turn_.context().node);
   history_.append(
-      {.at = turn_.now(), .spec = {.input = std::move(input)}, .resumes_losers = turn_.supports_sagas()});
+      {.at = event_time(), .spec = {.input = std::move(input)}, .resumes_losers = turn_.supports_sagas()});
 }
 
 void run_turn::on_signal(value signal) {
@@ -137,7 +172,7 @@ void run_turn::on_signal(value signal) {
     return turn_.reject(std::to_string(signals_max) + " signals already wait for the run " +
                         in_quotes(turn_.self()));
   history_.keep_signal(signal);
-  if (run_.state == run_state::running) return with_execution([this](execution& code) { advance(code); });
+  if (run_.state == run_state::running) return with_execution([this](run_code& code) { advance(code); });
   if (run_.has_ended()) turn_.count(run_event::unread_signal);
   history_.save();
 }
@@ -147,6 +182,8 @@ void run_turn::on_reply() {
   auto correlation = turn_.correlation_id().value_or("");
   const bool is_overdue = correlation.ends_with(run_steps::overdue_suffix);
   if (is_overdue) correlation.remove_suffix(run_steps::overdue_suffix.size());
+  const bool is_attempt = host_ != nullptr && correlation.ends_with(run_steps::attempt_suffix);
+  if (is_attempt) correlation.remove_suffix(run_steps::attempt_suffix.size());
   const auto rest = requests::rest_of(correlation, turn_.self(), requests::step_prefix);
   // A sender that may only reply can end no step but a request to a queue, which a router may have chosen.
   const bool is_reply_only = requests::options::of(turn_.message().properties()).is_reply_only;
@@ -154,19 +191,24 @@ void run_turn::on_reply() {
     return !is_reply_only ||
            (spec.kind == step_kind::ask && (spec.name.starts_with("routers/") || !turn_.is_actor(spec.name)));
   };
-  if (is_reply_only && (is_overdue || rest == run_steps::resend_id)) return;
+  if (is_reply_only && (is_overdue || is_attempt || rest == run_steps::resend_id)) return;
   if (rest == run_steps::resend_id) return on_resend();
   std::uint32_t step = 0;
   const auto digits = rest.substr(rest.find('.') + 1);
   std::from_chars(digits.data(), digits.data() + digits.size(), step);
+  if (is_attempt) return on_attempt(step, std::string{correlation});
   if (correlation != steps_.correlation_of(step)) return;
   if (run_.state == run_state::running && !is_overdue && !history_.closing.find(step)) {
     bool was_open = false;
-    with_execution([&](execution& code) {
-      const auto found = code.open_steps().find(step);
-      was_open = found != code.open_steps().end();
-      if (!was_open || !may_end(found->second->spec)) return;
-      code.deliver(step, outcome_of_reply(found->second->spec), turn_.now(), turn_.supports_sagas());
+    with_execution([&](run_code& code) {
+      const auto* const open = code.find_open(step);
+      was_open = open != nullptr;
+      if (!was_open && host_ != nullptr) advance(code);
+      if (!was_open || !may_end(*open)) return;
+      // A signal that `advance` has left for a later turn wins against its timeout.
+      auto signal = open->kind == step_kind::signal ? history_.take_signal(open->result_type) : nullptr;
+      code.deliver(step, signal ? step_outcome{step_end::done, std::move(signal)} : outcome_of_reply(*open),
+                   event_time(), turn_.supports_sagas());
       advance(code);
     });
     // Otherwise, changed code may have withdrawn the step at the end of its replay.
@@ -177,7 +219,8 @@ void run_turn::on_reply() {
   if (is_reply_only) return;
   if (run_.has_ended() && step == 0) return forget_if_due();
   if (run_.state == run_state::compensating && history_.closing.empty() && step == run_.step_count)
-    end_compensation(outcome_of_reply({step_kind::compensate}));
+    return end_compensation(outcome_of_reply({step_kind::compensate}));
+  if (host_ != nullptr && step != 0) on_reply_after_unknown(step);
 }
 
 void run_turn::forget_if_due() {
@@ -193,7 +236,7 @@ void run_turn::on_resend() {
   if (!first) return;
   steps_.resend();
   history_.save();
-  if (run_.state == run_state::running) return with_execution([this](execution& code) { advance(code); });
+  if (run_.state == run_state::running) return with_execution([this](run_code& code) { advance(code); });
   if (!steps_.gets_reply(first->spec)) end_compensation({});
 }
 
@@ -203,16 +246,22 @@ void run_turn::on_late_reply(const history_entry& closing, bool is_overdue) {
   if (type == requests::due_type && !is_overdue) return;
   if (type == requests::pending_type)
     return steps_.wait_for_closing(closing.step, requests::options::of(properties).deadline);
+  if (is_overdue) {
+    return close_step(closing, {step_end::unknown, nullptr,
+                                closing.spec.kind == step_kind::call
+                                    ? "it had not ended when the activity's time limit passed"
+                                    : "it had not ended a minute after it was withdrawn"});
+  }
+  close_step(closing, type == requests::withdrawn_type ? step_outcome{step_end::withdrawn}
+                                                       : outcome_of_reply(closing.spec));
+}
+
+void run_turn::close_step(const history_entry& closing, step_outcome how) {
   // The entry means nothing to the code, which therefore needs no replay.
   auto* const kept = static_cast<kept_execution*>(turn_.memory().get());
   if (kept != nullptr && kept->entry_count == run_.entry_count) ++kept->entry_count;
-  if (is_overdue) {
-    steps_.close(closing,
-                 {step_end::unknown, nullptr, "it had not ended when the activity's time limit passed"});
-  } else {
-    steps_.close(closing, type == requests::withdrawn_type ? step_outcome{step_end::withdrawn}
-                                                           : outcome_of_reply(closing.spec));
-  }
+  const bool is_overdue = how.end == step_end::unknown;
+  steps_.close(closing, std::move(how));
   if (run_.state == run_state::compensating) {
     compensate_next();
   } else if (run_.has_ended()) {
@@ -235,6 +284,13 @@ step_outcome run_turn::outcome_of_reply(const step_spec& spec) const {
   }
   if (type == error_reply_type)
     return {step_end::failed, nullptr, error_in(reply), requests::options::of(reply.properties()).is_refused};
+  if (host_ != nullptr && spec.kind != step_kind::compensate && type != requests::done_type) {
+    const auto body = reply.body();
+    if (body.size() > run_host::value_size_max ||
+        !is_valid_json({reinterpret_cast<const char*>(body.data()), body.size()}, json_nesting_max))
+      return failed(in_quotes(spec.name) + " sent a reply that is not JSON, or is too large for a worker");
+    return {step_end::done, std::make_shared<const value>(json_value_of(requests::result_type, body))};
+  }
   if (spec.result_type == 0) return {};
   if (type == requests::done_type)
     return failed(in_quotes(spec.name) + " handled the request, but did not reply");
@@ -251,25 +307,35 @@ step_outcome run_turn::outcome_of_reply(const step_spec& spec) const {
   }
 }
 
-void run_turn::advance(execution& code) {
+bool run_turn::deliver_signal(run_code& code, std::set<std::uint64_t>& absent_types) {
+  value_ptr signal;
+  const auto step = code.first_open([&](const step_spec& spec) {
+    if (spec.kind != step_kind::signal || absent_types.contains(spec.result_type)) return false;
+    signal = history_.take_signal(spec.result_type);
+    if (!signal) absent_types.insert(spec.result_type);
+    return signal != nullptr;
+  });
+  if (step != 0)
+    code.deliver(step, {step_end::done, std::move(signal)}, event_time(), turn_.supports_sagas());
+  return step != 0;
+}
+
+void run_turn::advance(run_code& code) {
   std::optional<step_outcome> ending;
   std::set<std::uint64_t> absent_types;
-  for (bool has_signal = true; has_signal;) {
+  // With a worker, the turn runs again for each signal, so its cost grows with the square of their number.
+  constexpr unsigned remote_signals_max = 16;
+  for (unsigned delivered = 0;; ++delivered) {
     ending = code.ending();
     if (code.continuation() && code.continuation()->type != workflow_.input_type)
       code.stop("continue_as_new needs the workflow's own type of input");
     carry_out(code, code.take_new_entries());
-    has_signal = false;
     if (run_.signal_count == 0 || ending || code.continuation()) break;
-    for (const auto& [number, step] : code.open_steps()) {
-      if (step->spec.kind != step_kind::signal || absent_types.contains(step->spec.result_type)) continue;
-      if (auto signal = history_.take_signal(step->spec.result_type)) {
-        code.deliver(number, {step_end::done, std::move(signal)}, turn_.now(), turn_.supports_sagas());
-        has_signal = true;
-        break;
-      }
-      absent_types.insert(step->spec.result_type);
+    if (host_ != nullptr && delivered == remote_signals_max) {
+      wake_later();
+      break;
     }
+    if (!deliver_signal(code, absent_types)) break;
   }
   if (auto progress = code.take_progress()) run_.progress = std::move(progress);
   if (!ending && !code.continuation()) return;
@@ -278,16 +344,17 @@ void run_turn::advance(execution& code) {
     if (!has_outcome(one->spec.kind)) return steps_.send_omitted();
   }
   if (ending && ending->end != step_end::done) return fail(ending->reason);
-  if (!code.open_steps().empty()) steps_.withdraw_all(history_.read());
+  if (code.first_open([](const step_spec&) { return true; }) != 0) steps_.withdraw_all(history_.read());
   if (ending) {
     run_.result = ending->result;
     return end(run_state::completed);
   }
   begin_history(code.continuation());
+  run_.release.clear();
   turn_.remind_step(run_reminder, {}, steps_.correlation_of(0));
 }
 
-void run_turn::carry_out(execution& code, std::vector<history_entry> entries) {
+void run_turn::carry_out(run_code& code, std::vector<history_entry> entries) {
   std::set<std::uint32_t> ended;
   for (const auto& entry : entries) {
     if (entry.what == history_entry::event::ended && !entry.is_delivery()) ended.insert(entry.step);
@@ -300,11 +367,12 @@ void run_turn::carry_out(execution& code, std::vector<history_entry> entries) {
     }
     steps_.address(entry);
     history_.append(entry);
-    if (const auto open = code.open_steps().find(entry.step); open != code.open_steps().end())
-      open->second->spec.receiver = entry.spec.receiver;
+    if (auto* const open = code.find_open(entry.step)) {
+      open->receiver = entry.spec.receiver;
+      open->call_id = entry.spec.is_function() ? entry.spec.call_id : open->call_id;
+    }
     // A call or a child that is withdrawn in the turn of its start is never sent, because a retry could not repeat it safely.
-    const bool is_cancellable = entry.spec.kind == step_kind::call || entry.spec.kind == step_kind::child;
-    if (is_cancellable && (ends_run || ended.contains(entry.step))) {
+    if (traits_of(entry.spec.kind).is_cancellable && (ends_run || ended.contains(entry.step))) {
       steps_.omit(std::move(entry));
     } else {
       steps_.send(entry);

@@ -7,7 +7,8 @@
 //                   running or compensating --terminate--> terminated
 //
 // A compensating run first waits for its closing steps, and then for one compensation at a time, which is its last
-// step. run_turn.cpp implements the state `running`, and run_ending.cpp the others.
+// step. run_turn.cpp implements the state `running`, and run_ending.cpp the others. run_attempts.cpp drives the
+// steps and compensations that are functions in a worker.
 //
 // The execution stays in the actor's memory between turns. It is taken out of there while a turn uses it, and
 // rebuilt from the history if it is missing or does not fit the record.
@@ -18,6 +19,7 @@
 
 #include "durable/workflows/execution.hpp"
 #include "durable/workflows/run_history.hpp"
+#include "durable/workflows/run_host.hpp"
 #include "durable/workflows/run_steps.hpp"
 
 #include <chrono>
@@ -31,6 +33,7 @@ struct workflow_definition {
   std::uint64_t input_type = 0;
   execution::body code{};
   std::chrono::milliseconds retention = std::chrono::days{7};
+  run_host* host = nullptr;  // takes the place of `code` for one run in workers
 };
 
 class run_turn {
@@ -38,7 +41,9 @@ public:
   static constexpr std::size_t callers_max = 100, signals_max = 10'000;
 
   run_turn(raw_turn& turn, const workflow_definition& workflow)
-      : turn_{turn}, workflow_{workflow}, history_{turn} {}
+      : turn_{turn}, workflow_{workflow}, history_{turn} {
+    if (host_ != nullptr) host_->begin_turn(history_);
+  }
 
   // Each turn calls one of these.
   void on_start(value input);
@@ -62,11 +67,19 @@ private:
 
   // --- run_turn.cpp ---
   // `is_new` says that this turn has begun or rewritten the history.
-  void with_execution(const std::function<void(execution&)>& work, bool is_new = false);
-  void record_before_stop(execution& code);
+  void with_execution(const std::function<void(run_code&)>& work, bool is_new = false);
+  [[nodiscard]] std::unique_ptr<run_code> make_code(bool is_probe) const;
+  [[nodiscard]] std::int64_t event_time() const {
+    return host_ != nullptr ? host_->event_time() : turn_.now();
+  }
+  [[noreturn]] void stop_without_code(const std::string& why);
+  void wake_later();
+  [[nodiscard]] bool deliver_signal(run_code& code, std::set<std::uint64_t>& absent_types);
+  void close_step(const history_entry& closing, step_outcome how);
+  void record_before_stop(run_code& code);
   void begin_history(value_ptr input);
-  void advance(execution& code);
-  void carry_out(execution& code, std::vector<history_entry> entries);
+  void advance(run_code& code);
+  void carry_out(run_code& code, std::vector<history_entry> entries);
   [[nodiscard]] bool add_caller();
   void on_resend();
   void on_late_reply(const history_entry& closing, bool is_overdue);
@@ -74,7 +87,15 @@ private:
   [[nodiscard]] step_outcome outcome_of_reply(const step_spec& spec) const;
   [[nodiscard]] bool has_defect(std::string_view name) const;
 
+  // --- run_attempts.cpp ---
+  void on_attempt(std::uint32_t step, const std::string& id);
+  // Returns the outcome of an open function after its last attempt.
+  [[nodiscard]] std::optional<step_outcome> next_attempt(std::uint32_t step, const step_spec& spec,
+                                                         const run_code* code);
+  void close_function(const history_entry& closing);
+
   // --- run_ending.cpp ---
+  void on_reply_after_unknown(std::uint32_t step);
   void fail(const std::string& why);
   void compensate_next();
   void end_compensation(step_outcome how);
@@ -93,6 +114,7 @@ private:
 
   raw_turn& turn_;
   const workflow_definition& workflow_;
+  run_host* const host_ = workflow_.host;
   run_history history_;
   run_record& run_ = history_.record;
   run_steps steps_{turn_, history_};

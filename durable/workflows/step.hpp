@@ -3,6 +3,7 @@
 // Threads   plain values. The enumerators are stored.
 #pragma once
 
+#include <array>
 #include <chrono>
 #include <cstddef>
 #include <cstdint>
@@ -14,9 +15,11 @@
 namespace posthorn::workflows {
 
 // A flat Cap'n Proto message that is safe to read. With the type 0, the body is the text of a plain value.
+// The values of a run in a worker are JSON instead.
 struct value {
   std::uint64_t type = 0;
   std::vector<std::byte> body{};
+  std::string json_type{};  // if set, the body is JSON of this type, and `type` is a hash of this name
 };
 using value_ptr = std::shared_ptr<const value>;
 
@@ -34,9 +37,43 @@ enum class step_kind : std::uint8_t {
   run = 8,
   version = 9,
   on_failure = 10,
+  // A worker runs a function of the code. It waits for an outcome.
+  function = 11,
 };
-[[nodiscard]] constexpr bool has_outcome(step_kind kind) noexcept { return kind <= step_kind::compensate; }
+struct step_traits {
+  std::string_view name;
+  bool has_outcome = false;
+  bool is_sent = false;         // its start needs a message or a reminder
+  bool is_cancellable = false;  // its receiver stops when the step is withdrawn
+};
+
+// By `step_kind`.
+inline constexpr std::array<step_traits, 12> step_table{{{"ask", true, true},
+                                                         {"call", true, true, true},
+                                                         {"child", true, true, true},
+                                                         {"sleep", true, true},
+                                                         {"signal", true, true},
+                                                         {"compensate", true, true},
+                                                         {"send", false, true},
+                                                         {"publish", false, true},
+                                                         {"run"},
+                                                         {"version"},
+                                                         {"on_failure"},
+                                                         {"function", true, true, true}}};
+
+[[nodiscard]] constexpr step_traits traits_of(step_kind kind) noexcept {
+  const auto index = static_cast<std::size_t>(kind);
+  return index < step_table.size() ? step_table[index] : step_traits{"unknown"};
+}
+[[nodiscard]] constexpr bool has_outcome(step_kind kind) noexcept { return traits_of(kind).has_outcome; }
 [[nodiscard]] std::string_view to_string(step_kind kind) noexcept;
+
+// How a function is retried. Times are in milliseconds.
+struct function_policy {
+  std::uint32_t attempts = 10;
+  std::int64_t retry_min = 100, retry_max = 60'000;
+  std::int64_t timeout = 0;  // of one attempt; 0: none
+};
 
 struct step_spec {
   step_kind kind = step_kind::ask;
@@ -49,6 +86,13 @@ struct step_spec {
   std::uint64_t call_id = 0;    // makes the idempotency key of a call or a compensation; 0: none
   std::int64_t started_at = 0;  // the time of its `started` entry
   std::string receiver{};       // the queue of the activity, which a split of its shard would change
+  // Only runs in workers use the rest.
+  std::uint32_t function_step = 0;  // the step at which the code has given the function; 0: it is a message
+  std::uint32_t undoes = 0;         // the step on whose outcome this compensation depends; 0: none
+  bool has_undo = false;            // such a compensation depends on this step
+  function_policy policy{};
+
+  [[nodiscard]] bool is_function() const noexcept { return function_step != 0; }
 };
 
 enum class step_end : std::uint8_t {

@@ -23,6 +23,14 @@ struct step_state {
   [[nodiscard]] bool is_late_success() const noexcept {
     return late != nullptr && late->outcome.end == step_end::done;
   }
+  // A call or a child is undone if it has succeeded. A function is undone unless it has refused, or has never started.
+  [[nodiscard]] bool needs_undo() const noexcept {
+    if (end == nullptr) return false;
+    if (end->outcome.end == step_end::done || is_late_success()) return true;
+    if (!start->spec.is_function() || end->outcome.is_refusal) return false;
+    return end->is_closing ? late == nullptr || !late->outcome.is_refusal
+                           : end->outcome.end != step_end::withdrawn;
+  }
   // It was given up, and neither retried nor skipped since.
   [[nodiscard]] bool is_failed_compensation() const noexcept {
     return start->spec.kind == step_kind::compensate && end != nullptr &&

@@ -15,27 +15,36 @@ namespace posthorn::workflows {
 
 capnp::StructSchema run_schema() { return capnp::Schema::from<stored_workflow::Run>(); }
 
+bool take_run_command(raw_turn& turn, const workflow_definition& workflow, std::string_view type,
+                      std::span<const std::byte> body) {
+  static constexpr std::size_t reason_size_max = 1000;
+  const auto reason = [body] { return text_field(body, "reason").substr(0, reason_size_max); };
+  if (type == requests::step_reply_type) {
+    run_turn{turn, workflow}.on_reply();
+  } else if (type == requests::cancel_type) {
+    run_turn{turn, workflow}.on_cancel(reason());
+  } else if (type == requests::terminate_type) {
+    run_turn{turn, workflow}.on_terminate(reason());
+  } else if (type == requests::skip_type) {
+    run_turn{turn, workflow}.on_skip(step_field(body));
+  } else if (type == requests::retry_type) {
+    run_turn{turn, workflow}.on_retry();
+  } else {
+    return false;
+  }
+  return true;
+}
+
 void add_run_handlers(actor_kind& kind, const std::shared_ptr<const workflow_definition>& workflow) {
   using bytes = std::span<const std::byte>;
   const auto add = [&kind](std::string_view type, actor_kind::handler handle) {
     kind.handlers[std::string{type}] = std::move(handle);
   };
-  add(requests::step_reply_type, [workflow](raw_turn& turn, bytes, body_format) {
-    run_turn{turn, *workflow}.on_reply();
-  });
-  static constexpr std::size_t reason_size_max = 1000;
-  add(requests::cancel_type, [workflow](raw_turn& turn, bytes body, body_format) {
-    run_turn{turn, *workflow}.on_cancel(text_field(body, "reason").substr(0, reason_size_max));
-  });
-  add(requests::terminate_type, [workflow](raw_turn& turn, bytes body, body_format) {
-    run_turn{turn, *workflow}.on_terminate(text_field(body, "reason").substr(0, reason_size_max));
-  });
-  add(requests::skip_type, [workflow](raw_turn& turn, bytes body, body_format) {
-    run_turn{turn, *workflow}.on_skip(step_field(body));
-  });
-  add(requests::retry_type, [workflow](raw_turn& turn, bytes, body_format) {
-    run_turn{turn, *workflow}.on_retry();
-  });
+  for (const auto type : {requests::step_reply_type, requests::cancel_type, requests::terminate_type,
+                          requests::skip_type, requests::retry_type})
+    add(type, [workflow, type](raw_turn& turn, bytes body, body_format) {
+      take_run_command(turn, *workflow, type, body);
+    });
   add(requests::steps_type, [](raw_turn& turn, bytes body, body_format) {
     const auto text = report_of_run(turn, body);
     turn.reply_raw({std::string{requests::steps_type}, std::as_bytes(std::span{text}), body_format::json});

@@ -1,0 +1,93 @@
+// The part of a durable actor that takes its turns from the results of workers.
+#include "broker/node_context.hpp"
+#include "durable/actor_registry.hpp"
+#include "durable/handler/actor_handler.hpp"
+#include "mailbox/message/properties.hpp"
+
+#include <algorithm>
+
+namespace posthorn {
+
+void actor_handler::open_remote() {
+  remote_ = kind_->make_remote({node_, port_, name_, kind_, state_, entries_, epochs_.get(), memory_,
+                                [this](const delivery& message) { return predict(message); }});
+}
+
+bool actor_handler::update_kind() {
+  const auto version = node_.actors->kinds_version();
+  if (std::exchange(kinds_version_, version) == version) return false;
+  auto next = node_.actors->find_kind(kind_->name);
+  is_kind_removed_ = !next || next->make_remote != kind_->make_remote;
+  if (is_kind_removed_) remote_->interrupt();
+  if (is_kind_removed_ || next == kind_) return false;
+  kind_ = std::move(next);
+  is_indexed_ = false;
+  remote_->on_new_release();
+  return true;
+}
+
+message_handler::answer actor_handler::take_remote(const delivery& message, outgoing& sent,
+                                                   const occasion& when) {
+  const auto order = order_text::in(*message.message);
+  if (order && order->what == order_text::verb::refresh) return take_order(*order, message, sent, when);
+  if (!order && is_kind_removed_) return {.what = verdict::pending, .why = {}, .changed = false};
+  was_asked_ = was_asked_ || !order;
+  request asked{message, sent, when};
+  auto out = order ? take_order(*order, message, sent, when) : take_numbered(asked);
+  remote_->on_taken(message, out);
+  return out;
+}
+
+message_handler::answer actor_handler::run_remote(request& asked) {
+  using state = remote_turns::readiness::state;
+  const auto& message = asked.message;
+  const auto result = remote_->prepare(message, asked.when, [&] { return describe(asked); });
+  if (result.is == state::pending || result.is == state::needs_commit) {
+    has_given_key_ = has_given_key_ || result.is == state::needs_commit;
+    return {.what = verdict::pending, .why = {}, .changed = result.is == state::needs_commit};
+  }
+  if (result.is == state::rejected) {
+    // An actor names itself as `reply_to` in each message, and waits only if it asks for a reply.
+    const auto caller = reply_to_of(message.message->properties()).value_or("");
+    if (asked.options.replies_always || (!caller.empty() && !node_.actors->knows(caller))) {
+      return only_send(asked, [&result](raw_turn& turn) {
+        turn.reply_refusal(turn.caller(), result.why, raw_turn::reply_way::now);
+      });
+    }
+  }
+  auto out = run_turn(asked, [&](raw_turn& turn, std::span<const std::byte>, body_format) {
+    if (result.is == state::failed) throw turn_error{result.why};
+    result.is == state::ready ? remote_->run(turn) : turn.reject(result.why);
+  });
+  const bool counts = (out.what == verdict::done || out.what == verdict::stashed) && out.changed;
+  if (const auto version = counts ? remote_->new_schema_version() : std::nullopt)
+    to_be_written_ = std::exchange(state_.schema_version, *version) != *version || to_be_written_;
+  return out;
+}
+
+std::optional<turn_request> actor_handler::predict(const delivery& message) {
+  if (order_text::in(*message.message)) return std::nullopt;
+  outgoing unused;
+  const occasion when;
+  request asked{message, unused, when};
+  const bool is_handled =
+      is_answer(asked) ? std::ranges::find(state_.questions, asked.correlation) != state_.questions.end()
+                       : !asked.options.is_reply_only && kind_->find_handler(asked.type) != nullptr;
+  if (!is_handled || is_repeated(asked)) return std::nullopt;
+  return describe(asked);
+}
+
+turn_request actor_handler::describe(const request& asked) const {
+  const auto trace = trace_of(asked.message);
+  return {asked.message, later_caller_of(name_, *asked.message.message, asked.options.key), is_answer(asked),
+          trace ? trace->traceparent() : std::string{}};
+}
+
+// An actor that asks itself gets the question with the same correlation id.
+bool actor_handler::is_answer(const request& asked) const {
+  return asked.correlation.starts_with(requests::question_start) &&
+         asked.correlation.starts_with(question_prefix(state_.mailbox)) &&
+         reply_to_of(asked.message.message->properties()) != name_;
+}
+
+}  // namespace posthorn

@@ -1,0 +1,18 @@
+// Builds the tasks of actors, and the answers to their reads of maps: docs/worker-protocol.md.
+//
+// Threads   the actor's.
+#pragma once
+
+#include "durable/served/task_channel.hpp"
+
+namespace posthorn::workers {
+
+// Returns why no worker can take the message, or an empty text.
+[[nodiscard]] std::string why_too_large(const envelope& message);
+// Submits a task with the actor's state and these messages.
+[[nodiscard]] grant_id submit_with_state(task_channel& channel, task_spec spec, std::string_view what,
+                                         std::span<const turn_request> requests);
+// Throws `invalid_item`.
+void read_map(const remote_context& actor, const fields& read, item& value);
+
+}  // namespace posthorn::workers

@@ -1,0 +1,184 @@
+#include "durable/served/function_attempts.hpp"
+
+#include "broker/node_context.hpp"
+#include "durable/turns/key_epochs.hpp"
+#include "durable/workflows/step_states.hpp"
+#include "mailbox/message/outbox_ids.hpp"
+
+#include <algorithm>
+
+namespace posthorn::workers {
+
+using workflows::attempt_result;
+
+namespace {
+
+// A worker aborts its steps when its connection has been silent for 10 s. A lost attempt counts as ended after twice that.
+constexpr std::int64_t lost_attempt_time = 20'000;
+
+// Outside systems store these keys, so the function must never change.
+std::string key_of_function(const std::string& run, const workflows::step_spec& spec) {
+  expects(spec.call_id != 0, "a function has a call id");
+  return grant_text(lasting_hash(run)) + grant_text(spec.call_id);
+}
+
+attempt_result attempt_result_in(const fields& result) {
+  using type = attempt_result::type;
+  try {
+    const auto verdict = result.text("verdict");
+    if (verdict == "done") return {type::done, result_value_in(result, "body")};
+    if (verdict != "rejected" && verdict != "failed" && verdict != "stopped")
+      throw invalid_item{"its verdict is unknown"};
+    return {verdict == "rejected" ? type::rejected
+            : verdict == "failed" ? type::failed
+                                  : type::stopped,
+            nullptr, reason_in(result)};
+  } catch (const invalid_item& invalid) {
+    return {type::failed, nullptr, invalid_result(invalid)};
+  }
+}
+
+void add_undone_step(const std::string& run, const workflows::step_state& step, item& task) {
+  if (step.start->spec.is_function()) task.head["stepKey"] = key_of_function(run, step.start->spec);
+  const auto* const last = step.is_late_success() ? step.late : step.end;
+  if (last != nullptr && last->outcome.result)
+    task.head["stepResult"] = task.add_body(last->outcome.result->body);
+}
+
+}  // namespace
+
+function_attempts::function_attempts(task_channel& channel, std::vector<sequence_range>& unparked)
+    : channel_{channel},
+      unparked_{unparked},
+      inherited_{std::max(channel.actor.epochs->used(), sequence{channel.actor.port.last_sequence})},
+      woke_at_{channel.actor.node.now()} {}
+
+workflows::attempt_status function_attempts::status_of(const std::string& id, sequence at, bool had_overdue) {
+  auto& own = functions_[id];
+  auto& status = own.status;
+  if (at <= inherited_ || (had_overdue && !own.has_timed_out)) {
+    status.may_have_started = true;
+    status.unsure_until = std::max(status.unsure_until, woke_at_ + lost_attempt_time);
+  }
+  status.is_running = own.current != 0;
+  status.has_overdue = !own.overdue.empty();
+  return status;
+}
+
+history_pages function_attempts::pages_for(const request& what) {
+  const auto& run = what.history.record;
+  auto entries = shared_history_.lock();
+  if (!entries || shared_nonce_ != run.nonce || shared_steps_ < what.spec.function_step ||
+      what.spec.undoes != 0) {
+    shared_history_ = entries =
+        std::make_shared<const std::vector<workflows::history_entry>>(what.history.read());
+    shared_nonce_ = run.nonce;
+    shared_steps_ = run.step_count;
+  }
+  // The code runs on until it waits, and must get the values that it has recorded until then.
+  const auto start = std::ranges::find(*entries, what.spec.function_step, &workflows::history_entry::step);
+  const auto end = std::find_if(start, entries->end(), [](const auto& entry) {
+    return entry.is_delivery() || entry.outcome.reason == workflows::run_ended_reason ||
+           entry.spec.kind == workflows::step_kind::compensate;
+  });
+  return {entries, 0, static_cast<std::size_t>(end - entries->begin())};
+}
+
+void function_attempts::start(const std::string& id, const request& what) {
+  auto& own = functions_.at(id);
+  expects(own.current == 0, "a function has one current attempt");
+  const auto& run = channel_.actor.name;
+  auto task = channel_.new_task("step");
+  task.head["step"] = what.spec.function_step;
+  task.head["key"] = key_of_function(run, what.spec);
+  task.head["attempts"] = what.earlier;
+  if (const auto* const trace = what.turn.context().trace) task.head["traceparent"] = trace->traceparent();
+  attempt next{id};
+  if (std::exchange(own.needs_history, false) || what.place.grant == 0) {
+    next.pages = pages_for(what);
+    next.pages.add_page(task);
+    if (what.spec.undoes != 0)
+      add_undone_step(run, workflows::states_of(*next.pages.entries).at(what.spec.undoes - 1), task);
+  } else {
+    task.head["previous"] = grant_text(what.place.grant);
+  }
+  auto spec = channel_.new_spec(lane::steps);
+  spec.release = what.place.release;
+  spec.preferred = what.place.worker;
+  spec.timeout = std::chrono::milliseconds{own.timeout = what.spec.policy.timeout};
+  spec.lead = channel_.actor.port.lead;
+  own.current = channel_.submit(std::move(spec), std::move(task));
+  attempts_.emplace(own.current, std::move(next));
+}
+
+void function_attempts::abort(const std::string& id) { channel_.router->abort(functions_.at(id).current); }
+
+bool function_attempts::on_event(task_event& event) {
+  using type = task_event::type;
+  const auto found = attempts_.find(event.grant);
+  if (found == attempts_.end()) return false;
+  if (is_item(event, "read")) {
+    channel_.answer(event, [&found](item& value) { found->second.pages.add_page(value); });
+    return true;
+  }
+  auto& own = functions_.at(found->second.id);
+  if (event.what == type::lost || event.what == type::interrupted)
+    own.status.unsure_until = channel_.actor.node.now() + lost_attempt_time;
+  if (event.grant == own.current) end_current(own, event, found->second.pages.entries != nullptr);
+  if (event.what == type::timed_out) {
+    own.overdue.insert(event.grant);
+  } else {
+    own.overdue.erase(event.grant);
+    finish(event.grant);
+  }
+  unpark(own);
+  return true;
+}
+
+void function_attempts::end_current(function& own, const task_event& event, bool had_history) {
+  using type = attempt_result::type;
+  own.current = 0;
+  own.needs_history = is_item(event, "miss") && !had_history;
+  if (own.needs_history || event.what == task_event::type::unstarted) return;
+  auto& result = own.status.result;
+  if (event.what == task_event::type::item) {
+    result = attempt_result_in(fields{event.content});
+  } else if (event.what == task_event::type::timed_out) {
+    own.has_timed_out = true;
+    result = {type::failed, nullptr, "the attempt timed out after " + std::to_string(own.timeout) + " ms"};
+  } else {
+    result = {type::lost, nullptr, "its worker was lost"};
+  }
+  own.status.may_have_started = own.status.may_have_started || result->what != type::stopped;
+}
+
+void function_attempts::drop_stopped() {
+  for (auto& [id, own] : functions_) {
+    if (own.status.result && own.status.result->what == attempt_result::type::stopped)
+      own.status.result.reset();
+  }
+}
+
+void function_attempts::forget(const std::string& id) {
+  const auto found = functions_.extract(id);
+  if (!found) return;
+  finish(found.mapped().current);
+  for (const auto grant : found.mapped().overdue) finish(grant);
+  unpark(found.mapped());
+}
+
+void function_attempts::clear() {
+  while (!functions_.empty()) forget(std::string{functions_.begin()->first});
+}
+
+void function_attempts::unpark(function& own) {
+  unparked_.insert(unparked_.end(), own.parked.begin(), own.parked.end());
+  own.parked.clear();
+}
+
+void function_attempts::finish(grant_id grant) {
+  attempts_.erase(grant);
+  channel_.finish(grant);
+}
+
+}  // namespace posthorn::workers

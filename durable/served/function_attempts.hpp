@@ -1,0 +1,72 @@
+// The attempts of one run's functions that are in workers, and their results until a turn has taken them.
+// durable/workflows/run_attempts.cpp decides what follows from them. A function is known by its step's correlation id.
+//
+// Threads   the actor's.
+#pragma once
+
+#include "durable/served/remote_execution.hpp"
+#include "durable/served/task_channel.hpp"
+#include "durable/workflows/run_history.hpp"
+#include "durable/workflows/run_host.hpp"
+
+namespace posthorn::workers {
+
+class function_attempts {
+public:
+  struct request {
+    const workflows::step_spec& spec;
+    std::uint32_t earlier;  // attempts
+    execution_place place;  // without a grant, the worker gets the history
+    const workflows::run_history& history;
+    const raw_turn& turn;
+  };
+
+  // The messages whose attempts have news go into `unparked`.
+  function_attempts(task_channel& channel, std::vector<sequence_range>& unparked);
+
+  // `at` is the message that asks.
+  [[nodiscard]] workflows::attempt_status status_of(const std::string& id, sequence at, bool had_overdue);
+  void start(const std::string& id, const request& what);
+  void abort(const std::string& id);
+  void park(const std::string& id, sequence at) { functions_.at(id).parked.push_back({at, at}); }
+  void drop_result(const std::string& id) { functions_.at(id).status.result.reset(); }
+  // The functions that a replay did not reach are tried again.
+  void drop_stopped();
+  void forget(const std::string& id);
+  void clear();
+  // Returns false if the event is about another task.
+  bool on_event(task_event& event);
+
+private:
+  struct function {
+    workflows::attempt_status status{};
+    grant_id current = 0;
+    std::set<grant_id> overdue{};
+    std::int64_t timeout = 0;
+    bool needs_history = false, has_timed_out = false;
+    std::vector<sequence_range> parked{};
+  };
+  struct attempt {
+    std::string id;
+    history_pages pages{};
+  };
+
+  [[nodiscard]] history_pages pages_for(const request& what);
+  void end_current(function& own, const task_event& event, bool had_history);
+  void unpark(function& own);
+  void finish(grant_id grant);
+
+  task_channel& channel_;
+  std::vector<sequence_range>& unparked_;
+  // An earlier leader, or this node before a restart, may have started attempts for the messages up to this one.
+  const sequence inherited_;
+  const std::int64_t woke_at_;
+  std::map<std::string, function> functions_;
+  std::map<grant_id, attempt> attempts_;
+  // Parallel steps share one copy of the history.
+  history_ptr::weak_type shared_history_;
+  std::uint64_t shared_nonce_ = 0;
+  std::uint32_t shared_steps_ = 0;
+};
+
+}  // namespace posthorn::workers

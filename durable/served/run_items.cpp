@@ -1,0 +1,189 @@
+#include "durable/served/run_items.hpp"
+
+#include "base/readable_text.hpp"
+#include "broker/interfaces/requests.hpp"
+#include "durable/served/task_channel.hpp"
+#include "durable/workflows/execution.hpp"
+#include "durable/workflows/run_history.hpp"
+#include "mailbox/message/outbox_ids.hpp"
+
+#include <algorithm>
+
+namespace posthorn::workers {
+
+using workflows::history_entry, workflows::step_end, workflows::step_kind;
+
+namespace {
+
+const workflows::value_ptr& value_for_worker(const history_entry& entry) {
+  const bool is_recorded = entry.what == history_entry::event::begun ||
+                           (entry.what == history_entry::event::started &&
+                            (entry.spec.kind == step_kind::run || entry.spec.kind == step_kind::version));
+  return is_recorded ? entry.spec.input : entry.outcome.result;
+}
+
+workflows::value_ptr value_in(const fields& from, std::string_view field, std::string_view type) {
+  return std::make_shared<const workflows::value>(workflows::json_value_of(type, from.json_body(field)));
+}
+
+std::string short_text(const fields& from, std::string_view field) {
+  const auto text = from.text_or(field);
+  if (text.size() > envelope::name_size_max)
+    throw invalid_item{"the field '" + std::string{field} + "' exceeds 255 bytes"};
+  return std::string{text};
+}
+
+std::int64_t time_in(const fields& from, std::string_view field, std::int64_t otherwise = 0) {
+  const auto time = from.number_or(field, otherwise);
+  if (std::chrono::milliseconds{time} > std::chrono::years{100})
+    throw invalid_item{"the field '" + std::string{field} + "' exceeds 100 years"};
+  return time;
+}
+
+std::uint32_t step_in(const fields& from, std::string_view field) {
+  const auto step = from.number_or(field);
+  if (step > workflows::execution::steps_max)
+    throw invalid_item{"a run may have " + std::to_string(workflows::execution::steps_max) +
+                       " steps: continue as new to bound its history"};
+  return static_cast<std::uint32_t>(step);
+}
+
+workflows::function_policy policy_in(const fields& from) {
+  const workflows::function_policy usual;
+  const auto attempts = from.number_or("attempts", usual.attempts);
+  if (attempts == 0) throw invalid_item{"a function needs at least one attempt"};
+  const auto retry_min = time_in(from, "retryMin", usual.retry_min);
+  return {static_cast<std::uint32_t>(std::min<std::int64_t>(attempts, UINT32_MAX)), retry_min,
+          time_in(from, "retryMax", std::max(retry_min, usual.retry_max)), time_in(from, "timeout")};
+}
+
+workflows::step_spec spec_in(const fields& entry, std::uint32_t step) {
+  const auto name = short_text(entry, "kind");
+  const auto* const found = std::ranges::find(workflows::step_table, name, &workflows::step_traits::name);
+  const auto kind = static_cast<step_kind>(found - workflows::step_table.begin());
+  if (found == workflows::step_table.end() || kind == step_kind::compensate)
+    throw invalid_item{"this node knows no step of the kind '" + name + "'"};
+  workflows::step_spec out{kind, short_text(entry, "name")};
+  if (has_outcome(kind)) out.limit = std::chrono::milliseconds{time_in(entry, "within")};
+  if (kind == step_kind::on_failure) out.undoes = step_in(entry, "undoes");
+  if (kind == step_kind::function || (kind == step_kind::on_failure && !entry.has("type"))) {
+    out.function_step = step;
+    out.policy = policy_in(entry.object("policy"));
+  } else if (kind == step_kind::signal) {
+    out.result_type = lasting_hash(out.name);
+  } else if (kind == step_kind::run || kind == step_kind::version) {
+    out.input = result_value_in(entry, "body");
+  } else if (kind != step_kind::sleep) {
+    const auto type = short_text(entry, "type");
+    if (type.empty() || type.starts_with("posthorn."))
+      throw invalid_item{"a step cannot send a message of the type '" + type + "'"};
+    out.input = value_in(entry, "body", type);
+    out.routing_key = short_text(entry, "routingKey");
+  }
+  return out;
+}
+
+void add_entry(const fields& from, std::vector<history_entry>& to) {
+  const auto step = step_in(from, "step");
+  if (from.text("e") == "ended" && from.text("end") == "withdrawn")
+    return to.push_back({history_entry::event::ended,
+                         step,
+                         0,
+                         {},
+                         {step_end::withdrawn, nullptr, "another step ended first"}});
+  if (from.text("e") != "started") throw invalid_item{"an entry must be a start or a withdrawal"};
+  auto spec = spec_in(from, step);
+  if (spec.undoes != 0) {
+    if (to.empty() || to.back().what != history_entry::event::started || to.back().step != spec.undoes ||
+        (to.back().spec.kind != step_kind::ask && !traits_of(to.back().spec.kind).is_cancellable))
+      throw invalid_item{"an undo must follow the start of its call, child or function"};
+    to.back().spec.has_undo = true;
+  }
+  to.push_back({history_entry::event::started, step, 0, std::move(spec)});
+}
+
+}  // namespace
+
+// The first page is small, because it waits in the task.
+void history_pages::add_page(item& to) {
+  if (!entries) throw invalid_item{"this task has no history"};
+  constexpr std::size_t entry_size = 256;
+  const auto size_max = std::size_t{next == 0 ? 16U : 1024U} << 10;
+  boost::json::array page;
+  for (std::size_t size = 0; next < end && size < size_max; ++next) {
+    const auto& entry = (*entries)[next];
+    if (entry.what == history_entry::event::late) continue;
+    page.emplace_back(entry_fields(entry, to));
+    const auto& carried = value_for_worker(entry);
+    size += entry_size + entry.outcome.reason.size() + (carried ? carried->body.size() : 0);
+  }
+  to.head["history"] = std::move(page);
+  if (next < end) to.head["more"] = true;
+}
+
+boost::json::object entry_fields(const history_entry& entry, item& to) {
+  constexpr std::size_t reason_size_max = std::size_t{64} << 10;
+  boost::json::object out(6);
+  const auto& carried = value_for_worker(entry);
+  if (carried) out["body"] = to.add_body(carried->body);
+  if (entry.step != 0) out["step"] = entry.step;
+  if (entry.what == history_entry::event::started) {
+    out["e"] = "started";
+    out["kind"] = to_string(entry.spec.kind);
+    if (entry.spec.kind != step_kind::sleep) out["name"] = entry.spec.name;
+    if (entry.spec.input && !carried) out["type"] = entry.spec.input->json_type;
+    if (entry.spec.limit.count() != 0 || entry.spec.kind == step_kind::sleep)
+      out["within"] = entry.spec.limit.count();
+    if (entry.spec.undoes != 0) out["undoes"] = entry.spec.undoes;
+    return out;
+  }
+  out["e"] = entry.what == history_entry::event::begun ? "begun" : "ended";
+  out["at"] = entry.at;
+  if (entry.what == history_entry::event::ended) out["end"] = to_string(entry.outcome.end);
+  if (!entry.outcome.reason.empty())
+    out["reason"] = cut_between_characters(entry.outcome.reason, reason_size_max);
+  if (entry.outcome.is_refusal) out["rejected"] = true;
+  return out;
+}
+
+std::uint64_t fingerprint_of(std::uint64_t seed, const history_entry& entry) {
+  if (entry.what == history_entry::event::late) return seed;
+  const auto& carried = value_for_worker(entry);
+  const bool is_start = entry.what == history_entry::event::started;
+  const std::array<std::uint64_t, 6> parts{
+      seed,
+      entry.step,
+      static_cast<std::uint64_t>(is_start ? 0 : entry.at),
+      static_cast<std::uint64_t>(entry.outcome.end),
+      lasting_hash(is_start ? entry.spec.name : entry.outcome.reason),
+      carried ? lasting_hash({reinterpret_cast<const char*>(carried->body.data()), carried->body.size()})
+              : 0};
+  return lasting_hash({reinterpret_cast<const char*>(parts.data()), sizeof parts});
+}
+
+workflows::value_ptr result_value_in(const fields& from, std::string_view field) {
+  return from.has(field) ? value_in(from, field, requests::result_type) : nullptr;
+}
+
+run_result run_result_in(const fields& result) {
+  run_result out;
+  for (const auto& entry : result.objects("entries")) add_entry(entry, out.entries);
+  out.progress = result_value_in(result, "progress");
+  const auto verdict = result.text("verdict");
+  if (verdict == "done") {
+    out.ending = {step_end::done, result_value_in(result, "body")};
+  } else if (verdict == "failed") {
+    out.ending = {step_end::failed, nullptr, reason_in(result)};
+  } else if (verdict == "continued") {
+    out.continuation = value_in(result, "body", kind_manifest::start_type);
+  } else if (verdict == "stopped") {
+    out.stop_reason = reason_in(result);
+    if (result.has("matched")) out.matched = static_cast<std::size_t>(result.number("matched"));
+  } else if (verdict != "waiting") {
+    throw invalid_item{"its verdict is unknown"};
+  }
+  out.has_ended = out.ending || out.continuation || result.flag("ended");
+  return out;
+}
+
+}  // namespace posthorn::workers

@@ -1,0 +1,206 @@
+#include "durable/served/served_run.hpp"
+
+#include "broker/interfaces/requests.hpp"
+#include "durable/served/actor_items.hpp"
+#include "durable/served/function_attempts.hpp"
+#include "durable/served/run_questions.hpp"
+#include "durable/workflows/workflow_handlers.hpp"
+#include "mailbox/message/outbox_ids.hpp"
+#include "mailbox/message/properties.hpp"
+
+#include <algorithm>
+
+namespace posthorn::workers {
+
+namespace {
+
+static_assert(workflows::run_host::value_size_max == body_size_max);
+
+// A message without a body is null.
+workflows::value input_in(const envelope& message, std::string_view type) {
+  static constexpr std::string_view null = "null";
+  if (const auto why = why_too_large(message); !why.empty()) throw unreadable_message{why};
+  const auto body = message.body().empty() ? std::as_bytes(std::span{null}) : message.body();
+  if (!is_json_body(body))
+    throw unreadable_message{"the body of the message '" + std::string{type} + "' is not valid JSON"};
+  return workflows::json_value_of(type, body);
+}
+
+class served_run final : public remote_turns, workflows::run_host {
+public:
+  explicit served_run(const remote_context& context) : channel_{context} {}
+
+  news poll() override {
+    for (auto& event : channel_.take_events()) {
+      if (attempts_.on_event(event)) continue;
+      news_.has_any = true;
+      event.grant == watch_ ? retry_stopped() : questions_.on_event(event);
+    }
+    if (!behind_code_.empty() && !questions_.is_slow()) {
+      news_.unparked.insert(news_.unparked.end(), behind_code_.begin(), behind_code_.end());
+      behind_code_.clear();
+      news_.keeps_order = true;
+    }
+    std::ranges::sort(news_.unparked, {}, &sequence_range::first);
+    return std::exchange(news_, {});
+  }
+
+  void run(raw_turn& turn) override {
+    const auto& message = turn.message();
+    const auto type = requests::is_step(actor_.name, turn.correlation_id().value_or(""))
+                          ? requests::step_reply_type
+                          : text_property(message.properties(), property::type).value_or("");
+    if (actor_.kind->is_query(type))
+      return (*actor_.kind->find_handler(type))(turn, message.body(), turn.format());
+    now_ = {.turn = &turn, .time = turn.context().message.at == timed_ ? time_ : turn.now()};
+    questions_.begin_turn();
+    const workflows::workflow_definition workflow{
+        lasting_hash(kind_manifest::start_type),
+        {},
+        std::chrono::milliseconds{channel_.kind().manifest.retention},
+        this};
+    if (take_run_command(turn, workflow, type, message.body())) return;
+    workflows::run_turn own{turn, workflow};
+    type == kind_manifest::start_type ? own.on_start(input_in(message, type))
+                                      : own.on_signal(input_in(message, type));
+  }
+
+  void on_taken(const delivery& message, const message_handler::answer& how) override {
+    using verdict = message_handler::verdict;
+    const auto ended = std::exchange(now_, {});
+    if (how.what == verdict::pending) return;
+    if (how.what == verdict::parked && !ended.awaits_attempt)
+      return behind_code_.push_back({message.at, message.at});
+    if (ended.turn != nullptr && questions_.was_answered() && !questions_.is_open()) {
+      is_poison_ = questions_.is_poison();
+      questions_.clear();
+    }
+    if (message.at == timed_) timed_ = {};
+    if (how.what == verdict::unknown && how.problem == problem_kind::workflow_stopped) return on_stopped();
+    if (how.what != verdict::done) return;
+    if (!ended.dropped.empty()) attempts_.drop_result(ended.dropped);
+    if (!ended.forgotten.empty()) attempts_.forget(ended.forgotten);
+    if (how.retries_unknown || how.is_forgotten) channel_.finish(watch_);
+    if (!how.is_forgotten) return;
+    questions_.clear();
+    attempts_.clear();
+  }
+
+  // An answer counts only for the same question, so its task can go on.
+  void interrupt() override {}
+  void close() override { channel_.close(); }
+  void on_new_release() override {
+    if (watch_ != 0 || is_poison_) retry_stopped();
+  }
+  [[nodiscard]] bool at_rest() const override { return channel_.empty(); }
+  [[nodiscard]] bool delays_queries() const override {
+    return actor_.state.state.empty() && questions_.is_open();
+  }
+
+private:
+  // It lasts while one turn runs.
+  struct current_turn {
+    raw_turn* turn = nullptr;
+    workflows::run_history* history = nullptr;
+    std::int64_t time = 0;
+    bool awaits_attempt = false;
+    std::string dropped{}, forgotten{};
+  };
+
+  [[nodiscard]] sequence at() const { return now_.turn->context().message.at; }
+
+  // --- the code ---
+
+  void begin_turn(workflows::run_history& history) override { now_.history = &history; }
+  std::unique_ptr<workflows::run_code> make_code(bool is_probe) override {
+    return std::make_unique<remote_execution>(
+        actor_.name, [this](const run_question& question) { return ask(question); }, is_probe);
+  }
+  [[nodiscard]] std::int64_t event_time() const override { return now_.time; }
+  void keep_order() const override {
+    if (questions_.is_slow()) throw turn_waits{message_handler::verdict::parked};
+  }
+  void leave_code() override { questions_.clear(); }
+
+  run_answer ask(const run_question& question) {
+    if (!generation_) generation_ = channel_.router->generation(channel_.kind().service);
+    auto& run = now_.history->record;
+    if (const auto* const answer = questions_.ask(question, *now_.history, own_release())) {
+      if (!answer->result.matched && !question.is_probe) run.release = answer->place.release;
+      return *answer;
+    }
+    if (questions_.is_slow()) throw turn_waits{message_handler::verdict::parked};
+    timed_ = at();
+    time_ = now_.time;
+    throw turn_waits{};
+  }
+
+  // Returns an empty text for the current release.
+  [[nodiscard]] std::string own_release() {
+    const auto& recorded = now_.history->record.release;
+    return tried_release_ = recorded == failed_release_ ? "" : recorded;
+  }
+
+  // The current release may fix what has stopped the run in its own. After that, the run waits for other workers.
+  void on_stopped() {
+    attempts_.drop_stopped();
+    if (watch_ != 0 || news_.retries_stopped) return;
+    failed_release_ = std::exchange(tried_release_, {});
+    if (!failed_release_.empty() && failed_release_ != channel_.kind().release) return retry_stopped();
+    // Each restart of the worker would kill it again.
+    if (!is_poison_)
+      watch_ = channel_.watch(generation_.value_or(channel_.router->generation(channel_.kind().service)));
+  }
+
+  void retry_stopped() {
+    channel_.finish(watch_);
+    actor_.memory.reset();
+    generation_.reset();
+    is_poison_ = false;
+    news_.retries_stopped = true;
+  }
+
+  // --- functions ---
+
+  workflows::attempt_status attempts_of(const std::string& id, bool had_overdue) override {
+    return attempts_.status_of(id, at(), had_overdue);
+  }
+  void start_attempt(const std::string& id, const workflows::step_spec& spec, std::uint32_t earlier,
+                     const workflows::run_code* code) override {
+    if (!generation_) generation_ = channel_.router->generation(channel_.kind().service);
+    auto place = code != nullptr ? static_cast<const remote_execution*>(code)->place()
+                                 : execution_place{.release = own_release()};
+    attempts_.start(id, {spec, earlier, std::move(place), *now_.history, *now_.turn});
+  }
+  void abort_attempt(const std::string& id) override { attempts_.abort(id); }
+  void await_attempts(const std::string& id) override {
+    attempts_.park(id, at());
+    now_.awaits_attempt = true;
+    throw turn_waits{message_handler::verdict::parked};
+  }
+  void drop_result(const std::string& id) override { now_.dropped = id; }
+  void forget_attempts(const std::string& id) override { now_.forgotten = id; }
+
+  task_channel channel_;
+  const remote_context& actor_ = channel_.actor;
+  news news_;
+  run_questions questions_{channel_};
+  function_attempts attempts_{channel_, news_.unparked};
+  current_turn now_;
+  std::vector<sequence_range> behind_code_;  // these messages are parked until a slow question is answered
+  sequence timed_{};                         // a worker has got `time_` for the events of this message
+  std::int64_t time_ = 0;
+  grant_id watch_ = 0;
+  std::optional<std::uint64_t> generation_;  // of the workers, before the first task since the last stop
+  std::string tried_release_, failed_release_;
+  bool is_poison_ = false;
+};
+
+}  // namespace
+
+std::unique_ptr<remote_turns> make_served_run(const remote_context& context) {
+  expects(context.epochs != nullptr, "a run in workers has key epochs");
+  return std::make_unique<served_run>(context);
+}
+
+}  // namespace posthorn::workers

@@ -1,0 +1,110 @@
+// The code of one durable actor, if workers run it. durable/served/ implements this (ADR 41).
+//
+// The actor takes its messages as any other. A turn that lacks a worker's result leaves no trace, and runs again when
+// the result has come. So a worker never decides whether a message needs a turn.
+//
+// Ownership   the actor's handler owns it.
+// Threads     the actor's.
+#pragma once
+
+#include "durable/turns/message_handler.hpp"
+#include "durable/turns/turn.hpp"
+
+namespace posthorn {
+
+struct actor_state;
+
+// A turn throws this if it has to wait. It is no std::exception, so that no handler of errors takes it.
+struct turn_waits {
+  message_handler::verdict how = message_handler::verdict::pending;
+};
+
+// A message that needs a turn, with what its handler may know about the sender.
+struct turn_request {
+  delivery message{};
+  reply_address caller{};  // for a later reply
+  bool is_answer = false;  // to an `ask` of this actor
+  std::string traceparent{};
+};
+
+// The parts of the actor's handler, which outlive the `remote_turns`.
+struct remote_context {
+  node_context& node;
+  queue_port& port;
+  const std::string& name;
+  const std::shared_ptr<const actor_kind>& kind;
+  const actor_state& state;
+  const actor_entries& entries;
+  const key_epochs* epochs;
+  std::shared_ptr<void>& memory;
+  // Returns nullopt if the message would need no turn now.
+  std::function<std::optional<turn_request>(const delivery&)> predict;
+};
+
+class remote_turns {
+public:
+  struct news {
+    bool has_any = false;                    // a pending turn may go on
+    std::vector<sequence_range> unparked{};  // these messages come again
+    bool keeps_order = false;                // they come before all newer ones
+    bool retries_stopped = false;            // so do those of a stopped run
+  };
+  struct readiness {
+    enum class state : std::uint8_t {
+      ready,
+      pending,
+      needs_commit,  // it is pending until the next batch is written, and gets its idempotency key then
+      failed,
+      rejected,  // by the handler
+      dead,      // no worker can take the message
+    };
+    state is = state::ready;
+    std::string why{};
+  };
+  using query_number = std::uint64_t;
+
+  remote_turns() = default;
+  virtual ~remote_turns() = default;
+  remote_turns(const remote_turns&) = delete;
+  remote_turns& operator=(const remote_turns&) = delete;
+
+  // Takes what workers have sent.
+  [[nodiscard]] virtual news poll() = 0;
+  // Is called before each turn, which runs only if it is ready. `describe` is called only for a new task.
+  [[nodiscard]] virtual readiness prepare(const delivery&, const occasion&,
+                                          const std::function<turn_request()>& /*describe*/) {
+    return {};
+  }
+  // Takes the place of the kind's handler.
+  virtual void run(raw_turn& turn) = 0;
+  // Follows each message and each command to forget, whether or not it needed a turn.
+  virtual void on_taken(const delivery& message, const message_handler::answer& how) = 0;
+  // Ends the grant of the turns, because the actor restarts or its messages went back to the mailbox.
+  virtual void interrupt() = 0;
+  // Ends all grants for good.
+  virtual void close() = 0;
+  virtual void on_new_release() = 0;
+  virtual void on_batch_taken() {}
+  virtual void on_batch_written() {}
+  [[nodiscard]] virtual bool at_rest() const = 0;
+
+  // The rest is for actors. The node itself keeps the state of a run, and answers its queries.
+
+  // Prepares the index values of the current state.
+  [[nodiscard]] virtual readiness prepare_indexes() { return {}; }
+  // These two read the result that was prepared last.
+  [[nodiscard]] virtual std::optional<std::string> index_value(const std::string&) const {
+    return std::nullopt;
+  }
+  [[nodiscard]] virtual std::optional<std::uint64_t> new_schema_version() const { return std::nullopt; }
+
+  // Returns 0 if the query needs no worker.
+  [[nodiscard]] virtual query_number start_query(const envelope_ptr&) { return 0; }
+  // Returns a query that has ended, or 0. `run_query` then gives its reply, or throws its error.
+  [[nodiscard]] virtual query_number next_ended_query() { return 0; }
+  virtual void run_query(raw_turn&) {}
+  // Returns true while queries would miss a run whose start is in a worker.
+  [[nodiscard]] virtual bool delays_queries() const { return false; }
+};
+
+}  // namespace posthorn

@@ -1,0 +1,51 @@
+// The code of one run, as its turns see it. `execution` runs coroutines in this process, and durable/served/ asks a worker.
+// Outcomes go in, and new history entries come out.
+//
+// Threads   the handler's.
+// Errors    `run_stopped`, after which only the new entries are of use; `turn_waits` if a worker has to answer first.
+#pragma once
+
+#include "durable/workflows/step.hpp"
+
+#include <functional>
+#include <optional>
+
+namespace posthorn::workflows {
+
+class run_code {
+public:
+  run_code() = default;
+  virtual ~run_code() = default;
+  run_code(const run_code&) = delete;
+  run_code& operator=(const run_code&) = delete;
+
+  // `now` is the time of the steps that the code starts after the history.
+  virtual void replay(std::vector<history_entry> history, std::int64_t now) = 0;
+  // Ends an open step, and runs the code until it waits again.
+  virtual void deliver(std::uint32_t step, step_outcome outcome, std::int64_t now, bool resumes_losers) = 0;
+  // Returns null if the step is not open.
+  [[nodiscard]] virtual step_spec* find_open(std::uint32_t step) = 0;
+  // Returns the first open step that matches, or 0.
+  [[nodiscard]] virtual std::uint32_t first_open(
+      const std::function<bool(const step_spec&)>& matches) const = 0;
+  [[nodiscard]] virtual std::vector<history_entry> take_new_entries() = 0;
+  [[nodiscard]] virtual value_ptr take_progress() = 0;
+  // Returns how the code has ended, if it has.
+  [[nodiscard]] virtual std::optional<step_outcome> ending() = 0;
+  [[nodiscard]] virtual bool has_ended() const noexcept = 0;
+  [[nodiscard]] virtual bool has_stopped() const noexcept = 0;
+  // After a replay that has stopped: the number of entries that the code has matched.
+  [[nodiscard]] virtual std::size_t matched_count() const noexcept = 0;
+  // The input with which the run continues as new, or null.
+  [[nodiscard]] virtual const value_ptr& continuation() const noexcept = 0;
+  // Throws `run_stopped`.
+  virtual void stop(const std::string& why) = 0;
+
+  // After `turn_waits`, the code returns to its last checkpoint, because the turn runs again.
+  virtual void set_checkpoint() {}
+  virtual void restore_checkpoint() {}
+};
+
+using code_maker = std::function<std::unique_ptr<run_code>()>;
+
+}  // namespace posthorn::workflows
