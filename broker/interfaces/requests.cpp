@@ -52,6 +52,7 @@ options options::of(std::span<const std::byte> properties) {
     if (name == started_header) out.started_at = time_in(value);
     if (name == cancelled_header) out.cancelled_at = time_in(value);
     if (name == key_retention_header) out.key_ttl = time_in(value);
+    if (name == first_open_header) out.first_open = time_in(value);
     if (name == undone_header) out.undone_at = time_in(value);
   }
   out.replies_always = out.replies_always || !out.key.empty();

@@ -29,6 +29,9 @@ inline constexpr std::size_t key_size_max = 200;
 inline constexpr std::chrono::hours key_retention{24};
 // The reply is kept for only this many milliseconds.
 inline constexpr std::string_view key_retention_header = "x-idempotency-ttl";
+// A private key with a TTL may end with a dot and a number. With this header, the caller will not repeat the requests
+// whose keys differ from it only by a number below the header's.
+inline constexpr std::string_view first_open_header = "x-idempotency-open";
 // A key given over HTTP is a digest of the user and its key, after the first of these prefixes. No client may
 // send that prefix. Earlier releases recorded the digest alone, so the actor also looks for that. To keep new
 // records out of that place, the node sets the header on a client's key of the same form, and the actor records
@@ -118,7 +121,8 @@ struct options {
   bool is_refused = false, is_retried = false;
   std::int64_t started_at = 0, cancelled_at = 0, undone_at = 0;
   bool is_reply_only = false, has_shared_key = false, is_not_found = false;
-  std::int64_t key_ttl = 0;  // 0: `key_retention`
+  std::int64_t key_ttl = 0;     // 0: `key_retention`
+  std::int64_t first_open = 0;  // 0: none
 
   [[nodiscard]] static options of(std::span<const std::byte> properties);
 };

@@ -107,6 +107,7 @@ private:
   answer only_send(request& asked, const std::function<void(raw_turn&)>& send);
   void record_reply(const request& asked, std::string_view key, recorded_reply record);
 
+  [[nodiscard]] bool record_with_state(const request& asked, const recorded_reply& record);
   void answer_poll(raw_turn& turn);
   [[nodiscard]] bool is_repeated(request& asked);
 
@@ -148,11 +149,12 @@ private:
   std::shared_ptr<const key_epochs> epochs_;
 
   actor_state state_;      // last_event is what the store will have with the state that was saved last
-  known_senders senders_;  // these two are written among the state's questions
+  known_senders senders_;  // these three are written among the state's questions
   known_callers callers_;
+  recent_replies recent_{state_.questions};
   std::uint64_t last_event_;  // of the journal
   actor_entries entries_{node_, state_.path};
-  recorded_replies replies_{entries_, state_.path};
+  recorded_replies replies_{entries_, state_.path, &recent_};
   forget_timer end_{node_, state_.path};
   std::shared_ptr<void> memory_;  // see `raw_turn::memory`; it may refer to the kind
   bool is_indexed_ = false;       // a turn has compared its index values since it woke

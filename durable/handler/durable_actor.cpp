@@ -262,6 +262,9 @@ void actor_handler::save(outgoing& to, sequence used) {
   states.back().now = state_;
   senders_.append_to(states.back().now.questions);
   callers_.append_to(states.back().now.questions);
+  if (recent_.empty()) return;
+  recent_.erase_expired(node_.now());
+  recent_.append_to(states.back().now.questions);
 }
 
 // A turn that is rejected saves no state. The next message must not get its sequence and its key after the actor has slept.

@@ -63,6 +63,9 @@ void recorded_reply::add_waiting(reply_address caller) {
 }
 
 std::optional<recorded_reply> recorded_replies::find(std::string_view key) const {
+  if (const auto* const own = recent_ != nullptr ? recent_->find(key) : nullptr)
+    return recorded_reply{own->request, own->type, own->body};
+  if (empty()) return std::nullopt;
   const auto stored = entries_.get(record_tag + stored_reply_key(entries_, key));
   if (!stored) return std::nullopt;
   const auto fields = decode_table(*stored);
@@ -107,7 +110,7 @@ void recorded_replies::put(std::string_view key, recorded_reply record, atomic_w
   entries_.set(record_tag + stored_key, actor_entries::value{table.begin(), table.end()});
   entries_.set(expiry_key(record.expires_at, stored_key), actor_entries::value{});
   entries_.commit_turn(to);
-  if (was_recorded || !first || record.expires_at < *first) first_.reset();
+  if (was_recorded || !first || record.expires_at < *first) knows_first_ = false;
   if (!first || record.expires_at < *first) set_timer(to, now);
 }
 
@@ -117,7 +120,7 @@ void recorded_replies::erase_expired(atomic_writes& to, std::int64_t now) {
     entries_.set(record_tag + one.key.substr(expiry_prefix_size), std::nullopt);
     entries_.set(std::move(one.key), std::nullopt);
   }
-  first_.reset();
+  knows_first_ = false;
   entries_.commit_turn(to);
   set_timer(to, now);
 }
@@ -131,7 +134,7 @@ void recorded_replies::set_timer(atomic_writes& to, std::int64_t now) const {
 }
 
 std::optional<std::int64_t> recorded_replies::first_expiry() const {
-  if (first_) return first_;
+  if (std::exchange(knows_first_, true)) return first_;
   const auto first = entries_.page({expiry_tag}, {}, 1);
   return first_ = first.empty() ? std::nullopt : std::optional{expiry_in(first.front())};
 }

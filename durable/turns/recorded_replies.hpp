@@ -5,6 +5,7 @@
 #pragma once
 
 #include "durable/state/actor_entries.hpp"
+#include "durable/state/recent_replies.hpp"
 #include "mailbox/message/envelope.hpp"
 #include "mailbox/message/reply_address.hpp"
 
@@ -36,8 +37,9 @@ class recorded_replies {
 public:
   static constexpr std::string_view timer_name = "posthorn.keys";
 
-  // Both outlive it.
-  recorded_replies(actor_entries& entries, const std::string& path) : entries_{entries}, path_{path} {}
+  // All outlive it. `find` also looks in `recent`, which may be null.
+  recorded_replies(actor_entries& entries, const std::string& path, const recent_replies* recent = nullptr)
+      : entries_{entries}, path_{path}, recent_{recent} {}
 
   [[nodiscard]] std::optional<recorded_reply> find(std::string_view key) const;
   // These three commit the changed entries to `to`. A `ttl` shortens the time for which a reply is kept.
@@ -54,8 +56,10 @@ private:
 
   actor_entries& entries_;
   const std::string& path_;
-  // Caches `first_expiry`, which would read the store for each new record.
+  const recent_replies* recent_;
+  // These cache `first_expiry`, which would read the store for each request.
   mutable std::optional<std::int64_t> first_;
+  mutable bool knows_first_ = false;
 };
 
 }  // namespace posthorn
