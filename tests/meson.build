@@ -28,6 +28,9 @@ programs = [
   ['simulator', ['simulator', 'scenarios'], [simulator_dep], true, ['unit']],
 ]
 
+recorded_tests = ['[#turn_recorder_test]', '[#durable_test]', '[#lifecycle_test]', '[#history_test]', '[#timers_test]',
+  '[#conversation_test]', '[#failing_test]', '[#replies_test]', '[#stash_test]', '[#test_kit_test]']
+
 unit_tests = []
 concurrency_tests = []
 foreach row : programs
@@ -57,19 +60,25 @@ foreach row : programs
   if 'concurrency' in row[4]
     concurrency_tests += test_binary
   endif
-  # Those of the actors take longest, mostly waiting: they are shared by four processes.
-  shares = program == 'actors' ? [0, 1, 2, 3] : [0]
-  foreach share : shares
-    name = shares.length() == 1 ? program : '@0@-@1@'.format(program, share + 1)
+  runs = {program: []}
+  if program == 'actors'
+    # They take longest, mostly waiting, so four processes share them. A fifth repeats the tests of turns on the recorder.
+    runs = {'recorded': ['--filenames-as-tags', '~[in-process],'.join(recorded_tests) + '~[in-process]']}
+    foreach share : [0, 1, 2, 3]
+      runs += {'actors-@0@'.format(share + 1): ['--shard-count', '4', '--shard-index', share.to_string()]}
+    endforeach
+  endif
+  foreach name, selection : runs
     # The report is what bootstrap.sh counts.
     test(name, test_binary,
-      args: ['--order', 'decl', '--shard-count', shares.length().to_string(), '--shard-index', share.to_string(),
+      args: ['--order', 'decl', selection,
         '--reporter', 'console', '--reporter', 'xml::out=' + meson.project_build_root() / 'meson-logs' / name + '.catch2.xml'],
-      suite: row[4],
+      suite: name == 'recorded' ? ['unit'] : row[4],
       timeout: 600,
       is_parallel: true,
       priority: program in ['simulator', 'cluster', 'gateway'] ? 1 : 0,  # The longest start first.
       env: {
+        'RECORD_TURNS': name == 'recorded' ? '1' : '',
         'ASAN_OPTIONS': 'detect_stack_use_after_return=1:strict_string_checks=1',
         'UBSAN_OPTIONS': 'print_stacktrace=1:halt_on_error=1',
         'TSAN_OPTIONS': 'halt_on_error=0:second_deadlock_stack=1:suppressions='

@@ -268,7 +268,8 @@ TEST_CASE("too many timers are told, and none of the turn's is set", "[timers]")
   CHECK(b.failed_with("actor 'lab/1' has 1000 timers: cancel some"));
 }
 
-TEST_CASE("the message of a timer cannot be set aside, and that it was rejected is logged", "[timers]") {
+TEST_CASE("the message of a timer cannot be set aside, and that it was rejected is logged",
+          "[timers][in-process]") {
   bench b{[&](lab::turn& t, std::int64_t number) {
     if (number == 1) deposit(t, "x", 0ms, 2);
     if (number == 2) {

@@ -304,7 +304,7 @@ TEST_CASE("a trace goes from a message through its turn to what the turn sends",
   CHECK(context->span_id() == spans[1].span_id);
 }
 
-TEST_CASE("what nobody handles, and names that cannot be, are refused at once", "[names]") {
+TEST_CASE("what nobody handles, and names that cannot be, are refused at once", "[names][in-process]") {
   std::vector<std::string> why;
   test_node node;
   node.add(durable<bank::Account>("account").on<bank::Ask>([&](turn<bank::Account>& t, bank::Ask::Reader) {
