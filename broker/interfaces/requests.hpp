@@ -79,6 +79,8 @@ inline constexpr std::string_view pending_type = "posthorn.pending", unknown_typ
 inline constexpr std::string_view cancel_type = "posthorn.cancel";
 // Confirms that no attempt of a cancelled call is running or will start. Before it, `pending_type` may set another deadline.
 inline constexpr std::string_view withdrawn_type = "posthorn.withdrawn";
+// Waits for the result of a run, like a repeated start, but never starts one.
+inline constexpr std::string_view join_type = "posthorn.join";
 inline constexpr std::string_view retry_type = "posthorn.retry";
 // Skips a compensation, or stops waiting for withdrawn steps: {"step": NUMBER}, or {} for the current one.
 inline constexpr std::string_view skip_type = "posthorn.skip";

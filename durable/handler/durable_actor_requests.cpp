@@ -1,6 +1,5 @@
 // The part of a durable actor that decides whether a message needs a turn. Duplicates, repeated idempotency
 // keys, late and unwanted replies, and abandoned calls need none.
-#include "base/key_ring.hpp"
 #include "broker/node_context.hpp"
 #include "broker/queues/salvaged_state.hpp"
 #include "broker/queues/vhost.hpp"
@@ -121,15 +120,13 @@ message_handler::answer actor_handler::take_keyed(request& asked) {
   return out;
 }
 
-// Returns false if the reply needs an entry. The lines that are stored with a state are not encrypted.
+// Returns false if the reply needs an entry.
 bool actor_handler::record_with_state(const request& asked, const recorded_reply& record) {
   const auto& given = asked.options;
   if (given.first_open == 0 || given.key_ttl == 0 || !given.key.starts_with(requests::private_key_prefix))
     return false;
   recent_.erase_ended(given.key, given.first_open);
-  if (!record.is_json || !exists() || !wants_snapshot() || node_.store.keys().has_keys() ||
-      !node_.members_support_workers())
-    return false;
+  if (!record.is_json || !exists() || !wants_snapshot() || !node_.members_support_workers()) return false;
   const auto ttl = std::min(given.key_ttl, std::chrono::milliseconds{requests::key_retention}.count());
   if (!recent_.add({given.key, record.request, asked.when.now + ttl, record.type, record.body})) return false;
   changed_ = to_be_written_ = true;

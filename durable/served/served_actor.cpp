@@ -71,6 +71,7 @@ public:
     if (!is_as_predicted || ++task_.next == task_.messages.size()) end_task();
     // The turn has written the index values of a newer state.
     if (how.is_forgotten || (counts && fields{result_}.has("indexes"))) indexing_.clear();
+    if (how.is_forgotten && has_maps()) queries_.restart();
     losses_.erase(message.at);
     result_ = {};
     key_batch_ = 0;

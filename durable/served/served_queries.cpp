@@ -78,11 +78,16 @@ std::optional<served_queries::query> served_queries::take_ended() {
   return out;
 }
 
-void served_queries::clear() {
-  for (const auto& one : std::exchange(open_, {})) {
+void served_queries::restart() {
+  for (auto& one : std::exchange(open_, {})) {
     auto grant = one.first;
     channel_.finish(grant);
+    waiting_.push_front(std::move(one.second));
   }
+}
+
+void served_queries::clear() {
+  restart();
   waiting_.clear();
   ended_.clear();
 }

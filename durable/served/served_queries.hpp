@@ -30,6 +30,8 @@ public:
   // Returns false if the event is about another task.
   bool on_event(task_event& event);
   [[nodiscard]] std::optional<query> take_ended();
+  // The open ones wait again.
+  void restart();
   void clear();
   [[nodiscard]] bool has_open() const noexcept { return !open_.empty(); }
   [[nodiscard]] bool empty() const noexcept { return open_.empty() && waiting_.empty() && ended_.empty(); }

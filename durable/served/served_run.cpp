@@ -94,7 +94,7 @@ public:
   }
   [[nodiscard]] bool at_rest() const override { return channel_.empty(); }
   [[nodiscard]] bool delays_queries() const override {
-    return actor_.state.state.empty() && questions_.is_open();
+    return actor_.state.state.empty() && questions_.is_open() && !questions_.is_slow();
   }
 
 private:

@@ -129,6 +129,13 @@ void run_turn::on_start(value input) {
   with_execution(nullptr, /*is_new=*/true);
 }
 
+void run_turn::on_join() {
+  if (refuse_if_missing()) return;
+  if (run_.state == run_state::none) throw run_stopped{stop_reason(turn_)};
+  if (run_.has_ended()) return tell(turn_.caller(), raw_turn::reply_way::now);
+  if (add_caller()) history_.save();
+}
+
 bool run_turn::add_caller() {
   auto& callers = run_.callers;
   if (callers.size() >= callers_max) {

@@ -47,6 +47,7 @@ public:
 
   // Each turn calls one of these.
   void on_start(value input);
+  void on_join();
   void on_signal(value signal);
   // A reply to a step, or its reminder.
   void on_reply();

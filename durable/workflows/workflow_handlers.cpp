@@ -27,6 +27,8 @@ bool take_run_command(raw_turn& turn, const workflow_definition& workflow, std::
     run_turn{turn, workflow}.on_terminate(reason());
   } else if (type == requests::skip_type) {
     run_turn{turn, workflow}.on_skip(step_field(body));
+  } else if (type == requests::join_type) {
+    run_turn{turn, workflow}.on_join();
   } else if (type == requests::retry_type) {
     run_turn{turn, workflow}.on_retry();
   } else {
@@ -41,7 +43,7 @@ void add_run_handlers(actor_kind& kind, const std::shared_ptr<const workflow_def
     kind.handlers[std::string{type}] = std::move(handle);
   };
   for (const auto type : {requests::step_reply_type, requests::cancel_type, requests::terminate_type,
-                          requests::skip_type, requests::retry_type})
+                          requests::skip_type, requests::retry_type, requests::join_type})
     add(type, [workflow, type](raw_turn& turn, bytes body, body_format) {
       take_run_command(turn, *workflow, type, body);
     });
