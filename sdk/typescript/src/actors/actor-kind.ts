@@ -1,0 +1,139 @@
+import { types } from 'node:util';
+import { checkString } from '../arguments.js';
+import { milliseconds } from '../duration.js';
+import { kindOptions } from '../kind.js';
+import { jsonSchemaOf, type Schema } from '../schema.js';
+import { lineOfCaller } from '../source-lines.js';
+import type { ActorDefinition, ActorOptions } from './actor.js';
+import { StateFormat } from './state-format.js';
+
+type Code = (...args: unknown[]) => unknown;
+type Definition = ActorDefinition<
+  object,
+  object,
+  Record<string, Schema>,
+  string,
+  string,
+  Record<string, Code>,
+  Record<string, Code>
+>;
+
+export interface Handler {
+  readonly code: Code;
+  /** The object that contains the handler, and is its `this`. */
+  readonly owner: object;
+  readonly schema: Schema | undefined;
+  /** It is `async`, or has returned a promise before. */
+  awaits: boolean;
+}
+
+/** The checked definition of a kind of actors. */
+export class ActorKind {
+  readonly definedAt = lineOfCaller();
+  readonly state: StateFormat;
+  readonly maps: string[];
+  readonly messages: Map<string, Handler>;
+  readonly queries: Map<string, Handler>;
+  readonly replies: Map<string, Handler>;
+  readonly #indexes: [string, (state: object) => string | null | undefined][];
+  readonly #subscriptions: NonNullable<Definition['subscriptions']>;
+  readonly #options: object;
+
+  constructor(
+    readonly name: string,
+    definition: Definition,
+  ) {
+    const {
+      state,
+      version,
+      migrations,
+      maps,
+      schemas = {},
+      on,
+      queries,
+      replies,
+      indexes,
+      subscriptions,
+      ...options
+    } = definition;
+    checkString(name, 'the name of a kind');
+    this.state = new StateFormat(state, version, migrations);
+    this.maps = Object.keys(maps ?? {});
+    this.messages = handlersOf(on, schemas);
+    this.queries = handlersOf(queries, schemas);
+    this.replies = handlersOf(replies, {});
+    this.#indexes = Object.entries(indexes ?? {});
+    this.#subscriptions = subscriptions ?? [];
+    this.#options = actorOptions(name, options);
+    this.#checkNames(schemas);
+  }
+
+  /** Returns the value of each index. An actor without a state has none. */
+  indexValues(stateJson: string | undefined): Record<string, string | null> | undefined {
+    if (this.#indexes.length === 0) return undefined;
+    const state = stateJson === undefined ? undefined : this.state.parse(stateJson, this.state.version);
+    return Object.fromEntries(
+      this.#indexes.map(([name, compute]) => {
+        const value = (state && compute(state)) ?? null;
+        return [name, value === null ? null : checkString(value, `the value of the index '${name}'`)];
+      }),
+    );
+  }
+
+  manifest(): object {
+    const forms = (handlers: Map<string, Handler>) =>
+      Object.fromEntries([...handlers].map(([type, { schema }]) => [type, { schema: jsonSchemaOf(schema) }]));
+    return {
+      name: this.name,
+      type: 'actor',
+      format: 'json',
+      version: this.state.version,
+      messages: forms(this.messages),
+      queries: forms(this.queries),
+      indexes: this.#indexes.map(([name]) => name),
+      maps: this.maps,
+      subscriptions: this.#subscriptions,
+      options: this.#options,
+    };
+  }
+
+  #checkNames(schemas: object): void {
+    const mistake = (text: string) => new TypeError(`the kind '${this.name}' has ${text}`);
+    for (const type of this.queries.keys()) {
+      if (this.messages.has(type)) throw mistake(`both a message and a query '${type}'`);
+    }
+    for (const type of Object.keys(schemas)) {
+      if (!this.messages.has(type) && !this.queries.has(type)) throw mistake(`a schema for '${type}', but no handler`);
+    }
+    for (const { message } of this.#subscriptions) {
+      if (!this.messages.has(message)) throw mistake(`a subscription for '${message}', but no handler`);
+    }
+  }
+}
+
+function handlersOf(owner: object = {}, schemas: Record<string, Schema>): Map<string, Handler> {
+  return new Map(
+    Object.entries(owner).map(([type, code]) => {
+      const schema = Object.hasOwn(schemas, type) ? schemas[type] : undefined;
+      if (typeof code !== 'function') throw new TypeError(`the handler '${type}' is not a function`);
+      if (type === 'then' || type === 'toJSON') throw new TypeError(`a handler cannot have the name '${type}'`);
+      if (schema && !schema['~standard'])
+        throw new TypeError(`the schema of '${type}' does not implement Standard Schema`);
+      return [type, { code, owner, schema, awaits: types.isAsyncFunction(code) }];
+    }),
+  );
+}
+
+function actorOptions(name: string, options: ActorOptions): object {
+  const { attempts, retryMin, retryMax, strictOrder, forgetAfter, stashMax, changes, ...common } = options;
+  return {
+    ...kindOptions(name, common),
+    attempts,
+    retryMin: milliseconds(retryMin),
+    retryMax: milliseconds(retryMax),
+    strictOrder,
+    forgetAfter: milliseconds(forgetAfter),
+    stashMax,
+    changes,
+  };
+}

@@ -1,0 +1,116 @@
+import { Rejection } from '../errors.js';
+import { validate } from '../schema.js';
+import { runInScope } from '../scope.js';
+import { describeError } from '../source-lines.js';
+import { Bodies, type MessageFields, type TurnsItem, textAt } from '../wire/items.js';
+import type { Task } from '../worker/task.js';
+import type { ActorKind, Handler } from './actor-kind.js';
+import { handlerOfAsk, inputOf } from './messages.js';
+import { TurnRecorder } from './turn-recorder.js';
+
+/** Runs a task of the sort `turns`, `query` or `index`. */
+export class ActorTask {
+  // The state after the last successful turn. Each turn parses it anew, so that a rejected one leaves no trace.
+  #state: string | undefined;
+  #version: number;
+  readonly #messages: MessageFields[];
+
+  constructor(
+    private readonly kind: ActorKind,
+    private readonly task: Task<TurnsItem>,
+  ) {
+    this.#state = textAt(task.item, task.item.state) || undefined;
+    this.#version = task.item.version ?? 0;
+    this.#messages = task.item.messages ?? [];
+  }
+
+  /** Handlers that do not await all run before this returns. */
+  async run(): Promise<void> {
+    const { kind, task } = this;
+    if (task.item.do === 'index') return this.#refresh();
+    for (let at = 0; at < this.#messages.length && !task.isAborted && !task.hasEnded; at++) {
+      const message = this.#messages[at]!;
+      let handler: Handler | undefined;
+      let turn: TurnRecorder | undefined;
+      try {
+        const query = message.answers === undefined ? kind.queries.get(message.type) : undefined;
+        handler = query ?? this.#handlerOf(message);
+        let input = validate(handler.schema, inputOf(task.item, message), 'message');
+        if (input instanceof Promise) input = await input;
+        turn = new TurnRecorder(kind, task, at, query ? 'query' : 'turn', kind.state.parse(this.#state, this.#version));
+        let result = invoke(handler, turn, input);
+        if (isThenable(result)) {
+          handler.awaits = true;
+          result = await result;
+        }
+        if (!task.isAborted) this.#succeed(turn, result);
+      } catch (error) {
+        if (!task.isAborted) this.#fail(at, error, handler);
+      } finally {
+        if (turn) turn.isOpen = false;
+      }
+    }
+  }
+
+  #handlerOf({ type, answers }: MessageFields): Handler {
+    const name = answers === undefined ? type : handlerOfAsk(answers);
+    const handler = (answers === undefined ? this.kind.messages : this.kind.replies).get(name);
+    if (!handler) throw new Error(`the kind '${this.kind.name}' has no handler '${name}' in this release`);
+    return handler;
+  }
+
+  #succeed(turn: TurnRecorder, result: unknown): void {
+    const { at, bodies, effects } = turn;
+    const reply = bodies.add(turn.replyOf(result), 'the result');
+    const end = at === this.#messages.length - 1 || turn.has('unstash') || turn.has('forget');
+    if (turn.of === 'query') this.task.result({ at, verdict: 'done', reply, b: bodies.all }, end);
+    else this.#sendState(at, this.kind.state.stringify(turn.state), bodies, end, reply, effects);
+  }
+
+  #refresh(): void {
+    const format = this.kind.state;
+    try {
+      const isCurrent = this.#state === undefined || this.#version === format.version;
+      const state = isCurrent ? this.#state : format.stringify(format.parse(this.#state, this.#version));
+      this.#sendState(0, state, new Bodies(this.task.bodyMax), true);
+    } catch (error) {
+      this.#fail(0, error);
+    }
+  }
+
+  #sendState(
+    at: number,
+    json: string | undefined,
+    bodies: Bodies,
+    end: boolean,
+    reply?: number,
+    effects?: object[],
+  ): void {
+    const { version } = this.kind.state;
+    const state = json === this.#state && version === this.#version ? undefined : bodies.add(json, 'the state');
+    const indexes = this.kind.indexValues(json);
+    this.task.result({ at, verdict: 'done', state, version, reply, indexes, effects, b: bodies.all }, end);
+    this.#state = json;
+    this.#version = version;
+  }
+
+  #fail(at: number, error: unknown, handler?: Handler): void {
+    if (error instanceof Rejection) {
+      this.task.result({ at, verdict: 'rejected', reason: error.message }, at >= this.#messages.length - 1);
+      return;
+    }
+    const reason = describeError(error, handler?.code);
+    this.task.log(`'${this.#messages[at]?.type ?? 'index'}' failed: ${reason}`);
+    this.task.result({ at, verdict: 'failed', reason });
+  }
+}
+
+function invoke({ code, owner, awaits }: Handler, turn: TurnRecorder, input: unknown): unknown {
+  return runInScope(turn, awaits, () =>
+    turn.of === 'query' ? code.call(owner, turn.state, input, turn) : code.call(owner, turn, input),
+  );
+}
+
+function isThenable(value: unknown): value is PromiseLike<unknown> {
+  return typeof (value as PromiseLike<unknown> | undefined)?.then === 'function';
+}

@@ -1,0 +1,213 @@
+import { checkInteger, checkNoOthers, checkString } from '../arguments.js';
+import { type Duration, milliseconds, timeLimit } from '../duration.js';
+import { handled } from '../errors.js';
+import { messageJson, resultJson } from '../json.js';
+import { addressOf, type Kind, outgoing, type PublishOptions, publication, stub } from '../kind.js';
+import type { Scope } from '../scope.js';
+import { Bodies, bytesAt, type Item, type MessageFields, type TurnsItem } from '../wire/items.js';
+import type { Task } from '../worker/task.js';
+import type { ActorKind } from './actor-kind.js';
+import { askId } from './messages.js';
+import type { Deferred, Envelope, ReminderTime, TimerTime, Turn } from './turn.js';
+import { TurnMap } from './turn-map.js';
+
+interface Effect {
+  do: string;
+  [field: string]: unknown;
+}
+
+/** The `Turn` or `View` that a handler gets. It collects the effects for the result. */
+export class TurnRecorder implements Turn<object, unknown, string>, Scope {
+  readonly bodies: Bodies;
+  effects: Effect[] | undefined;
+  isOpen = true;
+  readonly #kind: ActorKind;
+  readonly #task: Task<TurnsItem>;
+  readonly #message: MessageFields;
+  #maps: Record<string, TurnMap> | undefined;
+
+  constructor(
+    kind: ActorKind,
+    task: Task<TurnsItem>,
+    readonly at: number,
+    readonly of: 'turn' | 'query',
+    public state: object,
+  ) {
+    this.#kind = kind;
+    this.#task = task;
+    this.#message = task.item.messages![at]!;
+    this.bodies = new Bodies(task.bodyMax);
+  }
+
+  get id(): string {
+    return this.self.slice(this.#kind.name.length + 1);
+  }
+
+  get self(): string {
+    return this.#task.item.actor;
+  }
+
+  get now(): number {
+    return this.#task.item.now;
+  }
+
+  get attempts(): number {
+    return this.#message.attempts ?? 0;
+  }
+
+  get signal(): AbortSignal {
+    return this.#task.signal;
+  }
+
+  get traceparent(): string | undefined {
+    return this.#message.traceparent;
+  }
+
+  get envelope(): Envelope {
+    const {
+      type,
+      contentType = 'application/json',
+      exchange,
+      routingKey,
+      headers = {},
+      traceparent,
+      body,
+    } = this.#message;
+    const bytes = bytesAt(this.#task.item, body) ?? new Uint8Array();
+    return { type, contentType, exchange, routingKey, headers, traceparent, bytes };
+  }
+
+  get maps(): Record<string, TurnMap> {
+    this.#maps ??= Object.fromEntries(this.#kind.maps.map(name => [name, new TurnMap(this, name)]));
+    return this.#maps;
+  }
+
+  send<S>(to: Kind | string, idOrType: string | { name: string }, message?: unknown): S {
+    if (typeof to !== 'string') return stub((type, body) => this.send(addressOf(to, idOrType as string), type, body));
+    const { type, body } = outgoing(to, idOrType, message);
+    return this.record({ do: 'send', to, type }, body) as S;
+  }
+
+  ask<S>(kind: Kind, id: string, { within, onReply }: { within: Duration; onReply: string }): S {
+    if (!this.#kind.replies.has(onReply))
+      throw new TypeError(`the kind '${this.#kind.name}' has no '${onReply}' in its replies`);
+    if (within === undefined) throw new TypeError("an ask needs the option 'within'");
+    const to = addressOf(kind, id);
+    return stub((type, message) => {
+      const ask = askId(this.#task.item.askPrefix, this.#task.nextNumber(), onReply);
+      this.record({ do: 'ask', to, type, within: timeLimit(within), id: ask }, messageJson(message));
+      return ask;
+    });
+  }
+
+  publish(exchange: string, routingKey: string, message: unknown, options?: PublishOptions): void {
+    const { type, body } = publication(exchange, routingKey, message, options?.type);
+    this.record({ do: 'publish', exchange, routingKey, type }, body);
+  }
+
+  defer<T>(): Deferred<T> {
+    this.record({ do: 'defer' });
+    return this.#caller as Deferred<T>;
+  }
+
+  reply(caller: Deferred, value: unknown): void {
+    if (checkString(caller, 'the caller')) this.record({ do: 'reply', caller }, resultJson(value, 'the reply'));
+  }
+
+  replyError(caller: Deferred, reason: string): void {
+    if (checkString(caller, 'the caller')) this.record({ do: 'reply', caller, error: String(reason) });
+  }
+
+  remind<S>(self: Kind, name: string, when: ReminderTime): S {
+    return this.#later(self, name, { do: 'remind', ...reminderFields(when) });
+  }
+
+  cancelReminder(name: string): void {
+    this.record({ do: 'cancelReminder', name: checkString(name, 'the name') });
+  }
+
+  timer<S>(self: Kind, name: string, { after, every, ...others }: TimerTime): S {
+    checkNoOthers(others, 'a timer');
+    if ((after === undefined) === (every === undefined)) throw new TypeError("a timer needs either 'after' or 'every'");
+    return this.#later(self, name, { do: 'timer', after: milliseconds(after), every: periodOf(every) });
+  }
+
+  cancelTimer(name: string): void {
+    this.record({ do: 'cancelTimer', name: checkString(name, 'the name') });
+  }
+
+  stash(): Deferred<never> {
+    this.record({ do: 'stash' });
+    return this.#caller as Deferred<never>;
+  }
+
+  unstash(): void {
+    this.record({ do: 'unstash' });
+  }
+
+  forget(): void {
+    this.record({ do: 'forget' });
+  }
+
+  key(): Promise<string> {
+    return handled(this.read({ what: 'key' }).then(value => value.key as string));
+  }
+
+  read(fields: object): Promise<Item> {
+    this.#checkOpen();
+    return this.#task.read({ at: this.at, ...fields });
+  }
+
+  record(effect: Effect, body?: string): void {
+    this.#checkOpen();
+    if (this.of === 'query') throw new TypeError('a query can only read');
+    effect.body = this.bodies.add(body, 'the value');
+    this.effects ??= [];
+    this.effects.push(effect);
+  }
+
+  has(effect: string): boolean {
+    return this.effects?.some(one => one.do === effect) ?? false;
+  }
+
+  /** Encodes the handler's result as the reply of this turn. */
+  replyOf(result: unknown): string | undefined {
+    if (!this.has('defer') && !this.has('stash')) return resultJson(result, 'the result');
+    if (result === undefined || result === this.#caller) return undefined;
+    throw new TypeError('a handler that defers or stashes cannot also return a reply');
+  }
+
+  get #caller(): string {
+    return this.#message.caller ?? '';
+  }
+
+  #later<S>(self: Kind, name: string, effect: Effect): S {
+    const kind = this.#kind;
+    if (self.name !== kind.name)
+      throw new TypeError(`reminders and timers go to the actor itself: pass the kind '${kind.name}' first`);
+    return stub((type, message) => {
+      if (!kind.messages.has(type)) throw new TypeError(`the kind '${kind.name}' has no handler '${type}'`);
+      this.record({ ...effect, name: checkString(name, 'the name'), type }, messageJson(message));
+    });
+  }
+
+  #checkOpen(): void {
+    if (!this.isOpen) throw new Error(`the turn of '${this.self}' has ended: await all its work in the handler`);
+  }
+}
+
+function periodOf(every: Duration | undefined): number | undefined {
+  return every === undefined ? undefined : checkInteger(milliseconds(every), "'every'");
+}
+
+function reminderFields(when: { after?: Duration; at?: Date | number; cron?: string; every?: Duration }): object {
+  const { after, at, cron, every, ...others } = when;
+  checkNoOthers(others, 'a reminder');
+  const delay = at === undefined ? (after ?? every) : after;
+  if ([delay, at, cron].filter(one => one !== undefined).length !== 1) {
+    throw new TypeError("a reminder needs one of 'after', 'at', 'every' and 'cron'");
+  }
+  if (cron !== undefined) return { cron: checkString(cron, "'cron'") };
+  if (at !== undefined) return { at: checkInteger(Math.ceil(Number(at)), "'at'", 0), every: periodOf(every) };
+  return { after: milliseconds(delay), every: periodOf(every) };
+}

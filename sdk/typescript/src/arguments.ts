@@ -1,0 +1,18 @@
+// Checks for what the compiler cannot check, and for programs in plain JavaScript.
+
+/** Returns `value` if it can be a name or a key, which the node stores as UTF-8. */
+export function checkString(value: string, what: string): string {
+  if (typeof value !== 'string') throw new TypeError(`${what} must be a string, but is of the type ${typeof value}`);
+  if (!value.isWellFormed()) throw new TypeError(`${what} contains half of a surrogate pair: ${JSON.stringify(value)}`);
+  return value;
+}
+
+export function checkInteger(value: number, what: string, min = 1): number {
+  if (Number.isSafeInteger(value) && value >= min) return value;
+  throw new RangeError(`${what} must be an integer of at least ${min}, but is ${value}`);
+}
+
+/** Throws if an option is left after the known ones were taken out. */
+export function checkNoOthers(others: object, owner: string): void {
+  for (const name in others) throw new TypeError(`${owner} has no option '${name}'`);
+}

@@ -1,0 +1,272 @@
+import { checkInteger } from '../arguments.js';
+import { type Duration, timeLimit } from '../duration.js';
+import type { Environment } from '../environment.js';
+import { type ErrorCode, handled, PosthornError } from '../errors.js';
+import { fromJson } from '../json.js';
+import { Pending } from '../pending.js';
+import { checkSize, type Item, textAt, type Welcome } from '../wire/items.js';
+import type { Transport } from '../wire/transport.js';
+import { Deduplication } from './deduplication.js';
+
+export interface WaitOptions {
+  /** How long to wait, across all reconnects. `Infinity` sets no limit. The message may still be handled later. */
+  timeout?: Duration;
+  /** Ends the wait. The message may still be handled. */
+  signal?: AbortSignal;
+  /** The W3C trace context that the turn continues. */
+  traceparent?: string;
+}
+
+export interface CallOptions extends WaitOptions {
+  /** An idempotency key. For 24 hours, the actor answers repetitions with its first reply. */
+  key?: string;
+}
+
+export interface ClientOptions {
+  /** The default timeout of a call. Default: 60 s. */
+  timeout?: Duration;
+  /** Further calls fail with `overloaded`. Default: 100,000. */
+  openCallsMax?: number;
+  /** The same for the total size of their messages. Default: 64 MiB. */
+  openBytesMax?: number;
+}
+
+/** What a repeated call does: a `query` changes nothing, and only a `change` needs a key or a number to happen once. */
+export type Nature = 'query' | 'idempotent' | 'change';
+
+interface OpenCall {
+  readonly nature: Nature;
+  readonly item: Item;
+  readonly size: number;
+  readonly timeout: number;
+  readonly deadline: number;
+  readonly resolve: (value: unknown) => void;
+  readonly reject: (error: unknown) => void;
+  /** The node has the call, and owes a reply. */
+  isSent: boolean;
+  /** The caller has stopped waiting. The call still counts until its reply, since a socket's buffer may hold it. */
+  isAbandoned: boolean;
+  lastFailure: string | undefined;
+}
+
+const sweepPeriod = 100;
+/** A run's result is not recorded under a key, and may be lost with a leader. So it is requested again after this time. */
+const resultPeriod = 30_000;
+
+/** The open calls of a client. Each is repeated until it has a reply or its time is over. */
+export class Calls {
+  readonly #open = new Map<unknown, OpenCall>();
+  readonly #deduplication: Deduplication;
+  readonly #timeout: number;
+  readonly #countMax: number;
+  readonly #sizeMax: number;
+  #size = 0;
+  #lastId = 0;
+  #ready: Pending | undefined;
+  #welcome: Welcome | undefined;
+  #outage: string | undefined = 'no node has answered yet';
+  #end: PosthornError | undefined;
+  /** One timer serves all calls. */
+  #sweeper: NodeJS.Timeout | undefined;
+
+  constructor(
+    private readonly transport: Transport,
+    options: ClientOptions,
+    private readonly environment: Environment,
+  ) {
+    this.#deduplication = new Deduplication(environment.uuid().replaceAll('-', ''));
+    this.#timeout = timeoutOf(options.timeout ?? '60s');
+    this.#countMax = checkInteger(options.openCallsMax ?? 100_000, "'openCallsMax'");
+    this.#sizeMax = checkInteger(options.openBytesMax ?? 64 << 20, "'openBytesMax'");
+  }
+
+  ready(): Promise<void> {
+    if (this.#end) return Promise.reject(this.#end);
+    if (!this.#ready) {
+      this.#ready = new Pending();
+      handled(this.#ready.promise);
+      this.transport.open(
+        { t: 'hello' },
+        { receive: item => this.#receive(item), lost: (error, isFinal) => this.#lost(error, isFinal) },
+      );
+    }
+    return this.#ready.promise;
+  }
+
+  /** Takes over `item`, and resolves with the decoded reply. */
+  make(item: Item, nature: Nature, { timeout: given, signal }: WaitOptions): Promise<unknown> {
+    return new Promise((resolve, reject) => {
+      const timeout = given === undefined ? this.#timeout : timeoutOf(given);
+      const size = item.b?.[0]?.length ?? 0;
+      signal?.throwIfAborted();
+      this.#admit(size);
+      if (nature === 'change' && item.key === undefined) this.#deduplication.mark(item, Number.isFinite(timeout));
+      item.id = ++this.#lastId;
+      const call = {
+        nature,
+        item,
+        size,
+        timeout,
+        deadline: this.environment.now() + timeout,
+        resolve,
+        reject,
+        isSent: false,
+        isAbandoned: false,
+        lastFailure: undefined,
+      };
+      this.#start(signal ? this.#abortable(call, signal) : call);
+    });
+  }
+
+  close(): Promise<void> {
+    this.#lost(new PosthornError('closed', 'the client is closed'), true);
+    return this.transport.close();
+  }
+
+  /** Ends the calls whose time is over, and repeats those that the node could not make. */
+  sweep(): void {
+    const now = this.environment.now();
+    for (const call of this.#open.values()) {
+      if (call.isAbandoned) continue;
+      if (now >= call.deadline) this.#abandon(call, timeoutError(call, this.#outage ?? call.lastFailure));
+      else if (!call.isSent) this.#send(call, call.deadline - now);
+    }
+    if (this.#open.size > 0) return;
+    clearInterval(this.#sweeper);
+    this.#sweeper = undefined;
+  }
+
+  #admit(size: number): void {
+    if (this.#end) throw new PosthornError(this.#end.code, this.#end.message);
+    const count = this.#open.size;
+    if (count >= this.#countMax || (count > 0 && this.#size + size > this.#sizeMax)) {
+      throw new PosthornError(
+        'overloaded',
+        `${count} calls with ${this.#size} bytes are open: await some of them first`,
+      );
+    }
+    if (!this.#ready) void this.ready();
+  }
+
+  #start(call: OpenCall): void {
+    this.#open.set(call.item.id, call);
+    this.#size += call.size;
+    if (this.environment.isRealTime) this.#sweeper ??= setInterval(() => this.sweep(), sweepPeriod).unref();
+    this.#send(call, call.timeout);
+  }
+
+  #abortable(plain: OpenCall, signal: AbortSignal): OpenCall {
+    const onAbort = () => this.#abandon(call, signal.reason);
+    const detaching = (settle: (value: unknown) => void) => (value: unknown) => {
+      signal.removeEventListener('abort', onAbort);
+      settle(value);
+    };
+    const call: OpenCall = { ...plain, resolve: detaching(plain.resolve), reject: detaching(plain.reject) };
+    signal.addEventListener('abort', onAbort);
+    return call;
+  }
+
+  #send(call: OpenCall, timeLeft: number): void {
+    if (!this.#welcome) return;
+    const { item } = call;
+    const within =
+      call.nature === 'idempotent' && this.environment.isRealTime ? Math.min(timeLeft, resultPeriod) : timeLeft;
+    if (item.do === 'request') item.within = Number.isFinite(within) ? Math.ceil(within) : 0;
+    try {
+      if (item.b) checkSize(item.b[0] as string, this.#welcome.bodyMax, 'the message');
+      call.isSent = true;
+      this.transport.send(item);
+    } catch (error) {
+      this.#remove(call);
+      call.reject(new PosthornError('invalid', (error as Error).message));
+    }
+  }
+
+  #receive(item: Item): void {
+    if (item.t === 'reply') {
+      this.#onReply(item);
+    } else if (item.t === 'welcome') {
+      this.#welcome = item as Welcome;
+      this.#outage = undefined;
+      this.#ready?.resolve();
+      this.sweep();
+    }
+  }
+
+  #onReply(reply: Item): void {
+    const call = this.#open.get(reply.id);
+    if (!call) return;
+    const isEarly = reply.error === 'timeout' && call.nature === 'idempotent' && this.environment.now() < call.deadline;
+    if ((reply.error === 'unavailable' || isEarly) && !call.isAbandoned) {
+      this.#markUnsent(call);
+      call.lastFailure = isEarly ? undefined : String(reply.text);
+      return;
+    }
+    this.#remove(call);
+    try {
+      call.resolve(decodeReply(reply));
+    } catch (error) {
+      call.reject(error);
+    }
+  }
+
+  #lost(error: PosthornError, isFinal: boolean): void {
+    this.#welcome = undefined;
+    this.#outage = error.message;
+    if (isFinal) {
+      this.#end ??= error;
+      this.#ready?.reject(error);
+    }
+    for (const call of this.#open.values()) {
+      this.#markUnsent(call);
+      if (isFinal || call.isAbandoned) this.#abandon(call, error);
+    }
+  }
+
+  #markUnsent(call: OpenCall): void {
+    if (call.isSent) this.#deduplication.onRepeated(call.item);
+    call.isSent = false;
+  }
+
+  #abandon(call: OpenCall, error: unknown): void {
+    call.isAbandoned = true;
+    if (!call.isSent) this.#remove(call);
+    call.reject(error);
+  }
+
+  #remove(call: OpenCall): void {
+    if (this.#open.delete(call.item.id)) this.#size -= call.size;
+    this.#deduplication.onEnded(call.item);
+  }
+}
+
+function timeoutOf(duration: Duration): number {
+  return duration === Number.POSITIVE_INFINITY ? duration : timeLimit(duration)!;
+}
+
+function timeoutError({ item, timeout }: OpenCall, cause: string | undefined): PosthornError {
+  const text = `no reply from '${item.to ?? item.exchange ?? item.kind}' within ${timeout} ms`;
+  return new PosthornError('timeout', cause ? `${text}: ${cause}` : text);
+}
+
+function decodeReply(reply: Item): unknown {
+  if (reply.error !== undefined) throw new PosthornError(reply.error as ErrorCode, String(reply.text));
+  switch (reply.type) {
+    case 'posthorn.done':
+      return undefined;
+    case 'posthorn.error':
+      throw new PosthornError('rejected', String(bodyOf(reply)));
+    case 'posthorn.conflict':
+      throw new PosthornError('conflict', 'the idempotency key was already used for another message');
+    default:
+      return reply.names ?? bodyOf(reply);
+  }
+}
+
+function bodyOf(reply: Item): unknown {
+  try {
+    return fromJson(textAt(reply, reply.body));
+  } catch {
+    throw new PosthornError('invalid', `the reply of the type '${reply.type}' is not JSON`);
+  }
+}

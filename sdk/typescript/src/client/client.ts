@@ -1,0 +1,136 @@
+/// <reference lib="esnext.disposable" preserve="true" />
+
+import { ActorKind } from '../actors/actor-kind.js';
+import { checkInteger } from '../arguments.js';
+import { realEnvironment } from '../environment.js';
+import {
+  type Arguments,
+  addressOf,
+  type Kind,
+  type MessageOf,
+  outgoing,
+  type PublishOptions,
+  type ReplyOf,
+  type Sender,
+  stub,
+} from '../kind.js';
+import type { Transport } from '../wire/transport.js';
+import type { Workflow } from '../workflows/workflow.js';
+import { WorkflowKind } from '../workflows/workflow-kind.js';
+import { type CallOptions, Calls, type ClientOptions, type Nature, type WaitOptions } from './calls.js';
+import { Requests, refuseInvalid } from './requests.js';
+import { Run } from './run.js';
+
+export type { ClientOptions };
+
+type Caller<Messages, Options> = {
+  readonly [K in keyof Messages]: (
+    ...args: Arguments<MessageOf<Messages[K]>, [options?: Options]>
+  ) => Promise<ReplyOf<Messages[K]>>;
+};
+
+export type FindOptions<Index = string> = WaitOptions &
+  ({ index: Index; value: string } | { index?: never; value?: never }) & {
+    /** The page starts after this id. */
+    after?: string;
+    /** Default: 100. */
+    count?: number;
+  };
+
+/** Calls actors and workflows. After a reconnect it repeats its open calls, and an actor handles each of them once. */
+export class Client {
+  protected readonly calls: Calls;
+  readonly #requests: Requests;
+
+  constructor(transport: Transport, options: ClientOptions = {}, environment = realEnvironment) {
+    this.calls = new Calls(transport, options, environment);
+    this.#requests = new Requests(this.calls);
+  }
+
+  /** Sends a message, and resolves with the reply once its turn is durable: `call(stock, 'lamp').add({ count: 5 })`. */
+  call<M, Q>(kind: Kind<M, Q>, id: string): Caller<M & Q, CallOptions> {
+    const to = addressOf(kind, id);
+    return stub((type, message, options) =>
+      this.#requests.request(outgoing(to, type, message), natureOf(kind, type), options),
+    );
+  }
+
+  /** Reads an actor without a write: `query(stock, 'lamp').left()`. A turn may await this. */
+  query<Q>(kind: Kind<unknown, Q>, id: string): Caller<Q, WaitOptions> {
+    const to = addressOf(kind, id);
+    return stub((type, message, options) => {
+      if (kind instanceof ActorKind && !kind.queries.has(type))
+        throw new TypeError(`the kind '${kind.name}' has no query '${type}'`);
+      return this.#requests.request(outgoing(to, type, message), 'query', options);
+    });
+  }
+
+  /** Sends a message, and resolves when it is durable: `send(stock, 'lamp').add({ count: 5 })`. */
+  send<M>(kind: Kind<M>, id: string): Sender<M, Promise<void>, [options?: CallOptions]>;
+  /** Sends to a queue or an actor by its name. A queue may get the message twice after a reconnect. */
+  send(to: string, type: string, message?: unknown, options?: CallOptions): Promise<void>;
+  send(target: Kind | string, idOrType: string, message?: unknown, options?: CallOptions): unknown {
+    if (typeof target === 'string') return this.#requests.send(outgoing(target, idOrType, message), 'change', options);
+    const to = addressOf(target, idOrType);
+    return stub((type, body, given) => this.#requests.send(outgoing(to, type, body), natureOf(target, type), given));
+  }
+
+  /** Publishes JSON to an exchange, and resolves when it is durable. It may arrive twice after a reconnect. */
+  publish(
+    exchange: string,
+    routingKey: string,
+    message: unknown,
+    options: PublishOptions & WaitOptions = {},
+  ): Promise<void> {
+    return this.#requests.publish(exchange, routingKey, message, options);
+  }
+
+  /** Returns a page of ids: of all actors of a kind, or of those with a value in an index. */
+  async find<Index extends string>(
+    kind: Kind<unknown, unknown, Index>,
+    options: FindOptions<NoInfer<Index>> = {},
+  ): Promise<string[]> {
+    const { index, value, after, count = 100, ...wait } = options;
+    const page = { after: after ? addressOf(kind, after) : undefined, count: checkInteger(count, "'count'") };
+    const names = await this.#requests.find({ kind: kind.name, index, value, ...page }, wait);
+    return names.map(name => name.slice(kind.name.length + 1));
+  }
+
+  /** Starts a run, unless one with this id exists. Resolves when the start is durable. */
+  start<I, R, P>(
+    workflow: Workflow<I, R, P>,
+    id: string,
+    ...args: Arguments<NoInfer<I>, [options?: WaitOptions]>
+  ): Promise<Run<R, P>>;
+  start(workflow: Workflow, id: string, input?: unknown, options?: WaitOptions): Promise<Run> {
+    const start = outgoing(addressOf(workflow, id), 'start', input);
+    const schema = workflow instanceof WorkflowKind ? workflow.schema : undefined;
+    const sent = refuseInvalid(schema, start, 'input') ?? this.#requests.send(start, 'idempotent', options);
+    return sent.then(() => this.run(workflow, id));
+  }
+
+  /** Returns the handle of a run that was started earlier. */
+  run<R, P>(workflow: Workflow<never, R, P>, id: string): Run<R, P> {
+    return new Run(this.#requests, addressOf(workflow, id), id);
+  }
+
+  /** Resolves when the client has connected for the first time. Calls need not wait for this. */
+  ready(): Promise<void> {
+    return this.calls.ready();
+  }
+
+  /** Disconnects. Open calls fail with `closed`. */
+  close(): Promise<void> {
+    return this.calls.close();
+  }
+
+  [Symbol.asyncDispose](): Promise<void> {
+    return this.close();
+  }
+}
+
+function natureOf(kind: Kind, type: string): Nature {
+  if (kind instanceof ActorKind) return kind.queries.has(type) ? 'query' : 'change';
+  if (kind instanceof WorkflowKind && type === 'progress') return 'query';
+  return kind instanceof WorkflowKind && type === 'start' ? 'idempotent' : 'change';
+}

@@ -1,0 +1,69 @@
+import { checkNoOthers, checkString } from '../arguments.js';
+import { PosthornError, Rejection } from '../errors.js';
+import { fromJson } from '../json.js';
+import { type Outgoing, type PublishOptions, publication } from '../kind.js';
+import { type Schema, validateNow } from '../schema.js';
+import { currentScope } from '../scope.js';
+import type { CallOptions, Calls, Nature, WaitOptions } from './calls.js';
+
+const advice = {
+  turn: 'inside a turn, a client can only query: use turn.send, turn.ask or turn.publish',
+  query: 'a query cannot use a client: it may await only its own maps',
+  workflow: 'workflow code cannot use a client, because it is replayed: use w.call, w.send or w.step',
+};
+
+/** Builds the `call` items of a client. Mistakes in the program throw at once, so that their stack has its line. */
+export class Requests {
+  constructor(private readonly calls: Calls) {}
+
+  request<T>({ to, type, body }: Outgoing, nature: Nature, options: CallOptions = {}): Promise<T> {
+    const traceparent = check(options, nature === 'query');
+    const item = { t: 'call', do: 'request', to, type, key: options.key, traceparent, body: 0, b: [body] };
+    return this.calls.make(item, nature, options) as Promise<T>;
+  }
+
+  send({ to, type, body }: Outgoing, nature: Nature, options: CallOptions = {}): Promise<void> {
+    const item = { t: 'call', do: 'send', to, type, key: options.key, traceparent: check(options), body: 0, b: [body] };
+    return this.calls.make(item, nature, options) as Promise<void>;
+  }
+
+  publish(
+    exchange: string,
+    routingKey: string,
+    message: unknown,
+    { type, ...options }: PublishOptions & WaitOptions,
+  ): Promise<void> {
+    if ('key' in options) throw new TypeError("a publish has no option 'key'");
+    const { body, ...fields } = publication(exchange, routingKey, message, type);
+    const item = { t: 'call', do: 'publish', ...fields, traceparent: check(options), body: 0, b: [body] };
+    return this.calls.make(item, 'idempotent', options) as Promise<void>;
+  }
+
+  find(fields: object, options: WaitOptions): Promise<string[]> {
+    check(options, true);
+    return this.calls.make({ t: 'call', do: 'find', ...fields }, 'query', options) as Promise<string[]>;
+  }
+}
+
+/** Returns a rejected promise if the message is invalid. A run records its input and signals before its code sees them. */
+export function refuseInvalid(
+  schema: Schema | undefined,
+  { body }: Outgoing,
+  what: string,
+): Promise<never> | undefined {
+  try {
+    if (schema) validateNow(schema, fromJson(body), what);
+    return undefined;
+  } catch (error) {
+    return Promise.reject(error instanceof Rejection ? new PosthornError('invalid', error.message) : error);
+  }
+}
+
+/** Checks the options and the place of a call, and returns its trace context. */
+function check({ key, timeout, signal, traceparent, ...others }: CallOptions, isQuery = false): string | undefined {
+  const scope = currentScope();
+  if (scope && !(isQuery && scope.of === 'turn')) throw new Error(advice[scope.of]);
+  checkNoOthers(others, 'a call');
+  if (key !== undefined && checkString(key, 'the key') === '') throw new TypeError('the key must not be empty');
+  return traceparent === undefined ? scope?.traceparent : checkString(traceparent, "'traceparent'");
+}

@@ -1,0 +1,118 @@
+import type { Stored } from '../json.js';
+import { type Arguments, outgoing } from '../kind.js';
+import type { Signal } from '../workflows/signal.js';
+import type { CallOptions, Nature, WaitOptions } from './calls.js';
+import { type Requests, refuseInvalid } from './requests.js';
+
+export type RunState = 'running' | 'compensating' | 'completed' | 'failed' | 'cancelled' | 'terminated';
+
+/** A recorded value. Its `body` is null if it is too large to show. */
+type Shown = { type: string; body: unknown } | null;
+
+/** A step, with the fields of the HTTP API. Times are milliseconds since 1970. */
+export interface StepDescription {
+  number: number;
+  kind: string;
+  name: string;
+  state: string;
+  started_at: number;
+  ended_at: number | null;
+  due_at: number | null;
+  input: Shown;
+  result: Shown;
+  failure: string | null;
+  late_outcome: string | null;
+}
+
+/** A run, with the fields of the HTTP API. */
+export interface RunDescription {
+  name: string;
+  state: RunState | 'stopped' | 'compensation_failed';
+  /** Why the run has stopped, or what needs an operator. */
+  problem: string | null;
+  started_at: number | null;
+  ended_at: number | null;
+  retries: number;
+  execution: string;
+  input: Shown;
+  result: Shown;
+  progress: Shown;
+  failure: string | null;
+  step_count: number;
+  steps: StepDescription[];
+  /** The value of `after` for the next page of steps. */
+  next: number | null;
+  waits_for: StepDescription[];
+  failed_compensations: StepDescription[];
+  unknown_outcomes: StepDescription[];
+  late_successes: StepDescription[];
+  queued_signals: number;
+  unread_signals: Shown[];
+}
+
+/** The handle of one run of a workflow. */
+export class Run<Result = unknown, Progress = unknown> {
+  readonly #requests: Requests;
+
+  constructor(
+    requests: Requests,
+    /** `kind/id`. */
+    readonly name: string,
+    readonly id: string,
+  ) {
+    this.#requests = requests;
+  }
+
+  /** Waits for the run's end, by default without a limit. Fails with `rejected` unless the run completes. */
+  result(options?: WaitOptions): Promise<Stored<Result>> {
+    return this.#request('posthorn.join', {}, 'idempotent', {
+      ...options,
+      timeout: options?.timeout ?? Number.POSITIVE_INFINITY,
+    });
+  }
+
+  /** Sends a signal, and resolves when it is durable. The run keeps it until its code waits for it. */
+  signal<T>(signal: Signal<unknown, T>, ...args: Arguments<NoInfer<T>, [options?: CallOptions]>): Promise<void>;
+  signal(signal: Signal, value?: unknown, options?: CallOptions): Promise<void> {
+    const message = outgoing(this.name, signal, value);
+    return refuseInvalid(signal.schema, message, 'signal') ?? this.#requests.send(message, 'change', options);
+  }
+
+  /** Aborts the open steps, and starts the compensations. `result` waits for their end. */
+  cancel(reason?: string, options?: CallOptions): Promise<void> {
+    return this.#request('posthorn.cancel', { reason: reason?.toWellFormed() }, 'change', options);
+  }
+
+  /** Continues a failed or cancelled run, or repeats its failed compensations. */
+  retry(options?: CallOptions): Promise<void> {
+    return this.#request('posthorn.retry', {}, 'change', options);
+  }
+
+  /** Counts a compensation as done. The default is the step that holds up the run. */
+  skip(step?: number, options?: CallOptions): Promise<void> {
+    return this.#request('posthorn.skip', { step }, 'change', options);
+  }
+
+  /** Ends the run without its compensations. */
+  terminate(reason?: string, options?: CallOptions): Promise<void> {
+    return this.#request('posthorn.terminate', { reason: reason?.toWellFormed() }, 'change', options);
+  }
+
+  /** Returns the run's state, with `count` steps (100) after the step `after`. It needs no worker. */
+  describe({
+    after,
+    count,
+    ...options
+  }: { after?: number; count?: number } & WaitOptions = {}): Promise<RunDescription> {
+    return this.#request('posthorn.steps', { after, count }, 'query', options);
+  }
+
+  /** Returns the value of the last `w.report`, if there was one. */
+  async progress(options?: WaitOptions): Promise<Stored<Progress> | undefined> {
+    return (await this.#request<Stored<Progress> | null>('progress', {}, 'query', options)) ?? undefined;
+  }
+
+  #request<T>(type: string, message: object, nature: Nature, options: CallOptions | undefined): Promise<T> {
+    return this.#requests.request(outgoing(this.name, type, message), nature, options);
+  }
+}

@@ -1,0 +1,57 @@
+type Json = string | number | boolean | null | undefined | readonly Json[] | { readonly [key: string]: Json };
+
+/** The type of a value after it was stored as JSON. For example, a `Date` becomes a string. */
+export type Stored<T> = unknown extends T
+  ? T
+  : T extends Json
+    ? T
+    : T extends { toJSON(): infer J }
+      ? J
+      : T extends (...args: never) => unknown
+        ? undefined
+        : { [K in keyof T]: Stored<T[K]> };
+
+/** Like `JSON.stringify`, but throws for values that it would lose, such as a `Map` or `NaN`. */
+export function toJson(value: unknown, what: string): string {
+  let text: string | undefined;
+  try {
+    text = JSON.stringify(value);
+  } catch (error) {
+    throw new TypeError(`${what} is not JSON: ${error instanceof Error ? error.message : error}`);
+  }
+  if (text === undefined) throw new TypeError(`${what} is not JSON: it is of the type ${typeof value}`);
+  // Each lost value leaves one of these two, so most values need no second pass.
+  const loss = text.includes('{}') || text.includes('null') ? findLoss(value) : undefined;
+  if (loss) throw new TypeError(`${what} is not JSON: ${loss.path.join('.') || 'it'} is ${loss.found}`);
+  return text;
+}
+
+/** Encodes a result, which may be missing. */
+export function resultJson(value: unknown, what: string): string | undefined {
+  return value === undefined ? undefined : toJson(value, what);
+}
+
+/** Encodes a message. A missing one is an empty object. */
+export function messageJson(message: unknown): string {
+  return message === undefined ? '{}' : toJson(message, 'the message');
+}
+
+export function fromJson(text: string | undefined): unknown {
+  return text ? JSON.parse(text) : undefined;
+}
+
+// `JSON.stringify` has accepted the value, so it has no cycle and its depth is bounded.
+function findLoss(value: unknown): { path: string[]; found: string } | undefined {
+  if (typeof value === 'number' && !Number.isFinite(value)) return { path: [], found: String(value) };
+  if (typeof value !== 'object' || value === null || 'toJSON' in value) return undefined;
+  const keys = Object.keys(value);
+  if (keys.length === 0) {
+    const tag = Object.prototype.toString.call(value).slice('[object '.length, -1);
+    if (tag !== 'Object' && tag !== 'Array') return { path: [], found: `of the type ${tag}` };
+  }
+  for (const key of keys) {
+    const loss = findLoss((value as Record<string, unknown>)[key]);
+    if (loss) return { path: [key, ...loss.path], found: loss.found };
+  }
+  return undefined;
+}

@@ -1,0 +1,113 @@
+// What actors and workflows have in common: a name, typed messages, and options.
+
+import { checkNoOthers, checkString } from './arguments.js';
+import { type Duration, milliseconds } from './duration.js';
+import { messageJson, type Stored } from './json.js';
+
+/**
+ * A kind of actors or runs, as its callers see it.
+ * `Messages` and `Queries` have one method for each message, from its body to its reply.
+ */
+export interface Kind<Messages = unknown, Queries = unknown, Index extends string = string> {
+  readonly name: string;
+  /** Carries the types. It does not exist at run time. */
+  readonly '~types'?: { messages: Messages; queries: Queries; index: Index };
+}
+
+/**
+ * Refers to a kind without importing its code, which may be in another service or language.
+ *
+ * @example
+ * const stock = remote<typeof import('./shop.js').stock>('stock');
+ * const account = remote<Actor<{ Deposit(m: { amount: number }): { balance: number } }>>('account');
+ */
+export function remote<K extends Kind>(name: string): K {
+  return { name: checkString(name, 'the name of a kind') } as K;
+}
+
+/** Options of both actors and workflows. */
+export interface KindOptions {
+  /** A turn or query fails after this time. Default: 30 s. */
+  timeout?: Duration;
+  /** An idle actor or a waiting run then leaves the node's memory. Default: 1 minute. */
+  idleAfter?: Duration;
+  /** The most messages that may wait for one actor. Default: no limit. */
+  maxLength?: number;
+  /** A character. The part of the id before it chooses the shard. Default: the whole id does. */
+  shardBy?: string;
+  /** The exchange for dead letters. By default, they go to the queue `KIND.dead`. */
+  deadLetterExchange?: string;
+}
+
+/** Returns the options as a manifest has them. */
+export function kindOptions(name: string, options: KindOptions): object {
+  const { timeout, idleAfter, maxLength, shardBy, deadLetterExchange, ...others } = options;
+  checkNoOthers(others, `the kind '${name}'`);
+  return { timeout: milliseconds(timeout), idleAfter: milliseconds(idleAfter), maxLength, shardBy, deadLetterExchange };
+}
+
+export type MessageOf<F> = F extends (message: infer M) => unknown ? M : never;
+export type ReplyOf<F> = F extends (message: never) => infer R ? Stored<R> : never;
+
+/** A message can be left out if it needs no fields. */
+export type Arguments<M, Rest extends unknown[] = []> =
+  Record<never, never> extends M
+    ? [message?: M, ...Rest]
+    : undefined extends M
+      ? [message?: M, ...Rest]
+      : [message: M, ...Rest];
+
+/** One method for each message, all with the same result. */
+export type Sender<Messages, Result = void, Rest extends unknown[] = []> = {
+  readonly [K in keyof Messages]: (...args: Arguments<MessageOf<Messages[K]>, Rest>) => Result;
+};
+
+/** An encoded message with its receiver. */
+export interface Outgoing {
+  readonly to: string;
+  readonly type: string;
+  readonly body: string;
+}
+
+export function addressOf(kind: Kind, id: string): string {
+  if (checkString(id, 'the id') === '') throw new TypeError(`the id of a '${kind.name}' must not be empty`);
+  return `${checkString(kind.name, 'the name of a kind')}/${id}`;
+}
+
+type Dispatch = (type: string, message: unknown, options: never) => unknown;
+
+const stubTraps: ProxyHandler<{ dispatch: Dispatch }> = {
+  get({ dispatch }, type) {
+    // Awaiting or printing a stub must not send a message.
+    if (typeof type !== 'string' || type === 'then' || type === 'toJSON') return undefined;
+    return (message: unknown, options: never) => dispatch(type, message, options);
+  },
+};
+
+/** Returns an object whose methods all call `dispatch` with their name. */
+export function stub<T>(dispatch: Dispatch): T {
+  return new Proxy({ dispatch }, stubTraps) as T;
+}
+
+export function outgoing(to: string, type: string | { name: string }, message: unknown): Outgoing {
+  return {
+    to: checkString(to, 'the receiver'),
+    type: checkString(typeof type === 'object' ? type.name : type, 'the type of a message'),
+    body: messageJson(message),
+  };
+}
+
+export interface PublishOptions {
+  /** The message's property `type`. Default: none, or `message` in a workflow. */
+  type?: string;
+}
+
+/** Returns the checked fields of a publish. */
+export function publication(exchange: string, routingKey: string, message: unknown, type: string | undefined) {
+  return {
+    exchange: checkString(exchange, 'the exchange'),
+    routingKey: checkString(routingKey, 'the routing key'),
+    type: type === undefined ? undefined : checkString(type, 'the type of a message'),
+    body: messageJson(message),
+  };
+}

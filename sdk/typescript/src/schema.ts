@@ -1,0 +1,58 @@
+import { handled, reject } from './errors.js';
+
+/** A validator that implements Standard Schema, as those of Zod, Valibot and ArkType do. */
+export interface Schema<Input = unknown, Output = Input> {
+  readonly '~standard': {
+    readonly version: 1;
+    readonly validate: (value: unknown) => Validation<Output> | Promise<Validation<Output>>;
+    readonly types?: { readonly input: Input; readonly output: Output } | undefined;
+    readonly jsonSchema?: { readonly input: (options: { target: 'draft-2020-12' }) => Record<string, unknown> };
+  };
+}
+
+export type InputOf<S> = S extends Schema ? NonNullable<S['~standard']['types']>['input'] : never;
+export type OutputOf<S> = S extends Schema ? NonNullable<S['~standard']['types']>['output'] : never;
+
+type Validation<T> = { readonly value: T; readonly issues?: undefined } | { readonly issues: readonly Issue[] };
+
+interface Issue {
+  readonly message: string;
+  readonly path?: readonly (PropertyKey | { readonly key: PropertyKey })[] | undefined;
+}
+
+const listedIssuesMax = 10;
+
+/** Returns the schema's output, or a promise of it. Throws a `Rejection` if the value is invalid. */
+export function validate(schema: Schema | undefined, value: unknown, what: string): unknown {
+  if (!schema) return value;
+  const result = schema['~standard'].validate(value);
+  return result instanceof Promise ? result.then(late => outputOf(late, what)) : outputOf(result, what);
+}
+
+/** Like `validate`, for workflows, which can wait only for steps. */
+export function validateNow(schema: Schema | undefined, value: unknown, what: string): unknown {
+  const output = validate(schema, value, what);
+  if (!(output instanceof Promise)) return output;
+  handled(output);
+  throw new TypeError(`the schema of the ${what} is asynchronous, which a workflow cannot replay`);
+}
+
+/** Returns the JSON Schema for OpenAPI, if the library can make one. */
+export function jsonSchemaOf(schema: Schema | undefined): object | undefined {
+  try {
+    return schema?.['~standard'].jsonSchema?.input({ target: 'draft-2020-12' });
+  } catch {
+    // Libraries throw for types that JSON Schema cannot express. Such messages are still validated.
+    return undefined;
+  }
+}
+
+function outputOf(result: Validation<unknown>, what: string): unknown {
+  if (!result.issues) return result.value;
+  throw reject(`invalid ${what}: ${result.issues.slice(0, listedIssuesMax).map(issueText).join('; ')}`);
+}
+
+function issueText({ message, path = [] }: Issue): string {
+  const keys = Array.from(path, part => String(typeof part === 'object' ? part.key : part));
+  return keys.length > 0 ? `${keys.join('.')}: ${message}` : message;
+}

@@ -1,0 +1,96 @@
+// Finds the user's file and line for the report of a mistake. Nothing here runs for a turn or step that succeeds.
+
+import type { Debugger, Session } from 'node:inspector';
+import { createRequire, findSourceMap } from 'node:module';
+import { fileURLToPath } from 'node:url';
+import { inspect } from 'node:util';
+
+export type UserFunction = (...args: never) => unknown;
+
+// In a bundle, the SDK has no folder of its own, and its frames cannot be told from the user's.
+const ownUrl = /^(file:.*\/)source-lines\.[jt]s$/.exec(import.meta.url)?.[1];
+const ownFolders = ownUrl ? [ownUrl, fileURLToPath(ownUrl)] : [];
+const summarySizeMax = 1000;
+const definitions = new WeakMap<UserFunction, string | undefined>();
+
+/** Returns an error with the user's part of its stack. If that is empty, it names the line of `code`. */
+export function describeError(error: unknown, code?: UserFunction): string {
+  const cause = error instanceof Error && error.cause !== undefined ? ` (cause: ${summaryOf(error.cause)})` : '';
+  const frames = error instanceof Error ? userFrames(error) : [];
+  const summary = summaryOf(error) + cause;
+  if (frames.some(frame => !frame.includes('node_modules'))) return [summary, ...frames].join('\n');
+  return withLine([summary, ...frames].join('\n'), code && lineOfFunction(code));
+}
+
+export function withLine(text: string, line: string | undefined): string {
+  return line ? `${text}\n    at ${line}` : text;
+}
+
+/** Returns `file:line:column` of the user's code that is running, or that made `error`. */
+export function lineOfCaller(error = new Error()): string | undefined {
+  const frames = userFrames(error);
+  const frame = frames.find(one => !one.includes('node_modules')) ?? frames[0];
+  const match = frame && /\((.*)\)$|at (?:async )?(.*)$/.exec(frame);
+  return match ? pathOf((match[1] ?? match[2])!) : undefined;
+}
+
+/** Returns `file:line:column` of a function's definition, which only the inspector knows. */
+export function lineOfFunction(code: UserFunction): string | undefined {
+  if (!definitions.has(code)) definitions.set(code, inspectFunction(code));
+  return definitions.get(code);
+}
+
+function summaryOf(error: unknown): string {
+  return (error instanceof Error ? `${error.name}: ${error.message}` : inspect(error)).slice(0, summarySizeMax);
+}
+
+function userFrames(error: Error): string[] {
+  return String(error.stack)
+    .split('\n')
+    .filter(line => /^\s+at .*:\d+:\d+\)?$/.test(line) && !/[ (]node:|node_modules[\\/]ws[\\/]/.test(line))
+    .filter(line => !ownFolders.some(folder => line.includes(folder)));
+}
+
+function pathOf(url: string): string {
+  return url.startsWith('file:') ? fileURLToPath(url.replace(/\?[^:]*/, '')) : url;
+}
+
+// A session in the same thread opens no port, and answers before `post` returns.
+function inspectFunction(code: UserFunction): string | undefined {
+  let session: Session | undefined;
+  try {
+    session = new (createRequire(process.execPath)('node:inspector').Session)() as Session;
+    session.connect();
+    const location = locationOf(session, code);
+    let line: string | undefined;
+    session.on('Debugger.scriptParsed', ({ params }) => {
+      if (params.scriptId === location?.scriptId) line = originalLine(params.url, location);
+    });
+    session.post('Debugger.enable');
+    return line;
+  } catch {
+    // Node can be built or started without the inspector.
+    return undefined;
+  } finally {
+    session?.disconnect();
+  }
+}
+
+function locationOf(session: Session, code: UserFunction): Debugger.Location | undefined {
+  const name = '__posthornInspected';
+  let location: Debugger.Location | undefined;
+  Reflect.set(globalThis, name, code);
+  session.post('Runtime.evaluate', { expression: name }, (_, found) => {
+    session.post('Runtime.getProperties', { objectId: found?.result.objectId ?? '', ownProperties: true }, (_, all) => {
+      location = all?.internalProperties?.find(one => one.name === '[[FunctionLocation]]')?.value?.value;
+    });
+  });
+  Reflect.deleteProperty(globalThis, name);
+  return location;
+}
+
+function originalLine(url: string, { lineNumber, columnNumber = 0 }: Debugger.Location): string {
+  const entry = findSourceMap(url)?.findEntry(lineNumber, columnNumber);
+  if (!entry || !('originalSource' in entry)) return `${pathOf(url)}:${lineNumber + 1}:${columnNumber + 1}`;
+  return `${pathOf(entry.originalSource)}:${entry.originalLine + 1}:${entry.originalColumn + 1}`;
+}

@@ -1,0 +1,96 @@
+import { hostname } from 'node:os';
+import { setTimeout as sleep } from 'node:timers/promises';
+import { checkNoOthers } from '../arguments.js';
+import { milliseconds } from '../duration.js';
+import { PosthornError } from '../errors.js';
+import { type Log, logToStderr } from '../log.js';
+import { Connection } from './connection.js';
+import type { Item } from './items.js';
+import { type ConnectionOptions, loginOf, tlsOf, urlsOf } from './settings.js';
+import type { Receiver, Transport } from './transport.js';
+
+const retryMin = 25;
+const retryMax = 2000;
+
+/** Keeps a WebSocket to one of the nodes, and moves to the next when it ends. */
+export class SocketTransport implements Transport {
+  readonly #options: ConnectionOptions;
+  readonly #urls: URL[];
+  readonly #log: Log;
+  readonly #closing = new AbortController();
+  /** The failures since the last `welcome`, so that each is logged once. */
+  readonly #failures = new Map<URL, string>();
+  #connection: Connection | undefined;
+  #connectTimer: NodeJS.Timeout | undefined;
+
+  constructor(options: ConnectionOptions) {
+    const { url, user, password, token, tls, name, connectTimeout, log, ...others } = options;
+    checkNoOthers(others, 'a connection');
+    this.#options = options;
+    this.#urls = urlsOf(options);
+    this.#log = log ?? logToStderr;
+    if (tls && this.#urls.some(one => one.protocol !== 'wss:'))
+      throw new TypeError("the option 'tls' needs wss:// URLs");
+  }
+
+  open(hello: Item, receiver: Receiver): void {
+    const { name = `${hostname()}:${process.pid}`, connectTimeout } = this.#options;
+    if (connectTimeout !== undefined) {
+      this.#connectTimer = setTimeout(
+        () => {
+          const reasons = this.#urls.map(url => `${url.origin} (${this.#failures.get(url) ?? 'no answer'})`);
+          void this.close();
+          receiver.lost(new PosthornError('unavailable', `cannot connect to ${reasons.join(' or ')}`), true);
+        },
+        Math.min(milliseconds(connectTimeout), 2 ** 31 - 1),
+      );
+    }
+    void this.#stayConnected({ ...hello, name, sdk: 'typescript' }, receiver);
+  }
+
+  send(item: Item): void {
+    this.#connection?.send(item);
+  }
+
+  async close(): Promise<void> {
+    clearTimeout(this.#connectTimer);
+    this.#closing.abort();
+    await this.#connection?.close();
+  }
+
+  async #stayConnected(hello: Item, receiver: Receiver): Promise<void> {
+    const { signal } = this.#closing;
+    for (let attempt = 0, delay = retryMin; !signal.aborted; attempt++) {
+      const url = this.#urls[attempt % this.#urls.length]!;
+      const startedAt = performance.now();
+      const error = await this.#connect(url, hello, receiver).catch(
+        cause => new PosthornError('unavailable', String(cause)),
+      );
+      if (signal.aborted) return;
+      receiver.lost(error, error.code === 'refused');
+      if (error.code === 'refused' || signal.aborted) return this.close();
+      if (this.#failures.get(url) !== error.message)
+        this.#log(`no connection to ${url.origin}: ${error.message}; trying again`);
+      this.#failures.set(url, error.message);
+      delay = performance.now() - startedAt > retryMax ? retryMin : Math.min(delay * 1.5, retryMax);
+      await sleep(delay * (0.5 + Math.random() / 2), undefined, { signal }).catch(() => {});
+    }
+  }
+
+  /** Returns when the connection has ended. */
+  async #connect(url: URL, hello: Item, receiver: Receiver): Promise<PosthornError> {
+    const login = await loginOf(this.#options, url);
+    this.#closing.signal.throwIfAborted();
+    this.#connection = new Connection(url, tlsOf(this.#options, url), { ...hello, ...login }, item => {
+      if (item.t === 'welcome') this.#onWelcome(url);
+      receiver.receive(item);
+    });
+    return this.#connection.ended;
+  }
+
+  #onWelcome(url: URL): void {
+    clearTimeout(this.#connectTimer);
+    if (this.#failures.size > 0) this.#log(`connected to ${url.origin}`);
+    this.#failures.clear();
+  }
+}

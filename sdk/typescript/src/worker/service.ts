@@ -1,0 +1,55 @@
+import { ActorKind } from '../actors/actor-kind.js';
+import { checkString } from '../arguments.js';
+import type { Kind } from '../kind.js';
+import { WorkflowKind } from '../workflows/workflow-kind.js';
+import { releaseOf } from './release.js';
+
+export interface ServiceOptions {
+  /** The name of this version of the code. Default: `POSTHORN_RELEASE`, or a hash of the program's files. */
+  release?: string;
+  /** The number of shards in a cluster. */
+  shards?: number;
+  /** The number of nodes that store each shard. */
+  replicas?: number;
+}
+
+/** The kinds that a worker serves, and the manifest that tells the node about them. */
+export class Service {
+  readonly release: string;
+  readonly manifest: object;
+  readonly #kinds = new Map<string, ActorKind | WorkflowKind>();
+
+  constructor(
+    readonly name: string,
+    kinds: readonly Kind[],
+    { release, shards, replicas }: ServiceOptions,
+  ) {
+    for (const kind of kinds) {
+      if (!(kind instanceof ActorKind || kind instanceof WorkflowKind)) {
+        throw new TypeError(`'${kind?.name}' cannot be served: it was not made by actor() or workflow()`);
+      }
+      if (this.#kinds.has(kind.name)) throw new TypeError(`the service '${name}' has two kinds named '${kind.name}'`);
+      this.#kinds.set(kind.name, kind);
+    }
+    const all = [...this.#kinds.values()];
+    const contents = {
+      service: checkString(name, 'the name of a service'),
+      shards,
+      replicas,
+      kinds: all.map(kind => kind.manifest()),
+    };
+    const files = [process.argv[1], ...all.map(kind => kind.definedAt?.replace(/:\d+:\d+$/, ''))];
+    this.release =
+      release ??
+      (process.env.POSTHORN_RELEASE ||
+        releaseOf(
+          contents,
+          files.filter(file => file !== undefined),
+        ));
+    this.manifest = { ...contents, release: this.release };
+  }
+
+  kindOf(actor: string): ActorKind | WorkflowKind | undefined {
+    return this.#kinds.get(actor.slice(0, actor.indexOf('/')));
+  }
+}

@@ -1,0 +1,207 @@
+import { channel } from 'node:diagnostics_channel';
+import { ActorKind } from '../actors/actor-kind.js';
+import { ActorTask } from '../actors/actor-task.js';
+import { checkInteger, checkNoOthers } from '../arguments.js';
+import { type Duration, milliseconds } from '../duration.js';
+import { realEnvironment } from '../environment.js';
+import type { PosthornError } from '../errors.js';
+import type { Kind } from '../kind.js';
+import { type Log, logToStderr } from '../log.js';
+import { Pending } from '../pending.js';
+import { describeError } from '../source-lines.js';
+import type { Item, TaskItem, TurnsItem, Welcome } from '../wire/items.js';
+import type { Transport } from '../wire/transport.js';
+import { type CacheLimits, ExecutionCache } from '../workflows/execution-cache.js';
+import { advanceRun } from '../workflows/run-task.js';
+import { attemptStep } from '../workflows/step-task.js';
+import { Service, type ServiceOptions } from './service.js';
+import { Task, type TaskHost } from './task.js';
+
+export interface WorkerOptions extends ServiceOptions {
+  /** How many actors, queries and steps of each kind may run at once in this process. Default: 1,024 each. */
+  concurrency?: { turns?: number; queries?: number; steps?: number };
+  /** Limits the waiting runs that stay in memory. Any other run is replayed at its next event. */
+  cache?: CacheLimits;
+  /** Replays runs at each event, to find code that is not deterministic. Default: true if `POSTHORN_DEV` is 1. */
+  checkReplay?: boolean;
+  /** How long `close` waits for running handlers before it aborts them. Default: 25 s. */
+  drainTimeout?: Duration;
+  /** Receives the reports of failed handlers and lost connections. Default: stderr. */
+  log?: Log;
+}
+
+/** `posthorn dev` learns the release here. */
+const serving = channel('posthorn:serving');
+const creditTasks = 1024;
+const creditBytes = 32 << 20;
+
+/** Runs the tasks that a transport delivers. */
+export class Worker {
+  readonly service: Service;
+  readonly cache: ExecutionCache;
+  readonly #options: WorkerOptions;
+  readonly #drainTimeout: number;
+  readonly #checkReplay: boolean;
+  readonly #tasks = new Map<unknown, Task>();
+  readonly #watchers = new Set<() => void>();
+  readonly #closed = new Pending();
+  #starting: Pending | undefined;
+  #closing: Promise<void> | undefined;
+  /** It exists while there is a connection. */
+  #host: TaskHost | undefined;
+
+  constructor(
+    service: string,
+    kinds: readonly Kind[],
+    private readonly transport: Transport,
+    options: WorkerOptions = {},
+    private readonly environment = realEnvironment,
+  ) {
+    this.service = new Service(service, kinds, options);
+    this.cache = new ExecutionCache(options.cache);
+    this.#options = options;
+    this.#drainTimeout = Math.min(milliseconds(options.drainTimeout ?? '25s'), 2 ** 31 - 1);
+    this.#checkReplay = options.checkReplay ?? process.env.POSTHORN_DEV === '1';
+  }
+
+  /** Resolves when a node has accepted the manifest. */
+  start(): Promise<void> {
+    const starting = new Pending();
+    this.#starting = starting;
+    this.transport.open(
+      {
+        t: 'hello',
+        manifest: 0,
+        b: [JSON.stringify(this.service.manifest)],
+        credit: creditOf(this.#options.concurrency),
+      },
+      { receive: item => this.#receive(item), lost: (error, isFinal) => this.#lost(error, isFinal) },
+    );
+    return starting.promise;
+  }
+
+  /** Resolves after `close`. Rejects if a node refuses the worker after its start. */
+  get closed(): Promise<void> {
+    return this.#closed.promise;
+  }
+
+  /** The number of tasks that have not ended, and do not wait for the answer to a read. */
+  get busy(): number {
+    return [...this.#tasks.values()].filter(task => !task.waitsForNode).length;
+  }
+
+  /** Resolves when no task is busy. */
+  idle(): Promise<void> {
+    return this.#until(() => this.busy === 0);
+  }
+
+  /** Takes no new tasks, waits for the open ones, and disconnects. */
+  close(): Promise<void> {
+    this.#closing ??= this.#drain();
+    return this.#closing;
+  }
+
+  async #drain(): Promise<void> {
+    this.#host?.send({ t: 'drain' });
+    const timer = setTimeout(() => this.#abandonTasks('the worker is stopping'), this.#drainTimeout);
+    await this.#until(() => this.#tasks.size === 0);
+    clearTimeout(timer);
+    this.#abandonTasks('the worker is stopping');
+    await this.transport.close();
+    this.#closed.resolve();
+  }
+
+  #receive(item: Item): void {
+    if (item.t === 'task') this.#onTask(item as TaskItem);
+    else if (item.t === 'value') this.#tasks.get(item.grant)?.onValue(item);
+    else if (item.t === 'abort') this.#tasks.get(item.grant)?.abort('the node has aborted the task');
+    else if (item.t === 'welcome') this.#onWelcome(item as Welcome);
+  }
+
+  #onWelcome({ bodyMax }: Welcome): void {
+    // A grant counts only on its own connection, so a task that outlives it sends nothing.
+    const host: TaskHost = {
+      bodyMax,
+      environment: this.environment,
+      log: this.#options.log ?? logToStderr,
+      send: item => {
+        if (this.#host === host) this.transport.send(item);
+      },
+      paused: task => {
+        if (this.#host === host && task.hasEnded) this.#tasks.delete(task.item.grant);
+        for (const check of this.#watchers) check();
+      },
+    };
+    this.#host = host;
+    serving.publish({ service: this.service.name, release: this.service.release });
+    this.#starting?.resolve();
+    this.#starting = undefined;
+  }
+
+  #onTask(item: TaskItem): void {
+    if (!this.#host) return;
+    const task = new Task(item, this.#host);
+    this.#tasks.set(item.grant, task);
+    this.#run(task).then(
+      () => task.end(),
+      error => failTask(task, error),
+    );
+  }
+
+  #run(task: Task): Promise<void> {
+    const { actor, do: sort } = task.item;
+    const kind = this.service.kindOf(actor);
+    if (kind instanceof ActorKind) {
+      if (sort === 'turns' || sort === 'query' || sort === 'index')
+        return new ActorTask(kind, task as Task<TurnsItem>).run();
+    } else if (kind) {
+      if (sort === 'run') return advanceRun(kind, task, this.cache, this.#checkReplay);
+      if (sort === 'step') return attemptStep(kind, task, this.cache);
+    }
+    return Promise.reject(new Error(`this worker cannot run a task '${sort}' for '${actor}'`));
+  }
+
+  #lost(error: PosthornError, isFinal: boolean): void {
+    this.#abandonTasks(`the connection was lost: ${error.message}`);
+    if (isFinal && !this.#closing) (this.#starting ?? this.#closed).reject(error);
+  }
+
+  #abandonTasks(reason: string): void {
+    this.#host = undefined;
+    for (const task of this.#tasks.values()) task.abort(reason);
+    this.#tasks.clear();
+    for (const check of this.#watchers) check();
+  }
+
+  #until(holds: () => boolean): Promise<void> {
+    return new Promise(resolve => {
+      const check = () => {
+        if (!holds()) return;
+        this.#watchers.delete(check);
+        resolve();
+      };
+      this.#watchers.add(check);
+      check();
+    });
+  }
+}
+
+function creditOf({ turns, queries, steps, ...others }: WorkerOptions['concurrency'] = {}): object {
+  checkNoOthers(others, "'concurrency'");
+  const limit = (tasks = creditTasks) => ({ tasks: checkInteger(tasks, 'the concurrency'), bytes: creditBytes });
+  return { turns: limit(turns), queries: limit(queries), steps: limit(steps) };
+}
+
+/** Ends a task after an error outside of the user's code, such as a history that could not be read. */
+function failTask(task: Task, error: unknown): void {
+  if (!task.isAborted && !task.hasEnded) {
+    const reason = describeError(error);
+    task.log(reason);
+    task.result(
+      task.item.do === 'run'
+        ? { verdict: 'stopped', reason, entries: [], matched: 0 }
+        : { verdict: 'failed', reason, at: 0 },
+    );
+  }
+  task.end();
+}

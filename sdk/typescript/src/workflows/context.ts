@@ -1,0 +1,142 @@
+import type { Duration } from '../duration.js';
+import type { Stored } from '../json.js';
+import type { Arguments, Kind, MessageOf, Outgoing, PublishOptions, ReplyOf, Sender } from '../kind.js';
+import type { Signal } from './signal.js';
+import type { Step } from './step.js';
+import type { Workflow } from './workflow.js';
+
+/** How the node repeats a function that throws anything but `reject`. */
+export interface RetryPolicy {
+  /** Default: 10. An attempt that is lost with its worker does not count, so even 1 may run twice. */
+  attempts?: number;
+  /** The delay after the first failure. It doubles with each further one. Default: 100 ms. */
+  retryMin?: Duration;
+  /** The longest delay. Default: 1 minute. */
+  retryMax?: Duration;
+  /** One attempt fails after this time. Default: no limit. */
+  timeout?: Duration;
+}
+
+export interface StepContext {
+  /** An idempotency key for the other system. It is the same in every attempt. */
+  readonly key: string;
+  /** How many attempts have failed or were lost before. */
+  readonly attempts: number;
+  /** Aborts at a timeout, when the run is cancelled, and when the connection is lost. */
+  readonly signal: AbortSignal;
+  readonly traceparent: string | undefined;
+}
+
+export interface UndoContext<T = unknown> extends StepContext {
+  /** The `key` of the step that is undone. */
+  readonly stepKey: string;
+  /** The step's result. It is missing if the step has not reported one, although it may have had its effect. */
+  readonly result: T | undefined;
+}
+
+export interface Deadline {
+  /** The step times out after this long in total. Default: no limit. */
+  within?: Duration;
+}
+
+export interface StepOptions<T = unknown> extends RetryPolicy, Deadline {
+  /** Runs if the run fails or is cancelled, unless the step threw `reject` or cannot have started. */
+  undo?: (context: UndoContext<T>) => unknown;
+  /** The policy of `undo`, which does not inherit that of the step. */
+  undoPolicy?: RetryPolicy;
+}
+
+export interface CallStepOptions<Messages> extends Deadline {
+  /** Returns the message that the same actor gets if the call succeeds, and the run fails or is cancelled. */
+  undo?: (actor: Sender<Messages, Outgoing>) => Outgoing;
+}
+
+type StepCaller<All, Messages> = {
+  readonly [K in keyof All]: (
+    ...args: Arguments<MessageOf<All[K]>, [options?: CallStepOptions<Messages>]>
+  ) => Step<ReplyOf<All[K]>>;
+};
+
+type First<Steps> = { [K in keyof Steps]: { key: K; value: Awaited<Steps[K]> } }[keyof Steps];
+
+/** The steps of a workflow. A step starts when it is called, and throws a `StepError` from `await` if it fails. */
+export interface WorkflowContext<Progress = unknown> {
+  /** The run's id. */
+  readonly id: string;
+  /** The run's name, `kind/id`. */
+  readonly self: string;
+
+  /** Runs a function that may do I/O, retries it, and records its result. The function must not use `w`. */
+  step<T>(
+    name: string,
+    run: (context: StepContext) => T,
+    options?: StepOptions<Stored<Awaited<NoInfer<T>>>>,
+  ): Step<Stored<Awaited<T>>>;
+
+  /** Calls an actor once: `w.call(stock, 'lamp').take({ count: 1 }, { undo: s => s.add({ count: 1 }) })`. */
+  call<M, Q>(kind: Kind<M, Q>, id: string): StepCaller<M & Q, M>;
+  /** Sends a request to a queue's consumer or to an actor by its name. */
+  call<T = unknown>(to: string, type: string, message?: unknown, options?: Deadline): Step<T>;
+
+  /** Calls an activity that a C++ program has added. */
+  activity<T = unknown>(name: string, type: string, message?: unknown, options?: Deadline): Step<T>;
+
+  /** Runs another workflow. It is cancelled if this run ends first. */
+  child<I, R>(
+    workflow: Workflow<I, R>,
+    id: string,
+    ...args: Arguments<NoInfer<I>, [options?: Deadline]>
+  ): Step<Stored<R>>;
+
+  /** Waits for the next such signal. Signals that came earlier are kept in order. */
+  signal<T>(signal: Signal<T, unknown>): Step<T>;
+  /** Waits for the next such signal, and returns `undefined` if none comes in time. */
+  signal<T>(signal: Signal<T, unknown>, options: Deadline): Step<T | undefined>;
+
+  /** Waits durably, without holding a worker. */
+  sleep(duration: Duration): Step<void>;
+
+  /**
+   * Waits for the first step to end, and withdraws the others, unless other code awaits them.
+   * A withdrawn sleep or signal can be awaited again, and keeps its deadline.
+   *
+   * @example
+   * const first = await w.any({ bid: w.signal(bid), closed: w.sleep('1h') });
+   * if (first.key === 'bid') best = first.value;
+   */
+  any<Steps extends Record<string, Step<unknown>>>(steps: Steps): Promise<First<Steps>>;
+  /** The same for an array. The `key` is the position of the step. */
+  any<S extends readonly Step<unknown>[]>(steps: S): Promise<{ key: number; value: Awaited<S[number]> }>;
+
+  /** Sends to an actor once, or starts an independent run, and does not wait. */
+  send<M>(kind: Kind<M>, id: string): Sender<M>;
+  /** Sends a signal to the run `kind/id`. */
+  send<T>(to: string, signal: Signal<unknown, T>, ...message: Arguments<NoInfer<T>>): void;
+  /** Sends to a queue or an actor by its name. */
+  send(to: string, type: string, message?: unknown): void;
+
+  /** Publishes JSON to an exchange once. */
+  publish(exchange: string, routingKey: string, message: unknown, options?: PublishOptions): void;
+
+  /** Registers a message that is sent if the run fails or is cancelled. Compensations run in reverse order. */
+  onFailure<M>(kind: Kind<M>, id: string): Sender<M>;
+  /** Registers a function as a compensation. */
+  onFailure(name: string, run: (context: StepContext) => unknown, policy?: RetryPolicy): void;
+  /** Registers a message to a queue, an activity or an actor by its name. */
+  onFailure(to: string, type: string, message?: unknown): void;
+
+  /** Records the result of a synchronous function without effects, such as one that reads a setting. */
+  run<T>(name: string, make: () => T extends PromiseLike<unknown> ? never : T): Stored<T>;
+  /** Returns a recorded random number, at least 0 and less than 1. */
+  random(): number;
+  /** Returns a recorded random UUID. */
+  uuid(): string;
+  /** Returns the time of the run's last event, in milliseconds since 1970. */
+  now(): number;
+  /** Returns 0 in a run that passed this line before it existed. Other runs get `newest` as of their first pass. */
+  version(change: string, newest: number): number;
+  /** Sets what `run.progress()` returns. */
+  report(progress: Progress): void;
+  /** Starts again with an empty history: `return w.continueAsNew(input)`. Compensations are dropped. */
+  continueAsNew(input?: unknown): Promise<never>;
+}

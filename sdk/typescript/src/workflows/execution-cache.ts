@@ -1,0 +1,67 @@
+import { checkInteger, checkNoOthers } from '../arguments.js';
+import type { UserFunction } from '../source-lines.js';
+import type { Execution } from './execution.js';
+
+export interface CacheLimits {
+  /** Default: 10,000. */
+  runs?: number;
+  /** The total size of their histories. The variables of the code are not counted. Default: 128 MiB. */
+  bytes?: number;
+}
+
+interface Cached {
+  readonly execution: Execution;
+  /** The grants of all tasks that have advanced the execution. */
+  readonly passed: Set<unknown>;
+  readonly size: number;
+  /** The last of those grants. There is none while a task advances the execution. */
+  head: string | undefined;
+}
+
+/** Keeps the most recently used executions, at most one for each run. */
+export class ExecutionCache {
+  readonly #runs = new Map<string, Cached>();
+  readonly #countMax: number;
+  readonly #sizeMax: number;
+  #size = 0;
+
+  constructor({ runs = 10_000, bytes = 128 << 20, ...others }: CacheLimits = {}) {
+    checkNoOthers(others, "'cache'");
+    this.#countMax = checkInteger(runs, "'cache.runs'", 0);
+    this.#sizeMax = checkInteger(bytes, "'cache.bytes'", 0);
+  }
+
+  get usage(): { runs: number; bytes: number } {
+    return { runs: this.#runs.size, bytes: this.#size };
+  }
+
+  /** Returns the execution as the grant `previous` left it, to one caller only. Its functions can still be found. */
+  claim(run: string, previous: unknown): Execution | undefined {
+    const cached = this.#runs.get(run);
+    if (cached?.head === undefined || cached.head !== previous) return undefined;
+    cached.head = undefined;
+    return cached.execution;
+  }
+
+  /** Looks for a step's function in an execution that has passed the grant `previous`. */
+  findFunction(run: string, previous: unknown, step: number): [Execution, UserFunction] | undefined {
+    const cached = this.#runs.get(run);
+    const code = cached?.passed.has(previous) && cached.execution.functions.get(step);
+    return code ? [cached!.execution, code] : undefined;
+  }
+
+  keep(execution: Execution, grant: string): void {
+    const before = this.#runs.get(execution.name);
+    this.drop(execution.name);
+    if (execution.size > this.#sizeMax) return;
+    const passed = before?.execution === execution ? before.passed : new Set();
+    this.#runs.set(execution.name, { execution, passed: passed.add(grant), size: execution.size, head: grant });
+    this.#size += execution.size;
+    while (this.#runs.size > this.#countMax || this.#size > this.#sizeMax) this.drop(this.#runs.keys().next().value!);
+  }
+
+  drop(run: string): void {
+    this.#size -= this.#runs.get(run)?.size ?? 0;
+    this.#runs.delete(run);
+  }
+}

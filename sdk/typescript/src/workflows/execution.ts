@@ -1,0 +1,217 @@
+import { Rejection, StepError } from '../errors.js';
+import { fromJson, resultJson } from '../json.js';
+import { currentScope, type Scope } from '../scope.js';
+import { describeError, lineOfCaller, lineOfFunction, type UserFunction, withLine } from '../source-lines.js';
+import { checkSize } from '../wire/items.js';
+import type { TaskHost } from '../worker/task.js';
+import { deliver } from './deliveries.js';
+import { type Entry, entryInWords, isEvent, isStartOf, type StepSpec, stepInWords } from './history.js';
+
+export interface Program {
+  readonly code: UserFunction;
+  run(execution: Execution, input: unknown): Promise<unknown>;
+}
+
+export interface OpenStep {
+  readonly spec: StepSpec;
+  onEvent(event: Entry): void;
+}
+
+export interface Ending {
+  verdict: 'done' | 'continued' | 'failed' | 'stopped';
+  body?: string;
+  reason?: string;
+}
+
+const stepsMax = 100_000;
+/** An estimate of the memory for an entry without its body. */
+const entrySize = 200;
+
+/**
+ * One pass through the code of a run. While `matched` is less than the length of the history, the code is replayed,
+ * and must repeat the recorded entries. After that, its entries are appended.
+ */
+export class Execution implements Scope {
+  readonly of = 'workflow';
+  readonly isOpen = true;
+  /** The steps that wait for an event, by their numbers. */
+  readonly open = new Map<number, OpenStep>();
+  /** The functions of open steps and of compensations. */
+  readonly functions = new Map<number, UserFunction>();
+  /** The number of those functions that are running. */
+  attemptCount = 0;
+  /** The first use of `w` outside of a delivery. */
+  misuse: Error | undefined;
+  /** Lines for the worker's log. */
+  readonly warnings: string[] = [];
+  matched = 0;
+  size = 0;
+  /** The time of the last event. */
+  now = 0;
+  progress: string | undefined;
+  ending: Ending | undefined;
+  hasCodeEnded = false;
+  #stepCount = 0;
+  #isMakingValue = false;
+
+  constructor(
+    readonly program: Program,
+    readonly name: string,
+    readonly history: Entry[],
+    readonly host: TaskHost,
+  ) {}
+
+  /** The entry that the code must repeat next. There is none after the replay. */
+  get expected(): Entry | undefined {
+    return this.history[this.matched];
+  }
+
+  /** Runs the code through its history. */
+  async replay(): Promise<void> {
+    if (this.expected?.e !== 'begun') return this.stop('its history does not begin with its input');
+    const begun = this.#pass(this.expected);
+    this.now = begun.at!;
+    await deliver(this, () => void this.#runCode(begun.body));
+    for (let next = this.expected; next && this.ending?.verdict !== 'stopped'; next = this.expected) {
+      if (this.accepts(next)) await this.deliver(next);
+      else this.#stopAtUnexpected(next);
+    }
+  }
+
+  accepts(event: Entry): boolean {
+    return !this.ending && isEvent(event) && this.open.has(event.step);
+  }
+
+  /** Ends an open step, and lets the code run until it waits. */
+  deliver(event: Entry): Promise<void> {
+    const step = this.open.get(event.step)!;
+    return deliver(this, () => {
+      this.#pass(event);
+      this.#close(event.step);
+      this.now = event.at!;
+      step.onEvent(event);
+    });
+  }
+
+  /** Returns false if the code may not add to the history now. Stops the run if that is the code's mistake. */
+  mayRecord(): boolean {
+    if (currentScope() === this && !this.#isMakingValue) return !this.ending;
+    if (this.misuse) return false;
+    const reason = withLine(
+      this.#isMakingValue
+        ? 'the function of `w.run` uses `w`'
+        : 'its code uses `w` inside a step, or after it awaited something that is not a step',
+      lineOfCaller(),
+    );
+    this.stop(reason);
+    this.misuse = new Error(reason);
+    // No task may be open now, so the node learns of this only at the run's next event.
+    if (!this.#isMakingValue) this.host.log(`${this.name}: ${reason}`);
+    return false;
+  }
+
+  /** Returns the entry of a step's start, which is the recorded one in a replay. There is none if the run is over. */
+  start(spec: StepSpec): Entry | undefined {
+    if (!this.mayRecord()) return undefined;
+    const { expected } = this;
+    if (expected && !isStartOf(expected, spec)) this.#mismatch(expected, `has ${stepInWords(spec)}`);
+    if (this.#stepCount === stepsMax) this.stop(`it has ${stepsMax} steps: use continueAsNew to bound its history`);
+    if (!expected) this.guard(() => checkSize(spec.body ?? '', this.host.bodyMax, 'the value'));
+    if (this.ending) return undefined;
+    this.#stepCount++;
+    return this.#pass(expected ?? { e: 'started', step: this.#stepCount, ...spec });
+  }
+
+  withdraw(step: number): void {
+    const open = this.open.get(step);
+    if (!open || !this.mayRecord()) return;
+    const entry = this.expected ?? { e: 'ended', step, end: 'withdrawn' };
+    if (entry.end === 'withdrawn' && entry.step === step) this.#close(this.#pass(entry).step);
+    else this.#mismatch(entry, `withdraws ${stepInWords(open.spec)}`);
+  }
+
+  /** Runs code that a replay skips. An exception stops the run: if the workflow caught it, its replay would differ. */
+  guard<T>(make: () => T): T | undefined {
+    this.#isMakingValue = true;
+    try {
+      return make();
+    } catch (error) {
+      this.stopAtException(error);
+      return undefined;
+    } finally {
+      this.#isMakingValue = false;
+    }
+  }
+
+  /** The first ending counts. Afterwards, the code's steps are ignored and never end. */
+  finish(ending: Ending): void {
+    if (this.ending) return;
+    this.ending = ending;
+    this.hasCodeEnded = true;
+  }
+
+  stop(reason: string): void {
+    this.ending ??= { verdict: 'stopped', reason };
+  }
+
+  stopAtException(error: unknown): void {
+    if (!this.ending)
+      this.stop(
+        `its code threw an exception after step ${this.#stepCount}: ${describeError(error, this.program.code)}`,
+      );
+  }
+
+  async #runCode(input: string | undefined): Promise<void> {
+    try {
+      const body = resultJson(await this.program.run(this, parseInput(input)), 'the result');
+      this.#onCodeEnd({ verdict: 'done', body: body && checkSize(body, this.host.bodyMax, 'the result') });
+    } catch (error) {
+      if (error instanceof Rejection || error instanceof StepError)
+        return this.#onCodeEnd({ verdict: 'failed', reason: error.message });
+      this.hasCodeEnded ||= !this.ending;
+      this.stopAtException(error);
+    }
+  }
+
+  #onCodeEnd(ending: Ending): void {
+    if (this.ending) return;
+    if (currentScope() === this) this.finish(ending);
+    else
+      this.stop(
+        withLine('its code ended after it awaited something that is not a step', lineOfFunction(this.program.code)),
+      );
+  }
+
+  #pass(entry: Entry): Entry {
+    this.history[this.matched++] = entry;
+    this.size += entrySize + (entry.body?.length ?? 0) + (entry.reason?.length ?? 0);
+    return entry;
+  }
+
+  #close(step: number): void {
+    this.open.delete(step);
+    this.functions.delete(step);
+  }
+
+  #stopAtUnexpected(entry: Entry): void {
+    const [first] = this.open.values();
+    const codeDoes = this.ending
+      ? 'ends'
+      : `waits for ${first ? stepInWords(first.spec) : 'something that is not a step'}`;
+    this.ending = undefined;
+    this.#mismatch(entry, codeDoes);
+  }
+
+  #mismatch(entry: Entry, codeDoes: string): void {
+    const line = (currentScope() === this && lineOfCaller()) || lineOfFunction(this.program.code);
+    this.stop(withLine(`its history has ${entryInWords(entry)}, where the code ${codeDoes}`, line));
+  }
+}
+
+function parseInput(json: string | undefined): unknown {
+  try {
+    return fromJson(json || '{}');
+  } catch (error) {
+    throw new Rejection(`the input is not JSON: ${(error as Error).message}`);
+  }
+}

@@ -1,0 +1,63 @@
+import { type Item, textAt } from '../wire/items.js';
+import type { Task } from '../worker/task.js';
+
+/** A step as the code asks for it. */
+export interface StepSpec {
+  kind: string;
+  name?: string;
+  type?: string;
+  body?: string;
+  within?: number;
+  routingKey?: string;
+  policy?: object;
+  undoes?: number;
+}
+
+/** An entry of a history. Its body is a string, so that it does not keep a whole frame in memory. */
+export interface Entry extends Partial<StepSpec> {
+  e: string;
+  step: number;
+  at?: number;
+  end?: string;
+  reason?: string;
+  rejected?: boolean;
+}
+
+export function entryOf(item: Item, fields: unknown): Entry {
+  return { ...(fields as Entry), body: textAt(item, (fields as Item).body) };
+}
+
+/** Returns the history of a task with all its pages. */
+export async function readHistory(task: Task): Promise<Entry[]> {
+  const entries: Entry[] = [];
+  for (let page: Item = task.item; ; page = await task.read({ what: 'history' })) {
+    for (const fields of page.history as unknown[]) entries.push(entryOf(page, fields));
+    if (!page.more) return entries;
+  }
+}
+
+/** Returns true for an outcome that comes from outside, and resumes the code. */
+export function isEvent({ e, end }: Entry): boolean {
+  return e === 'ended' && (end === 'done' || end === 'failed' || end === 'timed_out');
+}
+
+export function isStartOf(entry: Entry, spec: StepSpec): boolean {
+  return (
+    entry.e === 'started' &&
+    entry.kind === spec.kind &&
+    (entry.name ?? '') === (spec.name ?? '') &&
+    (entry.type ?? '') === (spec.type ?? '')
+  );
+}
+
+export function stepInWords({ kind, name, type }: Partial<StepSpec>): string {
+  return `${kind}${name ? ` '${name}'` : ''}${type ? ` with ${type}` : ''}`;
+}
+
+export function entryInWords(entry: Entry): string {
+  if (entry.e === 'started') return `${stepInWords(entry)} as step ${entry.step}`;
+  if (isEvent(entry)) return `the end of step ${entry.step}`;
+  return entry.end === 'withdrawn'
+    ? `the withdrawal of step ${entry.step}`
+    : `the unknown entry '${entry.end ?? entry.e}'`;
+}

@@ -1,0 +1,79 @@
+import { describeError } from '../source-lines.js';
+import { Bodies } from '../wire/items.js';
+import type { ResultFields, Task } from '../worker/task.js';
+import { explainStall, findNondeterminism } from './diagnosis.js';
+import { Execution, type Program } from './execution.js';
+import type { ExecutionCache } from './execution-cache.js';
+import { entryInWords, entryOf, readHistory } from './history.js';
+
+/** Runs a task of the sort `run`: finds or replays the execution, delivers the event, and reports the new entries. */
+export async function advanceRun(
+  program: Program,
+  task: Task,
+  cache: ExecutionCache,
+  checkReplay: boolean,
+): Promise<void> {
+  const { item } = task;
+  const execution = item.history
+    ? new Execution(program, item.actor, await readHistory(task), task.host)
+    : cache.claim(item.actor, item.previous);
+  if (!execution) return task.miss();
+  let known = execution.history.length;
+  if (item.history) await execution.replay();
+
+  if (item.event && !execution.expected) {
+    const event = entryOf(item, item.event);
+    if (execution.history.length > known || execution.hasCodeEnded) return task.miss();
+    if (execution.accepts(event)) await execution.deliver(event);
+    else execution.stop(`its code does not wait for ${entryInWords(event)}`);
+    known++;
+  }
+
+  if (!execution.ending && execution.open.size === 0) execution.stop(await explainStall(execution));
+  if (checkReplay && !item.probe && execution.ending?.verdict !== 'stopped') {
+    const reason = await findNondeterminism(execution, known);
+    if (reason) discardNewEntries(execution, known, reason);
+  }
+  if (task.isAborted) return;
+  report(task, execution, known);
+  if (!item.probe) retain(task, execution, cache);
+}
+
+function discardNewEntries(execution: Execution, known: number, reason: string): void {
+  execution.history.splice(known);
+  execution.progress = undefined;
+  execution.ending = { verdict: 'stopped', reason };
+}
+
+function report(task: Task, execution: Execution, known: number): void {
+  try {
+    task.result(resultOf(execution, known));
+  } catch (error) {
+    discardNewEntries(execution, known, describeError(error, execution.program.code));
+    task.result(resultOf(execution, known));
+  }
+  execution.progress = undefined;
+}
+
+function resultOf(execution: Execution, known: number): ResultFields {
+  const { ending, history, matched } = execution;
+  const bodies = new Bodies(execution.host.bodyMax);
+  return {
+    verdict: ending?.verdict ?? 'waiting',
+    reason: ending?.reason,
+    entries: history.slice(known).map(entry => ({ ...entry, body: bodies.add(entry.body, 'the value') })),
+    body: bodies.add(ending?.body, 'the result'),
+    progress: bodies.add(execution.progress, 'the progress'),
+    matched: matched < known ? matched : undefined,
+    ended: (ending?.verdict === 'stopped' && execution.hasCodeEnded) || undefined,
+    b: bodies.all,
+  };
+}
+
+function retain(task: Task, execution: Execution, cache: ExecutionCache): void {
+  const { ending } = execution;
+  for (const warning of execution.warnings.splice(0)) task.log(warning);
+  if (ending?.verdict === 'stopped') task.log(`the run has stopped: ${ending.reason}`);
+  if (!ending) cache.keep(execution, task.item.grant);
+  else cache.drop(execution.name);
+}
