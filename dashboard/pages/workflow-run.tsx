@@ -100,7 +100,7 @@ function Values({ of }: { of: Record<string, Value> }) {
               <dt>{label}</dt>
               <dd>
                 <code>
-                  {value.type}{' '}
+                  {value.type.replace('posthorn.result', '')}{' '}
                   {value.body === null ? '(too large, or of an unknown type)' : printable(lineOf(value.body))}
                 </code>
               </dd>
