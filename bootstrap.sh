@@ -20,7 +20,7 @@ usage: ./bootstrap.sh run [OPTION...]   install what is missing, build, and run 
        ./bootstrap.sh demo              the same, but run three nodes with a booking service and traffic, in a temporary folder
        ./bootstrap.sh test              build, then run the checks, the unit tests and a smoke test on one node and on three
        ./bootstrap.sh test all          every test; this takes hours
-       ./bootstrap.sh test STAGE...     only these stages: checks unit smoke tidy separate released dashboard e2e cluster
+       ./bootstrap.sh test STAGE...     only these stages: checks unit smoke tidy separate released sdk dashboard e2e cluster
                                         suites upgrades models install package source fuzz asan_system asan tsan. With
                                         --changed, a stage runs its short form as in CI, and leaves out the parts whose
                                         inputs are the same as when it last passed.
@@ -84,7 +84,7 @@ list_test_packages() {
     command -v go >/dev/null || packages+=(golang-go)
   fi
   if wants dashboard; then command -v chromium >/dev/null || packages+=(chromium); fi
-  if wants dashboard suites install || wants_clients; then
+  if wants sdk dashboard suites install || wants_clients; then
     command -v node >/dev/null || packages+=(nodejs)
     command -v npm >/dev/null || packages+=(npm)
   fi
@@ -134,7 +134,7 @@ check_foreign_system() {
     if wants tidy fuzz; then tools+=(clang++); fi
     if wants tidy; then tools+=(clang-tidy); fi
     if wants smoke dashboard suites || wants_clients; then tools+=(amqp-publish) modules+=(pika); fi
-    if wants dashboard suites || wants_clients; then tools+=(node npm); fi
+    if wants sdk dashboard suites || wants_clients; then tools+=(node npm); fi
     if wants_clients; then tools+=(mosquitto_pub) modules+=(paho.mqtt stomp websocket kafka confluent_kafka proton zmq); fi
     if wants dashboard || wants_clients; then tools+=(kcat) modules+=(crc32c lz4 snappy zstandard); fi
     if wants suites; then modules+=(celery kombu gevent tornado); fi

@@ -5,10 +5,10 @@
 # often as it likes. A stage that ends with an error without having counted a failure, or that counts nothing, is one failure.
 
 readonly default_stages=(checks unit smoke)
-readonly all_stages=(checks unit smoke tidy separate released dashboard e2e cluster suites upgrades models install package source fuzz
+readonly all_stages=(checks unit smoke tidy separate released sdk dashboard e2e cluster suites upgrades models install package source fuzz
   asan_system asan tsan)
 # These use the normal build.
-readonly built_stages=(unit smoke tidy released dashboard system upgrades models install asan_system)
+readonly built_stages=(unit smoke tidy released sdk dashboard system upgrades models install asan_system)
 # CI selects work by what changed since these last passed.
 readonly recorded_stages=(tidy separate system upgrades models install package source fuzz asan_system asan tsan)
 
@@ -27,6 +27,8 @@ export PYTHONDONTWRITEBYTECODE=1
 . tests/stages/install.sh
 # shellcheck source=tests/stages/dashboard.sh
 . tests/stages/dashboard.sh
+# shellcheck source=tests/stages/sdk.sh
+. tests/stages/sdk.sh
 # shellcheck source=tests/stages/system.sh
 . tests/stages/system.sh
 # shellcheck source=tests/stages/upgrades.sh

@@ -19,9 +19,9 @@ CODE = re.compile(r"`([^`]+)`")
 FENCE = re.compile(r"^(\s*)(```|~~~)")
 HEADING = re.compile(r"^#+ +(.*?) *#*$")
 NAMED = r"(?<![\w/.:$%~<>=@-])(?:{})/[\w./*<>-]*"
-SOURCES = {".hpp": "//", ".cpp": "//", ".capnp": "#", ".py": "#", ".sh": "#", ".build": "#"}
-# These come with a build: targets, and the sources that bootstrap.sh fetches.
-BUILT = re.compile(r"ninja -C \S+ \S+|subprojects/packagecache/\S*")
+SOURCES = {".hpp": "//", ".cpp": "//", ".capnp": "#", ".py": "#", ".sh": "#", ".build": "#", ".ts": "//", ".mjs": "//"}
+# These come with a build: targets, the sources that bootstrap.sh fetches, and the modules of the npm package.
+BUILT = re.compile(r"ninja -C \S+ \S+|subprojects/packagecache/\S*|sdk/typescript/(?:dist|node_modules)\S*|posthorn/(?:register|testing)(?![\w.])")
 # Files that come and go with a build stand in the tree as what they are made of.
 MADE = {".capnp.h": ".capnp", ".capnp.c++": ".capnp"}
 
@@ -35,7 +35,7 @@ def files_of(root):
     else:
         names = [os.path.relpath(os.path.join(folder, name), root)
                  for folder, _, found in os.walk(root) for name in found]
-        names = [name for name in names if not name.startswith(("build", "subprojects" + os.sep))]
+        names = [name for name in names if not name.startswith(("build", "subprojects" + os.sep)) and "node_modules/" not in name]
     return sorted(name for name in names if os.path.isfile(os.path.join(root, name)))
 
 
@@ -120,6 +120,7 @@ def self_test():
         ("docs/b.md", "it stands in `mailbox/none.hpp`", 1),
         ("docs/b.md", "```sh\ntests/none.py --all\n```", 1),
         ("mailbox/b.cpp", "int x;  // mailbox/none.hpp says why", 1),
+        ("tests/b.ts", "// docs/none.md", 1),
         ("tests/b.py", "# docs/none.md", 1),
     ]
     wrong = 0

@@ -34,6 +34,7 @@ expect() {
 expect 'checks build unit smoke 3 passed, 0 failed exit 0' :
 expect 'recorded:system build dashboard system 2 passed, 0 failed exit 0' : --changed suites cluster e2e dashboard
 expect 'build system 1 passed, 0 failed exit 0' : e2e cluster
+expect 'build sdk system 2 passed, 0 failed exit 0' : e2e sdk
 expect 'recorded:asan asan 1 passed, 0 failed exit 0' : asan
 expect 'asan 1 passed, 0 failed exit 0' 'plan() { [[ $1 == clean ]] || echo recorded; }' asan
 expect 'skipped: no tool asan skipped 1 asan: no tool 1 skipped, 0 deferred 1 passed, 0 failed exit 0' \

@@ -54,10 +54,11 @@ stage_system() {
     node_modules
     options+=(--node-modules "$build_dir/suites/node_modules")
   fi
+  if wants e2e cluster && ! has_run sdk; then build_sdk; fi
   if wants suites; then options+=(--pika "subprojects/packagecache/$pika_archive"); fi
   if wants dashboard; then
-    if (($(node -p 'parseInt(process.versions.node)') >= 20)); then
-      dashboard_tools
+    if has_node_20; then
+      npm_tools dashboard
       kinds+=(browser)
       options+=(--shop "$build_dir/tests/dashboard/dashboard_shop")
     else
@@ -86,6 +87,7 @@ stage_asan_system() {
   install_tree
   cp --remove-destination "$dir/node/posthornd" "$installed/bin/"
   node_modules
+  build_sdk
   schedule e2e cluster --sanitized --short --faulty-node "$dir/node/faulty_node" --node-modules "$build_dir/suites/node_modules" \
     --times /dev/null
 }

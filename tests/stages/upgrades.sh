@@ -25,6 +25,7 @@ build_release() {
 stage_upgrades() {
   local commit cached status=0
   install_tree
+  has_run sdk || build_sdk
   for commit in "${cluster_releases[@]}"; do
     cached=${XDG_CACHE_HOME:-$HOME/.cache}/posthorn/releases/$commit
     if only_changed && [[ $commit != "${cluster_releases[0]}" ]]; then

@@ -1,6 +1,6 @@
 // Runs the commands of amqp10_stage.py with rhea, and reports what the library sees as events. amqp10_rhea.py starts it.
-const fs = require('fs');
-const readline = require('readline');
+const fs = require('node:fs');
+const readline = require('node:readline');
 const rhea = require('rhea');
 
 const { types } = rhea;

@@ -4,7 +4,7 @@ const { CompressionTypes, Kafka, logLevel } = require('kafkajs');
 const job = JSON.parse(require('node:fs').readFileSync(0));
 const { topic } = job;
 const kafka = new Kafka({ brokers: [job.address], connectionTimeout: 30000, logLevel: logLevel.NOTHING });
-const text = (bytes) => bytes && bytes.toString();
+const text = (bytes) => bytes?.toString() ?? null;
 
 async function connected(client, work) {
   await client.connect();
@@ -15,7 +15,7 @@ async function connected(client, work) {
 async function produce(producer) {
   await connected(kafka.admin(), (admin) => admin.createTopics({ topics: [{ topic, numPartitions: 2 }] }));
   const headers = {};
-  for (const [name, value] of job.headers) (headers[name] ??= []).push(value);
+  for (const [name, value] of job.headers) headers[name] = [...(headers[name] ?? []), value];
   const messages = job.pairs.map(([key, value]) => ({ key, value, headers, partition: 0 }));
   for (const codec of job.codecs) {
     await producer.send({ topic, messages, compression: { none: CompressionTypes.None, gzip: CompressionTypes.GZIP }[codec] });
