@@ -117,6 +117,9 @@ void worker_pool::on_result(worker& from, task& which, item outcome) {
   const auto& terms = which.claim.terms;
   if (++which.results > terms.results_max)
     throw invalid_item{"a task has too many results: its limit is " + std::to_string(terms.results_max)};
+  // The turn no longer waits for its reads.
+  which.reads = 0;
+  from.gate.set_reading(which.claim, false);
   if (which.timeout_at != never_due) which.timeout_at = out_.now + terms.timeout;
   report(from, which, hub_verb::output, std::move(outcome));
 }
