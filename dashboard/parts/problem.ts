@@ -150,6 +150,17 @@ function tellOfNode(problem: Problem): ToldProblem {
         detail,
       };
     }
+    case 'no_worker':
+    case 'release_fallback':
+    case 'worker_stuck': {
+      const what = {
+        no_worker: 'is waiting for a worker',
+        release_fallback: 'has fallen back to another release',
+        worker_stuck: 'has a worker with stuck tasks',
+      }[problem.code];
+      const title = `The service ${shortened(namesIn(path)[1] ?? '')} ${what}`;
+      return { ...seen, href: null, title, detail: `${detail}. To fix this, ${problem.remedy}.` };
+    }
     case 'link':
       return {
         ...seen,
@@ -253,6 +264,7 @@ export function summary(problems: Problem[]): string {
     sum('damaged') > 0 && `${counted(sum('damaged'), 'queue')} ${sum('damaged') === 1 ? 'is' : 'are'} damaged`,
     ended > 0 && `${counted(ended, 'actor')} failed permanently`,
     trying > 0 && `${ended > 0 ? count(trying) : counted(trying, 'actor')} ${trying === 1 ? 'is' : 'are'} retrying`,
+    sum('no_worker') > 0 && 'workers are missing',
     sum('discarded') > 0 && 'messages were discarded',
     sum('subscription_refused') > 0 && 'subscriptions were refused',
     sum('link') > 0 && `${counted(sum('link'), 'link')} down or blocked`,

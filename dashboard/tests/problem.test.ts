@@ -32,6 +32,13 @@ test('a discard shows its remedy, and links only to a queue', () => {
   assert.equal(summary([aProblem('discarded')]), 'Messages were discarded');
 });
 
+test('a missing worker names its service and the remedy', () => {
+  const told = tell({ ...aProblem('no_worker', '/workers/shop'), remedy: 'start one' });
+  assert.equal(told.title, 'The service shop is waiting for a worker');
+  assert.equal(told.detail, 'why. To fix this, start one.');
+  assert.equal(summary([aProblem('no_worker')]), 'Workers are missing');
+});
+
 test('a problem names its actor as people do', () => {
   assert.equal(tell(aProblem('given_up', '/actors/uploads/7')).title, 'uploads/7 has failed permanently');
   assert.equal(
