@@ -19,6 +19,7 @@ const titles: Record<string, string> = {
   'http/web-amqp': 'AMQP 1.0 over WebSocket',
   'http/web-mqtt': 'MQTT over WebSocket',
   'http/web-stomp': 'STOMP over WebSocket',
+  'http/web-workers': 'Workers',
   'http/prometheus': 'Metrics',
   kafka: 'Kafka',
   zmtp: 'ZeroMQ',

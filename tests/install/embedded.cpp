@@ -6,6 +6,7 @@
 #include <posthorn/amqp10.hpp>
 #include <posthorn/light_client.hpp>
 #include <posthorn/node.hpp>
+#include <posthorn/workers.hpp>
 #include <posthorn/zmtp.hpp>
 
 #include "mailbox/envelope.capnp.h"
@@ -77,9 +78,10 @@ bool answers_a_light_client(posthorn::node& node) {
   const auto door = posthorn::listen_for_amqp(
       node, {.host = "127.0.0.1",
              .port = 0,
-             .protocols = {posthorn::amqp10_protocol({.web_port = 0}),
+             .protocols = {posthorn::amqp10_protocol({.web_port = 0}), posthorn::worker_protocol({.port = 0}),
                            posthorn::zmtp_protocol({{.serves = {.queue = "jobs"}}})}});
   if (!door) return false;
+  if (posthorn::listener_port(**door, "http/web-workers") == 0) return false;
   if (posthorn::listener_port(**door, "http/web-amqp") == 0 || posthorn::listener_port(**door, "zmtp") == 0)
     return false;
   const auto client =
