@@ -17,8 +17,8 @@ namespace {
 
 constexpr std::string_view call_content_type = "application/json";
 constexpr std::int64_t generated_key_slack = 60'000;
-// An actor stores the names of its senders with each state, so they are kept short.
-constexpr std::size_t scoped_sender_size = 32;
+// An actor stores the names of senders and sessions with each state, so they are kept short.
+constexpr std::size_t short_digest_size = 32;
 
 std::string_view short_field(const fields& from, std::string_view name, std::size_t size_min,
                              std::size_t size_max = envelope::name_size_max) {
@@ -36,8 +36,8 @@ std::string manifest_json_in(const fields& hello) {
 }
 
 std::string_view type_of_call(const fields& call, call_verb verb) {
-  constexpr std::array commands{requests::cancel_type, requests::retry_type, requests::skip_type,
-                                requests::terminate_type, requests::steps_type};
+  constexpr std::array commands{requests::cancel_type,    requests::retry_type, requests::skip_type,
+                                requests::terminate_type, requests::steps_type, requests::join_type};
   const auto type = short_field(call, "type", verb == call_verb::publish ? 0 : 1);
   if (type.starts_with("posthorn.") &&
       (verb == call_verb::publish || std::ranges::count(commands, type) == 0))
@@ -45,10 +45,26 @@ std::string_view type_of_call(const fields& call, call_verb verb) {
   return type;
 }
 
-void add_key_of_call(const fields& call, std::string_view account, field_table& headers) {
+std::int64_t number_of_call(const fields& call) {
+  const auto number = call.number("number");
+  if (number == 0) throw invalid_item{"the field 'number' must be at least 1"};
+  return number;
+}
+
+void add_key_of_call(const fields& call, std::string_view account, bool is_in_session, field_table& headers) {
   const auto digest = requests::scoped_digest(account, short_field(call, "key", 1, requests::key_size_max));
-  headers.add(std::string{requests::key_header},
-              field_value::of_string(std::string{requests::private_key_prefix} + digest));
+  std::string key{requests::private_key_prefix};
+  key.reserve(key.size() + digest.size());
+  if (is_in_session) {
+    const auto number = number_of_call(call), first_open = call.number_or("open");
+    if (first_open > number) throw invalid_item{"the field 'open' must not exceed 'number'"};
+    if (first_open != 0)
+      headers.add(std::string{requests::first_open_header}, field_value::of_long(first_open));
+    key.append(digest, 0, short_digest_size).append(1, '.').append(std::to_string(number));
+  } else {
+    key += digest;
+  }
+  headers.add(std::string{requests::key_header}, field_value::of_string(std::move(key)));
   if (const auto within = call.number_or("within"); call.flag("generated") && within != 0)
     headers.add(std::string{requests::key_retention_header},
                 field_value::of_long(within + generated_key_slack));
@@ -56,22 +72,22 @@ void add_key_of_call(const fields& call, std::string_view account, field_table& 
 
 void add_sender_of_call(const fields& call, std::string_view account, field_table& headers) {
   const auto digest = requests::scoped_digest(account, short_field(call, "sender", 1));
-  const auto number = call.number("number");
-  if (number == 0) throw invalid_item{"the field 'number' must be at least 1"};
   headers.add(std::string{sender_number::sender_header},
-              field_value::of_string(digest.substr(0, scoped_sender_size)));
-  headers.add(std::string{sender_number::number_header}, field_value::of_long(number));
+              field_value::of_string(digest.substr(0, short_digest_size)));
+  headers.add(std::string{sender_number::number_header}, field_value::of_long(number_of_call(call)));
 }
 
 field_table headers_of_call(const fields& call, call_verb verb, std::string_view account) {
   field_table headers;
+  const bool is_in_session =
+      verb == call_verb::request && call.has("key") && call.flag("generated") && call.has("number");
   if (call.has("key")) {
     if (verb == call_verb::publish) throw invalid_item{"a publish cannot have a 'key'"};
-    add_key_of_call(call, account, headers);
+    add_key_of_call(call, account, is_in_session, headers);
   } else if (verb == call_verb::request) {
     headers.add(std::string{requests::reply_always_header}, field_value::of_bool(true));
   }
-  if (call.has("sender") || call.has("number")) {
+  if (call.has("sender") || (call.has("number") && !is_in_session)) {
     if (verb != call_verb::send) throw invalid_item{"only a send can have a 'sender' and a 'number'"};
     add_sender_of_call(call, account, headers);
   }

@@ -148,7 +148,8 @@ std::optional<refusal> calling::check_actor_rights(const envelope& message) {
   const auto name = message.routing_key(), type = type_property_of(message);
   if (type != requests::steps_type && !may_send_to_actor(may, node_, name))
     return missing_right("write", name, session_.user());
-  if (!type.starts_with("posthorn.") || type == requests::poll_type) return std::nullopt;
+  if (!type.starts_with("posthorn.") || type == requests::poll_type || type == requests::join_type)
+    return std::nullopt;
   return may.sends(node_, session_.snapshot())
       .check({{std::string{name}}}, "", without_private_key(envelope_ptr{&message})->properties());
 }

@@ -62,7 +62,7 @@ effect_rights::answer effect_rights::check_entry(const workers::fields& entry) c
   if (kind == "publish") return check_publish(entry.text("name"), entry.text_or("routingKey"));
   if (kind == "call") return check_activity(entry.text("name"));
   const bool sends = kind == "ask" || kind == "child" || kind == "send" ||
-                     (kind == "on_failure" && (!entry.text_or("type").empty() || entry.has("body")));
+                     (kind == "on_failure" && (entry.has("type") || entry.has("body")));
   return sends ? check_send(entry.text("name")) : std::nullopt;
 }
 
@@ -84,8 +84,8 @@ effect_rights::answer effect_rights::check_activity(std::string_view name) const
 
 effect_rights::answer effect_rights::check_reply(std::string_view caller) const {
   const auto address = reply_address::parse(caller);
-  // The turn fails for an invalid address, and a reply to an empty one goes nowhere.
-  if (!address || address->to.empty()) return std::nullopt;
+  // The turn fails for an invalid address.
+  if (!address) return std::nullopt;
   const auto& to = address->to;
   if (session_.snapshot().find_queue(to) != nullptr) return check_send(to);
   // The actor itself records the reply to a request with a key, and passes it on.

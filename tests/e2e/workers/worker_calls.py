@@ -28,6 +28,9 @@ def test_keys_and_senders_belong_to_their_user_also_over_http(t):
     for each in (guest, guest, ann, ann):
         each.tell("stock/lamp", "add", sender="s", number=1)
     equal([guest.request("stock/lamp", "add", key="g", generated=True, within=60_000) for _ in range(2)], [5, 5])
+    session = {"key": "s", "generated": True, "within": 60_000, "open": 1}
+    calls = ((guest, 1), (guest, 2), (ann, 1), (guest, 1), (guest, 2))
+    equal([each.request("stock/lamp", "add", number=number, **session) for each, number in calls], [6, 7, 8, 6, 7])
 
 
 def test_a_call_that_cannot_be_made_gets_its_error(t):
