@@ -93,15 +93,14 @@ void function_attempts::start(const std::string& id, const request& what) {
   task.head["key"] = key_of_function(run, what.spec);
   task.head["attempts"] = what.earlier;
   if (const auto* const trace = what.turn.context().trace) task.head["traceparent"] = trace->traceparent();
-  attempt next{id};
+  attempt next{id, what.place.grant};
   if (std::exchange(own.needs_history, false) || what.place.grant == 0) {
     next.pages = pages_for(what);
     next.pages.add_page(task);
     if (what.spec.undoes != 0)
       add_undone_step(run, workflows::states_of(*next.pages.entries).at(what.spec.undoes - 1), task);
-  } else {
-    task.head["previous"] = grant_text(what.place.grant);
   }
+  if (next.previous != 0) task.head["previous"] = grant_text(next.previous);
   auto spec = channel_.new_spec(lane::steps);
   spec.release = what.place.release;
   spec.preferred = what.place.worker;
@@ -112,6 +111,13 @@ void function_attempts::start(const std::string& id, const request& what) {
 }
 
 void function_attempts::abort(const std::string& id) { channel_.router->abort(functions_.at(id).current); }
+
+bool function_attempts::misses_execution(const task_event& event, grant_id previous) const {
+  constexpr std::size_t parallel_min = 8;
+  const auto found = attempts_.find(event.grant);
+  return functions_.size() >= parallel_min && found != attempts_.end() &&
+         found->second.previous == previous && is_item(event, "miss");
+}
 
 bool function_attempts::on_event(task_event& event) {
   using type = task_event::type;
@@ -149,7 +155,8 @@ void function_attempts::end_current(function& own, const task_event& event, bool
   } else {
     result = {type::lost, nullptr, "its worker was lost"};
   }
-  own.status.may_have_started = own.status.may_have_started || result->what != type::stopped;
+  if (result->what != type::stopped || event.content.head.contains("started"))
+    own.status.may_have_started = true;
 }
 
 void function_attempts::drop_stopped() {

@@ -34,6 +34,8 @@ public:
   void drop_stopped();
   void forget(const std::string& id);
   void clear();
+  // Returns true if one of many parallel steps has not found the execution of this grant. Call it before `on_event`.
+  [[nodiscard]] bool misses_execution(const task_event& event, grant_id previous) const;
   // Returns false if the event is about another task.
   bool on_event(task_event& event);
 
@@ -48,6 +50,7 @@ private:
   };
   struct attempt {
     std::string id;
+    grant_id previous = 0;
     history_pages pages{};
   };
 

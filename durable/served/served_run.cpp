@@ -16,11 +16,11 @@ namespace {
 
 static_assert(workflows::run_host::value_size_max == body_size_max);
 
-// A message without a body is null.
+// A message without a body is an empty object.
 workflows::value input_in(const envelope& message, std::string_view type) {
-  static constexpr std::string_view null = "null";
+  static constexpr std::string_view no_fields = "{}";
   if (const auto why = why_too_large(message); !why.empty()) throw unreadable_message{why};
-  const auto body = message.body().empty() ? std::as_bytes(std::span{null}) : message.body();
+  const auto body = message.body().empty() ? std::as_bytes(std::span{no_fields}) : message.body();
   if (!is_json_body(body))
     throw unreadable_message{"the body of the message '" + std::string{type} + "' is not valid JSON"};
   return workflows::json_value_of(type, body);
@@ -32,6 +32,8 @@ public:
 
   news poll() override {
     for (auto& event : channel_.take_events()) {
+      // One replay then serves all parallel steps. Each would otherwise replay the history for itself.
+      if (attempts_.misses_execution(event, last_grant_) && !questions_.is_open()) actor_.memory.reset();
       if (attempts_.on_event(event)) continue;
       news_.has_any = true;
       event.grant == watch_ ? retry_stopped() : questions_.on_event(event);
@@ -127,6 +129,7 @@ private:
     auto& run = now_.history->record;
     if (const auto* const answer = questions_.ask(question, *now_.history, own_release())) {
       if (!answer->result.matched && !question.is_probe) run.release = answer->place.release;
+      last_grant_ = answer->place.grant;
       return *answer;
     }
     if (questions_.is_slow()) throw turn_waits{message_handler::verdict::parked};
@@ -190,7 +193,7 @@ private:
   std::vector<sequence_range> behind_code_;  // these messages are parked until a slow question is answered
   sequence timed_{};                         // a worker has got `time_` for the events of this message
   std::int64_t time_ = 0;
-  grant_id watch_ = 0;
+  grant_id watch_ = 0, last_grant_ = 0;
   std::optional<std::uint64_t> generation_;  // of the workers, before the first task since the last stop
   std::string tried_release_, failed_release_;
   bool is_poison_ = false;
