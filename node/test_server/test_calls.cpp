@@ -49,9 +49,10 @@ public:
     const auto limit = within.count() == 0 ? request_time_max : std::min(within, request_time_max);
     due_at_ = asked_at_ + limit.count();
     const auto kind = via.context.actors->find_kind(kind_in_name(given.text("to")));
-    const bool is_query = kind && kind->queries.contains(given.text("type"));
-    may_poll_ = nodes.count() > 1 && (is_query || given.has("key"));
-    polls_by_key_ = !is_query;
+    const auto type = given.text("type");
+    const bool is_repeatable = type == requests::join_type || (kind && kind->is_query(type));
+    may_poll_ = nodes.count() > 1 && (is_repeatable || given.has("key"));
+    polls_by_key_ = !is_repeatable;
     first_ = ask(limit, /*by_key=*/false);
   }
 
