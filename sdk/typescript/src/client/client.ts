@@ -42,8 +42,8 @@ export class Client {
   protected readonly calls: Calls;
   readonly #requests: Requests;
 
-  constructor(transport: Transport, options: ClientOptions = {}, environment = realEnvironment) {
-    this.calls = new Calls(transport, options, environment);
+  constructor(via: Transport | Calls, options: ClientOptions = {}, environment = realEnvironment) {
+    this.calls = via instanceof Calls ? via : new Calls(via, options, environment);
     this.#requests = new Requests(this.calls);
   }
 
