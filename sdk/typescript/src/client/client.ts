@@ -3,6 +3,7 @@
 import { ActorKind } from '../actors/actor-kind.js';
 import { checkInteger } from '../arguments.js';
 import { realEnvironment } from '../environment.js';
+import type { Stored } from '../json.js';
 import {
   type Arguments,
   addressOf,
@@ -101,7 +102,7 @@ export class Client {
     workflow: Workflow<I, R, P>,
     id: string,
     ...args: Arguments<NoInfer<I>, [options?: WaitOptions]>
-  ): Promise<Run<R, P>>;
+  ): Promise<Run<Stored<R>, Stored<P>>>;
   start(workflow: Workflow, id: string, input?: unknown, options?: WaitOptions): Promise<Run> {
     const start = outgoing(addressOf(workflow, id), 'start', input);
     const schema = workflow instanceof WorkflowKind ? workflow.schema : undefined;
@@ -110,7 +111,7 @@ export class Client {
   }
 
   /** Returns the handle of a run that was started earlier. */
-  run<R, P>(workflow: Workflow<never, R, P>, id: string): Run<R, P> {
+  run<R, P>(workflow: Workflow<never, R, P>, id: string): Run<Stored<R>, Stored<P>> {
     return new Run(this.#requests, addressOf(workflow, id), id);
   }
 

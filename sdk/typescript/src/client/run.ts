@@ -1,4 +1,3 @@
-import type { Stored } from '../json.js';
 import { type Arguments, outgoing } from '../kind.js';
 import type { Signal } from '../workflows/signal.js';
 import type { CallOptions, Nature, WaitOptions } from './calls.js';
@@ -64,7 +63,7 @@ export class Run<Result = unknown, Progress = unknown> {
   }
 
   /** Waits for the run's end, by default without a limit. Fails with `rejected` unless the run completes. */
-  result(options?: WaitOptions): Promise<Stored<Result>> {
+  result(options?: WaitOptions): Promise<Result> {
     return this.#request('posthorn.join', {}, 'idempotent', {
       ...options,
       timeout: options?.timeout ?? Number.POSITIVE_INFINITY,
@@ -108,8 +107,8 @@ export class Run<Result = unknown, Progress = unknown> {
   }
 
   /** Returns the value of the last `w.report`, if there was one. */
-  async progress(options?: WaitOptions): Promise<Stored<Progress> | undefined> {
-    return (await this.#request<Stored<Progress> | null>('progress', {}, 'query', options)) ?? undefined;
+  async progress(options?: WaitOptions): Promise<Progress | undefined> {
+    return (await this.#request<Progress | null>('progress', {}, 'query', options)) ?? undefined;
   }
 
   #request<T>(type: string, message: object, nature: Nature, options: CallOptions | undefined): Promise<T> {

@@ -22,7 +22,7 @@ export function releaseOf(manifest: object, roots: readonly string[]): string {
       for (const found of findModule(resolve(dirname(file), path!))) files.add(found);
     }
   }
-  for (const lock of locks) hash.update(readFileSync(lock));
+  for (const lock of locks) hash.update('\0').update(readFileSync(lock));
   return hash.digest('hex').slice(0, 12);
 }
 

@@ -86,6 +86,8 @@ export class Execution implements Scope {
   deliver(event: Entry): Promise<void> {
     const step = this.open.get(event.step)!;
     return deliver(this, () => {
+      // The code may have stopped while this delivery was queued.
+      if (this.ending) return;
       this.#pass(event);
       this.#close(event.step);
       this.now = event.at!;
@@ -103,10 +105,10 @@ export class Execution implements Scope {
         : 'its code uses `w` inside a step, or after it awaited something that is not a step',
       lineOfCaller(),
     );
-    this.stop(reason);
     this.misuse = new Error(reason);
     // No task may be open now, so the node learns of this only at the run's next event.
-    if (!this.#isMakingValue) this.host.log(`${this.name}: ${reason}`);
+    if (!this.#isMakingValue && this.ending?.verdict !== 'stopped') this.host.log(`${this.name}: ${reason}`);
+    this.stop(reason);
     return false;
   }
 
