@@ -1,0 +1,97 @@
+import assert from 'node:assert/strict';
+import { once } from 'node:events';
+import type { AddressInfo } from 'node:net';
+import { type TestContext, test } from 'node:test';
+import { connect } from 'posthorn';
+import { type WebSocket, WebSocketServer } from 'ws';
+import { FrameWriter, parseFrame } from '#internal/wire/frames.js';
+import type { Item } from '#internal/wire/items.js';
+import { limits } from './scripted-node.js';
+
+function framesOf(items: Item[], settings = {}): Buffer[] {
+  const frames: Buffer[] = [];
+  const writer = Object.assign(new FrameWriter(frame => frames.push(Buffer.from(frame))), settings);
+  for (const item of items) writer.add(item);
+  writer.flush();
+  return frames;
+}
+
+test('items are split at both limits of a frame, and keep their order', () => {
+  const items = Array.from({ length: 60 }, (_, n) => ({ t: 'é', n, b: [Buffer.alloc(n, n), Buffer.from('😀')] }));
+  const frames = framesOf(items, { frameMax: 200, jsonMax: 100 });
+  assert.ok(frames.every(frame => frame.length <= 200 && frame.readUInt32BE() <= 100));
+  assert.deepEqual(frames.flatMap(parseFrame), items);
+});
+
+test('only lone surrogates are replaced', () => {
+  const t = '\ud83d \\ud83d \\\udc00 😀';
+  assert.deepEqual(parseFrame(framesOf([{ t }])[0]!), [{ t: t.toWellFormed() }]);
+});
+
+test('a frame with random damage is parsed whole, or refused as malformed', () => {
+  const frame = framesOf([{ t: 'a', b: ['one', 'three'] }, { t: 'b' }])[0]!;
+  const alphabet = Buffer.from('\0\x01[]{}",:-.0159ebt ');
+  let [seed, refused] = [1, 0];
+  const below = (limit: number) => {
+    seed = (seed * 48271) % 0x7fffffff;
+    return seed % limit;
+  };
+  for (let round = 0; round < 2000; round++) {
+    const damaged = Buffer.from(frame.subarray(0, 1 + below(frame.length * 5)));
+    for (let left = below(3); left >= 0; left--) damaged[below(damaged.length)] = alphabet[below(alphabet.length)]!;
+    try {
+      const bodies = parseFrame(damaged).flatMap(item => item.b ?? []) as Buffer[];
+      assert.deepEqual(Buffer.concat(bodies), damaged.subarray(4 + damaged.readUInt32BE()));
+    } catch (error) {
+      assert.ok(error instanceof SyntaxError, damaged.toString('hex'));
+      refused++;
+    }
+  }
+  assert.ok(refused > 0 && refused < 2000);
+});
+
+/** A server that welcomes every client, and records the frames that it gets. */
+async function listen(t: TestContext, silenceMax: number, onCall: (call: Item, socket: WebSocket) => void) {
+  const server = new WebSocketServer({ host: '127.0.0.1', port: 0 });
+  const frames: Item[][] = [];
+  server.on('connection', socket =>
+    socket.on('message', (frame: Buffer) => {
+      frames.push(parseFrame(frame));
+      for (const item of frames.at(-1)!) {
+        if (item.t === 'hello') socket.send(framesOf([{ t: 'welcome', ...limits, silenceMax }])[0]!);
+        else onCall(item, socket);
+      }
+    }),
+  );
+  t.after(() => server.close());
+  await once(server, 'listening');
+  return { server, frames, url: `ws://anna:s%40cret@127.0.0.1:${(server.address() as AddressInfo).port}` };
+}
+
+test('a client leaves a silent node and a broken one, and its calls share a frame', async t => {
+  const silent = await listen(t, 40, () => {});
+  const broken = await listen(t, 0, (_, socket) => socket.send('nonsense'));
+  const good = await listen(t, 0, ({ id }, socket) => socket.send(framesOf([{ t: 'reply', id }])[0]!));
+  const log: string[] = [];
+  await using client = await connect({ url: [silent.url, broken.url, good.url], log: text => log.push(text) });
+  await Promise.all([client.send('queue', 'a'), client.send('queue', 'b')]);
+  assert.deepEqual(
+    good.frames.map(frame => frame.map(item => item.password ?? item.type)),
+    [['s@cret'], ['a', 'b']],
+  );
+  assert.ok(
+    silent.frames.some(frame => frame.length === 0),
+    'it has sent a heartbeat',
+  );
+  assert.match(log.join('\n'), /silent for 40 ms.*malformed frame/s);
+  assert.doesNotMatch(log.join('\n'), /cret/);
+});
+
+test('connect fails after its timeout, and at once for wrong settings', async t => {
+  const { server, url } = await listen(t, 0, () => {});
+  server.removeAllListeners('connection');
+  await assert.rejects(connect({ url, connectTimeout: 20 }), { code: 'unavailable' });
+  await assert.rejects(connect({ url: url.replace('ws', 'amqp') }), /invalid URL '…@127/);
+  await assert.rejects(connect({ url, tls: {} }), /needs wss/);
+  await assert.rejects(connect({ url, username: 'anna' } as never), /no option 'username'/);
+});
