@@ -44,6 +44,8 @@ void mailbox::add_consumer(const consumer_spec& spec) {
     h.spec.prefetch = quorum_prefetch;
   h.consuming = true;
   set_timeout(h, 0);
+  // A durable actor has one consumer. If that runs in a worker, no message has caused the node's crash.
+  if (!spec.may_end_node && book_ && book_->rules.counts_anew) book_->suspects = 0;
   if (spec.may_end_node && book_ && book_->suspects != 0) {
     book_->suspects = std::min(book_->suspects, suspects_one_by_one_max);
     book_->prefetch_later = std::exchange(h.spec.prefetch, 1);
