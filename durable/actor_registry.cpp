@@ -323,6 +323,7 @@ std::shared_ptr<queue_port> actor_registry::find(std::string_view name) {
     return homes_->proxy_for(name, *home, group);
   }
   const std::lock_guard guard{mutex_};
+  if (!deleted_kinds_.empty() && deleted_kinds_.contains(kind_in_name(name))) return nullptr;
   if (const auto found = awake_.find(name); found != awake_.end()) return found->second;
   const auto* kind = kind_of(name);
   return kind == nullptr ? nullptr : wake(*kind, std::string{name}, {});
