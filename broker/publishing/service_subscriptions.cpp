@@ -32,6 +32,7 @@ binding_ptr feed_of_subscription(const std::string& kind, const subscription_man
   feed->destination = kind + '/';
   feed->durable = true;
   encode_table({{"x-type", field_value::of_string(wanted.message)}}, feed->arguments);
+  feed->arguments.erase(0, 4);  // A binding stores the table without its length.
   return feed;
 }
 
