@@ -27,8 +27,8 @@ def library_variables(t):
     return {"PKG_CONFIG_PATH": t.directory, "LD_LIBRARY_PATH": str(next(prefix.rglob("libposthorn.so")).parent)}
 
 
-def failure_of(t, page, *heading, with_node=False, **variables):
-    """Follows the page. Returns what went wrong, or an empty string."""
+def failure_of(t, page, *heading, with_node=False, prepare=None, **variables):
+    """Follows the page. Returns what went wrong, or an empty string. `prepare` runs first, in the page's network."""
     folder = tempfile.mkdtemp(dir=t.directory)
     environment = {name: value for name, value in os.environ.items() if not name.startswith(("POSTHORN_", "RABBITMQ_"))}
     # Debian's python3 has pika, so it comes before any other.
@@ -37,6 +37,8 @@ def failure_of(t, page, *heading, with_node=False, **variables):
     def work():
         # librdkafka resolves IPv4 addresses only if the machine has one other than 127.0.0.1 (AI_ADDRCONFIG).
         subprocess.run(["ip", "address", "add", "127.0.0.2/8", "dev", "lo"], env={"PATH": PATH}, check=True)
+        if prepare:
+            prepare()
         if with_node:
             node = t.node(start=False)
             node.port = 5672
