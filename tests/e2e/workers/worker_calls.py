@@ -35,7 +35,7 @@ def test_keys_and_senders_belong_to_their_user_also_over_http(t):
 
 def test_a_call_that_cannot_be_made_gets_its_error(t):
     node = node_with_ann(t, "--amqp-message-size-max", "4KiB")
-    worker(t, node, manifest("shop", actor("stock", "add", options={"maxLength": 1}))).close()
+    worker(t, node, SHOP).close()
     permit(node, write="^(stock/|gone/|gone|amq.mqtt/x)$")
     client = caller(t, node, **ANN)
     for verb, fields, error, text in (
@@ -49,8 +49,11 @@ def test_a_call_that_cannot_be_made_gets_its_error(t):
             ("request", {"within": 10}, "timeout", "stock/lamp")):
         reply = client.call(verb, **{"to": "stock/lamp", "type": "add", "body": b"{}", **fields})
         require(reply.get("error") == error and text in reply["text"], f"{verb} {str(fields)[:80]}: {reply}")
-    poll("the mailbox is full", lambda: client.call("send", to="stock/lamp", type="add", body=b"{}").get("error") == "unavailable")
-    equal(client.call("request", to="stock/lamp", type="add", body=b"{}")["error"], "unavailable")
+    door(node).ask("PUT", "queues/%2F/full", {"durable": True, "arguments": {"x-max-length": 1, "x-overflow": "reject-publish"}}, 201)
+    equal(client.call("send", to="full", type="add", body=b"{}")["error"], "forbidden")
+    guest = caller(t, node)
+    equal([guest.call(verb, to="full", type="add", body=b"{}").get("error") for verb in ("send", "send", "request")],
+          [None, "unavailable", "unavailable"])
     client.send({"t": "result"})
     ends_with(client, "only 'call' items")
 

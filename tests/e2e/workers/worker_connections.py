@@ -90,7 +90,7 @@ def test_a_bad_frame_closes_with_a_reason_and_loses_nothing(t):
              (framed(b"[7]"), "must be an object"), (framed(b"[" * 200 + b"]" * 200), "too deep"), (b"\xff" * 4, "too large"),
              (framed(b'[{"b":[67108864]}]'), "too large"), (framed(b'[{"b":[-1]}]'), "only sizes"),
              (framed(b'[{"b":[999]}]') + b"short", "do not add up"), (framed(b"[]") + b"\0", "do not add up"),
-             (encode([{"t": "nonsense"}]), "nonsense"))
+             (encode([{"t": "nonsense"}]), "may send only"))
     node = t.node()
     served, client = worker(t, node, SHOP), caller(t, node)
     for number, (frame, text) in enumerate(cases):
