@@ -154,7 +154,7 @@ exit_code ask_typed(const command_context& c, const durable_options& o) {
                              "; the message was still sent"));
   }
   if (text_at(*answer, "type") == "posthorn.error")
-    return c.fail(refused("the query to " + o.name + " failed: " + text_at(*answer, "body")));
+    return c.fail(refused("the request to " + o.name + " failed: " + text_at(*answer, "body")));
   if (c.is_json) return show_json(c, *answer);
   c.out << typed_line(*answer) << '\n';
   return exit_code::ok;
