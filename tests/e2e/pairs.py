@@ -13,7 +13,8 @@ from harness import equal, poll, require
 # These tests, named by their beginnings, do not run across. A test is never here because it fails.
 LEFT_OUT = {
     "they make clusters of their own": ["cluster_"],
-    "they start their nodes as a page of the manual says": ["manual."],
+    "they start their nodes as a page of the manual says": ["manual.", "dev_loop."],
+    "cluster_service_api.py repeats them on three nodes": ["service_api."],
     "they move one broker to another": ["migration."],
     "cluster_protocols.py repeats them on several nodes": ["protocol_management."],
     "they are about the listeners of one process": ["protocol_listeners."],

@@ -2,7 +2,19 @@
 
 import { type ChildProcess, type IOType, spawn } from 'node:child_process';
 
-export const endingSignals = ['SIGINT', 'SIGTERM', 'SIGHUP'] as const;
+const parent = process.ppid;
+
+/** Calls `end` when this process is asked to end. */
+export function onEndingSignal(end: (signal: NodeJS.Signals) => void): void {
+  for (const signal of ['SIGINT', 'SIGTERM', 'SIGHUP']) process.on(signal, end);
+  // npm passes its signals to a shell, which ends without passing them on.
+  if (!process.env.npm_lifecycle_event) return;
+  const timer = setInterval(() => {
+    if (process.ppid === parent) return;
+    clearInterval(timer);
+    end('SIGTERM');
+  }, 200).unref();
+}
 
 // The shell becomes the program. Its subshell kills the process group when the input pipe closes,
 // which happens when the program or this process ends.

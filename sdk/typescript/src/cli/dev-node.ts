@@ -50,14 +50,23 @@ export class DevNode extends Child {
     return true;
   }
 
+  /** It asks first, because each change prints a line of the audit log. */
   async useRelease(service: string, release: string): Promise<void> {
-    const response = await fetch(`${this.httpUrl}/api/services/${encodeURIComponent(service)}/use`, {
-      method: 'POST',
-      headers: { authorization: `Basic ${btoa('guest:guest')}`, 'content-type': 'application/json' },
-      body: JSON.stringify({ release }),
+    const path = `services/${encodeURIComponent(service)}`;
+    if (JSON.parse(await this.#request(path)).current === release) return;
+    await this.#request(`${path}/use`, { method: 'POST', body: JSON.stringify({ release }) });
+  }
+
+  async #request(path: string, init: RequestInit = {}): Promise<string> {
+    const headers = { authorization: `Basic ${btoa('guest:guest')}`, 'content-type': 'application/json' };
+    const response = await fetch(`${this.httpUrl}/api/${path}`, {
+      ...init,
+      headers,
       signal: AbortSignal.timeout(30_000),
     });
-    if (!response.ok) throw new Error(await response.text());
+    const text = await response.text();
+    if (!response.ok) throw new Error(text);
+    return text;
   }
 
   #isInService(): Promise<boolean> {

@@ -2,7 +2,7 @@
 
 import { relative } from 'node:path';
 import { setTimeout as delay } from 'node:timers/promises';
-import { endingSignals } from './child.js';
+import { onEndingSignal } from './child.js';
 import { checkPort, DevNode } from './dev-node.js';
 import type { DevOptions } from './dev-options.js';
 import { DevWorker } from './dev-worker.js';
@@ -54,7 +54,7 @@ export async function dev(options: DevOptions): Promise<number> {
   await checkPort('--port', options.port);
   await checkPort('--http-port', options.httpPort);
   const stop = new AbortController();
-  for (const signal of endingSignals) process.on(signal, () => stop.abort());
+  onEndingSignal(() => stop.abort());
   const node = new DevNode(options);
   try {
     if (await node.becomesReady(stop.signal)) await runWorkers(options, node, stop.signal);

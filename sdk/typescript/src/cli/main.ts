@@ -5,13 +5,13 @@ import { spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { constants } from 'node:os';
 import { findBinary } from '../binaries.js';
-import { endingSignals } from './child.js';
+import { onEndingSignal } from './child.js';
 import { dev } from './dev.js';
 import { devOptions, devUsage, UsageError } from './dev-options.js';
 
 async function runNative(words: string[]): Promise<number> {
   const child = spawn(findBinary('posthorn'), words, { stdio: 'inherit' });
-  for (const signal of endingSignals) process.on(signal, () => child.kill(signal));
+  onEndingSignal(signal => child.kill(signal));
   await once(child, 'exit');
   return child.signalCode ? 128 + constants.signals[child.signalCode] : (child.exitCode ?? 1);
 }
