@@ -7,6 +7,7 @@
 #include "durable/encoding/message_tree.hpp"
 #include "durable/handler/actor_handler.hpp"
 #include "durable/kinds/crash_log.hpp"
+#include "durable/kinds/served_kind.hpp"
 #include "durable/state/history.hpp"
 #include "durable/state/state_loading.hpp"
 #include "durable/turns/derived_data.hpp"
@@ -322,6 +323,9 @@ void actor_handler::answer_query(const envelope_ptr& query, outgoing& sent, std:
 std::size_t actor_handler::turns_at_once() const {
   // Each thread finds its next call waiting.
   if (calls_) return 2 * std::size_t{kind_->activity.threads};
+  // The messages that wait for a worker's result do not count for the maximum length.
+  if (const auto limit = kind_->served ? kind_->served->manifest.max_length : 0; limit != 0)
+    return std::min<std::size_t>(static_cast<std::size_t>(limit), 256);
   // Who waits for the end of a turn that takes long is not to wait for the next one, too.
   return kind_->may_wait ? 1 : 256;
 }
