@@ -23,7 +23,13 @@ export function toJson(value: unknown, what: string): string {
   // Each lost value leaves one of these two, so most values need no second pass.
   const loss = text.includes('{}') || text.includes('null') ? findLoss(value) : undefined;
   if (loss) throw new TypeError(`${what} is not JSON: ${loss.path.join('.') || 'it'} is ${loss.found}`);
-  return text;
+  return wellFormed(text);
+}
+
+/** Replaces each half of a surrogate pair with U+FFFD, as UTF-8 does. `JSON.stringify` escapes it, which the node refuses. */
+export function wellFormed(json: string): string {
+  if (!json.includes('\\ud')) return json;
+  return json.replace(/\\(?:\\|ud[89a-f]..)/g, found => (found === '\\\\' ? found : '\ufffd'));
 }
 
 /** Encodes a result, which may be missing. */

@@ -79,7 +79,7 @@ export class Run<Result = unknown, Progress = unknown> {
 
   /** Aborts the open steps, and starts the compensations. `result` waits for their end. */
   cancel(reason?: string, options?: CallOptions): Promise<void> {
-    return this.#request('posthorn.cancel', { reason: reason?.toWellFormed() }, 'change', options);
+    return this.#request('posthorn.cancel', { reason }, 'change', options);
   }
 
   /** Continues a failed or cancelled run, or repeats its failed compensations. */
@@ -94,7 +94,7 @@ export class Run<Result = unknown, Progress = unknown> {
 
   /** Ends the run without its compensations. */
   terminate(reason?: string, options?: CallOptions): Promise<void> {
-    return this.#request('posthorn.terminate', { reason: reason?.toWellFormed() }, 'change', options);
+    return this.#request('posthorn.terminate', { reason }, 'change', options);
   }
 
   /** Returns the run's state, with `count` steps (100) after the step `after`. It needs no worker. */

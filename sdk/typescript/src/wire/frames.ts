@@ -1,5 +1,6 @@
 // A frame is a 32-bit length, a JSON array of items, and then their bodies.
 
+import { wellFormed } from '../json.js';
 import type { Body, Item } from './items.js';
 
 const lengthSize = 4;
@@ -20,7 +21,7 @@ export class FrameWriter {
   add(item: Item): void {
     const bodies = item.b ?? [];
     const sizes = bodies.map(body => Buffer.byteLength(body));
-    const head = wellFormedJson({ ...item, b: sizes.length > 0 ? sizes : undefined });
+    const head = wellFormed(JSON.stringify({ ...item, b: sizes.length > 0 ? sizes : undefined }));
     const jsonSize = Buffer.byteLength(head) + ','.length;
     const size = sizes.reduce((sum, one) => sum + one, jsonSize);
     if (emptyFrameSize + size > this.frameMax || emptyFrameSize + jsonSize > this.jsonMax) {
@@ -74,11 +75,4 @@ export function parseFrame(frame: Buffer): Item[] {
   }
   if (at !== frame.length) throw new SyntaxError('the frame has bytes after its last body');
   return items;
-}
-
-// `JSON.stringify` escapes half of a surrogate pair, and the node's parser would refuse the whole frame.
-function wellFormedJson(value: object): string {
-  const text = JSON.stringify(value);
-  if (!text.includes('\\ud')) return text;
-  return text.replace(/\\(?:\\|ud[89a-f]..)/g, found => (found === '\\\\' ? found : '\ufffd'));
 }
