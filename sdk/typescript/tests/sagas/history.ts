@@ -1,0 +1,293 @@
+// Takes one generated workflow through a generated history of faults and commands.
+
+import {
+  PosthornError,
+  type RunDescription,
+  reject,
+  type StepContext,
+  type StepDescription,
+  type UndoContext,
+} from 'posthorn';
+import { type TestNode, type TestOptions, testNode } from 'posthorn/testing';
+import { bankKind, nudge, sagaKind, type World } from './interpreter.js';
+import { Ledger, type Request } from './ledger.js';
+import { Dice, generate, type Program } from './program.js';
+
+const faultPoints = [
+  'publish.received',
+  'publish.accepted',
+  'batch.sent',
+  'commit.begun',
+  'commit.all_written',
+  'commit.done',
+  'commit.handed_over',
+  'commit.answered',
+  'turn.taken',
+  'turn.handled',
+  'turn.finished',
+  'arrived',
+];
+/** This is longer than a run waits for a cancelled step. */
+const longDelay = 70_000;
+
+export class History implements World {
+  hasBug = true;
+  readonly log: string[] = [];
+  readonly #dice: Dice;
+  readonly #code: Program;
+  readonly #ledger: Ledger;
+  readonly #bank;
+  readonly #saga;
+  #node!: TestNode;
+  #lastRound = 0;
+  #isOutage = false;
+  #faultCount = 0;
+  #faultEndsAt = 0;
+  #busyUntil = 0;
+  /** These requests have their effects even if their worker dies. */
+  #inFlight: { at: number; land: () => void }[] = [];
+
+  constructor(
+    private readonly options: TestOptions & { seed: number },
+    private readonly seen = new Map<string, number>(),
+  ) {
+    this.#dice = new Dice(options.seed);
+    this.#code = generate(this.#dice);
+    this.#ledger = new Ledger(this.#code);
+    this.#bank = bankKind(this.#dice, this);
+    this.#saga = sagaKind(this.#code, this.#dice, this, this.#bank);
+    this.log.push(...this.#code.statements.map((one, id) => `${id}: ${JSON.stringify(one)}`));
+  }
+
+  /** Returns the broken promises. */
+  async play(): Promise<string[]> {
+    const dice = this.#dice;
+    const log = (text: string) => this.#note(text.split('\n')[0]!);
+    const tuning = {
+      checkReplay: dice.oneIn(2),
+      cache: dice.oneIn(4) ? { runs: 1 } : {},
+      concurrency: dice.oneIn(4) ? { steps: 1 } : {},
+    };
+    this.#node = await testNode([this.#saga, this.#bank], { ...this.options, ...tuning, log });
+    try {
+      if (dice.oneIn(3)) await this.#node.startWorker();
+      await this.#node.start(this.#saga, '0', { id: 0, round: 0 });
+      for (let left = 3 + dice.below(20); left > 0; left--) {
+        await this.#node.advance(dice.below(dice.oneIn(3) ? 10 : 1500));
+        await this.#disturb();
+      }
+      this.#isOutage = false;
+      for (let retries = dice.below(3); retries > 0; retries--) {
+        await this.#settle(false);
+        await this.#retry();
+      }
+      await this.#settle(true);
+      // A step that was forgotten would now be attempted.
+      await this.#node.advance('5s');
+      await this.#audit(true);
+      this.#ledger.checkAtEnd();
+      this.#note(await this.#node.fingerprint());
+    } catch (error) {
+      this.#ledger.broken.add(String(error));
+    }
+    await this.#node.close();
+    return [...this.#ledger.broken];
+  }
+
+  nextRound(): number {
+    return ++this.#lastRound;
+  }
+
+  nextDelay(): number {
+    const delay = this.#dice.oneIn(4) ? longDelay : this.#dice.below(5000);
+    this.#busyUntil = Math.max(this.#busyUntil, this.#node.now + delay);
+    return delay;
+  }
+
+  onSuccess(request: Request, result: Request): void {
+    this.#ledger.onSuccess(request, result);
+  }
+
+  async attempt(context: StepContext, request: Request): Promise<Request> {
+    const { key, signal, stepKey } = context as UndoContext;
+    const decide = () => this.#ledger.decide(key, request, !this.#dice.oneIn(10));
+    this.#landRequests();
+    this.#note(`attempt ${JSON.stringify(request)} ${key}`);
+    this.#ledger.onAttempt(key, request, stepKey);
+    if (this.#isOutage || this.#dice.oneIn(5)) throw new Error('no connection');
+    if (this.#code.statements[request.id]!.op === 'slowStep' && !request.isUndo) await this.#takeTime(signal, decide);
+    if (!decide()) throw reject('refused');
+    if (this.#dice.oneIn(12)) await this.#killWorker();
+    if (this.#dice.oneIn(6)) throw new Error('the reply was lost');
+    return request;
+  }
+
+  async #takeTime(signal: AbortSignal, land: () => void): Promise<void> {
+    const node = this.#node;
+    const delay = this.nextDelay();
+    this.#note(`it takes ${delay} ms`);
+    if (this.#dice.oneIn(3)) return node.sleep(delay, signal);
+    const faults = () => this.#faultCount + node.faultPointsReached;
+    const before = node.now < this.#faultEndsAt && this.options.nodes ? -1 : faults();
+    if (delay < longDelay) this.#inFlight.push({ at: node.now + delay, land });
+    await node.sleep(delay);
+    // Nothing is promised for a lost attempt that goes on for more than 20 s.
+    if (delay === longDelay && faults() !== before) throw new Error('the request has expired');
+  }
+
+  #landRequests(): void {
+    for (const { at, land } of this.#inFlight) if (at <= this.#node.now) land();
+    this.#inFlight = this.#inFlight.filter(({ at }) => at > this.#node.now);
+  }
+
+  async #disturb(): Promise<void> {
+    const choice = this.#dice.below(12);
+    if (choice === 0) this.#isOutage = !this.#isOutage;
+    else if (choice <= 2) await this.#run(0).signal(nudge);
+    else if (choice === 3 && this.#dice.oneIn(2)) await this.#cancel();
+    else if (choice === 4 || choice === 5) await this.#retry();
+    else if (choice === 6 || choice === 7) await this.#breakNode();
+    else if (choice === 8 || choice === 9) await this.#breakWorker();
+  }
+
+  async #breakNode(): Promise<void> {
+    const [node, dice] = [this.#node, this.#dice];
+    await node.advance(Math.max(this.#faultEndsAt - node.now, 0));
+    const how = dice.pick(['restart', 'crash', 'pause', 'isolate'] as const);
+    const { nodes = 1 } = this.options;
+    const fault = { node: 1 + dice.below(nodes), downFor: dice.below(3000 * nodes) };
+    this.#count('faults of nodes', `${how} ${JSON.stringify(fault)}`);
+    this.#faultCount++;
+    if (nodes === 1 && (how === 'pause' || how === 'isolate'))
+      return node.failAt(dice.pick(faultPoints), 1 + dice.below(6));
+    this.#faultEndsAt = node.now + fault.downFor;
+    await node[how](fault);
+  }
+
+  async #breakWorker(): Promise<void> {
+    if (!this.#dice.oneIn(4)) return this.#killWorker();
+    this.#count('deploys');
+    await this.#node.deploy([this.#saga, this.#bank]);
+  }
+
+  #killWorker(): Promise<void> {
+    this.#count('killed workers');
+    return this.#node.killWorker({ downFor: this.#dice.below(3000) });
+  }
+
+  async #cancel(): Promise<void> {
+    await this.#describe(0);
+    this.#count('cancels');
+    await this.#run(0).cancel().catch(ignoring('rejected'));
+  }
+
+  async #retry(): Promise<void> {
+    const { state } = (await this.#describe(0))!;
+    if (state === 'stopped') this.hasBug = false;
+    else if (state.endsWith('failed')) await this.#audit(false);
+    else return;
+    this.#count(`retries of ${state}`);
+    await this.#run(0).retry().catch(ignoring('rejected'));
+  }
+
+  async #settle(isFinal: boolean): Promise<void> {
+    for (let pass = 1; pass <= 60; pass++) {
+      await this.#node.advance(1500 * pass);
+      const isQuiet = !isFinal || this.#node.now > this.#busyUntil + 1000;
+      const runs = await this.#describeAll();
+      if (runs.get(0)!.state === 'stopped') await this.#retry();
+      if (isQuiet && ![...runs.values()].some(isActive)) return;
+    }
+  }
+
+  /** A retry erases what a run has named, so an audit precedes each. */
+  async #audit(isFinal: boolean): Promise<void> {
+    const runs = await this.#describeAll();
+    for (const step of [...runs.values()].flatMap(run => run.unknown_outcomes)) {
+      this.#count('unknown outcomes');
+      this.#ledger.call(requestOf(step)).isUnknown = true;
+    }
+    const entries = (await this.#node.state<{ entries: Request[] }>(this.#bank, '1'))?.entries ?? [];
+    this.#note(`the bank has ${JSON.stringify(entries)}`);
+    this.#landRequests();
+    this.#ledger.onBankEntries(entries);
+    if (isFinal) this.#count(runs.get(0)!.state);
+    for (const [id, run] of runs) {
+      this.#note(runInWords(run));
+      // A run that is cancelled before a worker has seen it has no round.
+      const body = { id, round: roundOf(run) ?? this.#lastRound + 1 };
+      if (!isActive(run)) this.#auditEnded(body, run);
+      else if (isFinal) this.#ledger.report('a run does not end', body);
+    }
+  }
+
+  #auditEnded(body: Request, run: RunDescription): void {
+    const ledger = this.#ledger;
+    const named = new Set(run.failed_compensations.map(step => requestOf(step).id));
+    if ((named.size === 0) === (run.state === 'compensation_failed'))
+      ledger.report('a state hides a failed compensation', body);
+    if (run.state !== 'completed') ledger.checkUndone(body, named);
+    for (let round = 1; body.id === 0 && round < body.round; round++) ledger.checkUndone({ id: 0, round });
+  }
+
+  async #describeAll(): Promise<Map<number, RunDescription>> {
+    const bodies = [0, ...this.#code.statements.flatMap(({ op, parts }) => (op === 'child' ? parts : []))];
+    const runs = await Promise.all(bodies.map(body => this.#describe(body)));
+    return new Map(runs.flatMap((run, index) => (run ? [[bodies[index]!, run]] : [])));
+  }
+
+  async #describe(id: number): Promise<RunDescription | undefined> {
+    const run = await this.#run(id).describe().catch(ignoring('not_found'));
+    if (run?.state !== 'stopped') return run;
+    const round = roundOf(run) ?? 0;
+    if (run.problem?.includes('a bug')) this.#ledger.call({ id: 1, round }).hasStopped = true;
+    else this.#ledger.report(`a run has stopped without a bug: ${run.problem}`, { id, round });
+    return run;
+  }
+
+  #run(body: number) {
+    return this.#node.run(this.#saga, `${body}`);
+  }
+
+  #count(what: string, detail = ''): void {
+    this.seen.set(what, (this.seen.get(what) ?? 0) + 1);
+    this.#note(`${what} ${detail}`);
+  }
+
+  #note(text: string): void {
+    this.log.push(`${this.#node?.now % 1_000_000} ${text}`);
+  }
+}
+
+function isActive({ state }: RunDescription): boolean {
+  return state === 'running' || state === 'compensating' || state === 'stopped';
+}
+
+function roundOf(run: RunDescription): number | undefined {
+  return run.steps[0] && Number(run.steps[0].result?.body);
+}
+
+function requestOf(step: StepDescription): Request {
+  return step.name === 'bank/1' ? (step.input?.body as Request) : JSON.parse(step.name);
+}
+
+function runInWords({ name, state, failure, steps }: RunDescription): string {
+  const lines = steps.map(step =>
+    [
+      step.number,
+      step.kind,
+      step.name,
+      JSON.stringify(step.input?.body),
+      step.state,
+      step.late_outcome,
+      step.failure?.split('\n')[0],
+    ].join(' '),
+  );
+  return [`${name} is ${state}: ${failure?.split('\n')[0]}`, ...lines].join('\n    ');
+}
+
+function ignoring(code: string): (error: unknown) => undefined {
+  return error => {
+    if (!(error instanceof PosthornError && error.code === code)) throw error;
+  };
+}

@@ -1,0 +1,128 @@
+// The workflow that runs a generated program, and the actor that it calls.
+
+import {
+  actor,
+  type Deferred,
+  reject,
+  type Step,
+  type StepContext,
+  StepError,
+  signal,
+  type Workflow,
+  type WorkflowContext,
+  workflow,
+} from 'posthorn';
+import type { Request } from './ledger.js';
+import type { Dice, Program } from './program.js';
+
+/** The workflow's view of the test. A replay reports its successes again. */
+export interface World {
+  hasBug: boolean;
+  nextRound(): number;
+  onSuccess(request: Request, result: Request): void;
+  attempt(context: StepContext, request: Request): Promise<Request>;
+  /** Returns how long a slow request takes. */
+  nextDelay(): number;
+}
+
+export const nudge = signal('nudge');
+
+/** Its state lists the requests that it has accepted. It decides some of them later. */
+export function bankKind(dice: Dice, world: World) {
+  return actor('bank', {
+    state: { entries: [] as Request[], waits: 0 },
+    on: {
+      book(turn, request: Request) {
+        if (dice.oneIn(8)) throw new Error('the turn fails');
+        if (dice.oneIn(10)) throw reject('refused');
+        if (dice.oneIn(2)) return turn.state.entries[turn.state.entries.push(request) - 1];
+        const caller = turn.defer<Request>();
+        const when = { after: world.nextDelay() };
+        turn
+          .remind<{ decide(m: object): void }>({ name: 'bank' }, `${turn.state.waits++}`, when)
+          .decide({ request, caller });
+        return caller;
+      },
+      decide(turn, { request, caller }: { request: Request; caller: Deferred<Request> }) {
+        if (dice.oneIn(10)) return turn.replyError(caller, 'refused');
+        turn.state.entries.push(request);
+        turn.reply(caller, request);
+      },
+    },
+  });
+}
+
+export function sagaKind(code: Program, dice: Dice, world: World, bank: ReturnType<typeof bankKind>) {
+  const policy = { attempts: 4, retryMin: 400 };
+  const options = { idleAfter: dice.oneIn(2) ? 300 : 60_000 };
+  const saga: Workflow<Request, Request> = workflow('saga', options, async (w, { id, round: given }: Request) => {
+    const round = w.run('round', () => (id === 0 ? world.nextRound() : given));
+    await guarded(id, run(w, { id, round }));
+    return { id, round };
+  });
+
+  async function guarded(id: number, work: Promise<unknown>): Promise<void> {
+    try {
+      await work;
+    } catch (error) {
+      if (!(error instanceof StepError && code.statements[id]!.isOptional)) throw error;
+    }
+  }
+
+  async function run(w: WorkflowContext, request: Request): Promise<void> {
+    const { op, parts } = code.statements[request.id]!;
+    const inner = parts.map(id => ({ id, round: request.round }));
+    const runPart = (part: Request) => guarded(part.id, run(w, part));
+    if (op === 'sequence') {
+      for (const part of inner) await runPart(part);
+    } else if (op === 'all') {
+      await Promise.all(inner.map(runPart));
+    } else if (op === 'race') {
+      await Promise.race(inner.map(runPart));
+    } else if (op === 'any') {
+      const first = await w.any(inner.map(part => start(w, part)));
+      finish(w, inner[first.key]!, first.value);
+    } else {
+      finish(w, request, await start(w, request));
+    }
+  }
+
+  function start(w: WorkflowContext, request: Request): Step<unknown> {
+    const { op, time: within, hasUndoOption, attemptTimeout: timeout } = code.statements[request.id]!;
+    if (op === 'sleep') return w.sleep(within!);
+    if (op === 'signal') return w.signal(nudge, { within });
+    if (op === 'actorCall') {
+      const undo = { ...request, isUndo: true };
+      return w.call(bank, '1').book(request, { within, undo: code.compensates ? b => b.book(undo) : undefined });
+    }
+    if (op === 'child' || (op !== 'buggyStep' && !hasUndoOption)) onFailure(w, request);
+    if (op === 'child') return w.child(saga, `${request.id + 1}`, { ...request, id: request.id + 1 }, { within });
+    const undo = code.compensates && hasUndoOption ? { undo: undoOf(request), undoPolicy: policy } : {};
+    return w.step(JSON.stringify(request), context => world.attempt(context, request), {
+      ...policy,
+      within,
+      timeout,
+      ...undo,
+    });
+  }
+
+  function finish(w: WorkflowContext, request: Request, result: unknown): void {
+    const { op } = code.statements[request.id]!;
+    if (op === 'signal' && !result) throw new StepError('no signal came', 'nudge', 'timeout');
+    if (op === 'sleep' || op === 'signal') return;
+    world.onSuccess(request, result as Request);
+    if (op !== 'buggyStep') return;
+    onFailure(w, request);
+    if (world.hasBug) throw new Error('a bug');
+  }
+
+  function onFailure(w: WorkflowContext, request: Request): void {
+    if (code.compensates) w.onFailure(JSON.stringify(request), undoOf(request), policy);
+  }
+
+  function undoOf(request: Request) {
+    return (context: StepContext) => world.attempt(context, { ...request, isUndo: true });
+  }
+
+  return saga;
+}

@@ -1,0 +1,76 @@
+// Workflows as data, and their generator. This is a port of tests/simulator/saga_program.hpp.
+
+import { seeded } from '#internal/testing/seeded.js';
+
+export class Dice {
+  readonly #next: () => number;
+
+  constructor(seed: number) {
+    this.#next = seeded(seed).random;
+  }
+
+  below(limit: number): number {
+    return Math.floor(this.#next() * limit);
+  }
+
+  oneIn(count: number): boolean {
+    return this.below(count) === 0;
+  }
+
+  pick<T>(choices: readonly T[]): T {
+    return choices[this.below(choices.length)]!;
+  }
+}
+
+const leaves = ['step', 'slowStep', 'actorCall', 'sleep', 'signal'] as const;
+const groups = ['sequence', 'any', 'race', 'all'] as const;
+
+/** A `buggyStep` registers its compensation after the step, and then throws until a fix is deployed. */
+export type Op = (typeof leaves)[number] | (typeof groups)[number] | 'child' | 'buggyStep';
+
+export interface Statement {
+  op: Op;
+  /** The length of a sleep, or a timeout. */
+  time: number | undefined;
+  /** Its failure is caught. */
+  isOptional: boolean;
+  /** A step has the option `undo`, instead of `w.onFailure` before it. */
+  hasUndoOption: boolean;
+  attemptTimeout: number | undefined;
+  parts: number[];
+  /** The statements inside of it have the ids from its own up to this one. */
+  end: number;
+}
+
+/** The id of a statement is its index. Statement 0 is the body of "saga/0", and a child is named after its body. */
+export interface Program {
+  /** Each step, call and child has a compensation, or none has. */
+  compensates: boolean;
+  statements: Statement[];
+}
+
+export function generate(dice: Dice): Program {
+  const statements: Statement[] = [];
+  const add = (op: Op, depth: number): number => {
+    const hasTime = op === 'sleep' || op === 'signal' || (op !== 'buggyStep' && dice.oneIn(4));
+    const made: Statement = {
+      op,
+      time: hasTime ? 1 + dice.below(4000) : undefined,
+      isOptional: depth !== 0 && dice.oneIn(4),
+      hasUndoOption: op !== 'buggyStep' && !dice.oneIn(4),
+      attemptTimeout: dice.oneIn(4) ? 1 + dice.below(3000) : undefined,
+      parts: [],
+      end: 0,
+    };
+    const id = statements.push(made) - 1;
+    if (depth === 0 && dice.oneIn(6)) made.parts.push(add('buggyStep', 1));
+    // `w.any` takes only steps.
+    const choices: readonly Op[] = depth >= 3 ? leaves : [...leaves, 'child', ...(op === 'any' ? [] : groups)];
+    const count = op === 'child' ? 1 : groups.some(one => one === op) ? 2 + dice.below(2) : 0;
+    for (let n = 0; n < count; n++) made.parts.push(add(dice.oneIn(3) ? 'step' : dice.pick(choices), depth + 1));
+    made.end = statements.length;
+    return id;
+  };
+  add('sequence', 0);
+  return { compensates: !dice.oneIn(4), statements };
+}

@@ -1,0 +1,183 @@
+// The actor `box` and the workflow `flow`, which interpret the scripts of tests/scenarios/README.md.
+
+import {
+  type Actor,
+  actor,
+  type Deferred,
+  type MapOf,
+  map,
+  reject,
+  remote,
+  type Step,
+  type StepContext,
+  StepError,
+  signal,
+  type Turn,
+  type Workflow,
+  type WorkflowContext,
+  workflow,
+} from 'posthorn';
+import type { TestNode } from 'posthorn/testing';
+
+export type Op = [verb: string, ...args: unknown[]];
+export type Verbs<Result = unknown> = Record<string, (...args: never[]) => Result>;
+type Script = { script: Op[] };
+type BoxTurn = Turn<{ text: string; caller: string }, { items: MapOf<string> }, 'noted'>;
+
+/** What the handlers of one scenario share with its player. */
+export class Stage {
+  node!: TestNode;
+  count = 0;
+  readonly outside: string[] = [];
+  readonly keys = new Set<string>();
+}
+
+interface StepPlan {
+  failTimes?: number;
+  rejects?: boolean;
+  takes?: number;
+  aborts?: boolean;
+  attempts?: number;
+  timeout?: number;
+  undo?: boolean;
+}
+
+export const line = signal<{ text: string }>('line');
+export const flow = remote<Workflow<Script, string>>('flow');
+export const box = remote<Actor<{ start(m: Script): string }, { read(m: unknown): string }>>('box');
+export const idOf = (name: string) => name.split('/')[1]!;
+const joined = (...texts: unknown[]) => texts.filter(Boolean).join(' ');
+
+export function apply<Result>(verbs: Verbs<Result>, [verb, ...args]: Op): Result {
+  if (!verbs[verb]) throw new Error(`unknown operation ${verb}`);
+  return verbs[verb](...(args as never[]));
+}
+
+function raise(error: Error): never {
+  throw error;
+}
+
+function addNote({ state }: BoxTurn, ...texts: string[]): void {
+  state.text = joined(state.text, ...texts);
+}
+
+function turnVerbs(turn: BoxTurn, stage: Stage, isFixed: boolean): Verbs {
+  const { items } = turn.maps;
+  return {
+    note: text => addNote(turn, text),
+    reply: () => turn.state.text,
+    reject: why => raise(reject(why)),
+    bug: () => void (isFixed || raise(new Error('a bug'))),
+    failTimes: times => void (turn.attempts < times && raise(new Error('not yet'))),
+    send: (to: string, script) => turn.send(to, 'start', { script }),
+    ask: (to, script, within) => void turn.ask(box, idOf(to), { within, onReply: 'noted' }).start({ script }),
+    publish: key => turn.publish('amq.topic', key, {}),
+    remind: (name, script, after, every) => turn.remind(box, name, { after, every }).start({ script }),
+    timer: (name, script, after) => turn.timer(box, name, { after }).start({ script }),
+    cancelReminder: name => turn.cancelReminder(name),
+    cancelTimer: name => turn.cancelTimer(name),
+    defer: () => (turn.state.caller = turn.defer()),
+    answer: text => turn.reply(turn.state.caller as Deferred, text),
+    refuse: why => turn.replyError(turn.state.caller as Deferred, why),
+    unstash: () => turn.unstash(),
+    forget: () => turn.forget(),
+    put: (key, value) => items.set(key, value),
+    erase: key => items.delete(key),
+    clear: () => items.clear(),
+    get: async key => addNote(turn, (await items.get(key)) ?? 'none'),
+    page: async (count, after) =>
+      addNote(turn, ...(await items.page({ count, after: after || undefined })).map(entry => entry.join('='))),
+    killWorker: () => stage.node.killWorker(),
+  };
+}
+
+export function boxKind(stage: Stage, isFixed: boolean) {
+  return actor('box', {
+    state: { text: '', caller: '' },
+    maps: { items: map<string>() },
+    attempts: 3,
+    indexes: { text: state => state.text },
+    replies: { noted: (turn, answer) => addNote(turn, answer.ok ? answer.value : 'late') },
+    on: {
+      async start(turn, { script }: Script) {
+        let reply: unknown;
+        for (const op of script) {
+          if (op[0] !== 'stashIfEmpty') reply = await apply(turnVerbs(turn, stage, isFixed), op);
+          else if (!turn.state.text) return turn.stash();
+        }
+        return reply;
+      },
+    },
+    queries: {
+      read: async (state, _, view) => joined(state.text, ...(await view.maps.items.page()).map(([key]) => key)),
+    },
+  });
+}
+
+async function attempt({ node, outside, keys }: Stage, name: string, plan: StepPlan, context: StepContext) {
+  outside.push(name);
+  keys.add(context.key);
+  if (context.attempts < (plan.failTimes ?? 0)) throw new Error('not yet');
+  if (plan.rejects) throw reject('refused');
+  if (!plan.takes) return name;
+  const abort = plan.aborts ? context.signal : undefined;
+  await node.sleep(plan.takes, abort).finally(() => outside.push(name + (abort?.aborted ? '!' : '.')));
+  return name;
+}
+
+function stepVerbs(w: WorkflowContext, stage: Stage): Verbs<Step<unknown>> {
+  return {
+    call: (to, script, within) => w.call(box, idOf(to)).start({ script }, { within }),
+    callWithUndo: (to, script, undo) =>
+      w.call(box, idOf(to)).start({ script }, { undo: b => b.start({ script: undo }) }),
+    child: (name, script) => w.child(flow, idOf(name), { script }),
+    signal: within => w.signal(line, { within }),
+    sleep: time => w.sleep(time),
+    step: (name: string, plan: StepPlan) =>
+      w.step(name, context => attempt(stage, name, plan, context), {
+        attempts: plan.attempts,
+        timeout: plan.timeout,
+        undo: plan.undo ? ({ result }) => stage.outside.push(`-${result ?? `${name}?`}`) : undefined,
+      }),
+  };
+}
+
+function textOf([verb]: Op, value: unknown): unknown {
+  if (verb === 'signal') return (value as { text: string } | undefined)?.text ?? 'late';
+  return verb === 'sleep' ? 'slept' : value;
+}
+
+async function runOp(w: WorkflowContext, stage: Stage, isFixed: boolean, op: Op): Promise<unknown> {
+  const run = (inner: Op) => runOp(w, stage, isFixed, inner);
+  const steps = stepVerbs(w, stage);
+  const verbs: Verbs = {
+    ...steps,
+    any: (...ops: Op[]) => w.any(ops.map(one => apply(steps, one))).then(({ key, value }) => textOf(ops[key]!, value)),
+    all: async (...ops: Op[]) => joined(...(await Promise.all(ops.map(run)))),
+    try: inner => run(inner).catch(error => (error instanceof StepError ? 'caught' : raise(error))),
+    changed: (first, fixed) => run(isFixed ? fixed : first),
+    count: () => w.run('count', () => ++stage.count),
+    version: () => String(w.version('change', 1)),
+    text: text => text,
+    fail: why => raise(reject(why)),
+    bug: () => void (isFixed || raise(new Error('a bug'))),
+    send: (to: string, script) => w.send(to, 'start', { script }),
+    publish: key => w.publish('amq.topic', key, {}),
+    onFailure: (to, script) => w.onFailure(box, idOf(to)).start({ script }),
+    continue: script => w.continueAsNew({ script }),
+  };
+  try {
+    return textOf(op, await apply(verbs, op));
+  } catch (error) {
+    if (error instanceof StepError && error.code === 'timeout') return 'late';
+    throw error;
+  }
+}
+
+export function flowKind(stage: Stage, isFixed: boolean) {
+  return workflow('flow', async (w, { script }: Script) => {
+    let result = '';
+    for (const op of script) result = joined(result, await runOp(w, stage, isFixed, op));
+    return result;
+  });
+}

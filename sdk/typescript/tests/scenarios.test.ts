@@ -1,0 +1,92 @@
+// Plays the table of tests/scenarios/README.md through a worker.
+
+import assert from 'node:assert/strict';
+import { readFileSync } from 'node:fs';
+import { test } from 'node:test';
+import { PosthornError, remote } from 'posthorn';
+import { testNode } from 'posthorn/testing';
+import { apply, box, boxKind, flow, flowKind, idOf, line, type Op, Stage, type Verbs } from './scenario-kinds.js';
+
+type Steps = { do: Op; is?: unknown }[];
+
+const file = new URL('../../../tests/scenarios/scenarios.json', import.meta.url);
+const table: { name: string; steps: Steps }[] = JSON.parse(readFileSync(file, 'utf8'));
+const kindsOf = (stage: Stage, release: string) => [boxKind, flowKind].map(kind => kind(stage, release === 'fixed'));
+
+async function actionsOf(stage: Stage): Promise<Verbs> {
+  const { node } = stage;
+  const published = await node.listen('amq.topic');
+  const run = (name: string) => node.run(flow, idOf(name));
+  const ask = (to: string, script: Op[], key?: string) =>
+    node
+      .call(remote<typeof box>(to.split('/')[0]!), idOf(to))
+      .start({ script }, { key })
+      .catch(error => {
+        if (error instanceof PosthornError && error.code === 'conflict') return { error: 'conflict' };
+        if (error instanceof PosthornError && error.code === 'rejected') return { error: error.message };
+        throw error;
+      });
+  let open: unknown;
+  return {
+    ask,
+    send: (to: string, script) => node.send(to, 'start', { script }),
+    signal: (to, text) => run(to).signal(line, { text }),
+    open: (to, script) => {
+      open = ask(to, script);
+      return node.advance(0);
+    },
+    await: () => open,
+    advance: time => node.advance(time),
+    crash: () => node.crash(),
+    restart: () => node.restart(),
+    failAt: point => node.failAt(point),
+    deploy: release => node.deploy(kindsOf(stage, release), { release }),
+    cancel: name => run(name).cancel(),
+    retry: name => run(name).retry(),
+    skip: name => run(name).skip(),
+    terminate: name => run(name).terminate(),
+    state: async name => (await node.state<{ text: string }>(box, idOf(name)))?.text ?? '',
+    query: name => node.query(box, idOf(name)).read(),
+    find: async (value: string) => (await node.find(box, { index: 'text', value })).map(id => `box/${id}`),
+    run: async name => (await run(name).describe()).state,
+    unknown: async name => (await run(name).describe()).unknown_outcomes.length,
+    published: async () => (await published()).map(message => message.routingKey),
+    dead: async () => (await node.deadLetters(box)).length,
+    crashes: () => node.faultPointsReached,
+    problems: async () => (await node.problems()).map(problem => problem.kind),
+    killWorker: downFor => node.killWorker({ downFor }),
+    stopWorker: () => node.stopWorker(),
+    startWorker: () => node.startWorker(),
+    outside: () => stage.outside.join(' '),
+    keys: () => stage.keys.size,
+  };
+}
+
+async function play(steps: Steps): Promise<void> {
+  const stage = new Stage();
+  const log: string[] = [];
+  const seed = Number(process.env.SCENARIO_SEED ?? 1);
+  stage.node = await testNode(kindsOf(stage, 'first'), { seed, release: 'first', log: text => log.push(text) });
+  try {
+    const actions = await actionsOf(stage);
+    for (const step of steps) {
+      const seen = (await apply(actions, step.do)) ?? null;
+      const [error, part] = [seen, step.is].map(value => (value as { error?: string } | null)?.error);
+      if (part && error?.includes(part)) continue;
+      assert.deepEqual(
+        seen,
+        step.is ?? null,
+        [`${JSON.stringify(step)} gave ${JSON.stringify(seen)}`, ...log].join('\n'),
+      );
+    }
+  } finally {
+    await stage.node.close();
+  }
+}
+
+for (const { name, steps } of table) test(name, () => play(steps));
+
+test('a scenario with a wrong expectation fails', async () => {
+  await assert.rejects(play([{ do: ['state', 'box/a'], is: 'x' }]), /gave ""/);
+  await assert.rejects(play([{ do: ['ask', 'box/a', [['reject', 'no']]], is: { error: 'yes' } }]), /gave/);
+});
