@@ -172,10 +172,11 @@ export class TestNode extends Client {
     }
   }
 
-  /** Takes the dead letters of a kind. The header `x-last-death-text` has the reason. */
-  deadLetters(kind: Kind): Promise<TakenMessage[]> {
+  /** Lets 100 ms pass, and takes the dead letters of a kind. The header `x-last-death-text` has the reason. */
+  async deadLetters(kind: Kind): Promise<TakenMessage[]> {
+    // The first dead letter creates the queue, and arrives a moment later.
+    await this.advance(100);
     return this.take(`${kind.name}.dead`).catch(error => {
-      // The first dead letter creates the queue.
       if (error instanceof PosthornError && error.code === 'not_found') return [];
       throw error;
     });
