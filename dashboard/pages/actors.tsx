@@ -263,7 +263,7 @@ function NoActor({ prefix, kind }: { prefix: string; kind: Kind | undefined }) {
       <p>
         {kind
           ? `A message to “${shortened(kind.name)}/1” creates one. Each kind handles these messages:`
-          : 'Durable actors run in programs that link libposthorn, not in plain posthornd. To create such a program:'}
+          : 'Durable actors run in workers, or in programs that link libposthorn. To create a service:'}
       </p>
       <Command text={kind ? 'posthorn actors kinds' : 'posthorn new shop'} />
     </Empty>

@@ -101,7 +101,7 @@ function Values({ of }: { of: Record<string, Value> }) {
               <dd>
                 <code>
                   {value.type.replace('posthorn.result', '')}{' '}
-                  {value.body === null ? '(too large, or of an unknown type)' : printable(lineOf(value.body))}
+                  {value.body === null ? '(null, too large or unreadable)' : printable(lineOf(value.body))}
                 </code>
               </dd>
             </div>

@@ -68,7 +68,7 @@ function Kinds({ wanted }: { wanted: string | undefined }) {
             <Runs workflow={chosen} summary={answer} />
           ) : (
             <Empty title={wanted ? `There is no workflow “${shortened(wanted)}”` : 'No workflow yet'}>
-              <p>Workflows run in programs that link libposthorn and add a workflow_kind.</p>
+              <p>Workflows run in workers, or in programs that link libposthorn.</p>
             </Empty>
           )
         }
