@@ -26,6 +26,8 @@ GROUPS = {
     "Celery and amqplib's examples": group(2, ("celery_workers", "amqplib_programs"), r"^gateway/amqp091/|^tests/suites/"),
     "C++ guides": group(3, ("manual.the_first_workflow", "manual.the_quick_start_for_cpp"),
                         r"^docs/(quickstart-cpp|workflows)\.md|^posthorn/|new_service|/manual\.py|^deploy/"),
+    "TypeScript guide": group(0, ("dev_loop.the_quick_start",),
+                              r"^sdk/|quickstart-typescript|typescript_project|new_service|dev_loop|local_registry|/manual\.py"),
     "btrfs": group(2, ("cluster_log.the_log_goes_on_in_its_files_on_a_full_btrfs",), r"^(cluster|persist)/.*log|cluster_log|/disk\.py"),
     "Prometheus": group(0, ("monitoring.each_panel", "monitoring.the_rules"), r"monitoring|metric"),
     "shells and manual pages": group(1, ("operating.zsh_", "operating.fish_", "operating.manual_pages"),

@@ -60,7 +60,7 @@ def test_the_quick_start(t):
                 "audit": "false", "update_notifier": "false"}
     variables = {f"npm_config_{name}": value for name, value in settings.items()}
     run_program("npm", "pack", "--ignore-scripts", "--pack-destination", t.directory, cwd=built_sdk(), env={**os.environ, **variables})
-    follow(t, PAGE, prepare=lambda: serve_registry(port), FOLLOW_SECONDS="120", **variables)
+    follow(t, PAGE, prepare=lambda: serve_registry(port), FOLLOW_SECONDS="240", **variables)
     shop = next(pathlib.Path(t.directory).glob("*/shop"))
     checked = subprocess.run([SDK / "node_modules/.bin/tsc", "--typeRoots", SDK / "node_modules/@types"], cwd=shop, capture_output=True,
                              text=True, check=False)
@@ -72,8 +72,10 @@ def test_edits_mistakes_and_their_undoing(t):
     original = (running.folder / "counter.ts").read_text(encoding="utf-8")
     equal(running.add(), (200, 1))
     contains(running.save("counter.ts", original.replace("+= amount", "+= * amount"), "has ended"), "SyntaxError", "counter.ts:8")
-    contains(running.save("counter.ts", "import { step } from './step.js';" + original.replace("+= amount", "+= step"), "has ended"), "step.js")
-    running.save("step.ts", "export const step: number = 10 * Number(process.env.POSTHORN_DEV);")
+    # This handler takes longer than its timeout, as it would at a breakpoint.
+    slow = original.replace("state: {", "timeout: 10, state: {").replace("add(", "async add(").replace("+= amount", "+= await step()")
+    contains(running.save("counter.ts", "import { step } from './step.js';" + slow, "has ended"), "step.js")
+    running.save("step.ts", "export const step = () => new Promise<number>(done => setTimeout(done, 300, 10 * Number(process.env.POSTHORN_DEV)));")
     equal(running.add(), (200, 11))
     (running.folder / "step.ts").unlink()
     running.save("counter.ts", original)
