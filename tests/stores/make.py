@@ -9,7 +9,7 @@ whose node was killed, so that the log has what the tables do not have yet. turn
 protocols-N.tar.gz has what protocols_content.py describes, and links-N.tar.gz what links_content.py does.
 topics_content.py describes topics-N.tar.gz, and amqp10_content.py amqp10-N.tar.gz.
 encrypted-N.tar.gz is like format-N.tar.gz, but encrypted, and both kinds of keys were rotated afterwards. encrypted_topics-N.tar.gz has the topics.
-runs-N.tar.gz has the workflows of runs.cpp, whose program must be beside ACTORS.
+runs-N.tar.gz has the workflows of runs.cpp, whose program must be beside ACTORS. workers_content.py describes workers-N.tar.gz.
 """
 import json
 import os
@@ -25,6 +25,7 @@ import links_content
 import protocols_content
 import sample_keys
 import topics_content
+import workers_content
 from harness import equal, node, require
 
 
@@ -93,7 +94,8 @@ def main():
         pack_with_log(prefix, os.path.join(directory, "turns"), target.replace("format-", "turns-"))
         subprocess.run([os.path.join(os.path.dirname(actors), "stored_runs"), "make", os.path.join(directory, "runs")], check=True)
         pack(os.path.join(directory, "runs"), target.replace("format-", "runs-"))
-        for kind, fill in (("protocols", protocols_content.fill), ("links", links_content.fill), ("amqp10", amqp10_content.fill)):
+        for kind, fill in (("protocols", protocols_content.fill), ("links", links_content.fill), ("amqp10", amqp10_content.fill),
+                           ("workers", workers_content.fill)):
             make_filled(prefix, os.path.join(directory, kind), target.replace("format-", f"{kind}-"), fill)
         os.environ.update(sample_keys.credential(directory, sample_keys.OLD))
         make_whole(prefix, actors, os.path.join(directory, "encrypted"), target.replace("format-", "encrypted-"), is_encrypted=True)

@@ -19,6 +19,7 @@ import links_content  # noqa: E402
 import protocols_content  # noqa: E402
 import sample_keys  # noqa: E402
 import topics_content  # noqa: E402
+import workers_content  # noqa: E402
 
 
 def each_store(t, kind="format", formats="*"):
@@ -93,6 +94,13 @@ def test_stored_topics_go_on(t):
         verified = t.posthorn("verify", directory)
         equal(verified.returncode, 0, verified.stdout + verified.stderr)
         topics_content.check(t.node(name, listeners=["kafka"]))
+
+
+def test_stored_services_go_on_with_a_new_worker(t):
+    for name, directory in each_store(t, "workers"):
+        verified = t.posthorn("verify", directory)
+        equal(verified.returncode, 0, verified.stdout + verified.stderr)
+        workers_content.check(t, t.node(name))
 
 
 def test_encrypted_stores_open_with_their_last_master_key(t):
