@@ -25,6 +25,7 @@ LEFT_OUT = {
     "cluster_shovels.py runs links in clusters": ["link_"],
     "cluster_http_logins.py runs these logins on three nodes": ["http_logins."],
     "they are about the login back ends of one process": ["token_sessions.", "oauth_logins.", "ldap_logins."],
+    "cluster_subscriptions.py runs subscriptions on three nodes": ["subscriptions.", "worker_rights."],
     "they have no node": ["scheduler."],
     "they are about the settings, the start or the output of one process": [
         "settings.", "commands.", "operating.", "rabbitmq_tools.", "start.", "transport.mistakes_of_tls_settings", "problems.a_certificate_becomes"],
