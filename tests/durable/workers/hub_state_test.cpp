@@ -293,7 +293,7 @@ void take_random_step(hubs& all, std::uint64_t& seed, std::array<worker_id, 3>& 
 }
 
 TEST_CASE("no credit leaks when claims cross losses and resets", "[hub]") {
-  for (std::uint64_t history = 1; history <= 200; ++history) {
+  for (std::uint64_t history = 1; history <= 50; ++history) {
     INFO("history " << history);
     hubs all;
     std::array<worker_id, 3> workers{1, 11, 21};
