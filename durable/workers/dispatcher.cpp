@@ -68,17 +68,14 @@ void dispatcher::finish(grant_id grant) {
 
 void dispatcher::on_message(node_number from, hub_message message) {
   if (message.verb == hub_verb::offer) return on_offer(from, message.worker, offer_in(message.content));
-  if (const auto known = workers_.find(message.worker); known != workers_.end()) {
-    if (message.verb == hub_verb::gone) return remove_worker(known->second);
-    const auto found = known->second.claims.find(message.ticket);
-    if (found != known->second.claims.end() && found->second->grant == message.grant) {
-      auto& about = *claim_with_ticket(found->second->claims, message.ticket);
-      return on_answer(*found->second, about, std::move(message));
-    }
-  }
-  // The claim may have crossed a `reset`, and would then keep its credit for ever.
-  if (message.verb == hub_verb::permit)
-    out_.send(from, {hub_verb::release, message.worker, message.grant, message.ticket});
+  const auto known = workers_.find(message.worker);
+  if (known == workers_.end()) return;
+  if (message.verb == hub_verb::gone) return remove_worker(known->second);
+  // For an unknown claim, a `release` or a `reset` is on its way.
+  const auto found = known->second.claims.find(message.ticket);
+  if (found == known->second.claims.end() || found->second->grant != message.grant) return;
+  auto& about = *claim_with_ticket(found->second->claims, message.ticket);
+  on_answer(*found->second, about, std::move(message));
 }
 
 void dispatcher::on_answer(task& which, claim& about, hub_message message) {

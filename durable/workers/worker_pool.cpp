@@ -154,11 +154,7 @@ void worker_pool::on_message(node_number from, hub_message message) {
 }
 
 void worker_pool::on_claim(worker& at, node_number from, const hub_message& message) {
-  // A claim that crossed a `reset` is still here when its leader repeats it.
-  if (const auto stale = at.tasks.find(message.grant); stale != at.tasks.end()) {
-    expects(stale->second.is == task::phase::claimed, "a task starts at most once");
-    erase(at, stale->second);
-  }
+  expects(!at.tasks.contains(message.grant), "a task has one claim at a worker");
   expects(message.terms.kind < at.report.info.manifest->kinds.size(), "a leader claims only offered kinds");
   auto& added = at.tasks[message.grant];
   added.claim = {from, message.ticket, message.grant, message.terms};

@@ -9,7 +9,7 @@ PREFIXES = (
     "behaviours_consuming.", "behaviours_publishing.", "closes.", "deliveries.", "exchange_types.", "lifecycle.", "lingering_close.",
     "amqp10_connections.", "amqp10_messages.", "amqp10_transactions.", "amqp10_subscriptions.",
     "mqtt_connections.", "mqtt_delivery.", "mqtt_retained.", "mqtt_sessions.", "mqtt_wills.", "stomp_behaviours.", "zmtp_node.",
-    "worker_connections.", "worker_calls.",
+    "worker_connections.", "worker_calls.", "cluster_worker_relay.a_task_waits",
     "kafka_admin.", "kafka_feeds.", "kafka_gateway.", "kafka_groups.", "link_shovels.", "link_federation.",
     "applications.", "management.", "repair.", "definitions.", "observing.", "following.", "backup.", "keys.",
     "connection_exceptions.", "exceptions.a_", "stored.a_node_finds_stored", "stored.stored_",
