@@ -68,7 +68,8 @@ export class History implements World {
       cache: dice.oneIn(4) ? { runs: 1 } : {},
       concurrency: dice.oneIn(4) ? { steps: 1 } : {},
     };
-    this.#node = await testNode([this.#saga, this.#bank], { ...this.options, ...tuning, log });
+    // A retry needs the code, and so may wait a minute for the lost workers of its release after each restart.
+    this.#node = await testNode([this.#saga, this.#bank], { ...this.options, ...tuning, log, timeout: '5m' });
     try {
       if (dice.oneIn(3)) await this.#node.startWorker();
       await this.#node.start(this.#saga, '0', { id: 0, round: 0 });
