@@ -93,7 +93,15 @@ public:
     auto ended = indexing_.take_ended();
     if (!ended) return {state::pending};
     result_ = std::move(ended->result);
-    return {ended->failure.empty() ? state::ready : state::failed, std::move(ended->failure)};
+    if (!ended->failure.empty()) return {state::failed, std::move(ended->failure)};
+    try {
+      // During a deploy, the task may have gone to the previous release.
+      if (!has_current_indexes(fields{result_}))
+        return {state::failed, "its worker lacks the current indexes"};
+    } catch (const invalid_item& invalid) {
+      return {state::failed, invalid_result(invalid)};
+    }
+    return {};
   }
 
   [[nodiscard]] std::optional<std::string> index_value(const std::string& name) const override {
