@@ -70,7 +70,8 @@ public:
   void on_taken(const delivery& message, const message_handler::answer& how) override {
     using verdict = message_handler::verdict;
     const auto ended = std::exchange(now_, {});
-    if (how.what == verdict::pending) return;
+    is_pending_ = how.what == verdict::pending;
+    if (is_pending_) return;
     if (how.what == verdict::parked && !ended.awaits_attempt)
       return behind_code_.push_back({message.at, message.at});
     if (ended.turn != nullptr && questions_.was_answered() && !questions_.is_open()) {
@@ -89,15 +90,13 @@ public:
   }
 
   // An answer counts only for the same question, so its task can go on.
-  void interrupt() override {}
+  void interrupt() override { is_pending_ = false; }
   void close() override { channel_.close(); }
   void on_new_release() override {
     if (watch_ != 0 || is_poison_) retry_stopped();
   }
   [[nodiscard]] bool at_rest() const override { return channel_.empty(); }
-  [[nodiscard]] bool delays_queries() const override {
-    return actor_.state.state.empty() && questions_.is_open() && !questions_.is_slow();
-  }
+  [[nodiscard]] bool delays_queries() const override { return actor_.state.state.empty() && is_pending_; }
 
 private:
   // It lasts while one turn runs.
@@ -196,7 +195,7 @@ private:
   grant_id watch_ = 0, last_grant_ = 0;
   std::optional<std::uint64_t> generation_;  // of the workers, before the first task since the last stop
   std::string tried_release_, failed_release_;
-  bool is_poison_ = false;
+  bool is_poison_ = false, is_pending_ = false;
 };
 
 }  // namespace
