@@ -196,7 +196,8 @@ message_handler::answer actor_handler::take_new(request& asked) {
          (handle == nullptr && reply_to_of(asked.message.message->properties()))))
       return take_deferred_reply(asked, rest.substr(1));
     // A reply races with its deadline, and the other of the two has come first.
-    if ((handle != nullptr || remote_) && asked.correlation.starts_with(question_prefix(state_.mailbox)) &&
+    if ((remote_ ? is_answer(asked) : handle != nullptr) &&
+        asked.correlation.starts_with(question_prefix(state_.mailbox)) &&
         std::ranges::find(state_.questions, asked.correlation) == state_.questions.end())
       return without_effect();
   }

@@ -285,7 +285,9 @@ step_outcome run_turn::outcome_of_reply(const step_spec& spec) const {
   const auto failed = [](std::string why) { return step_outcome{step_end::failed, nullptr, std::move(why)}; };
   if (type == requests::due_type) {
     if (spec.kind == step_kind::sleep) return {};
-    const auto missing = spec.kind == step_kind::signal ? "no signal " : "no reply from ";
+    const auto missing = spec.kind == step_kind::signal ? "no signal "
+                         : spec.is_function()           ? "no result from the step "
+                                                        : "no reply from ";
     return {step_end::timed_out, nullptr,
             missing + in_quotes(spec.name) + " within " + std::to_string(spec.limit.count()) + " ms"};
   }
