@@ -23,7 +23,10 @@ bool is_name_of_sender(std::string_view name) {
 result<std::optional<sender_number>> sender_number_of(std::span<const std::byte> properties) {
   const std::optional<sender_number> none;
   const auto bytes = headers_of(properties);
-  if (bytes.empty()) return none;
+  // Decoding the headers takes 3 % of the instructions of a call from an SDK.
+  if (std::string_view{reinterpret_cast<const char*>(bytes.data()), bytes.size()}.find("x-once-") ==
+      std::string_view::npos)
+    return none;
   const auto headers = decode_table(bytes);
   if (!headers) return none;
   const auto* sender = headers->find(sender_number::sender_header);
