@@ -102,3 +102,12 @@ def test_timers_and_reminders_come_unless_they_are_cancelled(t):
         s.end(s.begin(), {"do": "timer", "name": "a", "every": 1, **NOTE}, {"do": "remind", "name": "a", "at": 0, **NOTE},
               {"do": "cancelTimer", "name": "a"}, {"do": "cancelReminder", "name": "a"}, {**NOTE, **when, "name": "b", "body": body(number)})
         equal(s.take()["body"], body(number))
+
+
+def test_a_question_to_the_actor_itself_has_its_turn_after_its_deadline(t):
+    s = lab(t)
+    task = s.begin()
+    s.end(task, ask(task, "lab/1", 200))
+    equal(s.take(effects=[{"do": "stash"}])["type"], "note")
+    equal(s.take(effects=[{"do": "unstash"}])["type"], "posthorn.due")
+    equal(s.take()["type"], "note")
