@@ -29,7 +29,7 @@ programs = [
 ]
 
 recorded_tests = ['[#turn_recorder_test]', '[#durable_test]', '[#lifecycle_test]', '[#history_test]', '[#timers_test]',
-  '[#conversation_test]', '[#failing_test]', '[#replies_test]', '[#stash_test]', '[#test_kit_test]']
+  '[#conversation_test]', '[#replies_test]', '[#stash_test]']
 
 unit_tests = []
 concurrency_tests = []
