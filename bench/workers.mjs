@@ -111,9 +111,7 @@ async function memory() {
   const open = async () => {
     const n = opened++;
     const run = await app.start(waiting, String(n), { n });
-    // A run exists only after its first turn.
-    const progress = () => run.progress().catch(error => assert.equal(error.code, 'not_found'));
-    while ((await progress()) !== n) await new Promise(resolve => setTimeout(resolve, 10));
+    while ((await run.progress()) !== n) await new Promise(resolve => setTimeout(resolve, 10));
   };
   for (const runs of [0, amount / 4, amount / 2, amount]) {
     await load(500, open, () => opened < runs);
