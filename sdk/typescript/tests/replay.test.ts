@@ -42,6 +42,17 @@ class ScriptedRun extends ScriptedWorker {
   }
 }
 
+test('code that has ended ignores the outcomes that were recorded while its sends waited', async () => {
+  const run = new ScriptedRun(async w => {
+    void w.sleep('1s');
+    w.send('missing', 'note', {});
+    return 7;
+  });
+  await run.start();
+  const again = await run.start([...run.history, { e: 'ended', step: 1, at: 2000, end: 'done' }]);
+  assert.deepEqual([again.verdict, again.body], ['done', 7]);
+});
+
 test('a step records its undo at once, and its function runs only on a task', async () => {
   let calls = 0;
   const run = new ScriptedRun(async w => {

@@ -74,6 +74,8 @@ export class Execution implements Scope {
     await deliver(this, () => void this.#runCode(begun.body));
     for (let next = this.expected; next && this.ending?.verdict !== 'stopped'; next = this.expected) {
       if (this.accepts(next)) await this.deliver(next);
+      // A run whose code has ended stays open until its sends have left, and records outcomes meanwhile.
+      else if (this.hasCodeEnded && isEvent(next) && this.open.has(next.step)) this.#close(this.#pass(next).step);
       else this.#stopAtUnexpected(next);
     }
   }
