@@ -397,8 +397,9 @@ private:
   void on_started(group_id group, group_replica& made) {
     if (is_retired_) made.retire();
     if (!defined_.contains(group) || made.definition().is_halted) stop(group);
-    // Successors start where their predecessor was.
-    if (made.definition().is_shard && made.definition().is_filled) spreading_.on_change();
+    // Successors start where their predecessor was, and adopted shards all start on one node.
+    if (const auto& defined = made.definition(); defined.is_shard && (defined.is_filled || defined.adopts))
+      spreading_.on_change();
     if (auto asked = early_asks_.extract(group)) made.on_note(std::move(asked.mapped()));
     // Its leader may have spoken already, and clients are served by it before it speaks again.
     for (const auto& [store, claims] : last_claims_) made.on_claims(store, claims);
