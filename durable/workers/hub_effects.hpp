@@ -1,4 +1,4 @@
-// What the plain values of the worker hub share: the time, and the effects that its shell applies without the lock.
+// The plain values of the worker hub share the time, and the effects that its shell applies without the lock.
 //
 // Threads   plain values. Times are in milliseconds.
 #pragma once

@@ -54,7 +54,7 @@ struct hub_message {
   claim_terms terms{};
 };
 
-// What leaders know of a worker.
+// Describes a worker to the leaders.
 struct worker_offer {
   struct kind {
     std::string name{};

@@ -1,4 +1,4 @@
-// What the turn of a run needs from durable/served/ if its code runs in workers.
+// The turn of a run reaches its workers through this interface. durable/served/ implements it.
 //
 // Threads   the handler's. Times are in milliseconds.
 #pragma once
@@ -16,7 +16,7 @@ struct attempt_result {
   std::string reason{};
 };
 
-// What the actor's memory knows about the attempts of one function.
+// The actor keeps this status of a function's attempts in memory.
 struct attempt_status {
   bool is_running = false;   // an attempt waits for a worker, or runs
   bool has_overdue = false;  // an attempt has timed out, and has not ended

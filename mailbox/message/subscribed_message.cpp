@@ -9,7 +9,7 @@
 namespace posthorn {
 namespace {
 
-// Of the broker's own headers, only those pass that say where a message comes from.
+// A header of the broker passes only if it says where the message comes from.
 bool passes_subscription(std::string_view header) {
   constexpr std::array<std::string_view, 4> names{"x-actor", "x-forgotten", "x-stream-offset", "x-death"};
   constexpr std::array<std::string_view, 3> prefixes{"x-kafka-", "x-first-death-", "x-last-death-"};

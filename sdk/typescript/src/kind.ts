@@ -1,4 +1,4 @@
-// What actors and workflows have in common: a name, typed messages, and options.
+// Actors and workflows both have a name, typed messages, and options.
 
 import { checkNoOthers, checkString } from './arguments.js';
 import { type Duration, milliseconds } from './duration.js';
