@@ -11,6 +11,7 @@
 #include <string>
 #include <vector>
 
+#include "access/id_reuse.hpp"
 #include "access/shard_rule.hpp"
 #include "base/result.hpp"
 
@@ -43,6 +44,8 @@ struct kind_manifest {
   bool is_strictly_ordered = false;
   std::string shard_by{}, changes{};
   std::optional<std::string> dead_letter_exchange{};
+  message_map updates{};
+  id_reuse reuse = id_reuse::join;
   friend bool operator==(const kind_manifest&, const kind_manifest&) = default;
 };
 

@@ -7,6 +7,11 @@
 
 namespace posthorn {
 
+bool node_context::members_support_controls() const noexcept {
+  constexpr std::uint16_t controls_protocol = 15;
+  return schema == nullptr || schema->protocol() >= controls_protocol;
+}
+
 bool node_context::members_support_workers() const noexcept {
   constexpr std::uint16_t workers_protocol = 14;
   return schema == nullptr || schema->protocol() >= workers_protocol;

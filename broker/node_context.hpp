@@ -186,6 +186,8 @@ struct node_context {
   [[nodiscard]] bool members_support_identities() const noexcept;
   // The same for workers and their services.
   [[nodiscard]] bool members_support_workers() const noexcept;
+  // The same for updates, clean-up code, schedules, call limits and the other controls of workflows.
+  [[nodiscard]] bool members_support_controls() const noexcept;
   // The reason to give a client that asks for one of these, such as "MQTT", too early.
   [[nodiscard]] static refusal needs_upgrade(std::string_view feature);
 

@@ -62,6 +62,10 @@ inline constexpr std::string_view refused_header = "x-refused";
 inline constexpr std::string_view started_header = "x-started-at", cancelled_header = "x-cancelled-at";
 // The start of a child has the time at which its parent was last compensated, and says whether the step is retried.
 inline constexpr std::string_view undone_header = "x-undone-at", retried_header = "x-retried";
+// The start of a run may have a policy for a reused id: "join", "refuse" or "new".
+inline constexpr std::string_view reuse_header = "x-id-reuse";
+// The start of a child says how often its parent has continued as new.
+inline constexpr std::string_view continuations_header = "x-continuations";
 // Cancellations have this priority, and so overtake the calls of an activity.
 inline constexpr std::uint8_t urgent_priority = 255;
 
@@ -86,6 +90,10 @@ inline constexpr std::string_view retry_type = "posthorn.retry";
 inline constexpr std::string_view skip_type = "posthorn.skip";
 // Ends a run without its compensations: {"reason": TEXT}.
 inline constexpr std::string_view terminate_type = "posthorn.terminate";
+// Starts a run, and replies at once: {"input": FIELDS, "reuse"?: POLICY, "signal"?: {"type": NAME, "body": FIELDS}}.
+inline constexpr std::string_view start_type = "posthorn.start";
+// Replies with the plan of a reset, and carries it out if it has that plan's token: {"step": NUMBER, "confirm"?: TOKEN}.
+inline constexpr std::string_view reset_type = "posthorn.reset";
 // A query for the steps of a run: {"after": NUMBER, "count": NUMBER}.
 inline constexpr std::string_view steps_type = "posthorn.steps";
 // Workflow kinds have an index of this name, with the state of each run.

@@ -161,6 +161,8 @@ struct actor_kind {
   std::shared_ptr<const served_kind> served{};
   std::unique_ptr<remote_turns> (*make_remote)(const remote_context&) = nullptr;
   body_format state_format = body_format::capnp;  // also that of map values
+  // The keys of `handlers` that a run keeps for its code. It answers the second.
+  std::set<std::string, std::less<>> signals{}, updates{};
 
   [[nodiscard]] bool is_activity() const noexcept { return activity.run || worker_queue; }
   [[nodiscard]] bool is_query(std::string_view type) const;

@@ -45,6 +45,7 @@ struct run_record {
   value_ptr next_input{};
   std::int64_t undone_at = 0, parent_undone_at = 0, retried_at = 0;
   std::string release{};
+  std::map<std::string, std::string> attributes{};
 
   [[nodiscard]] bool has_ended() const noexcept { return state >= run_state::completed; }
 };

@@ -8,9 +8,12 @@
 #include <cstddef>
 #include <cstdint>
 #include <memory>
+#include <optional>
 #include <string>
 #include <string_view>
 #include <vector>
+#include "access/id_reuse.hpp"
+#include "durable/kinds/call_options.hpp"
 
 namespace posthorn::workflows {
 
@@ -39,6 +42,11 @@ enum class step_kind : std::uint8_t {
   on_failure = 10,
   // A worker runs a function of the code. It waits for an outcome.
   function = 11,
+  // It waits like a signal, for a request that the code answers.
+  update = 12,
+  answer = 13,
+  // It stays open until the run is cancelled. Its end starts the clean-up code.
+  on_cancel = 14,
 };
 struct step_traits {
   std::string_view name;
@@ -48,7 +56,7 @@ struct step_traits {
 };
 
 // By `step_kind`.
-inline constexpr std::array<step_traits, 12> step_table{{{"ask", true, true},
+inline constexpr std::array<step_traits, 15> step_table{{{"ask", true, true},
                                                          {"call", true, true, true},
                                                          {"child", true, true, true},
                                                          {"sleep", true, true},
@@ -59,7 +67,10 @@ inline constexpr std::array<step_traits, 12> step_table{{{"ask", true, true},
                                                          {"run"},
                                                          {"version"},
                                                          {"on_failure"},
-                                                         {"function", true, true, true}}};
+                                                         {"function", true, true, true},
+                                                         {"update", true, true},
+                                                         {"answer"},
+                                                         {"on_cancel", true}}};
 
 [[nodiscard]] constexpr step_traits traits_of(step_kind kind) noexcept {
   const auto index = static_cast<std::size_t>(kind);
@@ -86,11 +97,17 @@ struct step_spec {
   std::uint64_t call_id = 0;    // makes the idempotency key of a call or a compensation; 0: none
   std::int64_t started_at = 0;  // the time of its `started` entry
   std::string receiver{};       // the queue of the activity, which a split of its shard would change
-  // Only runs in workers use the rest.
+  // Only runs in workers use these four.
   std::uint32_t function_step = 0;  // the step at which the code has given the function; 0: it is a message
   std::uint32_t undoes = 0;         // the step on whose outcome this compensation depends; 0: none
   bool has_undo = false;            // such a compensation depends on this step
   function_policy policy{};
+
+  call_options options{};           // A function takes its retries and its timeout from `policy`.
+  std::optional<id_reuse> reuse{};  // the policy of a child
+  std::int64_t until = 0;           // the date at which a sleep ends; 0: it ends after `limit`
+  std::uint32_t answers = 0;        // the update that an answer belongs to
+  std::string refusal{};            // the reason if the answer refuses its update
 
   [[nodiscard]] bool is_function() const noexcept { return function_step != 0; }
 };
