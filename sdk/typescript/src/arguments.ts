@@ -7,6 +7,17 @@ export function checkString(value: string, what: string): string {
   return value;
 }
 
+export function checkText(value: string, what: string, sizeMax: number): string {
+  const size = Buffer.byteLength(checkString(value, what));
+  if (size > sizeMax) throw new RangeError(`${what} has ${size} bytes, but may have at most ${sizeMax}`);
+  return value;
+}
+
+export function checkFunction<F>(value: F, owner: string): F {
+  if (typeof value !== 'function') throw new TypeError(`${owner} needs a function`);
+  return value;
+}
+
 export function checkInteger(value: number, what: string, min = 1): number {
   if (Number.isSafeInteger(value) && value >= min) return value;
   throw new RangeError(`${what} must be an integer of at least ${min}, but is ${value}`);

@@ -1,6 +1,9 @@
 /** A number of milliseconds, or a string such as `"250ms"`, `"30s"`, `"5m"`, `"24h"` or `"7d"`. */
 export type Duration = number | `${number}${keyof typeof units}`;
 
+/** A date, milliseconds since 1970, or an ISO string with an offset, such as `"2030-03-31T09:00+02:00"`. */
+export type Instant = Date | number | string;
+
 const units = { ms: 1, s: 1000, m: 60_000, h: 3_600_000, d: 86_400_000 };
 const durationMax = 36_500 * units.d;
 
@@ -19,6 +22,21 @@ export function milliseconds(duration: Duration | undefined): number | undefined
 /** Converts a timeout. The result is at least 1, because 0 means "no limit" to the node. */
 export function timeLimit(duration: Duration | undefined): number | undefined {
   return duration === undefined ? undefined : Math.max(milliseconds(duration), 1);
+}
+
+/** Converts an instant to whole milliseconds since 1970, rounding up. */
+export function dateOf(instant: Instant): number {
+  const time = typeof instant === 'string' ? parseDate(instant) : instant?.valueOf();
+  if (typeof time === 'number' && Number.isSafeInteger(Math.ceil(time))) return Math.ceil(time);
+  throw new RangeError(
+    `invalid date '${instant}': use a Date, milliseconds since 1970, or a string such as "2030-03-31T09:00+02:00"`,
+  );
+}
+
+// `Date.parse` alone would use the worker's time zone for a string without an offset, and accept February 30.
+function parseDate(text: string): number {
+  const day = /^(\d{4}-\d\d-\d\d)T[\d:.]+(?:Z|[+-]\d\d:\d\d)$/.exec(text)?.[1];
+  return day && new Date(day).toJSON()?.startsWith(day) ? Date.parse(text) : Number.NaN;
 }
 
 function parse(text: string): number {

@@ -28,16 +28,22 @@ export class StepError extends Error {
   }
 }
 
+/** Returns true for an error that fails a run. Any other exception is a bug, which stops it. */
+export function isFailure(error: unknown): error is Rejection | StepError {
+  return error instanceof Rejection || error instanceof StepError;
+}
+
 /**
  * Why a call or a connection has failed.
  *
- * - `rejected`: the actor rejected the message or gave it up, or the run did not complete.
+ * - `rejected`: the actor rejected the message or gave it up, a start or an update was refused, or the run did not
+ *   complete.
  * - `conflict`: the idempotency key was used for another message.
  * - `invalid`, `forbidden`, `not_found`: the node did not accept the call.
  * - `overloaded`: too many calls are open, so this one was not sent.
  * - `timeout`, `closed`: the client stopped waiting. The message may still be handled.
  * - `unavailable`: no node could be reached.
- * - `refused`: the node did not accept the login or the service.
+ * - `refused`: the node did not accept the login or the service, or is too old for the call.
  */
 export type ErrorCode =
   | 'rejected'

@@ -3,9 +3,10 @@ export { type ActorMap, type MapOf, map, type PageOptions, type ReadonlyActorMap
 export type { Answer, Deferred, Envelope, ReminderTime, TimerTime, Turn, View } from './actors/turn.js';
 export type { CallOptions, WaitOptions } from './client/calls.js';
 export type { Client, ClientOptions, FindOptions } from './client/client.js';
-export type { Run, RunDescription, RunState, StepDescription } from './client/run.js';
+export type { ResetPlan, ResetStep, Run, RunDescription, RunState, StartedRun, StepDescription } from './client/run.js';
+export type { StartOptions } from './client/starts.js';
 export { type ConnectOptions, connect } from './connect.js';
-export type { Duration } from './duration.js';
+export type { Duration, Instant } from './duration.js';
 export { type ErrorCode, PosthornError, Rejection, reject, StepError } from './errors.js';
 export type { Stored } from './json.js';
 export { type Kind, type KindOptions, remote } from './kind.js';
@@ -13,7 +14,19 @@ export type { Schema } from './schema.js';
 export { type App, type ServeOptions, serve } from './serve.js';
 export type { ConnectionOptions } from './wire/settings.js';
 export type { WorkerOptions } from './worker/worker.js';
-export type { RetryPolicy, StepContext, StepOptions, UndoContext, WorkflowContext } from './workflows/context.js';
+export type { Attributes } from './workflows/attributes.js';
+export type {
+  ActivityOptions,
+  AttemptOptions,
+  ChildOptions,
+  RetryPolicy,
+  StepContext,
+  StepOptions,
+  UndoContext,
+  WorkflowContext,
+} from './workflows/context.js';
+export type { IdReuse } from './workflows/id-reuse.js';
 export { type Signal, signal } from './workflows/signal.js';
 export type { Step } from './workflows/step.js';
+export { type Update, type UpdateRequest, update } from './workflows/update.js';
 export { type Workflow, type WorkflowOptions, workflow } from './workflows/workflow.js';

@@ -177,7 +177,7 @@ test('code that goes beyond its history misses the event, and a probe is not kep
   assert.equal(run.worker.cache.usage.runs, 0);
 });
 
-test('version is 0 for an old run, and stops a run from newer code', async () => {
+test('version is 0 for an old run, and the code's own number after a rollback', async () => {
   const at = (newest: number) =>
     new ScriptedRun(async w => {
       w.report([w.version('mail', newest), w.version('mail', newest)]);
@@ -187,7 +187,7 @@ test('version is 0 for an old run, and stops a run from newer code', async () =>
   const run = at(2);
   await run.start();
   assert.deepEqual((await at(3).start(run.history)).progress, [2, 2]);
-  assert.match((await at(1).start(run.history)).reason, /version 2 of 'mail', but the code has only 1/);
+  assert.deepEqual((await at(1).start(run.history)).progress, [1, 1]);
 });
 
 test('an exception stops the run, and keeps the compensations before it', async () => {

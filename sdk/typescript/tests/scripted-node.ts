@@ -54,7 +54,7 @@ export class ScriptedNode implements Transport {
   }
 
   welcome(): void {
-    this.push({ t: 'welcome', ...limits });
+    this.push({ t: 'welcome', features: this.hello.features, ...limits });
   }
 
   push(item: Plain): void {

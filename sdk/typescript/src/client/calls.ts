@@ -4,6 +4,7 @@ import type { Environment } from '../environment.js';
 import { type ErrorCode, handled, PosthornError } from '../errors.js';
 import { fromJson } from '../json.js';
 import { Pending } from '../pending.js';
+import { checkControls, features, needsControls } from '../wire/features.js';
 import { checkSize, type Item, textAt, type Welcome } from '../wire/items.js';
 import type { Transport } from '../wire/transport.js';
 import { Deduplication } from './deduplication.js';
@@ -86,7 +87,7 @@ export class Calls {
       this.#ready = new Pending();
       handled(this.#ready.promise);
       this.transport.open(
-        { t: 'hello' },
+        { t: 'hello', features },
         { receive: item => this.#receive(item), lost: (error, isFinal) => this.#lost(error, isFinal) },
       );
     }
@@ -173,12 +174,13 @@ export class Calls {
       call.nature === 'idempotent' && this.environment.isRealTime ? Math.min(timeLeft, resultPeriod) : timeLeft;
     if (item.do === 'request') item.within = Number.isFinite(within) ? Math.ceil(within) : 0;
     try {
+      if (needsControls(item)) checkControls(this.#welcome);
       if (item.b) checkSize(item.b[0] as string, this.#welcome.bodyMax, 'the message');
       call.isSent = true;
       this.transport.send(item);
     } catch (error) {
       this.#remove(call);
-      call.reject(new PosthornError('invalid', (error as Error).message));
+      call.reject(error instanceof PosthornError ? error : new PosthornError('invalid', (error as Error).message));
     }
   }
 
@@ -245,7 +247,7 @@ function timeoutOf(duration: Duration): number {
 }
 
 function timeoutError({ item, timeout }: OpenCall, cause: string | undefined): PosthornError {
-  const text = `no reply from '${item.to ?? item.exchange ?? item.kind}' within ${timeout} ms`;
+  const text = `no reply from '${item.to ?? item.exchange ?? item.kind ?? item.op}' within ${timeout} ms`;
   return new PosthornError('timeout', cause ? `${text}: ${cause}` : text);
 }
 

@@ -16,11 +16,14 @@ import {
   stub,
 } from '../kind.js';
 import type { Transport } from '../wire/transport.js';
+import type { Signal } from '../workflows/signal.js';
+import type { Update } from '../workflows/update.js';
 import type { Workflow } from '../workflows/workflow.js';
 import { WorkflowKind } from '../workflows/workflow-kind.js';
 import { type CallOptions, Calls, type ClientOptions, type Nature, type WaitOptions } from './calls.js';
-import { Requests, refuseInvalid } from './requests.js';
-import { Run } from './run.js';
+import { Requests } from './requests.js';
+import { Run, type StartedRun } from './run.js';
+import { requestStart, type Start, type StartOptions } from './starts.js';
 
 export type { ClientOptions };
 
@@ -97,17 +100,52 @@ export class Client {
     return names.map(name => name.slice(kind.name.length + 1));
   }
 
-  /** Starts a run, unless one with this id exists. Resolves when the start is durable. */
+  /** Starts a run, and resolves when that is durable. If the id has a run, `reuse` decides. It needs no worker. */
   start<I, R, P>(
     workflow: Workflow<I, R, P>,
     id: string,
-    ...args: Arguments<NoInfer<I>, [options?: WaitOptions]>
-  ): Promise<Run<Stored<R>, Stored<P>>>;
-  start(workflow: Workflow, id: string, input?: unknown, options?: WaitOptions): Promise<Run> {
-    const start = outgoing(addressOf(workflow, id), 'start', input);
-    const schema = workflow instanceof WorkflowKind ? workflow.schema : undefined;
-    const sent = refuseInvalid(schema, start, 'input') ?? this.#requests.send(start, 'idempotent', options);
-    return sent.then(() => this.run(workflow, id));
+    ...args: Arguments<NoInfer<I>, [options?: StartOptions]>
+  ): Promise<StartedRun<Stored<R>, Stored<P>>>;
+  start(workflow: Workflow, id: string, input?: unknown, options?: StartOptions): Promise<StartedRun> {
+    return this.#start({ workflow, id, input }, options);
+  }
+
+  /** Signals a run, and first starts it if there is none. Both happen, or neither. */
+  signalWithStart<I, R, P, T>(
+    workflow: Workflow<I, R, P>,
+    id: string,
+    input: NoInfer<I>,
+    signal: Signal<unknown, T>,
+    ...args: Arguments<NoInfer<T>, [options?: StartOptions]>
+  ): Promise<StartedRun<Stored<R>, Stored<P>>>;
+  signalWithStart(
+    workflow: Workflow,
+    id: string,
+    input: unknown,
+    type: Signal,
+    body?: unknown,
+    options?: StartOptions,
+  ): Promise<StartedRun> {
+    return this.#start({ workflow, id, input, message: { type, body } }, options);
+  }
+
+  /** Like `signalWithStart`, but resolves with the reply to an update. The run stays if its code refuses that. */
+  updateWithStart<I, T, R>(
+    workflow: Workflow<I>,
+    id: string,
+    input: NoInfer<I>,
+    update: Update<unknown, R, T>,
+    ...args: Arguments<NoInfer<T>, [options?: StartOptions]>
+  ): Promise<Stored<R>>;
+  updateWithStart(
+    workflow: Workflow,
+    id: string,
+    input: unknown,
+    type: Update,
+    body?: unknown,
+    options?: StartOptions,
+  ): Promise<unknown> {
+    return requestStart(this.#requests, { workflow, id, input, message: { type, body } }, options);
   }
 
   /** Returns the handle of a run that was started earlier. */
@@ -128,10 +166,15 @@ export class Client {
   [Symbol.asyncDispose](): Promise<void> {
     return this.close();
   }
+
+  #start(start: Start, options: StartOptions | undefined): Promise<StartedRun> {
+    const reply = requestStart<{ started: boolean }>(this.#requests, start, options);
+    return reply.then(({ started }) => Object.assign(this.run(start.workflow, start.id), { started }));
+  }
 }
 
 function natureOf(kind: Kind, type: string): Nature {
   if (kind instanceof ActorKind) return kind.queries.has(type) ? 'query' : 'change';
   if (kind instanceof WorkflowKind && type === 'progress') return 'query';
-  return kind instanceof WorkflowKind && type === 'start' ? 'idempotent' : 'change';
+  return kind instanceof WorkflowKind && type === 'start' && kind.reuse !== 'new' ? 'idempotent' : 'change';
 }

@@ -1,6 +1,6 @@
 import { checkNoOthers, checkString } from '../arguments.js';
 import { PosthornError, Rejection } from '../errors.js';
-import { fromJson } from '../json.js';
+import { fromJson, toJson } from '../json.js';
 import { type Outgoing, type PublishOptions, publication } from '../kind.js';
 import { type Schema, validateNow } from '../schema.js';
 import { currentScope } from '../scope.js';
@@ -37,6 +37,14 @@ export class Requests {
     const { body, ...fields } = publication(exchange, routingKey, message, type);
     const item = { t: 'call', do: 'publish', ...fields, traceparent: check(options), body: 0, b: [body] };
     return this.calls.make(item, 'idempotent', options) as Promise<void>;
+  }
+
+  /** Runs an operation on schedules, limits, searches or jobs. */
+  control<T>(op: string, args: object, nature: Nature, options: WaitOptions = {}): Promise<T> {
+    if ('key' in options) throw new TypeError(`'${op}' has no option 'key'`);
+    check(options, nature === 'query');
+    const item = { t: 'call', do: 'control', op, body: 0, b: [toJson(args, 'the arguments')] };
+    return this.calls.make(item, nature, options) as Promise<T>;
   }
 
   find(fields: object, options: WaitOptions): Promise<string[]> {

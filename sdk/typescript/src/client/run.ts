@@ -1,5 +1,8 @@
+import { checkInteger } from '../arguments.js';
+import type { Stored } from '../json.js';
 import { type Arguments, outgoing } from '../kind.js';
 import type { Signal } from '../workflows/signal.js';
+import type { Update } from '../workflows/update.js';
 import type { CallOptions, Nature, WaitOptions } from './calls.js';
 import { type Requests, refuseInvalid } from './requests.js';
 
@@ -32,6 +35,10 @@ export interface RunDescription {
   started_at: number | null;
   ended_at: number | null;
   retries: number;
+  resets: number;
+  /** The run was cancelled, and its `onCancel` handlers have not ended. */
+  cleaning_up?: boolean;
+  attributes: Record<string, string>;
   execution: string;
   input: Shown;
   result: Shown;
@@ -47,6 +54,37 @@ export interface RunDescription {
   late_successes: StepDescription[];
   queued_signals: number;
   unread_signals: Shown[];
+}
+
+/** A step that a reset removes from the history. */
+export interface ResetStep {
+  number: number;
+  kind: string;
+  name: string;
+  type: string;
+  state: string;
+  /** The repetition has the same idempotency key, so the other system can recognise it. */
+  same_key: boolean;
+}
+
+/** The consequences of a reset, with the fields of the HTTP API. */
+export interface ResetPlan {
+  step: number;
+  token: string;
+  /** The first 1,000 of the effects that the code may repeat. */
+  repeated: ResetStep[];
+  repeated_count: number;
+  dropped_compensations: ResetStep[];
+  /** The number of signals and updates that the code gets again. */
+  redelivered: number;
+  /** Callers may already have the old result. */
+  result_delivered: boolean;
+}
+
+/** The handle that a start returns. */
+export interface StartedRun<Result = unknown, Progress = unknown> extends Run<Result, Progress> {
+  /** It is false if the start has joined an existing run. */
+  readonly started: boolean;
 }
 
 /** The handle of one run of a workflow. */
@@ -77,7 +115,17 @@ export class Run<Result = unknown, Progress = unknown> {
     return refuseInvalid(signal.schema, message, 'signal') ?? this.#requests.send(message, 'change', options);
   }
 
-  /** Aborts the open steps, and starts the compensations. `result` waits for their end. */
+  /** Sends an update, and resolves with the code's reply. Fails with `rejected` if it is refused or the run ends. */
+  update<I, R>(
+    update: Update<unknown, R, I>,
+    ...args: Arguments<NoInfer<I>, [options?: CallOptions]>
+  ): Promise<Stored<R>>;
+  update(update: Update, input?: unknown, options?: CallOptions): Promise<unknown> {
+    const message = outgoing(this.name, update, input);
+    return refuseInvalid(update.schema, message, 'update') ?? this.#requests.request(message, 'change', options);
+  }
+
+  /** Aborts the open steps, and starts the clean-up code and the compensations. `result` waits for their end. */
   cancel(reason?: string, options?: CallOptions): Promise<void> {
     return this.#request('posthorn.cancel', { reason }, 'change', options);
   }
@@ -95,6 +143,17 @@ export class Run<Result = unknown, Progress = unknown> {
   /** Ends the run without its compensations. */
   terminate(reason?: string, options?: CallOptions): Promise<void> {
     return this.#request('posthorn.terminate', { reason }, 'change', options);
+  }
+
+  /** Returns the effects that a reset to just before `step` would repeat. It changes nothing. */
+  planReset(step: number, options?: WaitOptions): Promise<ResetPlan> {
+    return this.#request('posthorn.reset', { step: checkInteger(step, 'the step') }, 'idempotent', options);
+  }
+
+  /** Cuts the history as planned, and continues under the current release. Fails if the run has changed since. */
+  reset({ step, token }: Pick<ResetPlan, 'step' | 'token'>, options?: WaitOptions): Promise<void> {
+    if (!token) throw new TypeError('a reset needs the plan that `planReset` returns');
+    return this.#request('posthorn.reset', { step, confirm: token }, 'idempotent', options).then(() => {});
   }
 
   /** Returns the run's state, with `count` steps (100) after the step `after`. It needs no worker. */

@@ -14,6 +14,7 @@ export interface Item {
 export interface Welcome extends Item {
   node: string;
   worker?: string;
+  features?: string[];
   frameMax: number;
   bodyMax: number;
   silenceMax: number;

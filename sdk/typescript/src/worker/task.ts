@@ -20,7 +20,7 @@ export interface ResultFields {
   [field: string]: unknown;
 }
 
-const reasonSizeMax = 4000;
+export const reasonSizeMax = 4000;
 /** The node allows 256 unanswered reads, and buffers their values. */
 const openReadsMax = 64;
 

@@ -9,6 +9,7 @@ import type { Kind } from '../kind.js';
 import { type Log, logToStderr } from '../log.js';
 import { Pending } from '../pending.js';
 import { describeError } from '../source-lines.js';
+import { features } from '../wire/features.js';
 import type { Item, TaskItem, TurnsItem, Welcome } from '../wire/items.js';
 import type { Transport } from '../wire/transport.js';
 import { type CacheLimits, ExecutionCache } from '../workflows/execution-cache.js';
@@ -71,6 +72,7 @@ export class Worker {
     this.transport.open(
       {
         t: 'hello',
+        features,
         manifest: 0,
         b: [JSON.stringify(this.service.manifest)],
         credit: creditOf(this.#options.concurrency),

@@ -1,8 +1,11 @@
-import type { Duration } from '../duration.js';
+import type { Duration, Instant } from '../duration.js';
 import type { Stored } from '../json.js';
 import type { Arguments, Kind, MessageOf, Outgoing, PublishOptions, ReplyOf, Sender } from '../kind.js';
+import type { Attributes } from './attributes.js';
+import type { IdReuse } from './id-reuse.js';
 import type { Signal } from './signal.js';
 import type { Step } from './step.js';
+import type { Update, UpdateRequest } from './update.js';
 import type { Workflow } from './workflow.js';
 
 /** How the node repeats a function that throws anything but `reject`. */
@@ -15,6 +18,15 @@ export interface RetryPolicy {
   retryMax?: Duration;
   /** One attempt fails after this time. Default: no limit. */
   timeout?: Duration;
+}
+
+export interface AttemptOptions extends RetryPolicy {
+  /** An attempt fails if it sends no heartbeat for this long. Default: no limit. */
+  heartbeatTimeout?: Duration;
+  /** The cluster-wide limit that each attempt waits for, if it is set. Default: the name of the step. */
+  limit?: string;
+  /** The key within that limit, such as a tenant. Keys take turns. */
+  limitKey?: string;
 }
 
 export interface StepContext {
@@ -39,11 +51,19 @@ export interface Deadline {
   within?: Duration;
 }
 
-export interface StepOptions<T = unknown> extends RetryPolicy, Deadline {
+/** An option that is missing keeps the activity's own setting. */
+export interface ActivityOptions extends AttemptOptions, Deadline {}
+
+export interface ChildOptions extends Deadline {
+  /** Applies if the id already has a run. Default: the policy of the child's workflow. */
+  reuse?: IdReuse;
+}
+
+export interface StepOptions<T = unknown> extends AttemptOptions, Deadline {
   /** Runs if the run fails or is cancelled, unless the step threw `reject` or cannot have started. */
   undo?: (context: UndoContext<T>) => unknown;
   /** The policy of `undo`, which does not inherit that of the step. */
-  undoPolicy?: RetryPolicy;
+  undoPolicy?: AttemptOptions;
 }
 
 export interface CallStepOptions<Messages> extends Deadline {
@@ -75,17 +95,28 @@ export interface WorkflowContext<Progress = unknown> {
 
   /** Calls an actor once: `w.call(stock, 'lamp').take({ count: 1 }, { undo: s => s.add({ count: 1 }) })`. */
   call<M, Q>(kind: Kind<M, Q>, id: string): StepCaller<M & Q, M>;
+  /** Sends an update to the run `kind/id`. */
+  call<I, R>(
+    to: string,
+    update: Update<unknown, R, I>,
+    ...args: Arguments<NoInfer<I>, [options?: Deadline]>
+  ): Step<Stored<R>>;
   /** Sends a request to a queue's consumer or to an actor by its name. */
   call<T = unknown>(to: string, type: string, message?: unknown, options?: Deadline): Step<T>;
 
   /** Calls an activity that a C++ program has added. */
-  activity<T = unknown>(name: string, type: string, message?: unknown, options?: Deadline): Step<T>;
+  activity<T = unknown>(name: string, type: string, message?: unknown, options?: ActivityOptions): Step<T>;
 
   /** Runs another workflow. It is cancelled if this run ends first. */
   child<I, R>(
     workflow: Workflow<I, R>,
     id: string,
-    ...args: Arguments<NoInfer<I>, [options?: Deadline]>
+    ...args: Arguments<NoInfer<I>, [options?: ChildOptions]>
+  ): Step<Stored<R>>;
+  /** Runs another workflow under a unique id. The input cannot be a string, which would be taken for an id. */
+  child<I, R>(
+    workflow: Workflow<I, R>,
+    ...args: Arguments<Exclude<NoInfer<I>, string>, [options?: Deadline]>
   ): Step<Stored<R>>;
 
   /** Waits for the next such signal. Signals that came earlier are kept in order. */
@@ -93,12 +124,28 @@ export interface WorkflowContext<Progress = unknown> {
   /** Waits for the next such signal, and returns `undefined` if none comes in time. */
   signal<T>(signal: Signal<T, unknown>, options: Deadline): Step<T | undefined>;
 
+  /** Waits for the next such update, which the code must answer once. Updates that came earlier are kept in order. */
+  update<T, R>(update: Update<T, R, unknown>): Step<UpdateRequest<T, R>>;
+  /** Waits for the next such update, and returns `undefined` if none comes in time. */
+  update<T, R>(update: Update<T, R, unknown>, options: Deadline): Step<UpdateRequest<T, R> | undefined>;
+
+  /**
+   * Answers all such updates from now on, one at a time, while the other code goes on. The handler may use steps.
+   * It refuses the update if it throws `reject` or a `StepError`.
+   *
+   * @example
+   * w.onUpdate(add, item => items.push(item));
+   */
+  onUpdate<T, R>(update: Update<T, R, unknown>, handler: (input: T) => NoInfer<R | PromiseLike<R>>): void;
+
   /** Waits durably, without holding a worker. */
   sleep(duration: Duration): Step<void>;
+  /** Waits durably until a date. A past date ends the wait at once. */
+  sleepUntil(date: Instant): Step<void>;
 
   /**
    * Waits for the first step to end, and withdraws the others, unless other code awaits them.
-   * A withdrawn sleep or signal can be awaited again, and keeps its deadline.
+   * A withdrawn sleep, signal or update can be awaited again, and keeps its deadline.
    *
    * @example
    * const first = await w.any({ bid: w.signal(bid), closed: w.sleep('1h') });
@@ -121,9 +168,18 @@ export interface WorkflowContext<Progress = unknown> {
   /** Registers a message that is sent if the run fails or is cancelled. Compensations run in reverse order. */
   onFailure<M>(kind: Kind<M>, id: string): Sender<M>;
   /** Registers a function as a compensation. */
-  onFailure(name: string, run: (context: StepContext) => unknown, policy?: RetryPolicy): void;
+  onFailure(name: string, run: (context: StepContext) => unknown, policy?: AttemptOptions): void;
   /** Registers a message to a queue, an activity or an actor by its name. */
   onFailure(to: string, type: string, message?: unknown): void;
+
+  /**
+   * Registers clean-up code, which may use any step, and returns a function that removes it.
+   * A cancelled run abandons its other code, runs these handlers in reverse order, and then its compensations.
+   *
+   * @example
+   * w.onCancel(reason => w.step('notify', () => mail.send(customer, reason)));
+   */
+  onCancel(handler: (reason: string) => unknown): () => void;
 
   /** Records the result of a synchronous function without effects, such as one that reads a setting. */
   run<T>(name: string, make: () => T extends PromiseLike<unknown> ? never : T): Stored<T>;
@@ -133,8 +189,12 @@ export interface WorkflowContext<Progress = unknown> {
   uuid(): string;
   /** Returns the time of the run's last event, in milliseconds since 1970. */
   now(): number;
+  /** Returns the same time as a date. */
+  time(): Date;
   /** Returns 0 in a run that passed this line before it existed. Other runs get `newest` as of their first pass. */
   version(change: string, newest: number): number;
+  /** Sets up to 16 values by which the run can be searched. Others stay, also after `continueAsNew`. */
+  setAttributes(attributes: Attributes): void;
   /** Sets what `run.progress()` returns. */
   report(progress: Progress): void;
   /** Starts again with an empty history: `return w.continueAsNew(input)`. Compensations are dropped. */

@@ -8,6 +8,7 @@ import { type Entry, entryInWords, isEvent, type StepSpec, stepInWords } from '.
 
 /** Up to this many entries, a history is checked at every event. */
 const shortHistory = 512;
+const comparedFields = ['body', 'within', 'until', 'routingKey', 'answers', 'reason'] as const;
 
 /** A replay that also compares the messages and durations of the entries from `first` on. */
 class StrictReplay extends Execution {
@@ -19,13 +20,12 @@ class StrictReplay extends Execution {
   }
 
   override start(spec: StepSpec): Entry | undefined {
-    const isNew = this.matched >= this.first;
     const entry = super.start(spec);
     if (
       entry &&
-      isNew &&
+      this.matched > this.first &&
       spec.kind !== 'run' &&
-      (entry.body !== spec.body || entry.within !== spec.within || entry.routingKey !== spec.routingKey)
+      comparedFields.some(field => entry[field] !== spec[field])
     ) {
       this.stop(withLine(`${stepInWords(spec)} has other arguments`, lineOfCaller()));
     }

@@ -1,11 +1,13 @@
-import { Rejection, StepError } from '../errors.js';
+import { isFailure, Rejection } from '../errors.js';
 import { fromJson, resultJson } from '../json.js';
 import { currentScope, type Scope } from '../scope.js';
 import { describeError, lineOfCaller, lineOfFunction, type UserFunction, withLine } from '../source-lines.js';
 import { checkSize } from '../wire/items.js';
 import type { TaskHost } from '../worker/task.js';
+import type { Attributes } from './attributes.js';
 import { deliver } from './deliveries.js';
 import { type Entry, entryInWords, isEvent, isStartOf, type StepSpec, stepInWords } from './history.js';
+import { PassedSteps } from './passed-steps.js';
 
 export interface Program {
   readonly code: UserFunction;
@@ -49,8 +51,14 @@ export class Execution implements Scope {
   /** The time of the last event. */
   now = 0;
   progress: string | undefined;
+  /** The changes since the last result. */
+  attributes: Attributes | undefined;
   ending: Ending | undefined;
   hasCodeEnded = false;
+  isCleaningUp = false;
+  // These two are made on demand, since most runs have no guard.
+  #versions: Map<string, number> | undefined;
+  #passed: PassedSteps | undefined;
   #stepCount = 0;
   #isMakingValue = false;
 
@@ -66,14 +74,28 @@ export class Execution implements Scope {
     return this.history[this.matched];
   }
 
+  /** The guards that the code has asked for, with the numbers that it got. */
+  get versions(): ReadonlyMap<string, number> {
+    return this.#versions ?? new Map();
+  }
+
+  /** The oldest open step, apart from the wait for a cancellation. */
+  get firstAwaited(): OpenStep | undefined {
+    for (const step of this.open.values()) if (step.spec.kind !== 'on_cancel') return step;
+    return undefined;
+  }
+
   /** Runs the code through its history. */
   async replay(): Promise<void> {
     if (this.expected?.e !== 'begun') return this.stop('its history does not begin with its input');
     const begun = this.#pass(this.expected);
     this.now = begun.at!;
-    await deliver(this, () => void this.#runCode(begun.body));
-    for (let next = this.expected; next && this.ending?.verdict !== 'stopped'; next = this.expected) {
+    await deliver(this, () => void this.#runCode(() => this.program.run(this, parseInput(begun.body))));
+    while (this.ending?.verdict !== 'stopped') {
+      const next = this.#seek(entry => isEvent(entry) && this.open.has(entry.step), true);
+      if (!next) return;
       if (this.accepts(next)) await this.deliver(next);
+      else if (this.#isCancellation(next)) this.#skipCleanUp(next);
       // A run whose code has ended stays open until its sends have left, and records outcomes meanwhile.
       else if (this.hasCodeEnded && isEvent(next) && this.open.has(next.step)) this.#close(this.#pass(next).step);
       else this.#stopAtUnexpected(next);
@@ -117,21 +139,48 @@ export class Execution implements Scope {
   /** Returns the entry of a step's start, which is the recorded one in a replay. There is none if the run is over. */
   start(spec: StepSpec): Entry | undefined {
     if (!this.mayRecord()) return undefined;
-    const { expected } = this;
+    const expected = this.#seekStart(spec);
+    if (expected && this.#isCancellation(expected)) return undefined;
     if (expected && !isStartOf(expected, spec)) this.#mismatch(expected, `has ${stepInWords(spec)}`);
-    if (this.#stepCount === stepsMax) this.stop(`it has ${stepsMax} steps: use continueAsNew to bound its history`);
-    if (!expected) this.guard(() => checkSize(spec.body ?? '', this.host.bodyMax, 'the value'));
+    if (!expected) this.#checkNew(spec);
     if (this.ending) return undefined;
     this.#stepCount++;
     return this.#pass(expected ?? { e: 'started', step: this.#stepCount, ...spec });
   }
 
+  /** Returns true if the history has this step next. */
+  hasRecorded(spec: StepSpec): boolean {
+    const expected = this.#seekStart(spec);
+    return expected !== undefined && isStartOf(expected, spec);
+  }
+
   withdraw(step: number): void {
     const open = this.open.get(step);
     if (!open || !this.mayRecord()) return;
-    const entry = this.expected ?? { e: 'ended', step, end: 'withdrawn' };
-    if (entry.end === 'withdrawn' && entry.step === step) this.#close(this.#pass(entry).step);
-    else this.#mismatch(entry, `withdraws ${stepInWords(open.spec)}`);
+    const matches = (entry: Entry) => entry.end === 'withdrawn' && entry.step === step;
+    const entry = this.#seek(matches) ?? { e: 'ended', step, end: 'withdrawn' };
+    if (matches(entry)) this.#close(this.#pass(entry).step);
+    else if (!this.#isCancellation(entry)) this.#mismatch(entry, `withdraws ${stepInWords(open.spec)}`);
+  }
+
+  /** Returns the number of a guard. After a rollback, the recorded one may exceed `newest`. */
+  version(change: string, newest: number): number {
+    this.#versions ??= new Map();
+    const known = this.#versions.get(change);
+    if (known !== undefined) return known;
+    this.#passed ??= new PassedSteps();
+    const recorded = this.#passed.versions.get(change) ?? this.#recordVersion(change, newest);
+    const version = Math.min(recorded, newest);
+    this.#passed.isFromOtherCode ||= recorded > newest;
+    this.#versions.set(change, version);
+    return version;
+  }
+
+  /** Abandons the workflow's code, whose open steps the node has withdrawn, and runs `code` instead. */
+  cleanUp(code: () => Promise<void>): void {
+    this.isCleaningUp = true;
+    for (const step of this.open.keys()) this.#close(step);
+    void this.#runCode(code);
   }
 
   /** Runs code that a replay skips. An exception stops the run: if the workflow caught it, its replay would differ. */
@@ -165,13 +214,16 @@ export class Execution implements Scope {
       );
   }
 
-  async #runCode(input: string | undefined): Promise<void> {
+  async #runCode(code: () => Promise<unknown>): Promise<void> {
+    // Clean-up code may settle a promise that the abandoned code awaits. The end of that code does not count.
+    const isCleanUp = this.isCleaningUp;
     try {
-      const body = resultJson(await this.program.run(this, parseInput(input)), 'the result');
+      const body = resultJson(await code(), 'the result');
+      if (isCleanUp !== this.isCleaningUp) return;
       this.#onCodeEnd({ verdict: 'done', body: body && checkSize(body, this.host.bodyMax, 'the result') });
     } catch (error) {
-      if (error instanceof Rejection || error instanceof StepError)
-        return this.#onCodeEnd({ verdict: 'failed', reason: error.message });
+      if (isCleanUp !== this.isCleaningUp) return;
+      if (isFailure(error)) return this.#onCodeEnd({ verdict: 'failed', reason: error.message });
       this.hasCodeEnded ||= !this.ending;
       this.stopAtException(error);
     }
@@ -186,6 +238,46 @@ export class Execution implements Scope {
       );
   }
 
+  #isCancellation(entry: Entry): boolean {
+    return isEvent(entry) && this.open.get(entry.step)?.spec.kind === 'on_cancel';
+  }
+
+  /** The code had ended before its run was cancelled, so no handler is registered any more. */
+  #skipCleanUp(cancellation: Entry): void {
+    this.#close(this.#pass(cancellation).step);
+    this.ending = { verdict: 'done' };
+  }
+
+  #recordVersion(change: string, newest: number): number {
+    const spec = { kind: 'version', name: change, body: String(newest) };
+    if (this.mayRecord() && !this.hasRecorded(spec) && this.expected) return 0;
+    return Number(this.start(spec)?.body ?? newest);
+  }
+
+  #checkNew(spec: StepSpec): void {
+    const repeated = this.#passed?.repeatedBy(spec);
+    if (repeated) this.#mismatch(repeated, 'would repeat it as a later step');
+    if (this.#stepCount === stepsMax) this.stop(`it has ${stepsMax} steps: use continueAsNew to bound its history`);
+    this.guard(() => checkSize(spec.body ?? '', this.host.bodyMax, 'the value'));
+  }
+
+  #seekStart(spec: StepSpec): Entry | undefined {
+    return this.#seek(entry => isStartOf(entry, spec));
+  }
+
+  /** Passes the entries before one that `matches`, if `PassedSteps` allows that. Returns the next entry in any case. */
+  #seek(matches: (entry: Entry) => boolean, isIdle = false): Entry | undefined {
+    if (!this.expected || matches(this.expected)) return this.expected;
+    this.#passed ??= new PassedSteps();
+    const found = this.#passed.find(this.history, this.matched, matches, isIdle);
+    for (const entry of this.history.slice(this.matched, found)) {
+      if (this.#pass(entry).e !== 'started') continue;
+      this.#stepCount++;
+      this.#passed.add(entry);
+    }
+    return this.expected;
+  }
+
   #pass(entry: Entry): Entry {
     this.history[this.matched++] = entry;
     this.size += entrySize + (entry.body?.length ?? 0) + (entry.reason?.length ?? 0);
@@ -198,7 +290,7 @@ export class Execution implements Scope {
   }
 
   #stopAtUnexpected(entry: Entry): void {
-    const [first] = this.open.values();
+    const first = this.firstAwaited;
     const codeDoes = this.ending
       ? 'ends'
       : `waits for ${first ? stepInWords(first.spec) : 'something that is not a step'}`;

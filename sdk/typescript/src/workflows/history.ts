@@ -11,6 +11,10 @@ export interface StepSpec {
   routingKey?: string;
   policy?: object;
   undoes?: number;
+  until?: number;
+  reuse?: string;
+  answers?: number;
+  reason?: string;
 }
 
 /** An entry of a history. Its body is a string, so that it does not keep a whole frame in memory. */
@@ -19,7 +23,6 @@ export interface Entry extends Partial<StepSpec> {
   step: number;
   at?: number;
   end?: string;
-  reason?: string;
   rejected?: boolean;
 }
 

@@ -29,7 +29,7 @@ export async function advanceRun(
     known++;
   }
 
-  if (!execution.ending && execution.open.size === 0) execution.stop(await explainStall(execution));
+  if (!execution.ending && !execution.firstAwaited) execution.stop(await explainStall(execution));
   if (checkReplay && !item.probe && execution.ending?.verdict !== 'stopped') {
     const reason = await findNondeterminism(execution, known);
     if (reason) discardNewEntries(execution, known, reason);
@@ -41,7 +41,7 @@ export async function advanceRun(
 
 function discardNewEntries(execution: Execution, known: number, reason: string): void {
   execution.history.splice(known);
-  execution.progress = undefined;
+  execution.progress = execution.attributes = undefined;
   execution.ending = { verdict: 'stopped', reason };
 }
 
@@ -52,7 +52,7 @@ function report(task: Task, execution: Execution, known: number): void {
     discardNewEntries(execution, known, describeError(error, execution.program.code));
     task.result(resultOf(execution, known));
   }
-  execution.progress = undefined;
+  execution.progress = execution.attributes = undefined;
 }
 
 function resultOf(execution: Execution, known: number): ResultFields {
@@ -64,6 +64,7 @@ function resultOf(execution: Execution, known: number): ResultFields {
     entries: history.slice(known).map(entry => ({ ...entry, body: bodies.add(entry.body, 'the value') })),
     body: bodies.add(ending?.body, 'the result'),
     progress: bodies.add(execution.progress, 'the progress'),
+    attributes: execution.attributes,
     matched: matched < known ? matched : undefined,
     ended: (ending?.verdict === 'stopped' && execution.hasCodeEnded) || undefined,
     b: bodies.all,

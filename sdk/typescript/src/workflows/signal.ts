@@ -3,6 +3,8 @@ import type { Schema } from '../schema.js';
 
 /** A message to a run. Its sender gives an `Input`, and the workflow gets a `Value`. */
 export interface Signal<Value = unknown, Input = Value> {
+  /** Keeps an update from being used as a signal. */
+  readonly kind?: 'signal';
   readonly name: string;
   readonly schema?: Schema<Input, Value> | undefined;
 }

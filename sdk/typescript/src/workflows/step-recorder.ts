@@ -1,23 +1,43 @@
-import { checkInteger, checkNoOthers, checkString } from '../arguments.js';
-import { type Duration, milliseconds, timeLimit } from '../duration.js';
+import { checkFunction, checkInteger, checkString } from '../arguments.js';
+import { type Duration, dateOf, type Instant, milliseconds, timeLimit } from '../duration.js';
 import { fromJson, messageJson, resultJson, toJson } from '../json.js';
 import { addressOf, type Kind, type Outgoing, outgoing, type PublishOptions, publication, stub } from '../kind.js';
 import { lineOfCaller, type UserFunction, withLine } from '../source-lines.js';
-import type { CallStepOptions, Deadline, RetryPolicy, StepOptions, WorkflowContext } from './context.js';
+import { answerAll } from './answers.js';
+import { type Attributes, checkAttributes } from './attributes.js';
+import { CleanUp } from './clean-up.js';
+import type {
+  ActivityOptions,
+  AttemptOptions,
+  CallStepOptions,
+  ChildOptions,
+  Deadline,
+  StepOptions,
+  WorkflowContext,
+} from './context.js';
 import type { Execution } from './execution.js';
-import { isStartOf, type StepSpec } from './history.js';
+import type { StepSpec } from './history.js';
+import { checkReuse } from './id-reuse.js';
 import type { Signal } from './signal.js';
+import { deadlineOf, policyOf } from './step-options.js';
+import type { Update } from './update.js';
 import { Wait } from './wait.js';
+
+/** The messages that the runs of a workflow accept. */
+export interface Accepted {
+  readonly signals: readonly Signal[];
+  readonly updates: readonly Update[];
+}
 
 /** The `w` that a workflow gets. It checks all arguments before it records an entry. */
 export class StepRecorder implements WorkflowContext {
   readonly #execution: Execution;
-  readonly #signals: readonly Signal[];
-  #versions: Map<string, number> | undefined;
+  readonly #accepted: Accepted;
+  #cleanUp: CleanUp | undefined;
 
-  constructor(execution: Execution, signals: readonly Signal[]) {
+  constructor(execution: Execution, accepted: Accepted) {
     this.#execution = execution;
-    this.#signals = signals;
+    this.#accepted = accepted;
   }
 
   get id(): string {
@@ -37,9 +57,9 @@ export class StepRecorder implements WorkflowContext {
     return step;
   }
 
-  call<S>(target: Kind | string, idOrType: string, message?: unknown, options?: Deadline): S {
+  call<S>(target: Kind | string, idOrType: string | Update, message?: unknown, options?: Deadline): S {
     if (typeof target === 'string') return this.#request('ask', outgoing(target, idOrType, message), options) as S;
-    const to = addressOf(target, idOrType);
+    const to = addressOf(target, idOrType as string);
     return stub((type, body, { undo, ...deadline }: CallStepOptions<unknown> = {}) => {
       const compensation = undo && undoMessage(to, undo);
       const step = this.#request('ask', outgoing(to, type, body), deadline);
@@ -48,27 +68,46 @@ export class StepRecorder implements WorkflowContext {
     });
   }
 
-  activity<T>(name: string, type: string, message?: unknown, options?: Deadline): Wait<T> {
-    return this.#request('call', outgoing(name, type, message), options);
+  activity<T>(name: string, type: string, message?: unknown, { within, ...policy }: ActivityOptions = {}): Wait<T> {
+    return this.#request('call', outgoing(name, type, message), { within }, { policy: policyOf(name, policy) });
   }
 
-  child<T>(workflow: Kind, id: string, ...[input, options]: unknown[]): Wait<T> {
-    return this.#request('child', outgoing(addressOf(workflow, id), 'start', input), options as Deadline);
+  child<T>(workflow: Kind, ...args: unknown[]): Wait<T> {
+    // The node completes a name that has no id.
+    if (typeof args[0] !== 'string' && args.length < 3)
+      return this.#request('child', outgoing(`${workflow.name}/`, 'start', args[0]), args[1] as Deadline);
+    const [id, input, { reuse, ...deadline } = {}] = args as [string, unknown, ChildOptions?];
+    const start = outgoing(addressOf(workflow, id), 'start', input);
+    return this.#request('child', start, deadline, { reuse: checkReuse(reuse) });
   }
 
-  signal<T>({ name, schema }: Signal, options?: Deadline): Wait<T> {
-    if (!this.#signals.some(one => one.name === name)) {
-      throw new TypeError(
-        `the workflow does not accept the signal '${name}': define it before serve(), or list it in 'signals'`,
-      );
-    }
-    return new Wait(this.#execution, { kind: 'signal', name, within: limitOf(options) }, schema);
+  signal<T>(signal: Signal, options?: Deadline): Wait<T> {
+    return this.#receive('signal', signal, options);
+  }
+
+  update<T>(update: Update, options?: Deadline): Wait<T> {
+    return this.#receive('update', update, options);
+  }
+
+  onUpdate(update: Update, handler: (input: never) => unknown): void {
+    checkFunction(handler, '`w.onUpdate`');
+    answerAll(() => this.update(update), handler).catch(error => this.#execution.stopAtException(error));
+  }
+
+  onCancel(handler: (reason: string) => unknown): () => void {
+    checkFunction(handler, '`w.onCancel`');
+    this.#cleanUp ??= new CleanUp(this.#execution);
+    return this.#cleanUp.add(handler);
   }
 
   sleep(duration: Duration): Wait<void> {
     // A computed time until a date may be in the past.
     const within = milliseconds(typeof duration === 'string' ? duration : Math.max(duration, 0));
     return new Wait(this.#execution, { kind: 'sleep', within });
+  }
+
+  sleepUntil(date: Instant): Wait<void> {
+    return new Wait(this.#execution, { kind: 'sleep', until: Math.max(dateOf(date), 1) });
   }
 
   any<F>(steps: object): Promise<F> {
@@ -92,7 +131,7 @@ export class StepRecorder implements WorkflowContext {
 
   onFailure<S>(target: Kind | string, what: string | UserFunction, detail?: unknown): S {
     if (typeof what !== 'function') return this.#message('on_failure', target, what, detail) as S;
-    return this.#compensate(functionSpec('on_failure', target as string, what, detail as RetryPolicy), what) as S;
+    return this.#compensate(functionSpec('on_failure', target as string, what, detail as AttemptOptions), what) as S;
   }
 
   run<T>(name: string, make: () => unknown): T {
@@ -100,8 +139,9 @@ export class StepRecorder implements WorkflowContext {
     checkString(name, 'the name');
     // The code of a run that is over goes on until its next `await`, and needs some value until then.
     if (!execution.mayRecord()) return make() as T;
-    const body = execution.expected ? undefined : execution.guard(() => resultJson(make(), `the value of '${name}'`));
-    return fromJson(execution.start({ kind: 'run', name, body })?.body) as T;
+    const spec: StepSpec = { kind: 'run', name };
+    if (!execution.hasRecorded(spec)) spec.body = execution.guard(() => resultJson(make(), `the value of '${name}'`));
+    return fromJson((execution.start(spec) ?? spec).body) as T;
   }
 
   random(): number {
@@ -116,11 +156,17 @@ export class StepRecorder implements WorkflowContext {
     return this.#execution.now;
   }
 
+  time(): Date {
+    return new Date(this.now());
+  }
+
   version(change: string, newest: number): number {
-    this.#versions ??= new Map();
-    const version = this.#versions.get(change) ?? this.#recordVersion(change, newest);
-    this.#versions.set(change, version);
-    return version;
+    return this.#execution.version(checkString(change, 'the name'), checkInteger(newest, 'the version', 0));
+  }
+
+  setAttributes(attributes: Attributes): void {
+    checkAttributes(attributes);
+    if (this.#execution.mayRecord()) this.#execution.attributes = { ...this.#execution.attributes, ...attributes };
   }
 
   report(progress: unknown): void {
@@ -128,30 +174,24 @@ export class StepRecorder implements WorkflowContext {
   }
 
   continueAsNew(input?: unknown): Promise<never> {
+    if (this.#execution.isCleaningUp)
+      this.#execution.stop(withLine('its clean-up code uses `w.continueAsNew`', lineOfCaller()));
     if (this.#execution.mayRecord()) this.#execution.finish({ verdict: 'continued', body: messageJson(input) });
     // The run is over, so this step is not recorded, and never ends.
     return new Wait(this.#execution, { kind: 'sleep' });
   }
 
-  #recordVersion(change: string, newest: number): number {
-    const execution = this.#execution;
-    const spec = {
-      kind: 'version',
-      name: checkString(change, 'the name'),
-      body: String(checkInteger(newest, 'the version', 0)),
-    };
-    if (execution.expected && !isStartOf(execution.expected, spec)) return 0;
-    const version = Number(execution.start(spec)?.body ?? newest);
-    if (version > newest) {
-      execution.stop(
-        withLine(`its history has version ${version} of '${change}', but the code has only ${newest}`, lineOfCaller()),
+  #receive<T>(kind: 'signal' | 'update', { name, schema }: Signal | Update, options?: Deadline): Wait<T> {
+    if (!this.#accepted[`${kind}s`].some(one => one.name === name)) {
+      throw new TypeError(
+        `the workflow does not accept the ${kind} '${name}': define it before serve(), or list it in '${kind}s'`,
       );
     }
-    return version;
+    return new Wait(this.#execution, { kind, name, within: deadlineOf(options) }, schema);
   }
 
-  #request<T>(kind: string, message: Outgoing, options: Deadline | undefined): Wait<T> {
-    return new Wait(this.#execution, { ...messageSpec(kind, message), within: limitOf(options) });
+  #request<T>(kind: string, message: Outgoing, options?: Deadline, fields?: Partial<StepSpec>): Wait<T> {
+    return new Wait(this.#execution, { ...messageSpec(kind, message), within: deadlineOf(options), ...fields });
   }
 
   #message(kind: string, to: Kind | string, idOrType: string | { name: string }, message: unknown): unknown {
@@ -167,31 +207,13 @@ export class StepRecorder implements WorkflowContext {
   }
 }
 
-function limitOf({ within, ...others }: Deadline = {}): number | undefined {
-  checkNoOthers(others, 'this step');
-  return timeLimit(within);
-}
-
 function messageSpec(kind: string, { to, type, body }: Outgoing): StepSpec {
   return { kind, name: to, type, body };
 }
 
-function functionSpec(kind: string, name: string, run: UserFunction, given: RetryPolicy = {}): StepSpec {
-  const { attempts, retryMin, retryMax, timeout, ...others } = given;
-  checkNoOthers(others, `the step '${checkString(name, 'the name of a step')}'`);
-  if (typeof run !== 'function') throw new TypeError(`the step '${name}' needs a function`);
-  if ((attempts ?? retryMin ?? retryMax ?? timeout) === undefined) return { kind, name };
-  if (attempts !== undefined) checkInteger(attempts, "'attempts'");
-  return {
-    kind,
-    name,
-    policy: {
-      attempts,
-      retryMin: milliseconds(retryMin),
-      retryMax: milliseconds(retryMax),
-      timeout: timeLimit(timeout),
-    },
-  };
+function functionSpec(kind: string, name: string, run: UserFunction, options?: AttemptOptions): StepSpec {
+  checkFunction(run, `the step '${checkString(name, 'the name of a step')}'`);
+  return { kind, name, policy: policyOf(name, options) };
 }
 
 function undoMessage(to: string, undo: (actor: never) => unknown): Outgoing {

@@ -3,6 +3,7 @@ import { fromJson } from '../json.js';
 import { Pending } from '../pending.js';
 import { type Schema, validateNow } from '../schema.js';
 import { lineOfCaller, lineOfFunction, withLine } from '../source-lines.js';
+import { requestOf } from './answers.js';
 import type { Execution, OpenStep } from './execution.js';
 import { type Entry, type StepSpec, stepInWords } from './history.js';
 import type { Step } from './step.js';
@@ -78,13 +79,13 @@ export class Wait<T> implements Step<T>, OpenStep {
 
   onEvent(event: Entry): void {
     const { kind, name = '' } = this.spec;
-    if (kind === 'sleep' || (kind === 'signal' && event.end === 'timed_out')) {
+    if (kind === 'sleep' || (this.#isForMessage && event.end === 'timed_out')) {
       this.#succeed(undefined);
     } else if (event.end !== 'done') {
       const code = event.end === 'timed_out' ? 'timeout' : event.rejected ? 'rejected' : 'failed';
       this.#fail(new StepError(event.reason ?? `${stepInWords(this.spec)} has failed`, name, code));
-    } else if (kind === 'signal') {
-      this.#onSignal(event);
+    } else if (this.#isForMessage) {
+      this.#onMessage(event);
     } else {
       try {
         this.#succeed(fromJson(event.body));
@@ -94,26 +95,38 @@ export class Wait<T> implements Step<T>, OpenStep {
     }
   }
 
-  // A sender's mistake must not fail the run. The invalid signal stays in the history, and the wait goes on.
-  #onSignal(event: Entry): void {
+  get #isForMessage(): boolean {
+    return this.spec.kind === 'signal' || this.spec.kind === 'update';
+  }
+
+  // A sender's mistake must not fail the run. The invalid message stays in the history, and the wait goes on.
+  #onMessage(event: Entry): void {
     const execution = this.#execution;
+    const { kind, name = '' } = this.spec;
     try {
-      this.#succeed(validateNow(this.schema, fromJson(event.body || '{}'), 'signal'));
+      const value = validateNow(this.schema, fromJson(event.body || '{}'), kind);
+      this.#succeed(kind === 'update' ? requestOf(execution, name, event.step, value) : value);
     } catch (error) {
       if (!(error instanceof Rejection || error instanceof SyntaxError)) execution.stopAtException(error);
-      else if (!execution.expected) execution.warnings.push(`skipped a signal '${this.spec.name}': ${error.message}`);
+      else if (kind === 'update') requestOf(execution, name, event.step).refuse(error.message);
+      else if (!execution.expected) execution.warnings.push(`skipped a signal '${name}': ${error.message}`);
       this.#start();
     }
   }
 
+  /** A step that starts again keeps its deadline. */
+  #nextSpec(): StepSpec {
+    if (this.#dueAt === undefined) return this.spec;
+    if (this.spec.until) return { ...this.spec, until: this.#dueAt };
+    return { ...this.spec, within: Math.max(this.#dueAt - this.#execution.now, 1) };
+  }
+
   #start(): void {
     const execution = this.#execution;
-    const spec =
-      this.#dueAt === undefined ? this.spec : { ...this.spec, within: Math.max(this.#dueAt - execution.now, 1) };
-    const entry = execution.start(spec);
+    const entry = execution.start(this.#nextSpec());
     if (!entry) return;
     // The recorded limit counts, since the code's may have changed after the node set its timer.
-    if (entry.within || spec.kind === 'sleep') this.#dueAt ??= execution.now + (entry.within ?? 0);
+    if (entry.within || entry.kind === 'sleep') this.#dueAt ??= entry.until || execution.now + (entry.within ?? 0);
     this.number = entry.step;
     this.#state = 'open';
     execution.open.set(entry.step, this);
@@ -133,13 +146,18 @@ export class Wait<T> implements Step<T>, OpenStep {
   }
 
   #resume(): void {
+    const { isCleaningUp, open } = this.#execution;
+    // Starting such a step again would also resume the cancelled code.
+    if (this.#state === 'open' && isCleaningUp && !open.has(this.number))
+      this.#stopAtAwait('the cancellation has withdrawn: start a new step');
     if (this.#state !== 'withdrawn') return;
-    if (this.spec.kind === 'sleep' || this.spec.kind === 'signal') {
-      this.#start();
-    } else {
-      const reason = `its code awaits ${stepInWords(this.spec)}, which \`w.any\` has withdrawn: use Promise.race to leave the losers running`;
-      this.#execution.stop(withLine(reason, lineOfCaller() ?? lineOfFunction(this.#execution.program.code)));
-    }
+    if (this.spec.kind === 'sleep' || this.#isForMessage) this.#start();
+    else this.#stopAtAwait('`w.any` has withdrawn: use Promise.race to leave the losers running');
+  }
+
+  #stopAtAwait(cause: string): void {
+    const line = lineOfCaller() ?? lineOfFunction(this.#execution.program.code);
+    this.#execution.stop(withLine(`its code awaits ${stepInWords(this.spec)}, which ${cause}`, line));
   }
 
   #succeed(value: unknown): void {

@@ -5,42 +5,61 @@ import { jsonSchemaOf, type Schema, validateNow } from '../schema.js';
 import { lineOfCaller } from '../source-lines.js';
 import type { WorkflowContext } from './context.js';
 import type { Execution, Program } from './execution.js';
+import { checkReuse, type IdReuse } from './id-reuse.js';
 import { definedSignals, type Signal } from './signal.js';
-import { StepRecorder } from './step-recorder.js';
+import { type Accepted, StepRecorder } from './step-recorder.js';
+import { definedUpdates, type Update } from './update.js';
 import type { WorkflowOptions } from './workflow.js';
 
 /** The checked definition of a workflow. */
 export class WorkflowKind implements Program {
   readonly definedAt = lineOfCaller();
   readonly schema: Schema | undefined;
+  readonly reuse: IdReuse;
   readonly #options: object;
-  /** The first manifest fixes the default. */
-  #signals: readonly Signal[] | undefined;
+  readonly #listed: Partial<Accepted>;
+  #fixed: Accepted | undefined;
 
   constructor(
     readonly name: string,
-    { input, signals, retention, ...common }: WorkflowOptions & { input?: Schema },
+    { input, signals, updates, reuse, retention, ...common }: WorkflowOptions & { input?: Schema },
     readonly code: (w: WorkflowContext, input: unknown) => Promise<unknown>,
   ) {
     checkString(name, 'the name of a kind');
     this.schema = input;
-    this.#signals = signals;
-    this.#options = { ...kindOptions(name, common), retention: milliseconds(retention) };
+    this.reuse = checkReuse(reuse) ?? 'refuse';
+    this.#listed = { signals, updates };
+    this.#options = { ...kindOptions(name, common), retention: milliseconds(retention), reuse: this.reuse };
   }
 
   run(execution: Execution, input: unknown): Promise<unknown> {
     const { code } = this;
-    return code(new StepRecorder(execution, this.#signals ?? []), validateNow(this.schema, input, 'input'));
+    return code(new StepRecorder(execution, this.#accepted), validateNow(this.schema, input, 'input'));
   }
 
   manifest(): object {
-    this.#signals ??= [...definedSignals.keys()].sort().map(name => definedSignals.get(name)!);
     return {
       name: this.name,
       type: 'workflow',
       messages: { start: { schema: jsonSchemaOf(this.schema) } },
-      signals: Object.fromEntries(this.#signals.map(({ name, schema }) => [name, { schema: jsonSchemaOf(schema) }])),
+      signals: declare(this.#accepted.signals),
+      updates: declare(this.#accepted.updates),
       options: this.#options,
     };
   }
+
+  /** The first manifest fixes the defaults. */
+  get #accepted(): Accepted {
+    const { signals, updates } = this.#listed;
+    this.#fixed ??= { signals: signals ?? byName(definedSignals), updates: updates ?? byName(definedUpdates) };
+    return this.#fixed;
+  }
+}
+
+function byName<T>(defined: Map<string, T>): T[] {
+  return [...defined.keys()].sort().map(name => defined.get(name)!);
+}
+
+function declare(messages: readonly (Signal | Update)[]): object {
+  return Object.fromEntries(messages.map(({ name, schema }) => [name, { schema: jsonSchemaOf(schema) }]));
 }

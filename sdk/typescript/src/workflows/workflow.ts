@@ -2,7 +2,9 @@ import type { Duration } from '../duration.js';
 import type { Kind, KindOptions } from '../kind.js';
 import type { InputOf, OutputOf, Schema } from '../schema.js';
 import type { WorkflowContext } from './context.js';
+import type { IdReuse } from './id-reuse.js';
 import type { Signal } from './signal.js';
+import type { Update } from './update.js';
 import { WorkflowKind } from './workflow-kind.js';
 
 /** A kind of runs. As an actor, a run has the message `start`, whose reply is its result. */
@@ -12,6 +14,10 @@ export interface Workflow<Input = never, Result = unknown, Progress = unknown>
 export interface WorkflowOptions extends KindOptions {
   /** The signals that the runs accept. Default: all that the program has defined. */
   signals?: readonly Signal[];
+  /** The updates that the runs accept. Default: all that the program has defined. */
+  updates?: readonly Update[];
+  /** Applies to a start whose id already has a run. Default: `refuse`. */
+  reuse?: IdReuse;
   /** An ended run is then forgotten, and its id can start a new one. Default: 7 days. */
   retention?: Duration;
 }

@@ -1,0 +1,36 @@
+import { isFailure } from '../errors.js';
+import { resultJson } from '../json.js';
+import { lineOfCaller, withLine } from '../source-lines.js';
+import { reasonSizeMax } from '../worker/task.js';
+import type { Execution } from './execution.js';
+import type { UpdateRequest } from './update.js';
+
+/** Returns the request that has ended the update step `step`. */
+export function requestOf(execution: Execution, name: string, step: number, input?: unknown): UpdateRequest {
+  let isAnswered = false;
+  const answer = (outcome: { body?: string; reason?: string }) => {
+    if (isAnswered) execution.stop(withLine(`its code answers the update '${name}' twice`, lineOfCaller()));
+    isAnswered = true;
+    execution.start({ kind: 'answer', name, answers: step, ...outcome });
+  };
+  return {
+    input,
+    reply: value => answer({ body: resultJson(value, 'the reply') }),
+    refuse: reason => answer({ reason: String(reason || 'the update was refused').slice(0, reasonSizeMax) }),
+  };
+}
+
+/** Answers one update after the other. Rejects if the handler has a bug. */
+export async function answerAll(next: () => Promise<UpdateRequest>, handle: (input: never) => unknown): Promise<never> {
+  for (;;) {
+    const request = await next();
+    try {
+      // A synchronous handler is answered before any code that it has woken can end the run.
+      const reply = handle(request.input as never);
+      request.reply(typeof (reply as Promise<unknown> | undefined)?.then === 'function' ? await reply : reply);
+    } catch (error) {
+      if (!isFailure(error)) throw error;
+      request.refuse(error.message);
+    }
+  }
+}
