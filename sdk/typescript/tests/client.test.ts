@@ -120,3 +120,11 @@ test('a message that is too large, or an invalid input or signal, is not sent', 
   assert.throws(() => say(1, { idempotencyKey: 'k' } as never), /no option 'idempotencyKey'/);
   assert.deepEqual(node.take(), []);
 });
+
+test('a start fails clearly on a node that is too old for it', async t => {
+  const { node, client } = scripted(t);
+  await client.ready();
+  node.push({ t: 'welcome', features: [], ...limits });
+  await assert.rejects(client.start(flow, '1', { n: 1 }), { code: 'refused', message: /upgrade posthornd/ });
+  assert.deepEqual(node.take(), []);
+});

@@ -1,6 +1,15 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { reject, remote, StepError, signal, type WorkerOptions, type WorkflowContext, workflow } from 'posthorn';
+import {
+  reject,
+  remote,
+  StepError,
+  signal,
+  update,
+  type WorkerOptions,
+  type WorkflowContext,
+  workflow,
+} from 'posthorn';
 import { z } from 'zod';
 import { Client } from '#internal/client/client.js';
 import { Pending } from '#internal/pending.js';
@@ -8,6 +17,7 @@ import { limits, lineOf, type Plain, ScriptedNode, ScriptedWorker } from './scri
 
 const line = (mark: string) => lineOf('replay.test.ts', mark);
 const bid = signal('bid', z.object({ cents: z.number() }));
+const ask = update('ask');
 const begun = { e: 'begun', at: 1000, body: {} };
 const words = ({ entries }: Plain) =>
   entries.map((one: Plain) => (one.kind ? `${one.kind} ${one.within ?? one.name}` : `${one.end} ${one.step}`));
@@ -177,7 +187,7 @@ test('code that goes beyond its history misses the event, and a probe is not kep
   assert.equal(run.worker.cache.usage.runs, 0);
 });
 
-test('version is 0 for an old run, and the code's own number after a rollback', async () => {
+test('version is 0 for an old run, and the newest known one after a rollback', async () => {
   const at = (newest: number) =>
     new ScriptedRun(async w => {
       w.report([w.version('mail', newest), w.version('mail', newest)]);
@@ -188,6 +198,116 @@ test('version is 0 for an old run, and the code's own number after a rollback', 
   await run.start();
   assert.deepEqual((await at(3).start(run.history)).progress, [2, 2]);
   assert.deepEqual((await at(1).start(run.history)).progress, [1, 1]);
+});
+
+type Code = (w: WorkflowContext) => Promise<unknown>;
+
+/** Returns the history of `code` after these steps have ended. */
+async function historyOf(code: Code, ...ended: number[]): Promise<Plain[]> {
+  const run = new ScriptedRun(code);
+  await run.start();
+  for (const step of ended) await run.end(step);
+  return run.history;
+}
+
+const guarded: Code = async w => {
+  if (w.version('mail', 1) >= 1) await w.step('mail', () => {});
+  w.report(w.uuid());
+  await w.sleep(5);
+};
+
+test('a rollback passes added steps that have ended, and keeps their numbers', async () => {
+  const history = await historyOf(guarded, 2);
+  const run = new ScriptedRun(async w => {
+    w.report([w.uuid(), w.version('mail', 1), w.version('other', 1)]);
+    await w.sleep(5);
+    await w.sleep(6);
+  });
+  assert.deepEqual((await run.start(history)).progress, [history[4]!.body, 1, 0]);
+  assert.equal((await run.end(4)).entries[0].step, 5);
+});
+
+test('a rollback stops inside an added step, at a replaced one, and before it repeats one', async () => {
+  const reordered: Code = async w => [await w.sleep(5), await w.step('mail', () => {})];
+  const unguarded: Code = async w => [await w.step('mail', () => {}), await w.sleep(5)];
+  const cases: [Plain[], Code, RegExp][] = [
+    [await historyOf(guarded), w => w.sleep(5), /has version 'mail' as step 1, where the code has sleep/],
+    [await historyOf(guarded, 2, 4), w => w.step('letter', () => {}), /where the code has function 'letter'/],
+    [await historyOf(guarded, 2, 4), reordered, /function 'mail' as step 2, where the code would repeat it/],
+    [await historyOf(unguarded, 1), w => w.sleep(5), /function 'mail' as step 1, where the code has sleep/],
+  ];
+  for (const [history, code, reason] of cases)
+    assert.match((await new ScriptedRun(code).start(history)).reason, reason);
+});
+
+test('an activity and a step carry only the options that they were given', async () => {
+  const { entries } = await new ScriptedRun(w =>
+    Promise.all([
+      w.activity('card', 'Charge', {}, { attempts: 2, timeout: '5s', limitKey: 'acme', within: '1m' }),
+      w.activity('card', 'Charge'),
+      w.step('scan', () => {}, { heartbeatTimeout: '2s', limit: 'scanner' }),
+    ]),
+  ).start();
+  assert.deepEqual(
+    entries.map((entry: Plain) => [entry.policy, entry.within]),
+    [
+      [{ attempts: 2, timeout: 5000, limitKey: 'acme' }, 60_000],
+      [undefined, undefined],
+      [{ heartbeatTimeout: 2000, limit: 'scanner' }, undefined],
+    ],
+  );
+});
+
+test('a second answer, or a bug in the handler of an update, stops the run', async () => {
+  const twice = new ScriptedRun(async w => {
+    const request = await w.update(ask);
+    request.reply();
+    request.refuse('no'); // twice
+  });
+  const faulty = new ScriptedRun(async w => {
+    w.onUpdate(ask, () => assert.fail('bug')); // faulty
+    await w.sleep(1);
+  });
+  for (const [mark, run] of Object.entries({ twice, faulty })) {
+    await run.start();
+    const { verdict, reason } = await run.end(1);
+    assert.equal(verdict, 'stopped');
+    assert.match(reason, line(mark));
+  }
+});
+
+const cancelled = [begun, { e: 'started', step: 1, kind: 'on_cancel' }, { ...woke, reason: 'ill' }];
+
+test('a cancellation ignores the steps that were not recorded before it', async () => {
+  const after = (code: Code) =>
+    new ScriptedRun(async w => {
+      w.onCancel(reason => w.send(reason, 'note'));
+      await code(w);
+    }).start(cancelled);
+  const waiting = await after(w => w.step(w.uuid().slice(1), () => {}, { undo() {} }));
+  assert.deepEqual([waiting.verdict, words(waiting)], ['done', ['send ill']]);
+  const ended = await after(async () => {});
+  assert.deepEqual([ended.verdict, words(ended)], ['done', []]);
+});
+
+test('mistakes in clean-up code stop the run, and its registration hides no stall', async () => {
+  const mistakes: [RegExp, (w: WorkflowContext, old: Promise<void>) => unknown][] = [
+    [/uses `w.onCancel`/, w => w.onCancel(() => {})],
+    [/uses `w.continueAsNew`/, w => w.continueAsNew()],
+    [/threw an exception/, () => assert.fail('bug')],
+    [/awaits sleep, which the cancellation has withdrawn/, (_, old) => old],
+  ];
+  for (const [expected, handler] of mistakes) {
+    const { verdict, reason } = await new ScriptedRun(async w => {
+      w.onCancel(() => handler(w, old));
+      const old = w.sleep(1);
+      await old;
+    }).start(cancelled);
+    assert.equal(verdict, 'stopped');
+    assert.match(reason, expected);
+  }
+  const stalled = await new ScriptedRun(w => new Promise(resolve => w.onCancel(resolve))).start();
+  assert.match(stalled.reason, /awaits something that is not a step/);
 });
 
 test('an exception stops the run, and keeps the compensations before it', async () => {
@@ -261,6 +381,13 @@ test('other mistakes stop the run with their file', async () => {
     [/accepts at most/, w => w.report('x'.repeat(limits.bodyMax))],
     [/`w.run` uses `w`/, w => w.run('outer', () => w.uuid())],
     [/no option 'retries'/, w => w.step('a', () => 1, { retries: 1 } as never)],
+    [/does not accept the update 'later'/, w => w.onUpdate(update('later'), () => {}) ?? w.sleep(1)],
+    [/invalid date/, w => w.sleepUntil('2030-03-31T09:00')],
+    [/invalid date/, w => w.sleepUntil('2030-02-30T09:00Z')],
+    [/invalid date/, w => w.sleepUntil(new Date('soon'))],
+    [/invalid attribute name 'a b'/, w => w.setAttributes({ 'a b': '' })],
+    [/the attribute 'name' has 202 bytes/, w => w.setAttributes({ name: 'ä'.repeat(101) })],
+    [/no option 'limitKey'/, w => w.call('queue', 'job', {}, { limitKey: 'a' } as never)],
     [/does not accept the signal 'late'/, w => w.signal(signal('late'))],
   ];
   for (const [expected, code] of mistakes) {

@@ -11,6 +11,7 @@ import {
   remote,
   signal,
   type Turn,
+  update,
   type WorkflowContext,
   workflow,
 } from 'posthorn';
@@ -182,3 +183,37 @@ run.signal(approve, {});
 client.start(order, '7');
 // @ts-expect-error: an actor is not a workflow.
 client.start(stock, '7');
+
+const extend = update<{ days: number }, Date>('extend');
+const resize = update('resize', z.object({ seats: z.number().default(1) })).returns<number>();
+
+export const lease = workflow('lease', async (w, tenant: string) => {
+  const request = await w.update(extend);
+  typeOf(request.input).is<{ days: number }>();
+  request.reply(w.time());
+  // @ts-expect-error: the reply has another type.
+  request.reply(tenant);
+  // @ts-expect-error: no request may come in time.
+  (await w.update(extend, { within: '1h' })).refuse('no');
+  w.onUpdate(resize, async ({ seats }) => seats);
+  // @ts-expect-error: the handler returns another type.
+  w.onUpdate(resize, () => 'many');
+  typeOf(await w.call('lease/2', resize)).is<number>();
+  typeOf(await w.child(order, { sku: 'lamp' }, { within: '1h' })).is<{ receipt: string }>();
+  // @ts-expect-error: the input is missing.
+  w.child(order, '7');
+  // @ts-expect-error: a unique id is never reused.
+  w.child(order, { sku: 'lamp' }, { reuse: 'new' });
+});
+// @ts-expect-error: a string in this place is an id.
+workflow('landlord', async w => w.child(lease, 'anna'));
+
+typeOf(await run.update(extend, { days: 1 })).is<string>();
+typeOf(await client.updateWithStart(lease, '1', 'anna', resize)).is<number>();
+typeOf((await client.signalWithStart(lease, '1', 'anna', wake)).started).is<boolean>();
+// @ts-expect-error: the update needs its field.
+run.update(extend, {});
+// @ts-expect-error: an update is not a signal.
+run.signal(resize);
+// @ts-expect-error: a signal is not an update.
+client.updateWithStart(lease, '1', 'anna', wake);
