@@ -49,12 +49,28 @@ struct Run {  # The state of a run's actor.
   parentUndoneAt @26 :Int64;  # The latest such time that its parent has sent.
   retriedAt @27 :Int64;       # When an operator last retried it.
   release @28 :Text;         # The release of the worker that last ran its code.
+
+  attributes @29 :List(Attribute);
+  updateCount @30 :UInt32;      # Updates in the map "updates", which the code has not read.
+  unansweredCount @31 :UInt32;  # Callers in the map "unanswered", by the steps that have read their updates.
+  cleanup @32 :UInt8;           # run_cleanup
+  continuations @33 :UInt64;    # It counts replacements, too. After a continuation, the map "first" has the first input.
+  parentContinuations @34 :UInt64;  # Those of its parent when that started it.
+  resets @35 :UInt32;
+  resetStep @36 :UInt32;  # These two belong to the last reset.
+  resetToken @37 :Text;
+}
+
+struct Attribute {
+  name @0 :Text;
+  value @1 :Text;
 }
 
 struct Value {  # A flat message, JSON, or bytes without a type.
   type @0 :UInt64;
   body @1 :Data;
   jsonType @2 :Text;  # The name of its type if it is JSON. `type` is then a hash of this.
+  caller @3 :Text;    # The reply address of an update.
 }
 
 struct Entry {
@@ -70,11 +86,26 @@ struct Entry {
   name @9 :Text;
   text @10 :Text;  # The routing key of a start, or the reason of an end.
   callId @11 :UInt64;  # Random; it makes the idempotency key of a call or a compensation. 0: none.
-  receiver @12 :Text;  # The queue of the activity that got a call.
+  receiver @12 :Text;  # The queue of the activity that got a call, or the name that a child was given.
   isRefusal @13 :Bool;
   isClosing @14 :Bool;
   resumesLosers @15 :Bool;
   served @16 :Served;  # Only the runs of workers have it.
+  options @17 :Options;
+}
+
+struct Options {  # Those of a start. 0 and an empty text mean that an option is not set.
+  attempts @0 :UInt32;
+  retryMin @1 :Int64;
+  retryMax @2 :Int64;
+  timeout @3 :Int64;
+  heartbeatTimeout @4 :Int64;
+  limit @5 :Text;
+  limitKey @6 :Text;
+  reuse @7 :UInt8;  # id_reuse
+  until @8 :Int64;
+  answers @9 :UInt32;
+  refusal @10 :Text;
 }
 
 struct Served {

@@ -35,10 +35,14 @@ kind_stats::kind_stats(caf::actor_system& system, const std::string& kind, bool 
       *counter++ = runs->get_or_add({{"kind", kind}, {"event", event}});
     auto* incidents = registry.counter_family(
         "posthorn", "workflow-incidents", {"kind", "incident"},
-        "Compensations, steps and signals of runs that did not end as planned.", "1", true);
-    for (const std::string what :
-         {"compensation_failed", "compensation_skipped", "unknown_outcome", "unread_signal"})
+        "Starts, steps, signals and compensations that did not go as planned.", "1", true);
+    for (const std::string what : {"compensation_failed", "compensation_skipped", "unknown_outcome",
+                                   "unread_signal", "other_input", "cleanup_failed", "reset"})
       *counter++ = incidents->get_or_add({{"kind", kind}, {"incident", what}});
+    auto* updates = registry.counter_family("posthorn", "workflow-updates", {"kind", "outcome"},
+                                            "Updates that runs have received.", "1", true);
+    for (const std::string outcome : {"answered", "refused", "unanswered"})
+      *counter++ = updates->get_or_add({{"kind", kind}, {"outcome", outcome}});
   }
   auto* queries = registry.counter_family("posthorn", "actor-queries", {"kind", "outcome"},
                                           "Queries that durable actors served without a write.", "1", true);

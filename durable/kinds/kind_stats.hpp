@@ -31,7 +31,14 @@ enum class run_event : std::uint8_t {
   compensation_failed,
   compensation_skipped,
   unknown_outcome,
-  unread_signal
+  unread_signal,
+  other_input,
+  cleanup_failed,
+  reset,
+  // These are the outcomes of updates.
+  update_answered,
+  update_refused,
+  update_unanswered
 };
 
 class kind_stats {
@@ -78,7 +85,7 @@ private:
   caf::telemetry::int_counter* forgotten_;
   caf::telemetry::int_counter* dropped_replies_;
   caf::telemetry::int_counter* repeated_requests_;
-  std::array<caf::telemetry::int_counter*, 9> runs_{};     // by run_event
+  std::array<caf::telemetry::int_counter*, 15> runs_{};    // by run_event
   std::array<caf::telemetry::int_counter*, 2> queries_{};  // answered, and failed
   std::array<caf::telemetry::int_counter*, 4> deaths_{};   // by death_reason
 };

@@ -42,6 +42,7 @@ void remote_execution::take(run_answer answer, std::int64_t now) {
   now_.continuation = std::move(result.continuation);
   now_.has_ended = result.has_ended;
   if (result.progress) now_.progress = std::move(result.progress);
+  for (auto& [name, text] : result.attributes) now_.attributes[name] = std::move(text);
   for (auto& entry : result.entries) {
     entry.at = now;
     add(std::move(entry));

@@ -52,6 +52,9 @@ public:
   [[nodiscard]] workflows::value_ptr take_progress() override {
     return std::exchange(now_.progress, nullptr);
   }
+  [[nodiscard]] workflows::attribute_changes take_attributes() override {
+    return std::exchange(now_.attributes, {});
+  }
   [[nodiscard]] std::optional<workflows::step_outcome> ending() override { return now_.ending; }
   [[nodiscard]] bool has_ended() const noexcept override { return now_.has_ended; }
   [[nodiscard]] bool has_stopped() const noexcept override { return has_stopped_; }
@@ -71,6 +74,7 @@ private:
     std::optional<workflows::step_outcome> ending{};
     workflows::value_ptr continuation{}, progress{};
     bool has_ended = false;
+    workflows::attribute_changes attributes{};
   };
 
   void take(run_answer answer, std::int64_t now);

@@ -57,6 +57,45 @@ workflows::function_policy policy_in(const fields& from) {
           time_in(from, "retryMax", std::max(retry_min, usual.retry_max)), time_in(from, "timeout")};
 }
 
+call_options options_in(const fields& policy, bool is_function) {
+  call_options out{.heartbeat_timeout = time_in(policy, "heartbeatTimeout"),
+                   .limit = short_text(policy, "limit"),
+                   .limit_key = short_text(policy, "limitKey")};
+  if (std::max(out.limit.size(), out.limit_key.size()) > call_options::text_size_max)
+    throw invalid_item{"the name and the key of a limit may have " +
+                       std::to_string(call_options::text_size_max) + " bytes"};
+  if (is_function) return out;
+  const auto given = policy_in(policy);
+  if (policy.has("attempts")) out.attempts = given.attempts;
+  if (policy.has("retryMin")) out.retry_min = std::max<std::int64_t>(given.retry_min, 1);
+  if (policy.has("retryMax")) out.retry_max = std::max<std::int64_t>(given.retry_max, 1);
+  out.timeout = given.timeout;
+  return out;
+}
+
+void add_options(const fields& entry, workflows::step_spec& to) {
+  if (entry.has("policy")) {
+    if (!to.is_function() && to.kind != step_kind::call)
+      throw invalid_item{"only a function or a call of an activity has a policy"};
+    to.options = options_in(entry.object("policy"), to.is_function());
+  }
+  if (to.kind == step_kind::sleep && entry.has("until"))
+    to.until = std::clamp<std::int64_t>(entry.number("until"), 1, workflows::until_max);
+  if (!entry.has("reuse")) return;
+  to.reuse = parse_id_reuse(entry.text("reuse"));
+  if (!to.reuse || to.kind != step_kind::child)
+    throw invalid_item{"only a child has the field 'reuse', which is join, refuse or new"};
+}
+
+workflows::attribute_changes attributes_in(const fields& given) {
+  workflows::attribute_changes out;
+  for (const auto& field : given.raw()) {
+    auto& text = out[field.key()];
+    if (given.has(field.key())) text = given.text(field.key());
+  }
+  return out;
+}
+
 workflows::step_spec spec_in(const fields& entry, std::uint32_t step) {
   const auto name = short_text(entry, "kind");
   const auto* const found = std::ranges::find(workflows::step_table, name, &workflows::step_traits::name);
@@ -64,22 +103,28 @@ workflows::step_spec spec_in(const fields& entry, std::uint32_t step) {
   if (found == workflows::step_table.end() || kind == step_kind::compensate)
     throw invalid_item{"this node knows no step of the kind '" + name + "'"};
   workflows::step_spec out{kind, short_text(entry, "name")};
-  if (has_outcome(kind)) out.limit = std::chrono::milliseconds{time_in(entry, "within")};
+  if (has_outcome(kind) && kind != step_kind::on_cancel)
+    out.limit = std::chrono::milliseconds{time_in(entry, "within")};
   if (kind == step_kind::on_failure) out.undoes = step_in(entry, "undoes");
   if (kind == step_kind::function || (kind == step_kind::on_failure && !entry.has("type"))) {
     out.function_step = step;
     out.policy = policy_in(entry.object("policy"));
-  } else if (kind == step_kind::signal) {
+  } else if (reads_inbox(kind)) {
     out.result_type = lasting_hash(out.name);
   } else if (kind == step_kind::run || kind == step_kind::version) {
     out.input = result_value_in(entry, "body");
-  } else if (kind != step_kind::sleep) {
+  } else if (kind == step_kind::answer) {
+    out.answers = step_in(entry, "answers");
+    out.input = result_value_in(entry, "body");
+    if (entry.has("reason")) out.refusal = reason_in(entry);
+  } else if (has_effect(kind)) {
     const auto type = short_text(entry, "type");
     if (type.empty() || type.starts_with("posthorn."))
       throw invalid_item{"a step cannot send a message of the type '" + type + "'"};
     out.input = value_in(entry, "body", type);
     out.routing_key = short_text(entry, "routingKey");
   }
+  add_options(entry, out);
   return out;
 }
 
@@ -112,7 +157,7 @@ void history_pages::add_page(item& to) {
   boost::json::array page;
   for (std::size_t size = 0; next < end && size < size_max; ++next) {
     const auto& entry = (*entries)[next];
-    if (entry.what == history_entry::event::late) continue;
+    if (entry.is_hidden()) continue;
     page.emplace_back(entry_fields(entry, to));
     const auto& carried = value_for_worker(entry);
     size += entry_size + entry.outcome.reason.size() + (carried ? carried->body.size() : 0);
@@ -130,10 +175,13 @@ boost::json::object entry_fields(const history_entry& entry, item& to) {
   if (entry.what == history_entry::event::started) {
     out["e"] = "started";
     out["kind"] = to_string(entry.spec.kind);
-    if (entry.spec.kind != step_kind::sleep) out["name"] = entry.spec.name;
-    if (entry.spec.input && !carried) out["type"] = entry.spec.input->json_type;
+    if (entry.spec.kind != step_kind::sleep && entry.spec.kind != step_kind::on_cancel)
+      out["name"] = entry.spec.name;
+    if (entry.spec.input && !carried && entry.spec.kind != step_kind::answer)
+      out["type"] = entry.spec.input->json_type;
     if (entry.spec.limit.count() != 0 || entry.spec.kind == step_kind::sleep)
       out["within"] = entry.spec.limit.count();
+    if (entry.spec.until != 0) out["until"] = entry.spec.until;
     if (entry.spec.undoes != 0) out["undoes"] = entry.spec.undoes;
     return out;
   }
@@ -147,7 +195,7 @@ boost::json::object entry_fields(const history_entry& entry, item& to) {
 }
 
 std::uint64_t fingerprint_of(std::uint64_t seed, const history_entry& entry) {
-  if (entry.what == history_entry::event::late) return seed;
+  if (entry.is_hidden()) return seed;
   const auto& carried = value_for_worker(entry);
   const bool is_start = entry.what == history_entry::event::started;
   const std::array<std::uint64_t, 6> parts{
@@ -169,6 +217,7 @@ run_result run_result_in(const fields& result) {
   run_result out;
   for (const auto& entry : result.objects("entries")) add_entry(entry, out.entries);
   out.progress = result_value_in(result, "progress");
+  if (result.has("attributes")) out.attributes = attributes_in(result.object("attributes"));
   const auto verdict = result.text("verdict");
   if (verdict == "done") {
     out.ending = {step_end::done, result_value_in(result, "body")};

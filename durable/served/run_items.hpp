@@ -4,6 +4,7 @@
 #pragma once
 
 #include "durable/workers/item.hpp"
+#include "durable/workflows/attributes.hpp"
 #include "durable/workflows/step.hpp"
 
 #include <optional>
@@ -34,6 +35,7 @@ struct run_result {
   std::string stop_reason{};
   std::optional<std::size_t> matched{};  // the code has stopped before it got the event
   bool has_ended = false;
+  workflows::attribute_changes attributes{};
 };
 
 // These two throw `invalid_item`. The second returns null if the field is missing.

@@ -35,7 +35,11 @@ void reply_with_progress(raw_turn& turn, std::span<const std::byte>, body_format
 
 void make_workflow(actor_kind& kind) {
   workflows::add_run_handlers(kind, std::make_shared<const workflows::workflow_definition>());
-  accept_types(kind, kind.served->manifest.signals);
+  const auto& manifest = kind.served->manifest;
+  accept_types(kind, manifest.signals);
+  accept_types(kind, manifest.updates);
+  for (const auto& [type, signal] : manifest.signals) kind.signals.insert(type);
+  for (const auto& [type, update] : manifest.updates) kind.updates.insert(type);
   kind.handlers[std::string{kind_manifest::progress_type}] = reply_with_progress;
   kind.queries.emplace(kind_manifest::progress_type);
   kind.workflow_input = kind_manifest::start_type;

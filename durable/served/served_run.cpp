@@ -60,11 +60,13 @@ public:
         lasting_hash(kind_manifest::start_type),
         {},
         std::chrono::milliseconds{channel_.kind().manifest.retention},
-        this};
+        this,
+        channel_.kind().manifest.reuse};
     if (take_run_command(turn, workflow, type, message.body())) return;
     workflows::run_turn own{turn, workflow};
-    type == kind_manifest::start_type ? own.on_start(input_in(message, type))
-                                      : own.on_signal(input_in(message, type));
+    if (type == kind_manifest::start_type) return own.on_start(input_in(message, type));
+    actor_.kind->updates.contains(type) ? own.on_update(input_in(message, type))
+                                        : own.on_signal(input_in(message, type));
   }
 
   void on_taken(const delivery& message, const message_handler::answer& how) override {

@@ -9,7 +9,7 @@ namespace {
 
 template <class Visit>
 void each_declared_type(const kind_manifest& kind, const Visit& visit) {
-  for (const auto* const all : {&kind.messages, &kind.queries, &kind.signals}) {
+  for (const auto* const all : {&kind.messages, &kind.queries, &kind.signals, &kind.updates}) {
     for (const auto& [type, message] : *all) visit(type);
   }
 }

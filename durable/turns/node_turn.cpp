@@ -176,6 +176,11 @@ void node_turn::remind_step(std::string_view reminder, std::chrono::milliseconds
   write_reminder(reminder, p_.when.now + after.count(), make("", p_.name, due, {correlation}), {});
 }
 
+void node_turn::remind_step_at(std::string_view reminder, std::int64_t date, std::string_view correlation) {
+  remind_step(reminder, {}, correlation);
+  p_.sent.writes.timers.back().timer.due = by_date + std::max(date, now());
+}
+
 void node_turn::write_reminder(std::string_view reminder, std::int64_t due, envelope_ptr message,
                                std::chrono::milliseconds period) {
   timer_write w;

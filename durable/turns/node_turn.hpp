@@ -37,6 +37,7 @@ public:
   void map_erase(std::string_view map, std::string_view key) override;
   void map_clear(std::string_view map) override;
 
+  void remind_step_at(std::string_view reminder, std::int64_t date, std::string_view correlation) override;
   void remind_step(std::string_view reminder, std::chrono::milliseconds after,
                    std::string_view correlation) override;
   void publish_change_raw(const typed_message& state) override;

@@ -202,6 +202,7 @@ public:
   // Sets a reminder whose message has `requests::due_type` and this correlation id.
   virtual void remind_step(std::string_view reminder, std::chrono::milliseconds after,
                            std::string_view correlation);
+  virtual void remind_step_at(std::string_view reminder, std::int64_t date, std::string_view correlation);
   // The same by the wall clock: `date` in milliseconds since 1970. One that has passed comes at once.
   void remind_at_raw(std::string_view reminder, std::int64_t date, const typed_message& m,
                      std::chrono::milliseconds period);

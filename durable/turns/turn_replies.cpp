@@ -120,7 +120,7 @@ void raw_turn::reply_error(const reply_address& caller, std::string_view why, re
 }
 
 void raw_turn::reply_refusal(const reply_address& caller, std::string_view why, reply_way way) {
-  if (!context().key.empty() || !requests::is_step(caller.to, caller.correlation))
+  if ((way == reply_way::now && !context().key.empty()) || !requests::is_step(caller.to, caller.correlation))
     return reply_error(caller, why, way);
   const auto text = boost::json::serialize(boost::json::string_view{why.data(), why.size()});
   const field_table headers{{std::string{requests::refused_header}, field_value::of_bool(true)}};

@@ -7,7 +7,6 @@
 
 #include <algorithm>
 #include <array>
-#include <charconv>
 
 namespace posthorn::workflows {
 
@@ -22,9 +21,15 @@ std::string step_in_words(const step_spec& spec) {
   if (!spec.name.empty()) out += ' ' + in_quotes(spec.name);
   if (spec.input && !spec.input->json_type.empty()) return out + " with " + spec.input->json_type;
   if (input_type_of(spec) != 0) out += " with " + readable_type(type_text(input_type_of(spec)));
-  if (spec.result_type != 0 && spec.kind != step_kind::signal)
+  if (spec.result_type != 0 && !reads_inbox(spec.kind))
     out += " for " + readable_type(type_text(spec.result_type));
   return out;
+}
+
+bool is_start_of(const history_entry& entry, const step_spec& spec) noexcept {
+  return entry.what == history_entry::event::started && entry.spec.kind == spec.kind &&
+         entry.spec.name == spec.name && entry.spec.result_type == spec.result_type &&
+         (spec.kind == step_kind::answer || input_type_of(entry.spec) == input_type_of(spec));
 }
 
 std::string_view to_string(step_end end) noexcept {
@@ -42,13 +47,14 @@ execution::~execution() {
   ready_.clear();
   unowned_.clear();
   root_.reset();
+  cancelled_root_.reset();
 }
 
 void execution::replay(const body& code, std::vector<history_entry> history, std::int64_t now) {
   expects(!history.empty() && history.front().what == history_entry::event::begun,
           "a history starts with the input");
   history_ = std::move(history);
-  std::erase_if(history_, [](const auto& entry) { return entry.what == history_entry::event::late; });
+  std::erase_if(history_, [](const auto& entry) { return entry.is_hidden(); });
   next_ = 1;
   present_ = now;
   resumes_losers_ = history_.front().resumes_losers;
@@ -57,15 +63,22 @@ void execution::replay(const body& code, std::vector<history_entry> history, std
   root_->is_awaited_ = true;
   ready_.push_back({root_, true});
   run_ready();
-  while (next_ < history_.size()) {
+  const auto ends_open_step = [this](const history_entry& entry) {
+    return entry.is_delivery() && open_.contains(entry.step);
+  };
+  for (;;) {
+    seek(ends_open_step, /*is_waiting=*/true);
+    if (next_ == history_.size()) break;
     const auto& entry = history_[next_];
-    const bool is_expected = entry.is_delivery() && open_.contains(entry.step);
+    const bool is_expected = ends_open_step(entry);
     if (!is_expected && (root_->has_ended() || continuation_)) {
       (void)ending();
       stop_at_next_entry("ends");
     }
-    if (!is_expected)
+    if (!is_expected) {
+      open_.erase(cancel_step_);
       stop_at_next_entry(open_.empty() ? "waits" : "waits for " + step_in_words(open_.begin()->second->spec));
+    }
     ++next_;
     now_ = entry.at;
     resumes_losers_ = entry.resumes_losers;
@@ -93,6 +106,7 @@ std::uint32_t execution::first_open(const std::function<bool(const step_spec&)>&
 }
 
 void execution::end_step(std::uint32_t step, step_outcome outcome) {
+  if (step == cancel_step_) return start_cleanup(std::move(outcome.reason));
   const auto which = std::move(open_.extract(step).mapped());
   wait& base = *which;
   base.outcome_ = std::move(outcome);
@@ -112,6 +126,46 @@ void execution::run_ready() {
     if (!stop_reason_.empty()) throw run_stopped{stop_reason_};
   }
   is_running_ = false;
+  if (cancelled_root_ && open_.empty() && !root_->has_ended())
+    stop("its clean-up code awaits a step that the cancellation has withdrawn");
+}
+
+void execution::on_cancel(const std::shared_ptr<const cleanup_code>& code) {
+  if (!accepts_steps()) return;
+  if (cancelled_root_) stop("its clean-up code calls `on_cancel`");
+  std::erase_if(cleanups_, [](const auto& one) { return one.expired(); });
+  cleanups_.push_back(code);
+  if (cancel_step_ == 0) cancel_step_ = open(std::make_shared<step_wait>(step_spec{step_kind::on_cancel}));
+}
+
+// The open steps never end for the code, so nothing that awaits them is resumed.
+void execution::start_cleanup(std::string reason) {
+  std::vector<std::shared_ptr<const cleanup_code>> parts;
+  if (ending() || std::exchange(continuation_, nullptr)) cleanups_.clear();
+  for (const auto& weak : cleanups_) {
+    if (auto code = weak.lock()) parts.push_back(std::move(code));
+  }
+  open_.clear();
+  cancelled_root_ = std::exchange(root_, std::make_shared<cleanup_wait>(std::move(parts), std::move(reason)));
+  root_->is_awaited_ = true;
+  ready_ = {{root_, true}};
+  run_ready();
+}
+
+void execution::continue_with(value_ptr input) {
+  if (cancelled_root_) stop("its clean-up code calls `continue_as_new`");
+  continuation_ = std::move(input);
+}
+
+void execution::answer(step_wait& update, value_ptr result, std::string refusal) {
+  if (!accepts_steps()) return;
+  if (std::exchange(update.is_answered_, true))
+    stop("its code answers " + step_in_words(update.spec) + " twice");
+  record({.kind = step_kind::answer,
+          .name = update.spec.name,
+          .input = std::move(result),
+          .answers = update.number_,
+          .refusal = std::move(refusal)});
 }
 
 std::optional<step_outcome> execution::ending() {
@@ -178,20 +232,25 @@ std::uint32_t execution::open(std::shared_ptr<step_wait> step) {
   if (step->due_at_)
     spec.limit = std::chrono::milliseconds{std::max<std::int64_t>(*step->due_at_ - present_, 1)};
   const auto* const recorded = start_step(spec);
+  if (recorded == nullptr && is_cancellation(next_)) return 0;
   if (recorded != nullptr) {
     // A later change of the limit must not affect a step whose reminder is already set.
     spec.limit = recorded->spec.limit;
     spec.receiver = recorded->spec.receiver;
+    spec.until = recorded->spec.until;
   }
   spec.started_at = recorded != nullptr ? recorded->at : present_;
   if (spec.kind == step_kind::sleep || spec.limit.count() > 0)
-    step->due_at_ = spec.started_at + spec.limit.count();
+    step->due_at_ = spec.until != 0 ? spec.until : spec.started_at + spec.limit.count();
   open_.emplace(step_count_, std::move(step));
   return step_count_;
 }
 
 void execution::close(std::uint32_t step) {
+  if (!open_.contains(step)) return;  // A cancellation has withdrawn it.
   const auto which = std::move(open_.extract(step).mapped());
+  seek([step](const history_entry& entry) { return entry.step == step && !entry.is_delivery(); });
+  if (is_cancellation(next_)) return;
   if (next_ == history_.size())
     return new_entries_.push_back(
         {history_entry::event::ended, step, present_, which->spec, which->outcome()});
@@ -206,15 +265,18 @@ const history_entry* execution::start_step(const step_spec& spec) {
   if (is_in_run_once_) stop("the function of a `run` step starts another step");
   if (step_count_ == steps_max)
     stop("it has " + std::to_string(steps_max) + " steps: use continue_as_new to bound its history");
+  seek_start(spec);
+  // The run was cancelled before it had recorded this step.
+  if (is_cancellation(next_)) return nullptr;
   if (next_ == history_.size()) {
+    if (!passed_effects_.empty() && passed_effects_.contains(step_in_words(spec)))
+      stop("its code would repeat " + step_in_words(spec) +
+           ", which its history has behind a version guard that the code lacks");
     new_entries_.push_back({history_entry::event::started, ++step_count_, present_, spec});
     return nullptr;
   }
   const auto& entry = history_[next_];
-  if (entry.what != history_entry::event::started || entry.spec.kind != spec.kind ||
-      entry.spec.name != spec.name || input_type_of(entry.spec) != input_type_of(spec) ||
-      entry.spec.result_type != spec.result_type)
-    stop_at_next_entry("has " + step_in_words(spec));
+  if (!is_start_of(entry, spec)) stop_at_next_entry("has " + step_in_words(spec));
   ++next_;
   ++step_count_;
   return &entry;
@@ -231,6 +293,8 @@ value_ptr execution::run_once(std::string_view name, std::uint64_t type,
                               const std::function<value_ptr()>& make) {
   if (!accepts_steps()) return make();
   step_spec spec{step_kind::run, std::string{name}, std::make_shared<const value>(value{type})};
+  seek_start(spec);
+  if (is_cancellation(next_)) return make();
   if (next_ < history_.size() || is_in_run_once_) return start_step(spec)->spec.input;
   is_in_run_once_ = true;
   try {
@@ -243,31 +307,6 @@ value_ptr execution::run_once(std::string_view name, std::uint64_t type,
   is_in_run_once_ = false;
   start_step(spec);
   return spec.input;
-}
-
-std::uint32_t execution::version(std::string_view change, std::uint32_t newest) {
-  if (const auto known = versions_.find(change); known != versions_.end()) return known->second;
-  auto& number = versions_[std::string{change}];
-  if (next_ < history_.size()) {
-    const auto& entry = history_[next_];
-    if (entry.what != history_entry::event::started || entry.spec.kind != step_kind::version ||
-        entry.spec.name != change)
-      return 0;
-  }
-  const auto text = std::to_string(newest);
-  const auto bytes = std::as_bytes(std::span{text});
-  const step_spec spec{step_kind::version, std::string{change},
-                       std::make_shared<const value>(value{0, {bytes.begin(), bytes.end()}})};
-  number = newest;
-  const auto* const recorded = accepts_steps() ? start_step(spec) : nullptr;
-  if (recorded == nullptr) return number;
-  const auto* const digits = reinterpret_cast<const char*>(recorded->spec.input->body.data());
-  std::from_chars(digits, digits + recorded->spec.input->body.size(), number);
-  if (number > newest) {
-    stop("its history has version " + std::to_string(number) + " of " + in_quotes(change) +
-         ", but the code has only " + text);
-  }
-  return number;
 }
 
 void execution::stop(const std::string& why) {

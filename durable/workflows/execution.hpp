@@ -25,6 +25,8 @@ namespace posthorn::workflows {
 
 // Such as "ask 'show/s7' with Hold for Held".
 [[nodiscard]] std::string step_in_words(const step_spec& spec);
+// Returns true if a replay accepts the entry as the start of this step.
+[[nodiscard]] bool is_start_of(const history_entry& entry, const step_spec& spec) noexcept;
 
 class execution final : public run_code {
 public:
@@ -56,6 +58,7 @@ public:
     return std::exchange(new_entries_, {});
   }
   [[nodiscard]] value_ptr take_progress() override { return std::exchange(progress_, nullptr); }
+  [[nodiscard]] attribute_changes take_attributes() override { return std::exchange(attributes_, {}); }
   [[nodiscard]] std::optional<step_outcome> ending() override;
   [[nodiscard]] bool has_ended() const noexcept override { return root_ && root_->has_ended(); }
   [[nodiscard]] bool has_stopped() const noexcept override { return !stop_reason_.empty(); }
@@ -73,7 +76,14 @@ public:
   value_ptr run_once(std::string_view name, std::uint64_t type, const std::function<value_ptr()>& make);
   [[nodiscard]] std::uint32_t version(std::string_view change, std::uint32_t newest);
   void set_progress(value_ptr progress) { progress_ = std::move(progress); }
-  void continue_with(value_ptr input) { continuation_ = std::move(input); }
+  void set_attribute(std::string name, std::optional<std::string> text) {
+    attributes_[std::move(name)] = std::move(text);
+  }
+  void continue_with(value_ptr input);
+  // Records the answer to the update that the step has read. It has a result or a refusal.
+  void answer(step_wait& update, value_ptr result, std::string refusal);
+  // The code runs at a cancellation, if it still exists then.
+  void on_cancel(const std::shared_ptr<const cleanup_code>& code);
 
   // --- for the waits ---
 
@@ -100,6 +110,17 @@ private:
   const history_entry* start_step(const step_spec& spec);
   [[noreturn]] void stop_at_next_entry(const std::string& code_does);
   [[nodiscard]] bool accepts_steps() const;
+  void start_cleanup(std::string reason);
+  [[nodiscard]] bool is_cancellation(std::size_t at) const {
+    return at < history_.size() && history_[at].step == cancel_step_ && history_[at].is_delivery();
+  }
+
+  // --- execution_guards.cpp ---
+  // Moves on to the entry that matches, if the entries before it belong to version guards that this code lacks.
+  // If the code `is_waiting`, the end of the history matches, too.
+  void seek(const std::function<bool(const history_entry&)>& matches, bool is_waiting = false);
+  void seek_start(const step_spec& spec);
+  void pass_entries(std::size_t end);
 
   const std::string name_;
   const body* const code_;
@@ -110,12 +131,20 @@ private:
   std::int64_t now_ = 0;
   std::int64_t present_ = 0;  // the time of new entries; after a replay, it is later than `now_`
   std::map<std::string, std::uint32_t, std::less<>> versions_;
+  // `seek` has passed these guards, and these steps with effects.
+  std::map<std::string, std::uint32_t, std::less<>> passed_versions_;
+  std::set<std::string> passed_effects_;
+  bool lacks_guard_ = false;
+  attribute_changes attributes_;
+  std::uint32_t cancel_step_ = 0;
+  std::vector<std::weak_ptr<const cleanup_code>> cleanups_;
   value_ptr progress_, continuation_;
   std::string stop_reason_;
   bool is_running_ = false, is_in_run_once_ = false, resumes_losers_ = false;
   std::map<std::uint32_t, std::shared_ptr<step_wait>> open_;
   std::deque<task> ready_;
   std::shared_ptr<wait> root_;
+  std::shared_ptr<wait> cancelled_root_;     // the clean-up code uses the variables in its frames
   std::set<std::shared_ptr<wait>> unowned_;  // the losers of races, which the code may have dropped
 };
 

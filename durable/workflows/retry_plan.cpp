@@ -13,9 +13,7 @@ class retry_planner {
 public:
   retry_planner(const code_maker& code, const std::vector<history_entry>& history) : code_{code} {
     for (const auto& entry : history) {
-      const bool is_by_run =
-          entry.outcome.end == step_end::withdrawn && entry.outcome.reason == run_ended_reason;
-      if (entry.what == history_entry::event::late || is_by_run) continue;
+      if (entry.is_hidden()) continue;
       if (entry.is_delivery()) last_ = all_.size();
       all_.push_back(entry);
     }
@@ -81,7 +79,11 @@ private:
 
 std::vector<history_entry> plan_retry(const code_maker& code, const std::vector<history_entry>& history,
                                       bool was_cancelled) {
-  auto kept = retry_planner{code, history}.plan(was_cancelled);
+  return with_late_entries(retry_planner{code, history}.plan(was_cancelled), history);
+}
+
+std::vector<history_entry> with_late_entries(std::vector<history_entry> kept,
+                                             const std::vector<history_entry>& history) {
   const auto before = states_of(history), after = states_of(kept);
   std::vector<history_entry> late;
   for (auto& entry : kept) {

@@ -19,5 +19,8 @@ namespace posthorn::workflows {
 [[nodiscard]] std::vector<history_entry> plan_retry(const code_maker& code,
                                                     const std::vector<history_entry>& history,
                                                     bool was_cancelled);
+// Completes a part of the history: its ended steps get their late entries, and its refused calls lose their ids.
+[[nodiscard]] std::vector<history_entry> with_late_entries(std::vector<history_entry> kept,
+                                                           const std::vector<history_entry>& history);
 
 }  // namespace posthorn::workflows

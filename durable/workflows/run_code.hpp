@@ -5,6 +5,7 @@
 // Errors    `run_stopped`, after which only the new entries are of use; `turn_waits` if a worker has to answer first.
 #pragma once
 
+#include "durable/workflows/attributes.hpp"
 #include "durable/workflows/step.hpp"
 
 #include <functional>
@@ -30,6 +31,7 @@ public:
       const std::function<bool(const step_spec&)>& matches) const = 0;
   [[nodiscard]] virtual std::vector<history_entry> take_new_entries() = 0;
   [[nodiscard]] virtual value_ptr take_progress() = 0;
+  [[nodiscard]] virtual attribute_changes take_attributes() = 0;
   // Returns how the code has ended, if it has.
   [[nodiscard]] virtual std::optional<step_outcome> ending() = 0;
   [[nodiscard]] virtual bool has_ended() const noexcept = 0;

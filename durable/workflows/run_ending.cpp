@@ -2,10 +2,8 @@
 #include "base/readable_text.hpp"
 #include "broker/interfaces/requests.hpp"
 #include "broker/node_context.hpp"
-#include "durable/encoding/known_types.hpp"
 #include "durable/kinds/actor_command.hpp"
 #include "durable/kinds/kind_stats.hpp"
-#include "durable/turns/json_bodies.hpp"
 #include "durable/turns/key_epochs.hpp"
 #include "durable/workflows/retry_plan.hpp"
 #include "durable/workflows/run_turn.hpp"
@@ -17,12 +15,6 @@
 namespace posthorn::workflows {
 
 namespace {
-
-constexpr std::string_view no_parent = "-";
-
-bool has_step(const std::vector<history_entry>& entries, step_kind kind) {
-  return std::ranges::any_of(entries, [kind](const auto& one) { return one.spec.kind == kind; });
-}
 
 std::string unresolved_in_words(const step_state& step) {
   constexpr std::size_t reason_size_max = 300;
@@ -40,13 +32,14 @@ std::string unresolved_in_words(const step_state& step) {
 void run_turn::fail(const std::string& why) {
   run_.state = run_state::compensating;
   run_.failure = why;
+  fail_updates();
   const auto entries = history_.read();
   steps_.withdraw_all(entries);
   for (const auto& entry : entries) {
     if (entry.spec.kind == step_kind::on_failure) history_.push_undo(entry.spec);
   }
   // Nothing has to follow the end of its calls, so the caller gets a timeout on time.
-  if (run_.undo_count == 0 && !run_.is_cancelled && run_.parent == no_parent &&
+  if (run_.undo_count == 0 && !run_.is_cancelled && run_.parent == run_record::no_parent &&
       !has_step(entries, step_kind::child)) {
     note_unresolved();
     return end(run_state::failed);
@@ -56,6 +49,8 @@ void run_turn::fail(const std::string& why) {
 
 void run_turn::compensate_next() {
   expects(run_.state == run_state::compensating, "only a compensating run starts compensations");
+  if (run_.cleanup == run_cleanup::waiting && (history_.closing.empty() || has_defect("cleanup_early")))
+    return start_cleanup();
   if (!history_.closing.empty()) return;
   std::vector<history_entry> entries;
   std::vector<step_state> steps;
@@ -96,9 +91,11 @@ void run_turn::on_reply_after_unknown(std::uint32_t step) {
   const auto how = outcome_of_reply(spec);
   history_.append({history_entry::event::late, step, turn_.now(), {}, how});
   const bool has_compensated = run_.state == run_state::failed || run_.state == run_state::cancelled;
-  const bool owes_undo = how.end == step_end::done &&
-                         (has_compensated || run_.state == run_state::compensating) &&
-                         !history_.has_undo_of(step);
+  // Until then, `fail` has not listed the compensations.
+  const bool compensates =
+      run_.state == run_state::compensating && (!run_.has_live_code() || is_undone(entries));
+  const bool owes_undo =
+      how.end == step_end::done && (has_compensated || compensates) && !history_.has_undo_of(step);
   if (owes_undo) history_.push_undo(steps.at(step).start->spec);
   if (run_.has_ended()) note_unresolved();
   if (owes_undo && has_compensated) {
@@ -128,6 +125,8 @@ void run_turn::end(run_state how) {
   run_.ended_at = turn_.now();
   run_.restart = run_restart::none;
   run_.next_input = nullptr;
+  if (run_.cleanup == run_cleanup::waiting) run_.cleanup = run_cleanup::none;
+  fail_updates();
   turn_.count(how == run_state::completed   ? run_event::completed
               : how == run_state::failed    ? run_event::failed
               : how == run_state::cancelled ? run_event::cancelled
@@ -154,12 +153,7 @@ void run_turn::tell(const reply_address& caller, raw_turn::reply_way how) {
   if (run_.state != run_state::completed)
     return turn_.reply_error(caller, run_.warning.empty() ? run_.failure : run_.failure + "; " + run_.warning,
                              how);
-  if (!run_.result) return turn_.reply_status(caller, requests::done_type, how);
-  if (!run_.result->json_type.empty())
-    return turn_.reply_raw(caller, {run_.result->json_type, run_.result->body, body_format::json}, how);
-  if (const auto schema = find_type(run_.result->type))
-    return reply_in_format(turn_, caller, *schema, run_.result->body, how);
-  turn_.reply_error(caller, "the result of the run has a type that this program does not know", how);
+  reply_with(caller, run_.result, how);
 }
 
 // --- cancelling, skipping and terminating ---
@@ -191,10 +185,11 @@ void run_turn::leave_code() {
 void run_turn::on_cancel(const std::string& reason) {
   if (refuse_if_missing()) return;
   const auto why = reason.empty() ? "the run was cancelled" : "the run was cancelled: " + reason;
-  if (run_.state <= run_state::running) {
-    leave_code();
-    run_.is_cancelled = true;
-    fail(why);
+  if (run_.is_cleaning_up()) {
+    if (!stop_reason(turn_).empty()) skip_cleanup();
+  } else if (run_.state <= run_state::running ||
+             (run_.restart == run_restart::reset && !is_undone(history_.read()))) {
+    begin_cancellation(why);
   } else if (std::exchange(run_.restart, run_restart::none) != run_restart::none) {
     run_.is_cancelled = true;
     run_.failure = why;
@@ -222,10 +217,14 @@ void run_turn::on_terminate(const std::string& reason) {
 
 void run_turn::on_skip(std::uint32_t step) {
   if (refuse_if_missing() || refuse_if_mixed("skipping a compensation")) return;
+  if (run_.is_cleaning_up() && step == 0) {
+    skip_cleanup();
+    return history_.save();
+  }
   const auto entries = history_.read();
   const auto steps = states_of(entries);
   const auto found = std::ranges::find_if(steps, [&](const step_state& one) {
-    if (step != 0 && one.start->step != step) return false;
+    if ((step != 0 && one.start->step != step) || one.start->spec.kind == step_kind::on_cancel) return false;
     if (one.is_failed_compensation()) return step != 0 || run_.has_ended();
     return run_.state == run_state::compensating && (one.is_open() || one.is_closing());
   });
@@ -273,25 +272,6 @@ void run_turn::on_retry() {
   retry(run_.is_cancelled ? run_restart::none : run_restart::resume);
 }
 
-// Notes who starts the run. Only the parent that first started it can make it run again.
-run_restart run_turn::restart_for_parent() {
-  const auto caller = turn_.caller();
-  const bool is_step = requests::is_step(caller.to, caller.correlation);
-  if (run_.state == run_state::none) run_.parent = is_step ? caller.to : no_parent;
-  if (!is_step || (!run_.parent.empty() && run_.parent != caller.to)) return run_restart::none;
-  const auto asked = requests::options::of(turn_.message().properties());
-  const bool is_undone = asked.undone_at > run_.parent_undone_at;
-  run_.parent_undone_at = std::max(run_.parent_undone_at, asked.undone_at);
-  if (run_.state == run_state::none) run_.undone_at = asked.undone_at;
-  if (!run_.has_ended() || run_.state == run_state::terminated || !turn_.supports_sagas() ||
-      has_defect("child_not_rerun"))
-    return run_restart::none;
-  // The parent has not undone what the run did when an operator retried it later.
-  if (is_undone && run_.retried_at < asked.undone_at) return run_restart::anew;
-  return (is_undone || asked.is_retried) && run_.state != run_state::completed ? run_restart::resume
-                                                                               : run_restart::none;
-}
-
 // The run first makes up for the compensations that have failed, and waits for its closing steps.
 void run_turn::retry(run_restart how) {
   const auto entries = history_.read();
@@ -303,10 +283,10 @@ void run_turn::retry(run_restart how) {
     history_.push_undo(spec);
     history_.append({history_entry::event::late, step->start->step, turn_.now(), {}, {step_end::retried}});
   }
-  const bool is_undone = has_step(entries, step_kind::compensate);
-  if (how == run_restart::resume && (is_undone || !entries.front().spec.input)) how = run_restart::anew;
+  const bool was_undone = is_undone(entries);
+  if (how == run_restart::resume && (was_undone || !entries.front().spec.input)) how = run_restart::anew;
   if (how == run_restart::anew) {
-    const auto own = !is_undone ? 0 : run_.undo_count == 0 ? run_.ended_at : turn_.now();
+    const auto own = !was_undone ? 0 : run_.undo_count == 0 ? run_.ended_at : turn_.now();
     run_.undone_at = std::max({run_.undone_at + 1, run_.parent_undone_at, own});
   }
   run_.restart = how;
@@ -321,11 +301,34 @@ void run_turn::retry(run_restart how) {
   history_.save();
 }
 
+bool run_turn::is_undone(const std::vector<history_entry>& entries) const {
+  return run_.cleanup == run_cleanup::started || has_step(entries, step_kind::compensate);
+}
+
+void run_turn::rewrite_history(std::vector<history_entry> entries) {
+  history_.clear();
+  run_.nonce = random_id(turn_.context().node);
+  const auto steps = states_of(entries);
+  for (auto& entry : entries) {
+    // Only a message that was never sent has a late entry without an outcome.
+    const auto* const step = entry.step == 0 ? nullptr : &steps.at(entry.step - 1);
+    const bool is_repeated =
+        step != nullptr && step->end == nullptr && (step->is_open() || step->late != nullptr);
+    if (is_repeated && entry.what == history_entry::event::late) continue;
+    if (is_repeated) steps_.address(entry);
+    history_.append(entry);
+    if (is_repeated) steps_.send(entry, /*is_retry=*/true);
+  }
+}
+
 // Returns false if the code does not match the history.
 bool run_turn::restart() {
   auto entries = history_.read();
   if (run_.restart == run_restart::anew) {
+    if (run_.next_input) history_.forget_first_input();
     begin_history(run_.next_input ? run_.next_input : entries.front().spec.input);
+  } else if (run_.restart == run_restart::reset) {
+    cut_history(entries);
   } else {
     try {
       entries = plan_retry([this] { return make_code(/*is_probe=*/true); }, entries, run_.is_cancelled);
@@ -335,24 +338,13 @@ bool run_turn::restart() {
       run_.warning = std::string{"it cannot be retried: "} + stopped.what();
       return false;
     }
-    history_.clear();
-    run_.nonce = random_id(turn_.context().node);
-    const auto steps = states_of(entries);
-    for (auto& entry : entries) {
-      // Only a message that was never sent has a late entry without an outcome.
-      const auto* const step = entry.step == 0 ? nullptr : &steps.at(entry.step - 1);
-      const bool is_repeated =
-          step != nullptr && step->end == nullptr && (step->is_open() || step->late != nullptr);
-      if (is_repeated && entry.what == history_entry::event::late) continue;
-      if (is_repeated) steps_.address(entry);
-      history_.append(entry);
-      if (is_repeated) steps_.send(entry, /*is_retry=*/true);
-    }
+    rewrite_history(std::move(entries));
   }
   run_.state = run_state::running;
   run_.restart = run_restart::none;
   run_.next_input = nullptr;
   run_.is_cancelled = false;
+  run_.cleanup = run_cleanup::none;
   run_.failure.clear();
   run_.warning.clear();
   turn_.memory().reset();

@@ -15,8 +15,8 @@ namespace {
 
 namespace stored = stored_workflow;
 
-constexpr std::string_view history_map = "history", signal_map = "signals", undo_map = "undo",
-                           attempt_map = "attempts";
+constexpr std::string_view history_map = "history", first_map = "first", unanswered_map = "unanswered",
+                           undo_map = "undo", attempt_map = "attempts";
 // A record with a tail of this size still fits one page of the store. Most runs never need a chunk.
 constexpr std::size_t tail_size_max = 1536;
 
@@ -49,21 +49,83 @@ void decode_served(stored::Served::Reader in, step_spec& spec) {
   spec.policy = {in.getAttempts(), in.getRetryMin(), in.getRetryMax(), in.getTimeout()};
 }
 
+void encode_options(stored::Options::Builder out, const step_spec& spec) {
+  out.setAttempts(spec.options.attempts);
+  out.setRetryMin(spec.options.retry_min);
+  out.setRetryMax(spec.options.retry_max);
+  out.setTimeout(spec.options.timeout);
+  out.setHeartbeatTimeout(spec.options.heartbeat_timeout);
+  out.setLimit(spec.options.limit);
+  out.setLimitKey(spec.options.limit_key);
+  if (spec.reuse) out.setReuse(static_cast<std::uint8_t>(*spec.reuse));
+  out.setUntil(spec.until);
+  out.setAnswers(spec.answers);
+  out.setRefusal(spec.refusal);
+}
+
+void decode_options(stored::Options::Reader in, step_spec& spec) {
+  spec.options = {in.getAttempts(),
+                  in.getRetryMin(),
+                  in.getRetryMax(),
+                  in.getTimeout(),
+                  in.getHeartbeatTimeout(),
+                  text_string(in.getLimit()),
+                  text_string(in.getLimitKey())};
+  if (in.getReuse() != 0) spec.reuse = static_cast<id_reuse>(in.getReuse());
+  spec.until = in.getUntil();
+  spec.answers = in.getAnswers();
+  spec.refusal = text_string(in.getRefusal());
+}
+
+void encode_controls(stored::Run::Builder out, const run_record& run) {
+  out.setUpdateCount(run.update_count);
+  out.setUnansweredCount(run.unanswered_count);
+  out.setCleanup(static_cast<std::uint8_t>(run.cleanup));
+  out.setContinuations(run.continuations);
+  out.setParentContinuations(run.parent_continuations);
+  out.setResets(run.resets);
+  out.setResetStep(run.reset_step);
+  if (!run.reset_token.empty()) out.setResetToken(run.reset_token);
+  if (run.attributes.empty()) return;
+  auto list = out.initAttributes(static_cast<unsigned>(run.attributes.size()));
+  for (unsigned n = 0; const auto& [name, text] : run.attributes) {
+    list[n].setName(name);
+    list[n++].setValue(text);
+  }
+}
+
+void decode_controls(stored::Run::Reader in, run_record& run) {
+  run.update_count = in.getUpdateCount();
+  run.unanswered_count = in.getUnansweredCount();
+  run.cleanup = static_cast<run_cleanup>(in.getCleanup());
+  run.continuations = in.getContinuations();
+  run.parent_continuations = in.getParentContinuations();
+  run.resets = in.getResets();
+  run.reset_step = in.getResetStep();
+  run.reset_token = text_string(in.getResetToken());
+  for (const auto one : in.getAttributes())
+    run.attributes.emplace(text_string(one.getName()), text_string(one.getValue()));
+}
+
 void put_value(raw_turn& turn, std::string_view map, std::string_view key, std::uint64_t type,
-               std::span<const std::byte> body, const std::string& json_type = {}) {
+               std::span<const std::byte> body, const std::string& json_type = {},
+               const std::string& caller = {}) {
   const auto flat = flat_record<stored::Value>(body.size(), [&](stored::Value::Builder out) {
     out.setType(type);
+    if (!caller.empty()) out.setCaller(caller);
     if (!json_type.empty()) out.setJsonType(json_type);
     out.setBody(data_reader(body));
   });
   turn.map_put(map, key, {type_text(capnp::typeId<stored::Value>()), flat});
 }
 
-value_ptr read_value(const std::vector<std::byte>& flat) {
+kept_message read_kept(const std::vector<std::byte>& flat) {
   auto reader = record_reader(flat);
   const auto root = reader.getRoot<stored::Value>();
-  return value_from(root);
+  return {value_from(root), text_string(root.getCaller())};
 }
+
+value_ptr read_value(const std::vector<std::byte>& flat) { return read_kept(flat).content; }
 
 std::vector<std::byte> encode_entry(const history_entry& entry) {
   const bool is_end = entry.what >= history_entry::event::ended;
@@ -88,6 +150,7 @@ std::vector<std::byte> encode_entry(const history_entry& entry) {
     out.setResultType(entry.spec.result_type);
     out.setLimit(entry.spec.limit.count());
     out.setCallId(entry.spec.call_id);
+    if (entry.spec.has_options()) encode_options(out.initOptions(), entry.spec);
     if (!entry.spec.receiver.empty()) out.setReceiver(entry.spec.receiver);
     if (!entry.spec.name.empty()) out.setName(entry.spec.name);
   });
@@ -119,6 +182,7 @@ void decode_entries(const std::vector<std::byte>& bytes, std::vector<history_ent
                     entry.at,
                     text_string(in.getReceiver())};
       if (in.hasServed()) decode_served(in.getServed(), entry.spec);
+      if (in.hasOptions()) decode_options(in.getOptions(), entry.spec);
     }
     words = kj::arrayPtr(reader.getEnd(), words.end());
   }
@@ -188,6 +252,7 @@ run_record record_in(std::span<const std::byte> stored_record) {
   record.parent_undone_at = in.getParentUndoneAt();
   record.retried_at = in.getRetriedAt();
   record.release = text_string(in.getRelease());
+  decode_controls(in, record);
   return record;
 }
 
@@ -220,10 +285,53 @@ void step_set::clear() {
   if (std::exchange(count_, 0) != 0) turn_.map_clear(map_);
 }
 
+void run_inbox::push_back(const value& content, const std::string& caller) {
+  put_value(turn_, map_, numbered_key(content.type) + numbered_key(++last_), content.type, content.body,
+            content.json_type, caller);
+  ++count_;
+}
+
+// These keys sort before those of `push_back`, and the newest comes first.
+void run_inbox::push_front(const value& content, const std::string& caller) {
+  put_value(turn_, map_, numbered_key(content.type) + numbered_key(0) + numbered_key(UINT64_MAX - ++last_),
+            content.type, content.body, content.json_type, caller);
+  ++count_;
+  taken_.clear();
+}
+
+kept_message run_inbox::take(std::uint64_t type) {
+  if (count_ == 0) return {};
+  const auto prefix = numbered_key(type);
+  auto& last = taken_.try_emplace(type, prefix).first->second;
+  const auto first = turn_.map_page(map_, last, 1);
+  if (first.empty() || !first.front().key.starts_with(prefix)) return {};
+  last = first.front().key;
+  turn_.map_erase(map_, last);
+  --count_;
+  return read_kept(first.front().value);
+}
+
+// It reads one message at a time, because each may be large.
+void run_inbox::each(std::size_t count_max, const std::function<void(const kept_message&)>& visit) const {
+  std::string last;
+  for (auto left = std::min<std::size_t>(count_, count_max); left != 0; --left) {
+    const auto page = turn_.map_page(map_, last, 1);
+    if (page.empty()) return;
+    last = page.front().key;
+    visit(read_kept(page.front().value));
+  }
+}
+
+void run_inbox::clear() {
+  if (std::exchange(count_, 0) != 0) turn_.map_clear(map_);
+}
+
 run_history::run_history(raw_turn& turn)
     : record{record_in(turn.state_bytes())},
       unsent{turn, "unsent", record.unsent_count},
       closing{turn, "closing", record.closing_count},
+      signals{turn, "signals", record.signal_count, record.last_signal},
+      updates{turn, "updates", record.update_count, record.last_signal},
       turn_{turn} {}
 
 void run_history::save() {
@@ -263,6 +371,7 @@ void run_history::save() {
     out.setParentUndoneAt(record.parent_undone_at);
     out.setRetriedAt(record.retried_at);
     if (!record.release.empty()) out.setRelease(record.release);
+    encode_controls(out, record);
   }));
 }
 
@@ -304,28 +413,44 @@ void run_history::clear() {
   record.tail.clear();
 }
 
-void run_history::keep_signal(const value& signal) {
-  put_value(turn_, signal_map, numbered_key(signal.type) + numbered_key(++record.last_signal), signal.type,
-            signal.body, signal.json_type);
-  ++record.signal_count;
+value_ptr run_history::first_input() const {
+  if (const auto kept = record.continuations == 0 ? std::nullopt : turn_.map_get(first_map, numbered_key(0)))
+    return read_value(*kept);
+  if (record.chunk_count != 0) return entry_in(turn_.map_page(history_map, {}, 1).at(0).value).spec.input;
+  return read().at(0).spec.input;
 }
 
-value_ptr run_history::take_signal(std::uint64_t type) {
-  if (record.signal_count == 0) return nullptr;
-  const auto prefix = numbered_key(type);
-  auto& last = taken_signals_.try_emplace(type, prefix).first->second;
-  const auto first = turn_.map_page(signal_map, last, 1);
-  if (first.empty() || !first.front().key.starts_with(prefix)) return nullptr;
-  last = first.front().key;
-  turn_.map_erase(signal_map, last);
-  --record.signal_count;
-  return read_value(first.front().value);
+void run_history::keep_first_input() {
+  if (turn_.map_get(first_map, numbered_key(0))) return;
+  const auto input = first_input();
+  put_value(turn_, first_map, numbered_key(0), input->type, input->body, input->json_type);
 }
 
-std::vector<value_ptr> run_history::signals(std::size_t count_max) const {
-  std::vector<value_ptr> out;
-  if (record.signal_count == 0) return out;
-  for (const auto& one : turn_.map_page(signal_map, {}, count_max)) out.push_back(read_value(one.value));
+void run_history::forget_first_input() {
+  if (record.continuations != 0) turn_.map_clear(first_map);
+}
+
+void run_history::keep_caller(std::uint32_t step, const std::string& caller) {
+  if (caller.empty()) return;
+  put_value(turn_, unanswered_map, numbered_key(step), 0, {}, {}, caller);
+  ++record.unanswered_count;
+}
+
+std::string run_history::take_caller(std::uint32_t step) {
+  const auto found =
+      record.unanswered_count == 0 ? std::nullopt : turn_.map_get(unanswered_map, numbered_key(step));
+  if (!found) return {};
+  turn_.map_erase(unanswered_map, numbered_key(step));
+  --record.unanswered_count;
+  return read_kept(*found).caller;
+}
+
+std::vector<std::string> run_history::take_callers() {
+  std::vector<std::string> out;
+  if (record.unanswered_count == 0) return out;
+  for (const auto& one : turn_.map_page(unanswered_map, {}, std::exchange(record.unanswered_count, 0)))
+    out.push_back(read_kept(one.value).caller);
+  turn_.map_clear(unanswered_map);
   return out;
 }
 

@@ -7,8 +7,10 @@
 #pragma once
 
 #include "durable/turns/turn.hpp"
+#include "durable/workflows/attributes.hpp"
 #include "durable/workflows/step.hpp"
 
+#include <functional>
 #include <map>
 #include <optional>
 #include <span>
@@ -19,14 +21,18 @@ namespace posthorn::workflows {
 
 // The values are stored.
 enum class run_state : std::uint8_t { none, running, compensating, completed, failed, cancelled, terminated };
-// A compensating run then ends, continues at the steps that failed, or starts from the beginning.
-enum class run_restart : std::uint8_t { none, resume, anew };
+// A compensating run then ends, continues at the steps that failed, starts from the beginning, or is reset.
+enum class run_restart : std::uint8_t { none, resume, anew, reset };
+// The clean-up code of a cancelled run waits for the closing steps, and is then started.
+enum class run_cleanup : std::uint8_t { none, waiting, started };
 [[nodiscard]] std::string_view to_string(run_state state) noexcept;
 [[nodiscard]] run_state state_in(std::span<const std::byte> stored_record);
 [[nodiscard]] bool has_failed_compensation(std::span<const std::byte> stored_record);
 
 // The fields of `Run` in durable/workflow.capnp.
 struct run_record {
+  static constexpr std::string_view no_parent = "-";
+
   run_state state = run_state::none;
   std::uint64_t nonce = 0;
   std::int64_t started_at = 0, ended_at = 0;
@@ -45,9 +51,21 @@ struct run_record {
   value_ptr next_input{};
   std::int64_t undone_at = 0, parent_undone_at = 0, retried_at = 0;
   std::string release{};
-  std::map<std::string, std::string> attributes{};
+  attribute_map attributes{};
+  std::uint32_t update_count = 0, unanswered_count = 0;
+  run_cleanup cleanup = run_cleanup::none;
+  std::uint64_t continuations = 0, parent_continuations = 0;
+  std::uint32_t resets = 0, reset_step = 0;
+  std::string reset_token{};
 
   [[nodiscard]] bool has_ended() const noexcept { return state >= run_state::completed; }
+  [[nodiscard]] bool is_cleaning_up() const noexcept {
+    return state == run_state::running && cleanup == run_cleanup::started;
+  }
+  // Returns true if the code is running, or will be after the closing steps.
+  [[nodiscard]] bool has_live_code() const noexcept {
+    return state == run_state::running || restart == run_restart::reset || cleanup == run_cleanup::waiting;
+  }
 };
 
 // The fields of `Attempts` in the same file.
@@ -84,6 +102,34 @@ private:
   std::uint32_t& count_;
 };
 
+struct kept_message {
+  value_ptr content{};
+  std::string caller{};  // the reply address of an update; empty if nobody waits
+};
+
+// The signals or the updates that the code has not read. Those of one type are taken in the order in which they came.
+class run_inbox {
+public:
+  // `count` and `last` are part of the run's record.
+  run_inbox(raw_turn& turn, std::string_view map, std::uint32_t& count, std::uint64_t& last)
+      : turn_{turn}, map_{map}, count_{count}, last_{last} {}
+
+  void push_back(const value& content, const std::string& caller = {});
+  void push_front(const value& content, const std::string& caller);
+  // The content is null if there is no such message.
+  [[nodiscard]] kept_message take(std::uint64_t type);
+  void each(std::size_t count_max, const std::function<void(const kept_message&)>& visit) const;
+  void clear();
+
+private:
+  raw_turn& turn_;
+  std::string_view map_;
+  std::uint32_t& count_;
+  std::uint64_t& last_;
+  // The last key taken in this turn, by type. A search from the start would pass all messages that were taken.
+  std::map<std::uint64_t, std::string> taken_;
+};
+
 class run_history {
 public:
   static constexpr std::size_t size_max = std::size_t{64} << 20;
@@ -96,10 +142,18 @@ public:
   void append(const history_entry& entry);
   void clear();
 
-  // Signals of one type are taken in the order in which they came. `take_signal` returns null if there is none.
-  void keep_signal(const value& signal);
-  [[nodiscard]] value_ptr take_signal(std::uint64_t type);
-  [[nodiscard]] std::vector<value_ptr> signals(std::size_t count_max) const;
+  // Returns the input from before the first continuation. It is null if the run was cancelled before its start.
+  [[nodiscard]] value_ptr first_input() const;
+  void keep_first_input();
+  void forget_first_input();
+
+  [[nodiscard]] run_inbox& inbox_of(step_kind kind) noexcept {
+    return kind == step_kind::update ? updates : signals;
+  }
+  // These keep the callers of the updates that the code has read. An empty text means that nobody waits.
+  void keep_caller(std::uint32_t step, const std::string& caller);
+  [[nodiscard]] std::string take_caller(std::uint32_t step);
+  [[nodiscard]] std::vector<std::string> take_callers();
 
   // Compensations are a stack.
   void push_undo(const step_spec& spec);
@@ -114,11 +168,10 @@ public:
   run_record record;
   step_set unsent;   // The receiver of the first is missing or full, and the others wait behind it.
   step_set closing;  // These calls and children have ended for the code, but may still be running.
+  run_inbox signals, updates;
 
 private:
   raw_turn& turn_;
-  // The last key taken in this turn, by type. A search from the start would pass all signals that were taken.
-  std::map<std::uint64_t, std::string> taken_signals_;
 };
 
 }  // namespace posthorn::workflows

@@ -58,14 +58,41 @@ json::value text_or_null(const std::string& text) {
 }
 json::value time_or_null(std::int64_t at) { return at == 0 ? json::value(nullptr) : json::value(at); }
 
+// Returns only the options that are set.
+json::object shown_options(const step_spec& spec) {
+  auto given = spec.options;
+  if (const function_policy usual; spec.is_function()) {
+    given.attempts = spec.policy.attempts == usual.attempts ? 0 : spec.policy.attempts;
+    given.retry_min = spec.policy.retry_min == usual.retry_min ? 0 : spec.policy.retry_min;
+    given.retry_max = spec.policy.retry_max == usual.retry_max ? 0 : spec.policy.retry_max;
+    given.timeout = spec.policy.timeout;
+  }
+  json::object out;
+  if (given.attempts != 0) out["attempts"] = given.attempts;
+  if (given.retry_min != 0) out["retry_min"] = given.retry_min;
+  if (given.retry_max != 0) out["retry_max"] = given.retry_max;
+  if (given.timeout != 0) out["timeout"] = given.timeout;
+  if (given.heartbeat_timeout != 0) out["heartbeat_timeout"] = given.heartbeat_timeout;
+  if (!given.limit.empty()) out["limit"] = given.limit;
+  if (!given.limit_key.empty()) out["limit_key"] = given.limit_key;
+  if (spec.reuse) out["reuse"] = to_string(*spec.reuse);
+  return out;
+}
+
+std::string shown_name(const step_spec& spec) {
+  if (spec.kind == step_kind::sleep)
+    return spec.until != 0 ? "until a date" : std::to_string(spec.limit.count()) + " ms";
+  return spec.kind == step_kind::child && !spec.receiver.empty() ? spec.receiver : spec.name;
+}
+
 json::object shown_start(const history_entry& entry) {
   const bool waits = has_outcome(entry.spec.kind);
-  const bool is_value = entry.spec.kind == step_kind::run || entry.spec.kind == step_kind::version;
+  const bool is_value = entry.spec.kind == step_kind::run || entry.spec.kind == step_kind::version ||
+                        entry.spec.kind == step_kind::answer;
   json::object out;
   out["number"] = entry.step;
   out["kind"] = to_string(entry.spec.kind);
-  out["name"] = entry.spec.kind == step_kind::sleep ? std::to_string(entry.spec.limit.count()) + " ms"
-                                                    : entry.spec.name;
+  out["name"] = shown_name(entry.spec);
   out["state"] = waits ? "waiting" : "done";
   out["started_at"] = entry.at;
   out["ended_at"] = time_or_null(waits ? 0 : entry.at);
@@ -73,7 +100,10 @@ json::object shown_start(const history_entry& entry) {
       time_or_null(waits && entry.spec.limit.count() > 0 ? entry.at + entry.spec.limit.count() : 0);
   out["input"] = shown_value(is_value ? nullptr : entry.spec.input);
   out["result"] = shown_value(is_value ? entry.spec.input : nullptr);
-  out["failure"] = nullptr;
+  out["failure"] = text_or_null(entry.spec.refusal);
+  if (entry.spec.until != 0) out["due_at"] = out["until"] = entry.spec.until;
+  if (entry.spec.answers != 0) out["answers"] = entry.spec.answers;
+  if (auto options = shown_options(entry.spec); !options.empty()) out["options"] = std::move(options);
   return out;
 }
 
@@ -146,7 +176,8 @@ std::string report_of_run(raw_turn& turn, std::span<const std::byte> query) {
   }
   constexpr std::size_t listed_max = 100, awaited_max = 10;
   if (run.state != run_state::running) {
-    for (const auto& signal : history.signals(listed_max)) unread.push_back(shown_value(signal));
+    history.signals.each(listed_max,
+                         [&unread](const kept_message& one) { unread.push_back(shown_value(one.content)); });
   }
   json::object out;
   out["name"] = turn.self();
@@ -158,11 +189,17 @@ std::string report_of_run(raw_turn& turn, std::span<const std::byte> query) {
   out["ended_at"] = time_or_null(run.ended_at);
   if (!run.release.empty()) out["release"] = run.release;
   out["retries"] = run.retries;
+  out["resets"] = run.resets;
+  out["cleaning_up"] = run.is_cleaning_up();
+  auto& attributes = out["attributes"].emplace_object();
+  for (const auto& [name, text] : run.attributes) attributes[name] = text;
+  out["open_updates"] = run.update_count + run.unanswered_count;
   out["execution"] = std::to_string(run.nonce);
   out["step_count"] = run.step_count;
   out["queued_signals"] = run.signal_count;
   out["unread_signals"] = std::move(unread);
   out["waits_for"] = first_steps(all, awaited_max, [&run](const step_state& step) {
+    if (step.start->spec.kind == step_kind::on_cancel) return false;
     return step.is_open() || (run.state == run_state::compensating && step.is_closing());
   });
   out["failed_compensations"] = first_steps(all, listed_max, &step_state::is_failed_compensation);

@@ -8,7 +8,9 @@
 #include "durable/actor_registry.hpp"
 #include "durable/encoding/known_types.hpp"
 #include "durable/turns/key_epochs.hpp"
+#include "durable/workflows/execution.hpp"
 #include "durable/workflows/step_states.hpp"
+#include "mailbox/routing/topology.hpp"
 
 namespace posthorn::workflows {
 
@@ -58,6 +60,11 @@ bool run_steps::gets_reply(const step_spec& spec) const {
 void run_steps::address(history_entry& start) const {
   auto& spec = start.spec;
   spec.started_at = start.at = turn_.now();
+  if (spec.kind == step_kind::child) name_child(spec);
+  const bool needs_controls = spec.kind >= step_kind::update || spec.has_options() ||
+                              (spec.kind == step_kind::child && !spec.receiver.empty());
+  if (needs_controls && !turn_.context().node.members_support_controls())
+    throw turn_error{node_context::needs_upgrade("this form of the step " + step_in_words(spec)).text};
   if (spec.kind != step_kind::call && spec.kind != step_kind::compensate && spec.kind != step_kind::function)
     return;
   if (auto receiver = receiver_of(spec); receiver != spec.name) spec.receiver = std::move(receiver);
@@ -65,12 +72,27 @@ void run_steps::address(history_entry& start) const {
   if (spec.call_id == 0 && turn_.supports_sagas()) spec.call_id = random_id(turn_.context().node) | 1U;
 }
 
+// The id begins like that of the parent, so that a shard key can keep the two together.
+void run_steps::name_child(step_spec& spec) const {
+  constexpr std::size_t shared_size_max = 100;
+  const auto kind = spec.name.substr(0, spec.name.find('/'));
+  if (!spec.receiver.empty() || spec.name.size() > kind.size() + 1 ||
+      turn_.context().where.find_queue(spec.name) != nullptr)
+    return;
+  spec.receiver = kind + '/' + std::string{cut_between_characters(turn_.id(), shared_size_max)} + '.' +
+                  type_text(random_id(turn_.context().node)).substr(2);
+}
+
 // --- sending ---
 
 void run_steps::send(const history_entry& start, bool is_retry) {
   const auto& spec = start.spec;
   if (!traits_of(spec.kind).is_sent) return;
-  if (has_reminder(spec)) turn_.remind_step(reminder_of(start.step), spec.limit, correlation_of(start.step));
+  if (spec.until != 0) {
+    turn_.remind_step_at(reminder_of(start.step), spec.until, correlation_of(start.step));
+  } else if (has_reminder(spec)) {
+    turn_.remind_step(reminder_of(start.step), spec.limit, correlation_of(start.step));
+  }
   if (spec.is_function()) return ask_for_attempt(start.step);
   if (!spec.input) return;
   if (history_.unsent.empty()) {
@@ -120,12 +142,20 @@ void run_steps::post(const history_entry& start, bool is_retry) {
   if (spec.call_id != 0)
     headers.set(requests::call_id_header,
                 field_value::of_string(turn_.self() + '#' + std::to_string(spec.call_id)));
-  if (spec.kind == step_kind::child && history_.record.undone_at != 0)
-    headers.set(requests::undone_header, field_value::of_long(history_.record.undone_at));
-  if (spec.kind == step_kind::child && is_retry)
-    headers.set(requests::retried_header, field_value::of_bool(true));
+  if (spec.kind == step_kind::child) add_child_headers(spec, is_retry, headers);
+  spec.options.add_headers(headers);
   turn_.post_raw(receiver, message,
                  {.correlation = correlation_of(start.step), .with_reply_to = true, .headers = &headers});
+}
+
+void run_steps::add_child_headers(const step_spec& spec, bool is_retry, field_table& to) const {
+  const auto& run = history_.record;
+  if (run.undone_at != 0) to.set(requests::undone_header, field_value::of_long(run.undone_at));
+  if (is_retry) to.set(requests::retried_header, field_value::of_bool(true));
+  if (spec.reuse) to.set(requests::reuse_header, field_value::of_string(to_string(*spec.reuse)));
+  if (run.continuations != 0)
+    to.set(requests::continuations_header,
+           field_value::of_long(static_cast<std::int64_t>(run.continuations)));
 }
 
 void run_steps::ask_for_resend() {
@@ -183,8 +213,9 @@ void run_steps::cancel(const history_entry& ended) {
     // The child confirms with its reply to the step.
     constexpr std::string_view body = R"({"reason":"its parent no longer waits for it"})";
     return turn_.post_raw(
-        spec.name, {std::string{requests::cancel_type}, std::as_bytes(std::span{body}), body_format::json},
-        {}, /*must_exist=*/false);
+        receiver_of(spec),
+        {std::string{requests::cancel_type}, std::as_bytes(std::span{body}), body_format::json}, {},
+        /*must_exist=*/false);
   }
   if (spec.is_function() || spec.kind == step_kind::ask) {
     if (ended.is_closing) wait_for_closing(ended.step, turn_.now() + closing_time_limit.count());
@@ -211,8 +242,9 @@ void run_steps::cancel(const history_entry& ended) {
                      .is_urgent = true});
 }
 
-void run_steps::withdraw_all(const std::vector<history_entry>& entries) {
+void run_steps::withdraw_all(const std::vector<history_entry>& entries, bool keeps_cleanup) {
   for (const auto& step : states_of(entries)) {
+    if (keeps_cleanup && step.start->spec.kind == step_kind::on_cancel) continue;
     const auto number = step.start->step;
     if (step.is_open()) {
       end({history_entry::event::ended,

@@ -42,8 +42,8 @@ public:
   void send_omitted();
   // Records the end of a step, and cancels what may still be running. The entry must have its `spec`.
   void end(history_entry entry);
-  // Withdraws all open and unsent steps.
-  void withdraw_all(const std::vector<history_entry>& entries);
+  // Withdraws all open and unsent steps. With `keeps_cleanup`, the step `on_cancel` stays open.
+  void withdraw_all(const std::vector<history_entry>& entries, bool keeps_cleanup = false);
   // Returns false for a compensation to a queue, from which no reply comes.
   [[nodiscard]] bool gets_reply(const step_spec& spec) const;
 
@@ -65,6 +65,8 @@ private:
   [[nodiscard]] bool try_post(const history_entry& start, bool is_retry);
   void cancel(const history_entry& ended);
   void ask_for_resend();
+  void name_child(step_spec& spec) const;
+  void add_child_headers(const step_spec& spec, bool is_retry, field_table& to) const;
   [[nodiscard]] std::string receiver_of(const step_spec& spec) const;
 
   raw_turn& turn_;

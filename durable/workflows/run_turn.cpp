@@ -109,52 +109,6 @@ void run_turn::record_before_stop(run_code& code) {
   wake_later();
 }
 
-void run_turn::on_start(value input) {
-  const auto again = restart_for_parent();
-  if (run_.has_ended() && again == run_restart::none) {
-    tell(turn_.caller(), raw_turn::reply_way::now);
-    return history_.save();
-  }
-  if (!add_caller()) return;
-  if (again != run_restart::none) {
-    run_.next_input = std::make_shared<const value>(std::move(input));
-    return retry(again);
-  }
-  if (run_.state != run_state::none) return history_.save();
-  if (!turn_.supports_maps()) throw turn_error{"a workflow" + std::string{orders_need_upgrade}};
-  run_.state = run_state::running;
-  run_.started_at = turn_.now();
-  turn_.count(run_event::started);
-  begin_history(std::make_shared<const value>(std::move(input)));
-  with_execution(nullptr, /*is_new=*/true);
-}
-
-void run_turn::on_join() {
-  if (refuse_if_missing()) return;
-  if (run_.state == run_state::none) throw run_stopped{stop_reason(turn_)};
-  if (run_.has_ended()) return tell(turn_.caller(), raw_turn::reply_way::now);
-  if (add_caller()) history_.save();
-}
-
-bool run_turn::add_caller() {
-  auto& callers = run_.callers;
-  if (callers.size() >= callers_max) {
-    // Clients that have given up and asked again are the likely cause.
-    const auto oldest =
-        std::ranges::find_if(callers, [](const auto& one) { return one.find(" clients/") != one.npos; });
-    if (oldest == callers.end()) {
-      refuse(std::to_string(callers_max) + " callers already wait for the run " + in_quotes(turn_.self()));
-      return false;
-    }
-    callers.erase(oldest);
-  }
-  if (const auto& caller = turn_.defer(); !caller.to.empty()) {
-    if (auto text = caller.text(); std::ranges::find(callers, text) == callers.end())
-      callers.push_back(std::move(text));
-  }
-  return true;
-}
-
 void run_turn::begin_history(value_ptr input) {
   expects(history_.unsent.empty(), "no unsent step is lost with its history");
   steps_.forget_closing();
@@ -162,26 +116,6 @@ void run_turn::begin_history(value_ptr input) {
   run_.nonce = random_id(turn_.context().node);
   history_.append(
       {.at = event_time(), .spec = {.input = std::move(input)}, .resumes_losers = turn_.supports_sagas()});
-}
-
-void run_turn::on_signal(value signal) {
-  if (run_.state == run_state::none) {
-    // The start may be waiting, because its first turn has stopped the run.
-    if (const auto why = stop_reason(turn_); !why.empty()) throw run_stopped{why};
-    return turn_.reject("there is no run " + in_quotes(turn_.self()) + ": start it before you signal it");
-  }
-  if (run_.state != run_state::running &&
-      requests::options::of(turn_.message().properties()).replies_always) {
-    refuse("the run has ended");
-    if (turn_.reply_to()) return;
-  }
-  if (run_.signal_count >= signals_max)
-    return turn_.reject(std::to_string(signals_max) + " signals already wait for the run " +
-                        in_quotes(turn_.self()));
-  history_.keep_signal(signal);
-  if (run_.state == run_state::running) return with_execution([this](run_code& code) { advance(code); });
-  if (run_.has_ended()) turn_.count(run_event::unread_signal);
-  history_.save();
 }
 
 void run_turn::on_reply() {
@@ -211,11 +145,15 @@ void run_turn::on_reply() {
       const auto* const open = code.find_open(step);
       was_open = open != nullptr;
       if (!was_open && host_ != nullptr) advance(code);
-      if (!was_open || !may_end(*open)) return;
+      if (!was_open || open->kind == step_kind::on_cancel || !may_end(*open)) return;
       // A signal that `advance` has left for a later turn wins against its timeout.
-      auto signal = open->kind == step_kind::signal ? history_.take_signal(open->result_type) : nullptr;
-      code.deliver(step, signal ? step_outcome{step_end::done, std::move(signal)} : outcome_of_reply(*open),
-                   event_time(), turn_.supports_sagas());
+      if (auto kept = reads_inbox(open->kind) ? history_.inbox_of(open->kind).take(open->result_type)
+                                              : kept_message{};
+          kept.content) {
+        deliver_kept(code, step, std::move(kept));
+      } else {
+        code.deliver(step, outcome_of_reply(*open), event_time(), turn_.supports_sagas());
+      }
       advance(code);
     });
     // Otherwise, changed code may have withdrawn the step at the end of its replay.
@@ -285,9 +223,10 @@ step_outcome run_turn::outcome_of_reply(const step_spec& spec) const {
   const auto failed = [](std::string why) { return step_outcome{step_end::failed, nullptr, std::move(why)}; };
   if (type == requests::due_type) {
     if (spec.kind == step_kind::sleep) return {};
-    const auto missing = spec.kind == step_kind::signal ? "no signal "
-                         : spec.is_function()           ? "no result from the step "
-                                                        : "no reply from ";
+    const auto missing = spec.kind == step_kind::signal   ? "no signal "
+                         : spec.kind == step_kind::update ? "no update "
+                         : spec.is_function()             ? "no result from the step "
+                                                          : "no reply from ";
     return {step_end::timed_out, nullptr,
             missing + in_quotes(spec.name) + " within " + std::to_string(spec.limit.count()) + " ms"};
   }
@@ -316,35 +255,23 @@ step_outcome run_turn::outcome_of_reply(const step_spec& spec) const {
   }
 }
 
-bool run_turn::deliver_signal(run_code& code, std::set<std::uint64_t>& absent_types) {
-  value_ptr signal;
-  const auto step = code.first_open([&](const step_spec& spec) {
-    if (spec.kind != step_kind::signal || absent_types.contains(spec.result_type)) return false;
-    signal = history_.take_signal(spec.result_type);
-    if (!signal) absent_types.insert(spec.result_type);
-    return signal != nullptr;
-  });
-  if (step != 0)
-    code.deliver(step, {step_end::done, std::move(signal)}, event_time(), turn_.supports_sagas());
-  return step != 0;
-}
-
 void run_turn::advance(run_code& code) {
   std::optional<step_outcome> ending;
-  std::set<std::uint64_t> absent_types;
+  std::set<std::pair<step_kind, std::uint64_t>> absent;
   // With a worker, the turn runs again for each signal, so its cost grows with the square of their number.
   constexpr unsigned remote_signals_max = 16;
   for (unsigned delivered = 0;; ++delivered) {
     ending = code.ending();
     if (code.continuation() && code.continuation()->type != workflow_.input_type)
       code.stop("continue_as_new needs the workflow's own type of input");
+    take_attributes(code);
     carry_out(code, code.take_new_entries());
-    if (run_.signal_count == 0 || ending || code.continuation()) break;
+    if (run_.signal_count + run_.update_count == 0 || ending || code.continuation()) break;
     if (host_ != nullptr && delivered == remote_signals_max) {
       wake_later();
       break;
     }
-    if (!deliver_signal(code, absent_types)) break;
+    if (!deliver_message(code, absent)) break;
   }
   if (auto progress = code.take_progress()) run_.progress = std::move(progress);
   if (!ending && !code.continuation()) return;
@@ -352,13 +279,34 @@ void run_turn::advance(run_code& code) {
   for (auto one = history_.unsent.first_after(0); one; one = history_.unsent.first_after(one->step)) {
     if (!has_outcome(one->spec.kind)) return steps_.send_omitted();
   }
-  if (ending && ending->end != step_end::done) return fail(ending->reason);
+  const bool has_failed = ending && ending->end != step_end::done;
+  if (run_.is_cleaning_up()) return end_cleanup(has_failed ? "failed: " + ending->reason : "");
+  if (has_failed) return fail(ending->reason);
   if (code.first_open([](const step_spec&) { return true; }) != 0) steps_.withdraw_all(history_.read());
   if (ending) {
     run_.result = ending->result;
     return end(run_state::completed);
   }
-  begin_history(code.continuation());
+  continue_as_new(code.continuation());
+}
+
+void run_turn::take_attributes(run_code& code) {
+  const auto changes = code.take_attributes();
+  if (changes.empty()) return;
+  if (!turn_.context().node.members_support_controls())
+    throw turn_error{node_context::needs_upgrade("an attribute of a run").text};
+  auto changed = with_changes(run_.attributes, changes);
+  if (!changed) code.stop(changed.error().text);
+  run_.attributes = std::move(*changed);
+}
+
+void run_turn::continue_as_new(value_ptr input) {
+  fail_unanswered("continued as new");
+  if (turn_.context().node.members_support_controls()) {
+    history_.keep_first_input();
+    ++run_.continuations;
+  }
+  begin_history(std::move(input));
   run_.release.clear();
   turn_.remind_step(run_reminder, {}, steps_.correlation_of(0));
 }
@@ -376,6 +324,7 @@ void run_turn::carry_out(run_code& code, std::vector<history_entry> entries) {
     }
     steps_.address(entry);
     history_.append(entry);
+    if (entry.spec.kind == step_kind::answer) send_answer(entry.spec);
     if (auto* const open = code.find_open(entry.step)) {
       open->receiver = entry.spec.receiver;
       open->call_id = entry.spec.is_function() ? entry.spec.call_id : open->call_id;

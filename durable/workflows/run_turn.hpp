@@ -4,11 +4,12 @@
 //   none --start--> running --the code returns--> completed
 //                   running --the code fails, or cancel--> compensating --> failed or cancelled
 //                   failed --retry--> compensating, for the compensations that have failed --> running
+//                   running --cancel--> compensating --> running, for its clean-up code --> compensating --> cancelled
+//                   running or ended --reset--> compensating, without compensations --> running
 //                   running or compensating --terminate--> terminated
 //
 // A compensating run first waits for its closing steps, and then for one compensation at a time, which is its last
-// step. run_turn.cpp implements the state `running`, and run_ending.cpp the others. run_attempts.cpp drives the
-// steps and compensations that are functions in a worker.
+// step. The comments in the class say which file implements each part.
 //
 // The execution stays in the actor's memory between turns. It is taken out of there while a turn uses it, and
 // rebuilt from the history if it is missing or does not fit the record.
@@ -34,11 +35,12 @@ struct workflow_definition {
   execution::body code{};
   std::chrono::milliseconds retention = std::chrono::days{7};
   run_host* host = nullptr;  // takes the place of `code` for one run in workers
+  id_reuse reuse = id_reuse::join;
 };
 
 class run_turn {
 public:
-  static constexpr std::size_t callers_max = 100, signals_max = 10'000;
+  static constexpr std::size_t callers_max = 100, signals_max = 10'000, updates_max = 1000;
 
   run_turn(raw_turn& turn, const workflow_definition& workflow)
       : turn_{turn}, workflow_{workflow}, history_{turn} {
@@ -47,8 +49,11 @@ public:
 
   // Each turn calls one of these.
   void on_start(value input);
+  // The body is that of a `requests::start_type`.
+  void on_start_request(std::span<const std::byte> body);
   void on_join();
-  void on_signal(value signal);
+  void on_signal(const value& signal);
+  void on_update(const value& update);
   // A reply to a step, or its reminder.
   void on_reply();
   void on_cancel(const std::string& reason);
@@ -56,6 +61,8 @@ public:
   // 0 stands for whatever the run waits for, or its first failed compensation.
   void on_skip(std::uint32_t step);
   void on_terminate(const std::string& reason);
+  // Without a token, it only replies with the plan.
+  void on_reset(std::uint32_t step, const std::string& token);
 
   // Returns why the run has stopped, or an empty text.
   [[nodiscard]] static std::string stop_reason(const raw_turn& turn);
@@ -75,18 +82,53 @@ private:
   }
   [[noreturn]] void stop_without_code(const std::string& why);
   void wake_later();
-  [[nodiscard]] bool deliver_signal(run_code& code, std::set<std::uint64_t>& absent_types);
+  void take_attributes(run_code& code);
+  void continue_as_new(value_ptr input);
   void close_step(const history_entry& closing, step_outcome how);
   void record_before_stop(run_code& code);
   void begin_history(value_ptr input);
   void advance(run_code& code);
   void carry_out(run_code& code, std::vector<history_entry> entries);
-  [[nodiscard]] bool add_caller();
   void on_resend();
   void on_late_reply(const history_entry& closing, bool is_overdue);
   void forget_if_due();
   [[nodiscard]] step_outcome outcome_of_reply(const step_spec& spec) const;
   [[nodiscard]] bool has_defect(std::string_view name) const;
+
+  // --- run_start.cpp ---
+  // Applies the policy to a run that exists, and erases that run if a new one replaces it. Returns false after a refusal.
+  [[nodiscard]] bool admit_start(const value& input, id_reuse policy, std::uint64_t parent_continuations);
+  [[nodiscard]] bool replace_run();
+  [[nodiscard]] bool is_from_parent() const;
+  [[nodiscard]] run_restart restart_for_parent();
+  void begin_run(value input);
+  [[nodiscard]] bool add_caller();
+
+  // --- run_messages.cpp ---
+  // Keeps a signal or an update for the code. Returns false after a refusal.
+  [[nodiscard]] bool keep_message(step_kind kind, const value& message);
+  void offer_messages();
+  [[nodiscard]] bool deliver_message(run_code& code, std::set<std::pair<step_kind, std::uint64_t>>& absent);
+  void deliver_kept(run_code& code, std::uint32_t step, kept_message message);
+  void send_answer(const step_spec& answer);
+  void fail_unanswered(std::string_view event);
+  void fail_updates();
+  void reply_with(const reply_address& caller, const value_ptr& result, raw_turn::reply_way way);
+  void reply_json(std::string_view text);
+  // Refuses the message, or dead-letters it if nobody waits for a reply.
+  void decline(const std::string& why);
+  [[nodiscard]] bool decline_if_mixed(std::string_view feature);
+
+  // --- run_cleanup.cpp ---
+  void begin_cancellation(const std::string& why);
+  void start_cleanup();
+  void end_cleanup(const std::string& trouble);
+  void skip_cleanup();
+
+  // --- run_reset.cpp ---
+  [[nodiscard]] std::string why_no_reset(const std::vector<history_entry>& entries, std::uint32_t step) const;
+  void begin_reset(const std::vector<history_entry>& entries);
+  void cut_history(const std::vector<history_entry>& entries);
 
   // --- run_attempts.cpp ---
   void on_attempt(std::uint32_t step, const std::string& id);
@@ -104,9 +146,12 @@ private:
   void end(run_state how);
   void tell_callers();
   void tell(const reply_address& caller, raw_turn::reply_way way);
-  [[nodiscard]] run_restart restart_for_parent();
   void retry(run_restart how);
   [[nodiscard]] bool restart();
+  // Makes these entries the history, and sends their open steps again.
+  void rewrite_history(std::vector<history_entry> entries);
+  // Returns true if compensations or clean-up code have run.
+  [[nodiscard]] bool is_undone(const std::vector<history_entry>& entries) const;
   void leave_code();
   // These two return true if they have refused the request.
   [[nodiscard]] bool refuse_if_missing();

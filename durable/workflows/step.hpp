@@ -77,6 +77,14 @@ inline constexpr std::array<step_traits, 15> step_table{{{"ask", true, true},
   return index < step_table.size() ? step_table[index] : step_traits{"unknown"};
 }
 [[nodiscard]] constexpr bool has_outcome(step_kind kind) noexcept { return traits_of(kind).has_outcome; }
+// Returns true if the step waits for a message from anybody.
+[[nodiscard]] constexpr bool reads_inbox(step_kind kind) noexcept {
+  return kind == step_kind::signal || kind == step_kind::update;
+}
+// Returns true if the step acts outside of the run.
+[[nodiscard]] constexpr bool has_effect(step_kind kind) noexcept {
+  return traits_of(kind).is_sent && kind != step_kind::sleep && !reads_inbox(kind);
+}
 [[nodiscard]] std::string_view to_string(step_kind kind) noexcept;
 
 // How a function is retried. Times are in milliseconds.
@@ -85,6 +93,9 @@ struct function_policy {
   std::int64_t retry_min = 100, retry_max = 60'000;
   std::int64_t timeout = 0;  // of one attempt; 0: none
 };
+
+// The last date of a sleep is the end of the year 9999.
+inline constexpr std::int64_t until_max = 253'402'300'799'999;
 
 struct step_spec {
   step_kind kind = step_kind::ask;
@@ -96,7 +107,7 @@ struct step_spec {
   // The run sets these three when it starts the step.
   std::uint64_t call_id = 0;    // makes the idempotency key of a call or a compensation; 0: none
   std::int64_t started_at = 0;  // the time of its `started` entry
-  std::string receiver{};       // the queue of the activity, which a split of its shard would change
+  std::string receiver{};  // the queue of an activity, which a split would change; the name given to a child
   // Only runs in workers use these four.
   std::uint32_t function_step = 0;  // the step at which the code has given the function; 0: it is a message
   std::uint32_t undoes = 0;         // the step on whose outcome this compensation depends; 0: none
@@ -110,6 +121,9 @@ struct step_spec {
   std::string refusal{};            // the reason if the answer refuses its update
 
   [[nodiscard]] bool is_function() const noexcept { return function_step != 0; }
+  [[nodiscard]] bool has_options() const noexcept {
+    return options != call_options{} || reuse || until != 0 || answers != 0;
+  }
 };
 
 enum class step_end : std::uint8_t {
@@ -131,6 +145,9 @@ struct step_outcome {
   bool is_refusal = false;  // the receiver has refused the request, so that it has had no effect
 };
 
+// The reason of a withdrawal that the run makes at its end, and not its code.
+inline constexpr std::string_view run_ended_reason = "the run has ended";
+
 struct history_entry {
   // A `late` entry says what became of a step after it had ended for the code. Replays ignore it.
   enum class event : std::uint8_t { begun = 0, started = 1, ended = 2, late = 3 };
@@ -148,9 +165,10 @@ struct history_entry {
   [[nodiscard]] bool is_delivery() const noexcept {
     return what == event::ended && outcome.end != step_end::withdrawn;
   }
+  // Returns true for an entry that a replay leaves out.
+  [[nodiscard]] bool is_hidden() const noexcept {
+    return what == event::late || (outcome.end == step_end::withdrawn && outcome.reason == run_ended_reason);
+  }
 };
-
-// The reason of a withdrawal that the run makes at its end, and not its code.
-inline constexpr std::string_view run_ended_reason = "the run has ended";
 
 }  // namespace posthorn::workflows

@@ -3,6 +3,7 @@
 
 #include "durable/workflows/step.hpp"
 
+#include <algorithm>
 #include <span>
 #include <vector>
 
@@ -37,6 +38,10 @@ struct step_state {
            end->outcome.end == step_end::failed && late == nullptr;
   }
 };
+
+[[nodiscard]] inline bool has_step(std::span<const history_entry> history, step_kind kind) {
+  return std::ranges::any_of(history, [kind](const auto& one) { return one.spec.kind == kind; });
+}
 
 // Step n is at the index n - 1.
 [[nodiscard]] inline std::vector<step_state> states_of(std::span<const history_entry> history) {

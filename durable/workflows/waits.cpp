@@ -21,7 +21,7 @@ void step_wait::on_withdrawn(execution& run) {
 }
 
 bool step_wait::resume(execution& run) {
-  if (spec.kind != step_kind::sleep && spec.kind != step_kind::signal) {
+  if (spec.kind != step_kind::sleep && !reads_inbox(spec.kind)) {
     run.stop("its code awaits " + step_in_words(spec) +
              ", which an `any` has withdrawn: use `race` to leave the losers running");
   }
@@ -82,6 +82,23 @@ bool flow_wait::resume(execution& run) {
 
 void flow_wait::on_withdrawn(execution& run) {
   if (awaited_) run.withdraw(*awaited_);
+}
+
+void cleanup_wait::on_part_ended(execution& run) {
+  if (current_) note_failure_of([this] { (void)std::exchange(current_, nullptr)->outcome(); });
+  while (!current_ && !thrown_ && left_ != 0)
+    note_failure_of([this] { current_ = (*parts_[--left_])(reason_); });
+  current_ ? run.await(*this, current_) : run.end(*this);
+}
+
+void cleanup_wait::note_failure_of(const std::function<void()>& work) {
+  try {
+    work();
+  } catch (const workflow_failure& failure) {
+    if (outcome_.end == step_end::done) outcome_ = {step_end::failed, nullptr, failure.what()};
+  } catch (...) {
+    thrown_ = std::current_exception();
+  }
 }
 
 }  // namespace posthorn::workflows

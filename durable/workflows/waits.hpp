@@ -12,9 +12,11 @@
 
 #include <coroutine>
 #include <exception>
+#include <functional>
 #include <memory>
 #include <optional>
 #include <stdexcept>
+#include <string>
 #include <vector>
 
 namespace posthorn {
@@ -66,6 +68,7 @@ public:
   // A withdrawn step then gets a new deadline when it is awaited again.
   void set_limit(std::chrono::milliseconds time) noexcept {
     spec.limit = time;
+    spec.until = 0;
     if (has_ended()) due_at_.reset();
   }
 
@@ -80,6 +83,7 @@ private:
 
   std::uint32_t number_ = 0;  // 0 until it has started
   std::optional<std::int64_t> due_at_;
+  bool is_answered_ = false;  // only for an update
 };
 
 // Ends with the first of its parts, or with the last. `any` then withdraws the others.
@@ -127,6 +131,28 @@ private:
   const std::coroutine_handle<> frame_;
   std::shared_ptr<wait> awaited_;
   std::shared_ptr<void> plain_result_;
+};
+
+// Creates the coroutine that cleans up after a cancellation. It gets the reason.
+using cleanup_code = std::function<std::shared_ptr<wait>(const std::string&)>;
+
+// Runs clean-up code, the last part first. It goes on after a part that fails, and ends with the first failure.
+class cleanup_wait final : public wait {
+public:
+  cleanup_wait(std::vector<std::shared_ptr<const cleanup_code>> parts, std::string reason)
+      : parts_{std::move(parts)}, reason_{std::move(reason)} {}
+
+private:
+  void start(execution& run) override { on_part_ended(run); }
+  void on_part_ended(execution& run) override;
+  void on_withdrawn(execution&) override {}
+  bool resume(execution&) override { return false; }
+  void note_failure_of(const std::function<void()>& work);
+
+  const std::vector<std::shared_ptr<const cleanup_code>> parts_;
+  const std::string reason_;
+  std::size_t left_ = parts_.size();
+  std::shared_ptr<wait> current_;
 };
 
 }  // namespace workflows

@@ -29,6 +29,10 @@ bool take_run_command(raw_turn& turn, const workflow_definition& workflow, std::
     run_turn{turn, workflow}.on_skip(step_field(body));
   } else if (type == requests::join_type) {
     run_turn{turn, workflow}.on_join();
+  } else if (type == requests::start_type) {
+    run_turn{turn, workflow}.on_start_request(body);
+  } else if (type == requests::reset_type) {
+    run_turn{turn, workflow}.on_reset(step_field(body), text_field(body, "confirm"));
   } else if (type == requests::retry_type) {
     run_turn{turn, workflow}.on_retry();
   } else {
@@ -42,8 +46,9 @@ void add_run_handlers(actor_kind& kind, const std::shared_ptr<const workflow_def
   const auto add = [&kind](std::string_view type, actor_kind::handler handle) {
     kind.handlers[std::string{type}] = std::move(handle);
   };
-  for (const auto type : {requests::step_reply_type, requests::cancel_type, requests::terminate_type,
-                          requests::skip_type, requests::retry_type, requests::join_type})
+  for (const auto type :
+       {requests::step_reply_type, requests::cancel_type, requests::terminate_type, requests::skip_type,
+        requests::retry_type, requests::join_type, requests::start_type, requests::reset_type})
     add(type, [workflow, type](raw_turn& turn, bytes body, body_format) {
       take_run_command(turn, *workflow, type, body);
     });
@@ -79,6 +84,14 @@ actor_kind::handler signal_handler(std::shared_ptr<const workflow_definition> wo
   return [workflow = std::move(workflow), signal](raw_turn& turn, std::span<const std::byte> body,
                                                   body_format format) {
     run_turn{turn, *workflow}.on_signal({signal.getProto().getId(), flat_body(signal, body, format)});
+  };
+}
+
+actor_kind::handler update_handler(std::shared_ptr<const workflow_definition> workflow,
+                                   capnp::StructSchema update) {
+  return [workflow = std::move(workflow), update](raw_turn& turn, std::span<const std::byte> body,
+                                                  body_format format) {
+    run_turn{turn, *workflow}.on_update({update.getProto().getId(), flat_body(update, body, format)});
   };
 }
 

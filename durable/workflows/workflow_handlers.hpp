@@ -23,6 +23,8 @@ bool take_run_command(raw_turn& turn, const workflow_definition& workflow, std::
                                                 capnp::StructSchema input);
 [[nodiscard]] actor_kind::handler signal_handler(std::shared_ptr<const workflow_definition> workflow,
                                                  capnp::StructSchema signal);
+[[nodiscard]] actor_kind::handler update_handler(std::shared_ptr<const workflow_definition> workflow,
+                                                 capnp::StructSchema update);
 // A query that replies with what the run has reported last.
 [[nodiscard]] actor_kind::handler progress_handler(capnp::StructSchema progress);
 

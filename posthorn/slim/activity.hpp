@@ -23,6 +23,7 @@
 
 #include "base/time_span.hpp"
 #include "posthorn/slim/durable.hpp"
+#include "posthorn/slim/retry_policy.hpp"
 #include "posthorn/slim/router.hpp"
 
 #include <chrono>
@@ -58,13 +59,6 @@ private:
   std::string key_;
   std::uint32_t attempts_;
   std::stop_token stop_;
-};
-
-// How a failed call of an activity is repeated.
-struct retry_policy {
-  std::uint32_t attempts_max = 101;                                // including the first
-  std::chrono::milliseconds first_delay{5};                        // it doubles with each failure
-  std::chrono::milliseconds delay_max = std::chrono::minutes{10};  // and then stays at this
 };
 
 namespace detail {

@@ -11,12 +11,14 @@
 #include "durable/encoding/flat_records.hpp"
 #include "durable/workflows/gcc12_note.hpp"
 #include "durable/workflows/waits.hpp"
+#include "posthorn/slim/retry_policy.hpp"
 #include "posthorn/slim/turn.hpp"
 
 #include <chrono>
 #include <coroutine>
 #include <memory>
 #include <string>
+#include <string_view>
 #include <type_traits>
 #include <utility>
 #include <variant>
@@ -70,6 +72,12 @@ concept capnp_struct = requires {
 
 // Throws `turn_error` if the message is nested too deeply.
 [[nodiscard]] workflows::value_ptr value_from(std::uint64_t type, capnp::MessageBuilder& message);
+
+// These throw std::invalid_argument if the step takes no such option, or if the value is invalid.
+[[nodiscard]] call_options& options_of_call(workflows::step_spec& spec);
+void set_retry(workflows::step_spec& spec, const retry_policy& policy);
+void set_reuse(workflows::step_spec& spec, id_reuse policy);
+[[nodiscard]] std::string limit_text(std::string_view text);
 
 template <class Message, class Fill>
 [[nodiscard]] workflows::value_ptr value_of(Fill&& fill) {
@@ -174,6 +182,36 @@ public:
   // The step ends without a result after this time. A call or a child is then cancelled.
   step within(time_span time) const {
     wait_->set_limit(std::max(time.value(), std::chrono::milliseconds{1}));
+    return *this;
+  }
+  // Replaces the activity's retry policy for this call.
+  step retry(const retry_policy& policy) const {
+    detail::set_retry(wait_->spec, policy);
+    return *this;
+  }
+  // One attempt of this call fails after this time.
+  step timeout(time_span time) const {
+    detail::options_of_call(wait_->spec).timeout = std::max<std::int64_t>(time.value().count(), 1);
+    return *this;
+  }
+  // One attempt of this call fails if it sends no heartbeat for this time.
+  step heartbeat_timeout(time_span time) const {
+    detail::options_of_call(wait_->spec).heartbeat_timeout = std::max<std::int64_t>(time.value().count(), 1);
+    return *this;
+  }
+  // This call counts against the call limit of this name. Default: that of the activity.
+  step limit(std::string_view name) const {
+    detail::options_of_call(wait_->spec).limit = detail::limit_text(name);
+    return *this;
+  }
+  // Sets the key of this call within its limit, such as a tenant.
+  step limit_key(std::string_view key) const {
+    detail::options_of_call(wait_->spec).limit_key = detail::limit_text(key);
+    return *this;
+  }
+  // Decides what this child does if its name is that of an earlier run. Default: the policy of its kind.
+  step reuse(id_reuse policy) const {
+    detail::set_reuse(wait_->spec, policy);
     return *this;
   }
   // Returns what `co_await` gives: a `step_result<T>`. The step must have ended.

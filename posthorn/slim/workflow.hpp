@@ -8,7 +8,7 @@
 //   }
 //
 // After a restart, the coroutine runs again from its start, and its steps give their recorded outcomes. So it must
-// not block, and must depend only on its input and on these outcomes: `now` and `run` give it times and random numbers.
+// not block, and must depend only on its input and on these outcomes: `time` and `run` give it times and random numbers.
 //
 // Ownership   the workflow and its input live as long as the run's coroutines.
 // Threads     the handler's.
@@ -19,7 +19,9 @@
 
 #include "durable/workflows/execution.hpp"
 #include "posthorn/slim/flow.hpp"
+#include "posthorn/slim/update.hpp"
 
+#include <algorithm>
 #include <array>
 #include <charconv>
 #include <chrono>
@@ -61,6 +63,18 @@ std::vector<std::shared_ptr<workflows::wait>> waits_of(const std::vector<Part>& 
 
 }  // namespace detail
 
+// Keeps the code of a `workflow::on_cancel` registered for as long as it lives.
+class [[nodiscard]] cleanup_guard {
+public:
+  // Called by `workflow`.
+  explicit cleanup_guard(std::shared_ptr<const workflows::cleanup_code> code = {}) : code_{std::move(code)} {}
+  // Ends the registration before the end of the scope.
+  void dismiss() noexcept { code_.reset(); }
+
+private:
+  std::shared_ptr<const workflows::cleanup_code> code_;
+};
+
 // Gives a run its steps. Those that return a `step` have to be awaited.
 class workflow {
 public:
@@ -81,6 +95,7 @@ public:
     return request<Request, Result>(kind::call, activity, fill);
   }
   // Starts the run "kind/id" of another workflow, and gives its result. It is cancelled if this run stops waiting.
+  // With only "kind" as its name, the child gets a unique id.
   template <class Input, class Result = void, class Fill = detail::no_fields>
   step<Result> child(std::string_view name, Fill&& fill = {}) {
     return request<Input, Result>(kind::child, name, fill);
@@ -88,6 +103,21 @@ public:
   // Waits for this time, which may be years.
   step<void> sleep(time_span time) {
     return step<void>{{.kind = kind::sleep, .limit = std::max(time.value(), std::chrono::milliseconds{0})}};
+  }
+  // Waits until the wall clock shows this date. A date in the past ends the step at once.
+  template <class Duration>
+  step<void> sleep_until(std::chrono::sys_time<Duration> date) {
+    constexpr std::chrono::duration<double, std::milli> first{1}, last{workflows::until_max};
+    const auto since = date.time_since_epoch();
+    const auto until = since < first  ? 1
+                       : since > last ? workflows::until_max
+                                      : std::chrono::ceil<std::chrono::milliseconds>(since).count();
+    return step<void>{{.kind = kind::sleep, .until = until}};
+  }
+  // Waits for a request to the run, which the code then answers. The kind must declare it with `update`.
+  template <class Request, class Reply>
+  update_step<Request, Reply> update() {
+    return update_step<Request, Reply>{run_};
   }
   // Waits for a message of this type to the run. Signals that come earlier are kept in their order.
   template <class Message>
@@ -155,6 +185,28 @@ public:
   void on_failure(std::string_view to, Fill&& fill = {}) {
     run_.record({kind::on_failure, std::string{to}, detail::value_of<Message>(fill)});
   }
+  // Registers clean-up code, `flow<>()` or `flow<>(std::string reason)`, while the guard lives. It runs after a
+  // cancellation and before the compensations, and may have any steps. The rest of the code is never resumed, and its
+  // variables stay valid.
+  template <class Code>
+  cleanup_guard on_cancel(Code code) {
+    auto shared = std::make_shared<const workflows::cleanup_code>(
+        [code = std::move(code)](const std::string& reason) mutable {
+          if constexpr (std::is_invocable_v<Code&>) {
+            return flow<>{code()}.raw();
+          } else {
+            return flow<>{code(reason)}.raw();
+          }
+        });
+    run_.on_cancel(shared);
+    return cleanup_guard{std::move(shared)};
+  }
+  // Sets a value by which the run can be searched. This is no step, so it needs no version guard.
+  void set_attribute(std::string name, std::string text) {
+    run_.set_attribute(std::move(name), std::move(text));
+  }
+  // Removes such a value.
+  void erase_attribute(std::string name) { run_.set_attribute(std::move(name), std::nullopt); }
   // Calls `make` once and records its result, a number or a std::string. It must not block.
   template <class Make>
   auto run(std::string_view name, Make&& make) {
@@ -204,7 +256,11 @@ public:
   [[nodiscard]] const std::string& self() const noexcept { return run_.name(); }
   // The part of the name after the '/'.
   [[nodiscard]] std::string id() const { return self().substr(self().find('/') + 1); }
-  // When the run started, or its last step ended, in milliseconds since 1970. It is the same in each replay.
+  // Returns when the run started, or its last step ended. It is the same in each replay.
+  [[nodiscard]] std::chrono::sys_time<std::chrono::milliseconds> time() const noexcept {
+    return std::chrono::sys_time<std::chrono::milliseconds>{std::chrono::milliseconds{run_.now()}};
+  }
+  // The same in milliseconds since 1970.
   [[nodiscard]] std::int64_t now() const noexcept { return run_.now(); }
 
 private:

@@ -17,25 +17,67 @@ workflows::value_ptr plain_value(std::string_view text) {
   return std::make_shared<const workflows::value>(workflows::value{0, {bytes.begin(), bytes.end()}});
 }
 
+call_options& options_of_call(workflows::step_spec& spec) {
+  if (spec.kind != workflows::step_kind::call)
+    throw std::invalid_argument{"only the call of an activity has attempts and limits: give " +
+                                step_in_words(spec) + " a timeout with `within`"};
+  return spec.options;
+}
+
+void set_retry(workflows::step_spec& spec, const retry_policy& policy) {
+  auto& options = options_of_call(spec);
+  if (policy.attempts_max == 0 || policy.first_delay.count() <= 0 || policy.delay_max < policy.first_delay)
+    throw std::invalid_argument{
+        "a call needs at least one attempt, and a first delay between 1 ms and delay_max"};
+  options.attempts = policy.attempts_max;
+  options.retry_min = time_span{policy.first_delay}.value().count();
+  options.retry_max = time_span{policy.delay_max}.value().count();
+}
+
+void set_reuse(workflows::step_spec& spec, id_reuse policy) {
+  if (spec.kind != workflows::step_kind::child)
+    throw std::invalid_argument{"only a child has a policy for a reused id"};
+  spec.reuse = policy;
+}
+
+std::string limit_text(std::string_view text) {
+  if (text.size() > call_options::text_size_max)
+    throw std::invalid_argument{"the name and the key of a limit may have " +
+                                std::to_string(call_options::text_size_max) + " bytes"};
+  return std::string{text};
+}
+
 void add_to(additions& to, const workflow_parts& parts) {
   if (parts.retention.count() < 0 || parts.retention > std::chrono::years{100})
     to.failure =
         refused("the retention of the workflow '" + parts.name + "' must be between 0 and 100 years");
-  const auto definition = std::make_shared<const workflows::workflow_definition>(
-      workflows::workflow_definition{parts.input.getProto().getId(), parts.code, parts.retention});
+  const auto definition =
+      std::make_shared<const workflows::workflow_definition>(workflows::workflow_definition{
+          parts.input.getProto().getId(), parts.code, parts.retention, nullptr, parts.reuse});
   auto kind = make_kind(parts.name, workflows::run_schema());
   kind->idle_after = parts.idle_after;
   kind->shards = parts.shards;
   kind->workflow_input = name_of(parts.input);
-  const auto add = [&kind](capnp::StructSchema message, const actor_kind::handler& handle) {
-    add_handler(*kind, type_text(message.getProto().getId()), message, handle);
+  // A later role of a type replaces an earlier one.
+  const auto add = [&kind](capnp::StructSchema message, const actor_kind::handler& handle,
+                           std::set<std::string, std::less<>>* role = nullptr) {
+    const auto type = type_text(message.getProto().getId());
+    add_handler(*kind, type, message, handle);
+    for (const auto& name : {type, name_of(message)}) {
+      kind->signals.erase(name);
+      kind->updates.erase(name);
+      if (role != nullptr) role->insert(name);
+    }
   };
   for (const auto signal : parts.signals ? *parts.signals : signal_types())
-    add(signal, workflows::signal_handler(definition, signal));
+    add(signal, workflows::signal_handler(definition, signal), &kind->signals);
+  for (const auto& [request, reply] : parts.updates) {
+    add(request, workflows::update_handler(definition, request), &kind->updates);
+    set_reply_type(*kind, request, reply);
+  }
   for (const auto& [question, progress] : parts.queries) {
-    add(question, workflows::progress_handler(progress));
+    add(question, workflows::progress_handler(progress), &kind->queries);
     set_reply_type(*kind, question, progress);
-    kind->queries.insert({type_text(question.getProto().getId()), name_of(question)});
   }
   add(parts.input, workflows::start_handler(definition, parts.input));
   if (parts.result) set_reply_type(*kind, parts.input, *parts.result);

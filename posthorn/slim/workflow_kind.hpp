@@ -3,7 +3,7 @@
 //   node.add(posthorn::workflow_kind<Book, Ticket>("booking", book).shards(24));
 //   auto ticket = node.ask<Book, Ticket>("booking/42", 10s, fill);
 //
-// The first `Input` to a name starts its run. Every sender of one, also of a later one, gets the run's result.
+// The first `Input` to a name starts its run. Its sender gets the run's result, and `reuse` decides about later ones.
 //
 // Ownership   a value, until it is added.
 // Threads     the coroutines run on the node's threads, one turn at a time for each run.
@@ -34,6 +34,8 @@ struct workflow_parts {
   std::vector<std::pair<capnp::StructSchema, capnp::StructSchema>> queries{};
   std::chrono::milliseconds retention = std::chrono::days{7}, idle_after = std::chrono::minutes{1};
   shard_rule shards{};
+  std::vector<std::pair<capnp::StructSchema, capnp::StructSchema>> updates{};
+  id_reuse reuse = id_reuse::join;
 };
 
 void add_to(additions& to, const workflow_parts& parts);
@@ -93,6 +95,20 @@ public:
     (void)type_of<Question>();
     (void)type_of<Progress>();
     parts_.queries.emplace_back(capnp::Schema::from<Question>(), capnp::Schema::from<Progress>());
+    return std::move(*this);
+  }
+  // Its runs accept this request, which their code reads with `workflow::update`.
+  template <class Request, class Reply>
+  workflow_kind&& update() {
+    static_assert(!std::is_same_v<Request, Input>, "the input of a workflow cannot be one of its updates");
+    (void)type_of<Request>();
+    (void)type_of<Reply>();
+    parts_.updates.emplace_back(capnp::Schema::from<Request>(), capnp::Schema::from<Reply>());
+    return std::move(*this);
+  }
+  // Decides what a start does if its name is that of an earlier run. Default: it joins that run.
+  workflow_kind&& reuse(id_reuse policy) {
+    parts_.reuse = policy;
     return std::move(*this);
   }
   // A run is forgotten this long after it has ended, and its name can then start a new one. Default: seven days.

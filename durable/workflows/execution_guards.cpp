@@ -1,0 +1,76 @@
+// The part of an execution that lets different versions of the code share a history.
+//
+// A guard that the code lacks was retired, or belongs to a newer program. Behind it, the history may have steps that
+// the code lacks, too. The replay passes them only if the code's own step follows, which shows that they were added.
+#include <algorithm>
+#include <charconv>
+#include <span>
+#include "durable/workflows/execution.hpp"
+
+namespace posthorn::workflows {
+
+namespace {
+
+std::uint32_t version_in(const history_entry& guard) {
+  const auto& body = guard.spec.input->body;
+  const auto* const digits = reinterpret_cast<const char*>(body.data());
+  std::uint32_t number = 0;
+  std::from_chars(digits, digits + body.size(), number);
+  return number;
+}
+
+}  // namespace
+
+std::uint32_t execution::version(std::string_view change, std::uint32_t newest) {
+  if (const auto known = versions_.find(change); known != versions_.end()) return known->second;
+  auto& number = versions_[std::string{change}];
+  if (const auto passed = passed_versions_.find(change); passed != passed_versions_.end())
+    return number = std::min(passed->second, newest);
+  const auto text = std::to_string(newest);
+  const auto bytes = std::as_bytes(std::span{text});
+  const step_spec spec{step_kind::version, std::string{change},
+                       std::make_shared<const value>(value{0, {bytes.begin(), bytes.end()}})};
+  seek_start(spec);
+  if (next_ < history_.size() && !is_start_of(history_[next_], spec)) return 0;
+  const auto* const recorded = accepts_steps() ? start_step(spec) : nullptr;
+  number = recorded != nullptr ? version_in(*recorded) : newest;
+  lacks_guard_ = lacks_guard_ || number > newest;
+  return number = std::min(number, newest);
+}
+
+void execution::seek_start(const step_spec& spec) {
+  seek([&spec](const history_entry& entry) { return is_start_of(entry, spec); });
+}
+
+void execution::seek(const std::function<bool(const history_entry&)>& matches, bool is_waiting) {
+  std::set<std::uint32_t> unended;
+  bool may_pass = lacks_guard_, passes_steps = false;
+  auto at = next_;
+  for (; at < history_.size() && !is_cancellation(at); ++at) {
+    const auto& entry = history_[at];
+    if (matches(entry)) return unended.empty() ? pass_entries(at) : void();
+    if (entry.what != history_entry::event::started) {
+      if (unended.erase(entry.step) == 0) return;
+    } else if (entry.spec.kind == step_kind::version) {
+      may_pass = true;
+    } else {
+      if (!may_pass) return;
+      passes_steps = true;
+      if (has_outcome(entry.spec.kind)) unended.insert(entry.step);
+    }
+  }
+  if (unended.empty() && (is_waiting || !passes_steps)) pass_entries(at);
+}
+
+void execution::pass_entries(std::size_t end) {
+  for (; next_ < end; ++next_) {
+    const auto& entry = history_[next_];
+    if (entry.what != history_entry::event::started) continue;
+    lacks_guard_ = true;
+    ++step_count_;
+    if (entry.spec.kind == step_kind::version) passed_versions_.emplace(entry.spec.name, version_in(entry));
+    if (has_effect(entry.spec.kind)) passed_effects_.insert(step_in_words(entry.spec));
+  }
+}
+
+}  // namespace posthorn::workflows

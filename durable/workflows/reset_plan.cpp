@@ -1,0 +1,45 @@
+#include "durable/workflows/reset_plan.hpp"
+#include <algorithm>
+#include <set>
+#include "durable/workflows/retry_plan.hpp"
+
+namespace posthorn::workflows {
+
+reset_plan plan_reset(const std::vector<history_entry>& history, std::uint32_t step) {
+  const auto steps = states_of(history);
+  if (step <= steps.size() && steps.at(step - 1).start->spec.undoes != 0)
+    step = steps[step - 1].start->spec.undoes;
+  const auto* const cut = step <= steps.size() ? steps[step - 1].start : history.data() + history.size();
+  const auto is_dropped = [cut](const step_state& one) {
+    return one.start >= cut || one.is_open() || (one.end != nullptr && one.end >= cut);
+  };
+  std::set<std::uint32_t> refused;
+  for (const auto& entry : history) {
+    if (!entry.spec.refusal.empty()) refused.insert(entry.spec.answers);
+  }
+
+  reset_plan out{step};
+  for (const auto& one : steps) {
+    const auto kind = one.start->spec.kind;
+    if (!is_dropped(one) || kind == step_kind::compensate) continue;
+    if (has_effect(kind)) out.repeated.push_back(one);
+    if (kind == step_kind::on_failure) out.dropped_compensations.push_back(one);
+    if (reads_inbox(kind) && one.end != nullptr && one.end->outcome.result &&
+        !refused.contains(one.start->step))
+      out.redelivered.push_back(one);
+  }
+  if (has_step(history, step_kind::compensate)) out.dropped_compensations.clear();
+  std::ranges::sort(out.redelivered, {}, &step_state::end);
+
+  for (const auto& entry : std::span{history.data(), cut}) {
+    if (entry.is_hidden()) continue;
+    auto& spec = out.kept.emplace_back(entry).spec;
+    // A sleep that is open again keeps its deadline.
+    if (spec.kind == step_kind::sleep && spec.until == 0 && is_dropped(steps[entry.step - 1]))
+      spec.until = entry.at + spec.limit.count();
+  }
+  out.kept = with_late_entries(std::move(out.kept), history);
+  return out;
+}
+
+}  // namespace posthorn::workflows

@@ -1,0 +1,139 @@
+// The part of a run's turn that keeps signals and updates for the code, and replies to their senders.
+#include "base/readable_text.hpp"
+#include "broker/interfaces/requests.hpp"
+#include "broker/node_context.hpp"
+#include "durable/actor_registry.hpp"
+#include "durable/encoding/known_types.hpp"
+#include "durable/kinds/kind_stats.hpp"
+#include "durable/turns/json_bodies.hpp"
+#include "durable/workflows/run_turn.hpp"
+
+namespace posthorn::workflows {
+
+void run_turn::on_signal(const value& signal) {
+  if (run_.state == run_state::none) {
+    // The start may be waiting, because its first turn has stopped the run.
+    if (const auto why = stop_reason(turn_); !why.empty()) throw run_stopped{why};
+    return turn_.reject("there is no run " + in_quotes(turn_.self()) + ": start it before you signal it");
+  }
+  if (!run_.has_live_code() && requests::options::of(turn_.message().properties()).replies_always) {
+    refuse(std::string{run_ended_reason});
+    if (turn_.reply_to()) return;
+  }
+  if (!keep_message(step_kind::signal, signal)) return;
+  if (run_.has_ended()) turn_.count(run_event::unread_signal);
+  offer_messages();
+}
+
+void run_turn::on_update(const value& update) {
+  if (decline_if_mixed("an update")) return;
+  if (run_.state == run_state::none) {
+    if (const auto why = stop_reason(turn_); !why.empty()) throw run_stopped{why};
+    turn_.mark_not_found();
+    return decline("there is no run " + in_quotes(turn_.self()));
+  }
+  if (!run_.has_live_code() || run_.is_cancelled) return decline(std::string{run_ended_reason});
+  if (keep_message(step_kind::update, update)) offer_messages();
+}
+
+bool run_turn::keep_message(step_kind kind, const value& message) {
+  const bool is_update = kind == step_kind::update;
+  const auto limit = is_update ? updates_max : signals_max;
+  if ((is_update ? run_.update_count + run_.unanswered_count : run_.signal_count) >= limit) {
+    const auto why = std::to_string(limit) + (is_update ? " updates" : " signals") +
+                     " already wait for the run " + in_quotes(turn_.self());
+    is_update ? decline(why) : turn_.reject(why);
+    return false;
+  }
+  const auto caller = is_update ? turn_.defer() : reply_address{};
+  history_.inbox_of(kind).push_back(message, caller.to.empty() ? "" : caller.text());
+  return true;
+}
+
+void run_turn::offer_messages() {
+  if (run_.state != run_state::running) return history_.save();
+  with_execution([this](run_code& code) { advance(code); });
+}
+
+bool run_turn::deliver_message(run_code& code, std::set<std::pair<step_kind, std::uint64_t>>& absent) {
+  kept_message message;
+  const auto step = code.first_open([&](const step_spec& spec) {
+    if (!reads_inbox(spec.kind) || absent.contains({spec.kind, spec.result_type})) return false;
+    message = history_.inbox_of(spec.kind).take(spec.result_type);
+    if (!message.content) absent.emplace(spec.kind, spec.result_type);
+    return message.content != nullptr;
+  });
+  if (step != 0) deliver_kept(code, step, std::move(message));
+  return step != 0;
+}
+
+void run_turn::deliver_kept(run_code& code, std::uint32_t step, kept_message message) {
+  history_.keep_caller(step, message.caller);
+  code.deliver(step, {step_end::done, std::move(message.content)}, event_time(), turn_.supports_sagas());
+}
+
+// After a retry or a reset, the code may answer an update whose caller already has a reply.
+void run_turn::send_answer(const step_spec& answer) {
+  turn_.count(answer.refusal.empty() ? run_event::update_answered : run_event::update_refused);
+  const auto text = history_.take_caller(answer.answers);
+  if (text.empty()) return;
+  const auto caller = reply_address::parse(text).value();
+  if (answer.refusal.empty()) return reply_with(caller, answer.input, raw_turn::reply_way::deferred);
+  turn_.reply_refusal(caller, answer.refusal, raw_turn::reply_way::deferred);
+}
+
+void run_turn::fail_unanswered(std::string_view event) {
+  for (const auto& caller : history_.take_callers()) {
+    turn_.count(run_event::update_unanswered);
+    turn_.reply_error(reply_address::parse(caller).value(),
+                      "the run has " + std::string{event} + " before it answered the update",
+                      raw_turn::reply_way::deferred);
+  }
+}
+
+void run_turn::fail_updates() {
+  if (has_defect("update_unanswered")) return;
+  fail_unanswered("ended");
+  history_.updates.each(SIZE_MAX, [this](const kept_message& update) {
+    turn_.count(run_event::update_unanswered);
+    if (update.caller.empty()) {
+      // Nobody would learn of its loss, so it stays among the unread signals.
+      return history_.signals.push_back(*update.content);
+    }
+    turn_.reply_refusal(reply_address::parse(update.caller).value(),
+                        "the run has ended before it read the update", raw_turn::reply_way::deferred);
+  });
+  history_.updates.clear();
+}
+
+void run_turn::reply_with(const reply_address& caller, const value_ptr& result, raw_turn::reply_way way) {
+  if (!result) return turn_.reply_status(caller, requests::done_type, way);
+  if (!result->json_type.empty())
+    return turn_.reply_raw(caller, {result->json_type, result->body, body_format::json}, way);
+  if (const auto schema = find_type(result->type))
+    return reply_in_format(turn_, caller, *schema, result->body, way);
+  turn_.reply_error(caller, "the result of the run has a type that this program does not know", way);
+}
+
+void run_turn::reply_json(std::string_view text) {
+  turn_.reply_raw({std::string{requests::result_type}, std::as_bytes(std::span{text}), body_format::json});
+}
+
+void run_turn::decline(const std::string& why) {
+  // An actor names itself as `reply_to` in each message, and waits only if it asks for a reply.
+  const auto caller = turn_.caller();
+  const bool waits =
+      !caller.to.empty() && (requests::options::of(turn_.message().properties()).replies_always ||
+                             !turn_.context().node.actors->knows(caller.to));
+  if (!waits) return turn_.reject(why);
+  turn_.reply_refusal(caller, why, raw_turn::reply_way::now);
+  if (run_.state == run_state::none && stop_reason(turn_).empty()) turn_.forget();
+}
+
+bool run_turn::decline_if_mixed(std::string_view feature) {
+  if (turn_.context().node.members_support_controls()) return false;
+  decline(node_context::needs_upgrade(feature).text);
+  return true;
+}
+
+}  // namespace posthorn::workflows

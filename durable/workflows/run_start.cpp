@@ -1,0 +1,157 @@
+// The part of a run's turn that starts the run, and decides what a further start with the same id does.
+#include <algorithm>
+#include "base/readable_text.hpp"
+#include "broker/interfaces/requests.hpp"
+#include "broker/node_context.hpp"
+#include "durable/kinds/actor_command.hpp"
+#include "durable/kinds/kind_stats.hpp"
+#include "durable/workflows/run_turn.hpp"
+#include "durable/workflows/start_request.hpp"
+
+namespace posthorn::workflows {
+
+void run_turn::on_start(value input) {
+  const auto headers = start_headers::of(turn_.message().properties());
+  if (headers.reuse && decline_if_mixed("a policy for a reused id")) return;
+  if (!admit_start(input, headers.reuse.value_or(workflow_.reuse), headers.parent_continuations)) return;
+  const auto again = restart_for_parent();
+  if (run_.has_ended() && again == run_restart::none) {
+    tell(turn_.caller(), raw_turn::reply_way::now);
+    return history_.save();
+  }
+  if (!add_caller()) return;
+  if (run_.state != run_state::none && again == run_restart::none) return history_.save();
+  run_.parent_continuations = headers.parent_continuations;
+  if (again != run_restart::none) {
+    run_.next_input = std::make_shared<const value>(std::move(input));
+    return retry(again);
+  }
+  begin_run(std::move(input));
+  with_execution(nullptr, /*is_new=*/true);
+}
+
+void run_turn::on_start_request(std::span<const std::byte> body) {
+  if (decline_if_mixed("this way to start a run")) return;
+  auto asked = start_request::of(turn_.context().kind, body);
+  if (!asked.reuse) asked.reuse = start_headers::of(turn_.message().properties()).reuse;
+  const bool only_signals = asked.message && !run_.has_ended() && asked.reuse != id_reuse::refuse;
+  if (!only_signals &&
+      !admit_start(asked.input, asked.reuse.value_or(workflow_.reuse), run_.parent_continuations))
+    return;
+  const bool starts = run_.state == run_state::none;
+  if (starts) {
+    run_.parent = run_record::no_parent;
+    begin_run(std::move(asked.input));
+  }
+  if (asked.message && (!run_.has_live_code() || run_.is_cancelled))
+    return decline(std::string{run_ended_reason});
+  if (asked.message && !keep_message(asked.read_by, *asked.message)) return;
+  if (asked.read_by != step_kind::update) reply_json(starts ? R"({"started":true})" : R"({"started":false})");
+  if (starts) return with_execution(nullptr, /*is_new=*/true);
+  if (asked.message) offer_messages();
+}
+
+void run_turn::begin_run(value input) {
+  if (!turn_.supports_maps()) throw turn_error{"a workflow" + std::string{orders_need_upgrade}};
+  run_.state = run_state::running;
+  run_.started_at = turn_.now();
+  turn_.count(run_event::started);
+  begin_history(std::make_shared<const value>(std::move(input)));
+}
+
+bool run_turn::admit_start(const value& input, id_reuse policy, std::uint64_t parent_continuations) {
+  if (run_.state == run_state::none || has_defect("reuse_joins")) return true;
+  const bool is_parent = is_from_parent();
+  const auto asked = requests::options::of(turn_.message().properties());
+  const auto first = history_.first_input();
+  const bool is_other = first && !are_equal(*first, input);
+  const bool is_later = is_parent && parent_continuations != run_.parent_continuations;
+  // A parent that was retried or reset repeats its step, which is no reuse.
+  if (is_parent && !is_later && (asked.undone_at > run_.parent_undone_at || (asked.is_retried && !is_other)))
+    return true;
+  if (policy == id_reuse::start_new && run_.has_ended()) return replace_run();
+  if (!is_other && !is_later) return true;
+  turn_.count(run_event::other_input);
+  const auto conflict = "the run " + in_quotes(turn_.self()) +
+                        (is_other ? " exists with another input"
+                                  : " was started before its parent continued as new or was replaced");
+  if (policy != id_reuse::join) {
+    decline(conflict + (run_.has_ended() ? ": use another id, or the policy 'new'" : ", and has not ended"));
+    return false;
+  }
+  if (auto& node = turn_.context().node; node.deaths.take(node.now()))
+    node.log(log_severity::warning,
+             conflict + ", and this start gets its result: use another id, or another policy than 'join'");
+  return true;
+}
+
+bool run_turn::replace_run() {
+  if (run_.has_failed_compensation || !run_.callers.empty()) {
+    decline("the run " + in_quotes(turn_.self()) + " cannot be replaced: " +
+            (run_.has_failed_compensation ? "retry or skip its failed compensation"
+                                          : "its parent still waits for it"));
+    return false;
+  }
+  steps_.forget_closing();
+  history_.clear();
+  history_.signals.clear();
+  history_.forget_first_input();
+  turn_.cancel_reminder(run_reminder);
+  turn_.memory().reset();
+  // Children of the old run can tell the new one from it.
+  run_ = {.continuations = run_.continuations + 1};
+  return true;
+}
+
+bool run_turn::is_from_parent() const {
+  const auto caller = turn_.caller();
+  return requests::is_step(caller.to, caller.correlation) &&
+         (run_.parent.empty() || run_.parent == caller.to);
+}
+
+// Notes who starts the run. Only the parent that first started it can make it run again.
+run_restart run_turn::restart_for_parent() {
+  const auto caller = turn_.caller();
+  const bool is_step = requests::is_step(caller.to, caller.correlation);
+  if (run_.state == run_state::none) run_.parent = is_step ? caller.to : run_record::no_parent;
+  if (!is_from_parent()) return run_restart::none;
+  const auto asked = requests::options::of(turn_.message().properties());
+  const bool was_undone = asked.undone_at > run_.parent_undone_at;
+  run_.parent_undone_at = std::max(run_.parent_undone_at, asked.undone_at);
+  if (run_.state == run_state::none) run_.undone_at = asked.undone_at;
+  if (!run_.has_ended() || run_.state == run_state::terminated || !turn_.supports_sagas() ||
+      has_defect("child_not_rerun"))
+    return run_restart::none;
+  // The parent has not undone what the run did when an operator retried it later.
+  if (was_undone && run_.retried_at < asked.undone_at) return run_restart::anew;
+  return (was_undone || asked.is_retried) && run_.state != run_state::completed ? run_restart::resume
+                                                                                : run_restart::none;
+}
+
+void run_turn::on_join() {
+  if (refuse_if_missing()) return;
+  if (run_.state == run_state::none) throw run_stopped{stop_reason(turn_)};
+  if (run_.has_ended()) return tell(turn_.caller(), raw_turn::reply_way::now);
+  if (add_caller()) history_.save();
+}
+
+bool run_turn::add_caller() {
+  auto& callers = run_.callers;
+  if (callers.size() >= callers_max) {
+    // Clients that have given up and asked again are the likely cause.
+    const auto oldest =
+        std::ranges::find_if(callers, [](const auto& one) { return one.find(" clients/") != one.npos; });
+    if (oldest == callers.end()) {
+      refuse(std::to_string(callers_max) + " callers already wait for the run " + in_quotes(turn_.self()));
+      return false;
+    }
+    callers.erase(oldest);
+  }
+  if (const auto& caller = turn_.defer(); !caller.to.empty()) {
+    if (auto text = caller.text(); std::ranges::find(callers, text) == callers.end())
+      callers.push_back(std::move(text));
+  }
+  return true;
+}
+
+}  // namespace posthorn::workflows
