@@ -7,7 +7,8 @@
 namespace posthorn {
 
 struct record_kind {
-  static constexpr char user = 'u', vhost = 'v', node = 'g', group = 'j', service = 's', deleted_kind = 'd';
+  static constexpr char user = 'u', vhost = 'v', node = 'g', group = 'j', service = 's', deleted_kind = 'd',
+                        builtin = 'b';
 };
 
 [[nodiscard]] inline bool is_service_record(std::string_view name) noexcept {

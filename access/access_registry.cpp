@@ -381,6 +381,7 @@ result<access_answer> access_registry::apply(const import_definitions& c, touche
   taken += import_rules(c, report, out);
   taken += import_parameters(c, report, out);
   taken += import_services(c, report, out);
+  taken += import_builtins(c, report, out);
   if (c.is_alone && taken == 0 && !report.left_out.empty()) return refused(report.left_out.front());
   if (!all.unread.empty()) {
     if (const auto kept = apply(keep_unread{all.unread}, out); !kept)

@@ -11,6 +11,8 @@
 //   of a journal group its founders and kinds (access/group_record.hpp)    "j" and its id
 //   of a service       its releases (access/service_json.hpp)              "s" and its name
 //   of a deleted kind  its last manifest, because its actors stay          "d" and its name
+//   of a built-in kind its revision (access/builtin_definitions.hpp)       "b" and its name
+//   of its actor       the definition of a schedule or a call limit        "b" and its name
 //
 // The text of the first three is RabbitMQ's file of definitions (access/definitions/definitions.hpp), reduced to what it holds.
 //
@@ -133,6 +135,26 @@ struct service_host {
   bool supports_workers = true;
   // Returns true if the node's program has the kind, or its store has actors of it.
   std::function<bool(const std::string& kind)> has_kind{};
+  bool supports_controls = true;
+  std::int64_t date = 0;
+  // Returns what to store for a schedule or a call limit in a definitions file. `present` may be null.
+  result<boost::json::object> (*check_definition)(std::string_view kind, std::string_view name,
+                                                  const boost::json::object& given,
+                                                  const boost::json::object* present) = nullptr;
+};
+// Puts a built-in kind into use, with its shard, and raises its revision to at least `revision_min`.
+struct use_builtin {
+  std::string kind;
+  std::int64_t revision_min = 1;
+  service_host host{};
+};
+// Creates, changes or deletes the definition of an actor of a built-in kind.
+struct edit_definition {
+  using outcome = result<std::optional<boost::json::object>>;  // nullopt deletes it
+
+  std::string kind, name;
+  std::function<outcome(const boost::json::object* present)> edit;  // gets null if there is none yet
+  service_host host{};
 };
 // Stores a new release with the shards of its kinds, and makes it the current one. A known release changes nothing.
 struct put_release {
@@ -206,7 +228,8 @@ using access_command =
                  remove_topic_permissions, forget_exchange, put_vhost, close_vhost, forget_vhost, put_policy,
                  remove_policy, put_vhost_limit, put_user_limit, put_parameter, import_definitions,
                  keep_unread, begin_passes, end_passes, claim_kind, forget_kinds, claim_kinds,
-                 put_shard_rules, edit_keys, put_release, select_release, remove_service>;
+                 put_shard_rules, edit_keys, put_release, select_release, remove_service, use_builtin,
+                 edit_definition>;
 
 // A command that succeeds has made, changed or removed something.
 enum class access_answer : std::uint8_t { created, changed, removed };
@@ -315,6 +338,14 @@ public:
   // Returns `refused` if a C++ program cannot have the kind, because workers have its name or that of its service.
   [[nodiscard]] result<void> check_program_kind(const std::string& kind, const shard_rule& rule) const;
 
+  [[nodiscard]] const builtin_map& builtins() const noexcept { return builtins_; }
+  // Returns 0 if the built-in kind is not in use.
+  [[nodiscard]] std::int64_t revision_of(std::string_view kind) const;
+  // Returns null if there is none.
+  [[nodiscard]] builtin_definition_ptr find_definition(std::string_view kind, std::string_view name) const;
+  // The names are sorted.
+  [[nodiscard]] std::vector<std::string> definition_names(std::string_view kind) const;
+
   // That somebody gave the cluster; empty: nobody did.
   [[nodiscard]] std::string cluster_name() const;
   // Objects with `name` and `value`.
@@ -363,6 +394,10 @@ private:
   result<void> import_service(const stored_service& service, const service_host& host, touched& out);
   [[nodiscard]] std::optional<std::string> service_record(std::string_view name) const;
   result<void> restore_service_record(std::string_view name, std::string_view text);
+  result<access_answer> apply(const use_builtin& c, touched& out);
+  result<access_answer> apply(const edit_definition& c, touched& out);
+  [[nodiscard]] std::optional<std::string> builtin_record(std::string_view record) const;
+  result<void> replace_builtin_record(std::string_view record, std::optional<std::string_view> text);
   void add_placements(const group_record& group);
   void remove_placements(const group_record& group);
   void end_passes_of(const std::string& user, touched& out);
@@ -372,6 +407,7 @@ private:
   std::size_t import_rules(const import_definitions& c, import_report& report, touched& out);
   std::size_t import_parameters(const import_definitions& c, import_report& report, touched& out);
   std::size_t import_services(const import_definitions& c, import_report& report, touched& out);
+  std::size_t import_builtins(const import_definitions& c, import_report& report, touched& out);
   // False: there was none.
   bool forget_kept(const unread_choice& chosen, touched& out);
   // Calls `edit` with a copy of the entry, and keeps the copy if it returns true.
@@ -390,6 +426,7 @@ private:
   std::shared_ptr<const service_map> services_ = std::make_shared<const service_map>();
   persistent_map<std::string> kind_services_;  // derived from the services
   persistent_map<std::shared_ptr<const service_manifest>> deleted_kinds_;
+  builtin_map builtins_;
   boost::json::array global_parameters_;
   std::shared_ptr<const boost::json::object> unread_ = std::make_shared<const boost::json::object>();
   std::shared_ptr<const session_token_registry> passes_ = std::make_shared<const session_token_registry>();

@@ -132,6 +132,10 @@ definitions access_registry::exported(std::optional<std::string_view> vhost) con
     out.global_parameters = global_parameters_;
     out.unread = *unread_;
     for (const auto& [name, service] : *services_) out.services.push_back(service);
+    for (const auto& section : builtin_sections) {
+      for (const auto& name : definition_names(section.kind))
+        out.builtins.push_back({section, name, find_definition(section.kind, name)->value});
+    }
   } else {
     for (const auto& [section, list] : *unread_) {
       if (!list.is_array()) continue;
@@ -165,6 +169,7 @@ std::vector<std::shared_ptr<const group_record>> access_registry::groups() const
 std::optional<std::string> access_registry::record(std::string_view name) const {
   expects(!name.empty(), "a record has a name");
   if (is_service_record(name)) return service_record(name);
+  if (name.front() == record_kind::builtin) return builtin_record(name);
   if (name.front() == record_kind::group) {
     const auto* group = groups_.find(name);
     return group != nullptr ? std::optional{(*group)->text()} : std::nullopt;
@@ -226,6 +231,11 @@ access_registry::touched access_registry::record_names() const {
   for (const auto& entry : vhosts()) out.insert(record_name(record_kind::vhost, entry->what.name));
   for (const auto& group : groups()) out.insert(group->name());
   for (const auto& [name, service] : *services_) out.insert(record_name(record_kind::service, name));
+  for (const auto& [kind, all] : builtins_) {
+    out.insert(record_name(record_kind::builtin, kind));
+    for (const auto& name : definition_names(kind))
+      out.insert(record_name(record_kind::builtin, kind + '/' + name));
+  }
   deleted_kinds_.for_each([&](const std::string& kind, const auto&) {
     out.insert(record_name(record_kind::deleted_kind, kind));
   });
@@ -233,6 +243,7 @@ access_registry::touched access_registry::record_names() const {
 }
 
 result<void> access_registry::replace(std::string_view name, const std::optional<std::string>& text) {
+  if (name.starts_with(record_kind::builtin)) return replace_builtin_record(name, text);
   if (name.starts_with(record_kind::user)) users_.erase(name.substr(1));
   if (name.starts_with(record_kind::vhost)) vhosts_.erase(name.substr(1));
   if (name.starts_with(record_kind::service)) set_service(std::string{name.substr(1)}, std::nullopt);
@@ -257,6 +268,7 @@ result<void> access_registry::restore(std::string_view name, std::string_view te
     groups_.set(name, std::make_shared<const group_record>(std::move(*group)));
     return {};
   }
+  if (name.starts_with(record_kind::builtin)) return replace_builtin_record(name, text);
   if (is_service_record(name)) {
     const auto read = restore_service_record(name, text);
     return read ? read : damaged(read.error().text);

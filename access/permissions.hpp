@@ -150,6 +150,10 @@ public:
   explicit vhost_access(std::shared_ptr<const vhost_permissions> permissions)
       : permissions_(std::move(permissions)) {}
 
+  [[nodiscard]] const std::shared_ptr<const vhost_permissions>& shared() const noexcept {
+    return permissions_;
+  }
+
   [[nodiscard]] answer declare_queue(std::string_view queue) const;
   // For a queue that would be created with x-dead-letter-exchange.
   [[nodiscard]] answer dead_letter(std::string_view queue, std::string_view exchange) const;

@@ -3,6 +3,7 @@
 #include "broker/telemetry/metrics_text.hpp"
 #include "durable/activities/activity_calls.hpp"
 #include "durable/actor_registry.hpp"
+#include "durable/control/builtin_feature.hpp"
 #include "durable/kinds/poison_problems.hpp"
 #include "durable/workers/worker_hub.hpp"
 #include "durable/workflows/run_problems.hpp"
@@ -83,6 +84,9 @@ void actor_registry::add_metrics(metrics_text& out) const {
   add_led_shards(*this, out);
   add_releases(node_.access->snapshot()->services(), out);
   workers_->add_metrics(out);
+  for (const auto& feature : control::builtin_features()) {
+    if (feature.add_metrics != nullptr && has_kind(feature.kind)) feature.add_metrics(node_, out);
+  }
 }
 
 void actor_registry::find_problems(std::vector<problem>& out) const {
@@ -92,6 +96,9 @@ void actor_registry::find_problems(std::vector<problem>& out) const {
   for (auto& one : find_poison_problems(node_, *crashes_)) out.push_back(std::move(one));
   workflows::find_failed_compensations(node_, out);
   workers_->find_problems(out);
+  for (const auto& feature : control::builtin_features()) {
+    if (feature.find_problems != nullptr && has_kind(feature.kind)) feature.find_problems(node_, out);
+  }
 }
 
 void actor_registry::stop_threads() {

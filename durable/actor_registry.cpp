@@ -6,6 +6,7 @@
 #include "broker/interfaces/replication.hpp"
 #include "broker/queues/vhost.hpp"
 #include "durable/activities/activity_calls.hpp"
+#include "durable/control/control_hub.hpp"
 #include "durable/encoding/known_types.hpp"
 #include "durable/handler/durable_actor.hpp"
 #include "durable/kinds/actor_owners.hpp"
@@ -96,6 +97,7 @@ actor_registry::actor_registry(node_context& node, std::map<mailbox_id, std::str
       step_failures_{std::make_unique<failed_attempts>()},
       sweeps_{std::make_unique<kind_sweeps>(node)},
       workers_{posthorn::workers::make_worker_hub(node)},
+      controls_{std::make_unique<control::control_hub>(node)},
       with_messages_{std::move(with_messages)},
       mailboxes_{std::move(mailboxes)} {
   if (node.simulated == nullptr) watch_fatal_signals();
@@ -132,6 +134,7 @@ result<void> check_kind(const actor_kind& kind) {
         "' cannot be the name of a kind of actors: use a word without '/', '%' or spaces, other than "
         "'reminders', 'clients' and 'routers'");
   }
+  if (is_builtin_actor(name)) return kind_exists(name);
   if (kind.handlers.empty()) {
     return refused("the kind '" + name + "' has no handlers: add one with on<Message>(…)");
   }
@@ -475,7 +478,8 @@ void actor_registry::order(std::string_view name, order_text::verb what, actor_c
 
 bool actor_registry::do_background_work() {
   const bool has_rules = !homes_ || homes_->store_wished_rules();
-  return sweeps_->go_on() && has_rules;
+  const bool has_definitions = controls_->follow_definitions();
+  return sweeps_->go_on() && has_rules && has_definitions;
 }
 
 result<std::vector<std::string>> actor_registry::names(std::string_view prefix, std::string_view after,

@@ -36,6 +36,9 @@ class failed_attempts;
 class kind_sweeps;
 struct key_epochs;
 struct reminder_port;
+namespace control {
+class control_hub;
+}
 namespace workers {
 class worker_hub;
 }
@@ -84,6 +87,7 @@ public:
   [[nodiscard]] const std::shared_ptr<posthorn::workers::worker_hub>& workers() const noexcept {
     return workers_;
   }
+  [[nodiscard]] control::control_hub& controls() const noexcept { return *controls_; }
   // Grows when a stored kind changes. Its awake actors then get an empty `arrived`, and call `find_kind`.
   [[nodiscard]] std::uint64_t kinds_version() const noexcept { return kinds_version_; }
   [[nodiscard]] router_table& routers() noexcept { return routers_; }
@@ -200,6 +204,7 @@ private:
   [[nodiscard]] const kind_entry* kind_of(std::string_view name) const;
   using kind_map = std::map<std::string, std::shared_ptr<const actor_kind>, std::less<>>;
   void follow_services();
+  void follow_builtins(const access_registry* before, const access_registry& access);
   void stop_services();
   [[nodiscard]] ports put_stored_kinds(const kind_map& changed, const access_registry& access);
   void put_stored_kind(const std::shared_ptr<const actor_kind>& kind, bool is_deleted);
@@ -216,6 +221,7 @@ private:
   std::unique_ptr<failed_attempts> step_failures_;
   std::unique_ptr<kind_sweeps> sweeps_;
   std::shared_ptr<posthorn::workers::worker_hub> workers_;
+  std::unique_ptr<control::control_hub> controls_;
   std::atomic<std::uint64_t> kinds_version_{0};
   std::unique_ptr<actor_owners> homes_;  // null: the node is alone
 

@@ -4,6 +4,7 @@
 #include "actors/supervisor.hpp"
 #include "base/readable_text.hpp"
 #include "broker/interfaces/catalog_port.hpp"
+#include "durable/control/control_hub.hpp"
 #include "durable/kinds/kind_sweeps.hpp"
 #include "durable/served/stored_kinds.hpp"
 #include "durable/timers/reminders.hpp"
@@ -40,12 +41,14 @@ void actor_registry::start() {
 void actor_registry::stop_services() {
   if (const auto catalog = catalog_.lock()) catalog->listen(this, nullptr);
   workers_->stop();
+  controls_->stop();
 }
 
 void actor_registry::follow_services() {
   const std::lock_guard guard{services_mutex_};
   const auto access = node_.access->snapshot();
   const auto before = std::exchange(followed_, access);
+  follow_builtins(before.get(), *access);
   if (before && access->has_same_services(*before)) return;
   if (before) log_service_changes(node_, *before, *access);
   auto names = access->worker_kinds();
@@ -69,6 +72,18 @@ void actor_registry::follow_services() {
     reminders_->post(leads_changed{});
   }
   workers_->on_services_changed();
+}
+
+void actor_registry::follow_builtins(const access_registry* before, const access_registry& access) {
+  if (access.builtins().empty()) return;
+  for (const auto& feature : control::builtin_features()) {
+    if (access.revision_of(feature.kind) == (before == nullptr ? 0 : before->revision_of(feature.kind)))
+      continue;
+    if (const std::lock_guard guard{mutex_}; !kinds_.contains(feature.kind))
+      put_stored_kind(control::make_builtin_kind(feature), /*is_deleted=*/false);
+  }
+  // The actor of the reminders passes changed definitions on. A kind may also have got its shard.
+  reminders_->post(leads_changed{});
 }
 
 // Returns the awake actors of these kinds.

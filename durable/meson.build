@@ -44,4 +44,9 @@ durable_workers = static_library('durable_workers',
   'workers/turn_player.cpp', 'workers/turn_recorder.cpp',
   'workers/calls.cpp', 'workers/frame.cpp', 'workers/item.cpp',
   override_options: hot_code, cpp_pch: small_pch['broker'], kwargs: durable_settings)
-durable_dep = declare_dependency(link_with: [durable, durable_served, durable_workers, durable_cold, lease_schema], sources: lease_capnp[1], dependencies: broker_dep)
+durable_controls = static_library('durable_controls',
+  'builtin_features.cpp', 'control/builtin_feature.cpp', 'control/control_call.cpp', 'control/control_hub.cpp',
+  'control/definition_follower.cpp', 'control/open_requests.cpp',
+  workflow_capnp[1],
+  override_options: cold_code, cpp_pch: small_pch['broker'], kwargs: durable_settings)
+durable_dep = declare_dependency(link_with: [durable, durable_controls, durable_served, durable_workers, durable_cold, lease_schema], sources: lease_capnp[1], dependencies: broker_dep)

@@ -69,7 +69,8 @@ fs::path former_store(const fs::path& directory, std::uint64_t further) {
 result<void> make_store_with(const access_registry& access, const fs::path& directory) {
   std::vector<access_record> records;
   for (const auto& name : access.record_names()) {
-    if (name.front() != record_kind::node && name.front() != record_kind::group && !is_service_record(name))
+    if (name.front() != record_kind::node && name.front() != record_kind::group && !is_service_record(name) &&
+        name.front() != record_kind::builtin)
       records.push_back({name, access.record(name)});
   }
   const auto made = store::open({.directory = directory, .log_size = 0});

@@ -20,8 +20,10 @@ namespace {
 namespace json = boost::json;
 
 const std::vector<std::string> sections = {
-    "users",  "vhosts",    "permissions", "topic_permissions", "policies", "parameters", "global_parameters",
-    "queues", "exchanges", "bindings",    "posthorn_services"};
+    "users",          "vhosts",     "permissions",       "topic_permissions",
+    "policies",       "parameters", "global_parameters", "queues",
+    "exchanges",      "bindings",   "posthorn_services", "posthorn_schedules",
+    "posthorn_limits"};
 
 // A file says these things of itself, and of the virtual host that it came from.
 constexpr std::array remarks = {"rabbit_version",
@@ -78,6 +80,7 @@ public:
          }) {
       for_each(name, read, fields);
     }
+    for (const auto& section : builtin_sections) read_builtins(section);
     struct kept {
       std::string_view name;
       json::array& to;
@@ -395,6 +398,20 @@ private:
     return {};
   }
 
+  void read_builtins(const builtin_section& section) {
+    const auto first = out_.builtins.size();
+    for_each(section.name, &definitions_reader::on_builtin, {});
+    for (auto index = first; index < out_.builtins.size(); ++index) out_.builtins[index].section = section;
+  }
+
+  result<void> on_builtin(const definitions_entry& e) {
+    auto name = e.text("name");
+    if (!name) return name.error();
+    out_.builtins.push_back({{}, std::move(*name), e.fields()});
+    out_.builtins.back().value.erase("name");
+    return {};
+  }
+
   result<void> on_service(const definitions_entry& e) {
     auto service = read_service(e.fields());
     if (!service) return service.error();
@@ -545,6 +562,11 @@ json::object to_json(const definitions& all, std::string_view version) {
   json::array services;
   for (const auto& service : all.services) services.emplace_back(service_as_json(service));
   if (!services.empty()) out.emplace("posthorn_services", std::move(services));
+  for (const auto& [section, name, value] : all.builtins) {
+    json::object entry{{"name", name}};
+    for (const auto& field : value) entry.emplace(field.key(), field.value());
+    out.emplace(section.name, json::array{}).first->value().get_array().push_back(std::move(entry));
+  }
   export_unread(all.unread, out);
   return out;
 }

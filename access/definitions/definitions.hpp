@@ -14,6 +14,8 @@
 //   global_parameters, queues, exchanges, bindings
 //                       as they came
 //   posthorn_services   name, current, releases (access/service_json.hpp); only if there are any
+//   posthorn_schedules, posthorn_limits
+//                       name, and fields that the node checks when it imports them; only if there are any
 //   rabbit_version, rabbitmq_version
 //                       only the major version is read; the caller supplies the one to write
 //
@@ -25,6 +27,7 @@
 // Threads   plain values.
 #pragma once
 
+#include "access/builtin_definitions.hpp"
 #include "access/limits.hpp"
 #include "access/password.hpp"
 #include "access/permissions.hpp"
@@ -80,6 +83,11 @@ struct definitions {
     std::string vhost;
     policy value;
   };
+  struct builtin_entry {
+    builtin_section section;
+    std::string name;
+    boost::json::object value;
+  };
 
   std::vector<user_entry> users;
   // The list also has virtual hosts that stand nowhere else, if their limits came as a parameter.
@@ -95,6 +103,7 @@ struct definitions {
   import_report report;  // of reading
   bool is_from_rabbitmq_3 = false;
   std::vector<stored_service> services{};
+  std::vector<builtin_entry> builtins{};
 };
 
 // `octets` is a file as it was saved (base/saved_text.hpp). `vhost` is for what names none, as in a file that was exported

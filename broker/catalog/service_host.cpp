@@ -7,10 +7,17 @@
 namespace posthorn {
 
 void set_service_host(const node_context& node, access_command& command) {
-  auto* const release = std::get_if<put_release>(&command);
-  auto* const file = std::get_if<import_definitions>(&command);
-  if (release == nullptr && file == nullptr) return;
-  auto& host = release != nullptr ? release->host : file->host;
+  service_host* found = nullptr;
+  std::visit(
+      [&](auto& one) {
+        if constexpr (requires { one.host; }) found = &one.host;
+      },
+      command);
+  if (found == nullptr) return;
+  auto& host = *found;
+  host.supports_controls = node.members_support_controls();
+  host.date = node.clock.date();
+  host.check_definition = check_builtin_definition;
   if (node.others != nullptr) host.home = node.number;
   host.supports_workers = node.members_support_workers();
   host.has_kind = [&node](const std::string& kind) {

@@ -75,6 +75,11 @@ void open_actor_directory(node_context& node, recovered_store& recovered,
 result<void> claim_stored_kinds(const node_context& node, access_registry& access,
                                 access_registry::touched& touched);
 
+// See `service_host::check_definition`.
+result<boost::json::object> check_builtin_definition(std::string_view kind, std::string_view name,
+                                                     const boost::json::object& given,
+                                                     const boost::json::object* present);
+
 // An actor's mailbox as an exchange is bound to it. Its port leads to the actor whether it sleeps or not.
 [[nodiscard]] queue_ptr actor_definition(node_context& node, mailbox_id id, std::string name);
 // The same with an id that follows from the name, and so outlasts a forgotten actor and holds on every node.

@@ -1,6 +1,7 @@
 #include "cluster/actors/kind_leaders.hpp"
 
 #include "broker/interfaces/catalog_port.hpp"
+#include "broker/interfaces/internal_actors.hpp"
 #include "durable/actor_registry.hpp"
 
 #include <algorithm>
@@ -36,7 +37,8 @@ void kind_leaders::on_own_kinds() {
   if (is_closed_) return;
   own_.clear();
   network_->node.actors->each_kind([this](const actor_kind& kind, const kind_stats&) {
-    if (!kind.served) own_[kind.name] = kind_version{kind.schema_version, kind.release};
+    if (!kind.served && !is_builtin_actor(kind.name))
+      own_[kind.name] = kind_version{kind.schema_version, kind.release};
   });
   for (const auto& kind : singletons_) own_[kind] = kind_version{};
   // A kind has no group while a member runs an older version, which would not know the frame.
@@ -184,10 +186,10 @@ bool kind_leaders::is_shard_target(group_id shard, node_number leader, node_numb
   if (is_closed_) return false;
   const auto access = network_->node.access->snapshot();
   const auto kinds = access->kinds_of(shard);
-  const auto is_of_workers = [&](const std::string& kind) {
-    return access->manifest_of_kind(kind) != nullptr;
+  const auto is_on_every_node = [&](const std::string& kind) {
+    return access->manifest_of_kind(kind) != nullptr || is_builtin_actor(kind);
   };
-  if (!kinds.empty() && std::all_of(kinds.begin(), kinds.end(), is_of_workers)) return true;
+  if (!kinds.empty() && std::all_of(kinds.begin(), kinds.end(), is_on_every_node)) return true;
   const auto program_of = [&](node_number node) {
     if (node == network_->node.number) return restricted_to(own_, kinds);
     const auto found = others_.find(node);

@@ -230,6 +230,19 @@ envelope_ptr raw_test_cluster::take(std::string_view queue) {
   return *impl_->request<envelope_ptr>([&](client& calls) { return calls.take(queue); });
 }
 
+result<std::string> raw_test_cluster::control(std::string_view operation, std::string_view arguments) {
+  const auto place = impl_->choose_place(0);
+  if (!place) return error{errc::unreachable, "no node is up"};
+  auto answer = impl_->client_at(*place)->control(operation, arguments);
+  if (!run_until([&answer] { return answer.wait_for(0s) == std::future_status::ready; }))
+    return overloaded("the control call was not done after a minute of virtual time");
+  try {
+    return answer.get();
+  } catch (const std::future_error&) {
+    return error{errc::unreachable, "node " + std::to_string(*place + 1) + " crashed during the call"};
+  }
+}
+
 test_outcome raw_test_cluster::send_raw(int via, std::string_view exchange, std::string_view to,
                                         const typed_message& message) {
   return impl_->call(

@@ -103,6 +103,8 @@ public:
             const field_table& arguments = {});
   // Gets and acknowledges one message of a queue. Returns null if the queue is empty.
   [[nodiscard]] envelope_ptr take(std::string_view queue);
+  // Like `node::control`, through any node. It runs the cluster until the call has ended.
+  [[nodiscard]] result<std::string> control(std::string_view operation, std::string_view arguments);
 
   // --- checks ---
 

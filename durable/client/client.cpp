@@ -3,12 +3,14 @@
 #include "actors/simulation.hpp"
 #include "actors/supervisor.hpp"
 #include "actors/woken_together.hpp"
+#include "base/json_text.hpp"
 #include "broker/broker.hpp"
 #include "broker/interfaces/metadata_log.hpp"
 #include "broker/queues/queue.hpp"
 #include "broker/queues/vhost.hpp"
 #include "durable/actor_registry.hpp"
 #include "durable/client/blocked_publishes.hpp"
+#include "durable/control/control_hub.hpp"
 #include "durable/encoding/known_types.hpp"
 #include "durable/encoding/message_tree.hpp"
 #include "durable/turns/actor_port.hpp"
@@ -480,6 +482,19 @@ std::future<result<void>> client::unbind(std::string_view from, std::string_view
   command.routing_key = routing_key;
   command.arguments = kafka::encode_arguments(arguments);
   return state_->change(std::move(command));
+}
+
+std::future<result<std::string>> client::control(std::string_view operation, std::string_view arguments) {
+  auto given = json_value(arguments);
+  if (!given || !given->is_object())
+    return at_once<std::string>(refused("the arguments of a control call must be a JSON object"));
+  const auto promise = std::make_shared<std::promise<result<std::string>>>();
+  auto out = promise->get_future();
+  state_->node.context().actors->controls().run(
+      {std::string{operation}, std::move(given->get_object())}, [promise](const control::call_outcome& how) {
+        promise->set_value(how.failure ? result<std::string>{how.failure->as_error()} : json_text(how.value));
+      });
+  return out;
 }
 
 std::future<result<envelope_ptr>> client::take(std::string_view queue) {

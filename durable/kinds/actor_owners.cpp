@@ -173,7 +173,9 @@ std::shared_ptr<queue_port> actor_owners::new_proxy(std::string_view name, node_
 
 result<void> claim_stored_kinds(const node_context& node, access_registry& access,
                                 access_registry::touched& touched) {
-  for (const auto& kind : access.worker_kinds()) {
+  auto in_catalog = access.worker_kinds();
+  for (const auto& builtin : access.builtins()) in_catalog.insert(builtin.first);
+  for (const auto& kind : in_catalog) {
     if (auto claimed = access.on(claim_kind{kind, node.number}, touched); !claimed) return claimed.error();
   }
   for (std::string after;;) {

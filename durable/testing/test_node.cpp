@@ -218,6 +218,17 @@ void raw_test_node::restart() {
   start();
 }
 
+result<std::string> raw_test_node::control(std::string_view operation, std::string_view arguments) {
+  must_run();
+  auto answer = client().control(operation, arguments);
+  const auto is_ready = [&answer] {
+    return answer.wait_for(std::chrono::seconds{0}) == std::future_status::ready;
+  };
+  if (simulation_.advance_until(std::chrono::minutes{1}, is_ready)) return answer.get();
+  must_run();
+  throw test_failure{"the control call was not done after a minute of virtual time"};
+}
+
 void raw_test_node::kill(std::string_view path) {
   must_run();
   if (auto killed = broker_->tree().kill(path); !killed) throw test_failure{killed.error().text};

@@ -124,6 +124,8 @@ public:
   void add(const std::shared_ptr<const actor_kind>& kind);
   // Called now, and again after each restart: for exchanges, queues and actors of the test's own.
   void at_start(std::function<void(posthorn::broker&)> prepare);
+  // Like `node::control`. It runs the node until the call has ended.
+  [[nodiscard]] result<std::string> control(std::string_view operation, std::string_view arguments);
   // The broker that runs now: after a restart, it is another one.
   [[nodiscard]] posthorn::broker& broker();
   // The same.

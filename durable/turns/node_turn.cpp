@@ -37,6 +37,13 @@ bool is_stored_actor(const node_context& node, std::string_view name) {
   return stored ? stored->has_value() : stored.error().code != errc::refused;
 }
 
+// Clients choose where a reply goes, so other kinds reach only the handler for replies to steps.
+bool may_reach_builtin(const actor_kind& from, const envelope& message) {
+  if (!message.exchange().empty()) return false;
+  return is_builtin_actor(from.name) ||
+         requests::is_step(message.routing_key(), correlation_id_of(message.properties()).value_or(""));
+}
+
 }  // namespace
 
 bool raw_turn::supports_sagas() const { return context().node.members_support_sagas(); }
@@ -118,9 +125,13 @@ void node_turn::deliver(envelope_ptr message, bool must_exist, std::string_view 
   // The node's own actors reply with the data of any virtual host. An actor that reads the firehose must not feed it.
   const auto& cause = p_.message.message;
   const bool is_hidden = is_internal_actor(p_.kind.name) || (cause && cause->exchange() == firehose_exchange);
-  const auto targets = publish_path::route_in_turn({p_.node, p_.node.actors_vhost.lock(), p_.where, p_.sent,
-                                                    is_hidden ? std::string_view{} : p_.name, p_.kind.name},
-                                                   message);
+  auto targets = publish_path::route_in_turn({p_.node, p_.node.actors_vhost.lock(), p_.where, p_.sent,
+                                              is_hidden ? std::string_view{} : p_.name, p_.kind.name},
+                                             message);
+  if (is_builtin_actor(to) && may_reach_builtin(p_.kind, *message)) [[unlikely]] {
+    const auto port = p_.node.actors->find(to);
+    targets.assign(port ? 1 : 0, port);
+  }
   if (p_.is_unstored) {
     for (const auto& port : targets) p_.sent.pass(*port, message);
     return;

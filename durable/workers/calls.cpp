@@ -145,13 +145,14 @@ call_verb verb_of_call(const item& call) {
   if (verb == "send") return call_verb::send;
   if (verb == "publish") return call_verb::publish;
   if (verb == "find") return call_verb::find;
-  throw invalid_item{"the field 'do' must be request, send, publish or find"};
+  if (verb == "control") return call_verb::control;
+  throw invalid_item{"the field 'do' must be request, send, publish, find or control"};
 }
 
 envelope_ptr envelope_of_call(const item& call, const call_origin& from) {
   const fields given{call};
   const auto verb = verb_of_call(call);
-  expects(verb != call_verb::find, "a search has no message");
+  expects(verb != call_verb::find && verb != call_verb::control, "a search or a control call has no message");
   basic_properties properties;
   properties.content_type = call_content_type;
   properties.delivery_mode = std::uint8_t{2};
@@ -183,6 +184,14 @@ actor_selection selection_of_call(const item& call) {
   out.index = short_field(given, "index", given.has("index") ? 1 : 0);
   out.value = short_field(given, "value", 0);
   return out;
+}
+
+control::control_call control_of_call(const item& call, control::caller by) {
+  const fields given{call};
+  const auto body = given.json_body("body");
+  auto arguments = parse_json({reinterpret_cast<const char*>(body.data()), body.size()}).value;
+  if (!arguments.is_object()) throw invalid_item{"the body of a control call must be a JSON object"};
+  return {std::string{short_field(given, "op", 1)}, std::move(arguments.get_object()), std::move(by)};
 }
 
 envelope_ptr poll_for_reply(const envelope& request) {
@@ -227,6 +236,17 @@ item reply_item(std::int64_t id, const result<std::vector<std::string>>& names) 
   }
   auto out = reply_item(id);
   out.head.emplace("names", boost::json::array(names->begin(), names->end()));
+  return out;
+}
+
+item reply_item(std::int64_t id, const control::call_outcome& how) {
+  if (how.failure) return reply_item(id, static_cast<call_error>(how.failure->kind), how.failure->what());
+  const auto text = json_text(how.value);
+  if (text.size() > body_size_max)
+    return reply_item(id, call_error::invalid, "the reply is too large: ask for fewer entries");
+  auto out = reply_item(id);
+  out.head.emplace("type", requests::result_type);
+  out.head.emplace("body", out.add_body(std::as_bytes(std::span{text})));
   return out;
 }
 

@@ -3,6 +3,7 @@
 #include "base/readable_text.hpp"
 #include "broker/interfaces/requests.hpp"
 #include "durable/actor_registry.hpp"
+#include "durable/control/control_hub.hpp"
 #include "gateway/worker/effect_rights.hpp"
 
 #include <algorithm>
@@ -55,12 +56,15 @@ bool calling::receive(const workers::item& call) {
   const auto id = given.number("id");
   try {
     const auto verb = workers::verb_of_call(call);
-    const bool is_search = verb == workers::call_verb::find;
+    // Control calls share the limit of searches.
+    const bool is_search = verb == workers::call_verb::find || verb == workers::call_verb::control;
     if (is_search ? search_count_ == searches_max : session_.traffic().is_full() || !session_.admit()) {
       client_.stall();
       return false;
     }
-    if (is_search) {
+    if (verb == workers::call_verb::control) {
+      start_control(id, call);
+    } else if (is_search) {
       start_search(id, call);
     } else if (verb == workers::call_verb::request) {
       start_request(id, call);
@@ -112,6 +116,20 @@ void calling::start_search(std::int64_t id, const workers::item& call) {
                       out_.send(reply_item(id, names));
                     });
                   });
+}
+
+void calling::start_control(std::int64_t id, const workers::item& call) {
+  const auto& may = session_.permissions();
+  if (may.who() == nullptr) return out_.send(reply_item(id, call_error::forbidden, "the user was deleted"));
+  const auto asked =
+      workers::control_of_call(call, {std::make_shared<const user>(*may.who()), may->shared(), account_});
+  ++search_count_;
+  node_.actors->controls().run(asked, [this, id, to = client_.handle()](const control::call_outcome& how) {
+    to.post([this, last = reply_item(id, how)] {
+      --search_count_;
+      out_.send(last);
+    });
+  });
 }
 
 // --- routing ------------------------------------------------------------------------------------------------------

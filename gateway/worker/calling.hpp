@@ -51,6 +51,7 @@ private:
   void start_request(std::int64_t id, const workers::item& call);
   void start_send(std::int64_t id, const workers::item& call);
   void start_search(std::int64_t id, const workers::item& call);
+  void start_control(std::int64_t id, const workers::item& call);
   [[nodiscard]] std::optional<refusal> publish(envelope_ptr message);
   [[nodiscard]] std::optional<refusal> route_to_actor(const envelope& message);
   [[nodiscard]] std::optional<refusal> check_actor_rights(const envelope& message);

@@ -7,6 +7,7 @@
 #include "broker/queues/queue_port.hpp"
 #include "broker/telemetry/metrics_text.hpp"
 #include "durable/actor_registry.hpp"
+#include "durable/control/control_hub.hpp"
 #include "durable/kinds/forgetting.hpp"
 #include "durable/kinds/retried_read.hpp"
 #include "durable/kinds/served_kind.hpp"
@@ -391,6 +392,27 @@ void node_durable::delete_service(std::string service, service_outcome done) {
   node_context* const node = node_;
   if (node == nullptr) return done(not_yet());
   workers::delete_service(*node, std::move(service), std::move(done));
+}
+
+void node_durable::run_control(const control::control_call& call, control::completion done) {
+  node_context* const node = node_;
+  if (node == nullptr) return done({{}, control::call_failure{not_yet()}});
+  std::unique_lock held{controls_->mutex};
+  if (controls_->is_closed) return done({{}, control::call_failure{overloaded("the node is stopping")}});
+  const auto number = ++controls_->last_number;
+  controls_->completions.emplace(number, std::move(done));
+  held.unlock();
+  node->actors->controls().run(call, [open = controls_, number](control::call_outcome how) {
+    const std::lock_guard guard{open->mutex};
+    if (const auto waiting = open->completions.extract(number)) waiting.mapped()(std::move(how));
+  });
+}
+
+void node_durable::detach() {
+  answers_->close();
+  const std::lock_guard guard{controls_->mutex};
+  controls_->is_closed = true;
+  controls_->completions.clear();
 }
 
 void node_durable::count_response(unsigned status) {

@@ -20,7 +20,7 @@ public:
   // The broker must live until the HTTP server no longer calls its handler.
   void attach(broker& running) noexcept { node_ = &running.context(); }
   // Call this before the HTTP server stops. Pending requests get no reply.
-  void detach() { answers_->close(); }
+  void detach();
 
   [[nodiscard]] std::vector<http::kind_summary> list_kinds() const override;
   [[nodiscard]] std::vector<http::typed_json> list_forms(std::string_view kind) const override;
@@ -48,8 +48,19 @@ public:
   [[nodiscard]] std::shared_ptr<const workers::worker_hub> hub() const override;
   void use_release(std::string service, std::string release, service_outcome done) override;
   void delete_service(std::string service, service_outcome done) override;
+  void run_control(const control::control_call& call,
+                   std::function<void(control::call_outcome)> done) override;
 
 private:
+  // A completion holds its HTTP connection, and so must not outlive the server.
+  struct open_controls {
+    std::mutex mutex;
+    std::map<std::uint64_t, std::function<void(control::call_outcome)>> completions;
+    std::uint64_t last_number = 0;
+    bool is_closed = false;
+  };
+
+  const std::shared_ptr<open_controls> controls_ = std::make_shared<open_controls>();
   std::atomic<node_context*> node_ = nullptr;  // null while the store is read
   const std::shared_ptr<awaited_replies> answers_ = std::make_shared<awaited_replies>();
   led_actor_counts counts_;

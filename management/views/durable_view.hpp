@@ -24,6 +24,10 @@ class StructSchema;
 namespace posthorn {
 struct actor_selection;
 struct served_kind;
+namespace control {
+struct call_outcome;
+struct control_call;
+}  // namespace control
 namespace workers {
 class worker_hub;
 }
@@ -215,6 +219,9 @@ public:
   using service_outcome = std::function<void(const result<void>&)>;
   virtual void use_release(std::string service, std::string release, service_outcome done) = 0;
   virtual void delete_service(std::string service, service_outcome done) = 0;
+  // See durable/control/control_hub.hpp.
+  virtual void run_control(const control::control_call& call,
+                           std::function<void(control::call_outcome)> done) = 0;
 };
 
 }  // namespace posthorn::http

@@ -6,6 +6,7 @@
 #include "broker/interfaces/catalog_port.hpp"
 #include "broker/interfaces/requests.hpp"
 #include "durable/actor_registry.hpp"
+#include "durable/control/control_hub.hpp"
 #include "durable/workers/calls.hpp"
 #include "mailbox/message/properties.hpp"
 
@@ -125,6 +126,13 @@ open_call start_search(simulated_nodes& nodes, const node_context& via, std::int
   };
 }
 
+open_call start_control(const node_context& via, std::int64_t id, const item& call) {
+  const auto last = std::make_shared<std::optional<item>>();
+  via.actors->controls().run(workers::control_of_call(call, {.account = std::string{test_account}}),
+                             [last, id](const control::call_outcome& how) { *last = reply_item(id, how); });
+  return [last] { return *last; };
+}
+
 open_call start_state_read(simulated_nodes& nodes, const node_context& via, std::int64_t id,
                            const std::string& name) {
   if (!via.actors->knows(name))
@@ -185,6 +193,7 @@ open_call start_call(simulated_nodes& nodes, const running_node& via, const item
   if (name == "declare") return reply_when_done(id, start_declaration(via.calls, given, nodes.count() > 1));
   const auto verb = workers::verb_of_call(call);
   if (verb == workers::call_verb::find) return start_search(nodes, via.context, id, call);
+  if (verb == workers::call_verb::control) return start_control(via.context, id, call);
   // This also checks a request, before the client waits for its reply.
   auto message = workers::envelope_of_call(call, {test_account});
   if (verb == workers::call_verb::request) return open_request{nodes, via, call};

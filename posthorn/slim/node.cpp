@@ -101,6 +101,14 @@ result<envelope_ptr> node::ask_and_wait(std::string_view to, const typed_message
   return client_->ask_raw(to, question, deadline).get();
 }
 
+result<std::string> node::control(std::string_view operation, std::string_view arguments) {
+  try {
+    return client_->control(operation, arguments).get();
+  } catch (const std::future_error&) {
+    return error{errc::unreachable, "the node has stopped", error_detail::node_stopping};
+  }
+}
+
 std::future<result<void>> node::cancel_run(std::string_view name) {
   return client_->send_raw(name, detail::run_order(requests::cancel_type));
 }

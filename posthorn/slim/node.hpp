@@ -155,6 +155,8 @@ public:
   [[nodiscard]] std::future<result<void>> terminate_run(std::string_view name);
   // Skips what a compensating run waits for, or the first failed compensation of a run that has ended.
   [[nodiscard]] std::future<result<void>> skip_compensation(std::string_view name);
+  // Makes a control call with JSON arguments, and waits for its JSON result. Classes such as `schedules` use it.
+  [[nodiscard]] result<std::string> control(std::string_view operation, std::string_view arguments);
 
   // Declares a durable exchange. This call and the following ones work on the vhost "/", and return when the
   // change is on disk. It is not an error if an equivalent exchange or queue exists.

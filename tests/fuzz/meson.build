@@ -52,7 +52,7 @@ fuzz_libraries = {
     'sources': ['access/access_registry.cpp', 'access/access_registry_kinds.cpp', 'access/access_registry_records.cpp',
       'access/group_record.cpp', 'access/links/federation_policy.cpp', 'access/links/link_definitions.cpp',
       'access/links/vhost_links.cpp', 'access/quota.cpp', 'access/recovery_record.cpp', 'access/session_token.cpp',
-      'access/access_registry_services.cpp', 'access/split_plan.cpp', 'access/topology_rules.cpp',
+      'access/access_registry_builtins.cpp', 'access/access_registry_services.cpp', 'access/split_plan.cpp', 'access/topology_rules.cpp',
       'cluster/schema/schema.cpp', 'cluster/schema/schema_codec.cpp', 'cluster/schema/schema_groups.cpp',
       'cluster/schema/schema_members.cpp', 'cluster/schema/schema_recovery.cpp', 'cluster/schema/schema_shards.cpp',
       'cluster/schema/schema_succession.cpp', 'cluster/schema/schema_topics.cpp', 'cluster/schema/topology_difference.cpp'],

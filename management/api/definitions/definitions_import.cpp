@@ -63,7 +63,7 @@ private:
   [[nodiscard]] std::size_t rule_count() const {
     return file_.users.size() + file_.vhosts.size() + file_.permissions.size() +
            file_.topic_permissions.size() + file_.policies.size() + file_.parameters.size() +
-           file_.global_parameters.size() + file_.services.size();
+           file_.global_parameters.size() + file_.services.size() + file_.builtins.size();
   }
 
   static std::string told(const std::vector<std::string>& texts) {

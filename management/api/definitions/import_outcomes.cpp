@@ -27,7 +27,9 @@ void each_defined_object(definitions all, const Visit& visit) {
                                                                 {"exchanges", "exchange"},
                                                                 {"queues", "queue"},
                                                                 {"bindings", "binding"},
-                                                                {"posthorn_services", "service"}};
+                                                                {"posthorn_services", "service"},
+                                                                {"posthorn_schedules", "schedule"},
+                                                                {"posthorn_limits", "limit"}};
   all.unread.clear();  // it is kept for exports, and is not in effect
   auto sections = to_json(all, "");
   for (const auto& [section, kind] : kinds) {

@@ -1,0 +1,26 @@
+// The list of the features that the node implements with durable actors of its own.
+#include "broker/interfaces/actor_directory.hpp"
+#include "durable/control/builtin_feature.hpp"
+
+namespace posthorn {
+
+const std::vector<control::builtin_feature>& control::builtin_features() {
+  static const std::vector<builtin_feature> all{};
+  return all;
+}
+
+result<boost::json::object> check_builtin_definition(std::string_view kind, std::string_view name,
+                                                     const boost::json::object& given,
+                                                     const boost::json::object* present) {
+  try {
+    for (const auto& feature : control::builtin_features()) {
+      if (feature.kind == kind && feature.check_definition != nullptr)
+        return feature.check_definition(name, given, present);
+    }
+  } catch (const control::call_failure& why) {
+    return why.as_error();
+  }
+  return refused("this version has no such definitions");
+}
+
+}  // namespace posthorn
