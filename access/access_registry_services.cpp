@@ -131,6 +131,10 @@ result<void> access_registry::check_new_release(const service_manifest& next,
     return overloaded("workers require that all members of the cluster run this version: upgrade the others");
   for (const auto& kind : next.kinds) {
     const auto& name = kind.name;
+    if (!host.supports_controls && (!kind.updates.empty() || kind.reuse != id_reuse::join)) {
+      return overloaded("the updates and the option 'reuse' of the workflow " + in_quotes(name) +
+                        " require that all members of the cluster run this version: upgrade the others");
+    }
     if (const auto* const owner = service_of_kind(name); owner != nullptr && owner->name != next.service) {
       return refused("the kind " + in_quotes(name) + " belongs to the service " + in_quotes(owner->name) +
                      ": use another kind name, or delete that service first");

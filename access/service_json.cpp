@@ -120,7 +120,12 @@ std::set<std::string, std::less<>> read_name_set(const manifest_part& kind, cons
 }
 
 void read_kind_options(const manifest_part& from, kind_manifest& to) {
-  std::vector<std::string> known{"strictOrder", "shardBy", "changes", "deadLetterExchange"};
+  std::vector<std::string> known{"strictOrder", "shardBy", "changes", "deadLetterExchange", "reuse"};
+  if (from.has("reuse")) {
+    const auto policy = parse_id_reuse(from.text("reuse"));
+    if (!policy) from.fail("reuse", "must be 'join', 'refuse' or 'new'");
+    to.reuse = *policy;
+  }
   to.is_strictly_ordered = from.flag("strictOrder");
   to.shard_by = from.text_or_empty("shardBy");
   to.changes = from.text_or_empty("changes");
@@ -148,6 +153,7 @@ kind_manifest read_kind_manifest(const json::value& value) {
   out.messages = read_message_map(from.object("messages"));
   out.queries = read_message_map(from.object("queries"));
   out.signals = read_message_map(from.object("signals"));
+  out.updates = read_message_map(from.object("updates"));
   out.indexes = read_name_set(from, "indexes");
   out.maps = read_name_set(from, "maps");
   for (const auto& one : from.array("subscriptions")) {
@@ -192,6 +198,7 @@ json::object kind_options_as_json(const kind_manifest& kind) {
   put_unless_empty(out, "shardBy", kind.shard_by);
   put_unless_empty(out, "changes", kind.changes);
   if (kind.dead_letter_exchange) out["deadLetterExchange"] = json_of_text(*kind.dead_letter_exchange);
+  if (kind.reuse != defaults.reuse) out["reuse"] = json_of_text(to_string(kind.reuse));
   return out;
 }
 
@@ -201,6 +208,7 @@ json::object kind_manifest_as_json(const kind_manifest& kind) {
   out["messages"] = message_map_as_json(kind.messages);
   if (!kind.queries.empty()) out["queries"] = message_map_as_json(kind.queries);
   if (!kind.signals.empty()) out["signals"] = message_map_as_json(kind.signals);
+  if (!kind.updates.empty()) out["updates"] = message_map_as_json(kind.updates);
   const auto append = [&out](const char* field, json::value element) {
     out.emplace(field, json::array{}).first->value().get_array().push_back(std::move(element));
   };

@@ -44,17 +44,20 @@ bool has_node_prefix(std::string_view name) {
 }
 
 result<void> check_handler_names(const kind_manifest& kind) {
-  std::set<std::string_view> seen;
-  for (const auto* const all : {&kind.messages, &kind.queries, &kind.signals}) {
+  std::map<std::string_view, std::string> seen;
+  for (const auto* const all : {&kind.messages, &kind.queries, &kind.signals, &kind.updates}) {
     const std::string what = all == &kind.messages  ? "a message"
                              : all == &kind.queries ? "a query"
-                                                    : "a signal";
+                             : all == &kind.signals ? "a signal"
+                                                    : "an update";
     for (const auto& [name, message] : *all) {
       if (auto checked = check_manifest_name(what, name, handler_names); !checked) return checked;
       const bool is_of_runs = name == kind_manifest::start_type || name == kind_manifest::progress_type;
-      if (name.starts_with("posthorn.") || name.starts_with("0x") || (all == &kind.signals && is_of_runs))
+      if (name.starts_with("posthorn.") || name.starts_with("0x") ||
+          ((all == &kind.signals || all == &kind.updates) && is_of_runs))
         return reserved_for_node(what, name);
-      if (!seen.insert(name).second) return refused(in_quotes(name) + " is both a message and " + what);
+      if (const auto [first, is_new] = seen.emplace(name, what); !is_new)
+        return refused(in_quotes(name) + " is both " + first->second + " and " + what);
     }
   }
   if (seen.empty()) return refused("it has no handlers: add a message");
@@ -81,6 +84,8 @@ result<void> check_parts_apply(const kind_manifest& kind) {
   const kind_manifest defaults;
   if (!kind.is_workflow) {
     if (!kind.signals.empty()) return refused("only a workflow has signals: use messages");
+    if (!kind.updates.empty()) return refused("only a workflow has updates: use messages");
+    if (kind.reuse != defaults.reuse) return refused("only a workflow has 'reuse': remove it");
     if (kind.retention != defaults.retention)
       return refused("only a workflow has 'retention': use 'forgetAfter'");
     return {};

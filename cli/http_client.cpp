@@ -113,6 +113,7 @@ net::http_request http_request_for(const target_url& url, const http_order& orde
                         .response_size_max = std::size_t{256} << 20U};
   if (!order.body.empty()) out.headers.emplace_back("Content-Type", "application/json");
   if (!order.reason.empty()) out.headers.emplace_back("X-Reason", order.reason);
+  if (!order.idempotency_key.empty()) out.headers.emplace_back("Idempotency-Key", order.idempotency_key);
   return out;
 }
 

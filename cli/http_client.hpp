@@ -66,6 +66,7 @@ struct http_order {
   std::string body{};            // JSON, or nothing
   std::string reason{};          // for the header X-Reason
   bool is_fine_without = false;  // 404 is an answer, and no error
+  std::string idempotency_key{};
 };
 // Its answer, when it was carried out; else an error that says what to do.
 result<http_answer> http_order_ok(const node_access& access, const http_order& order,

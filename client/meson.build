@@ -1,6 +1,6 @@
 # Outbound connections. The first library needs no CAF: the command line uses it, too.
 amqp_client = static_library('amqp_client',
-  'amqp_client.cpp', 'broker_connection.cpp', 'client_tls.cpp',
+  'amqp_client.cpp', 'open_runs.cpp', 'broker_connection.cpp', 'client_tls.cpp',
   'light_link.cpp', 'node_rotation.cpp', 'client_subscriptions.cpp', 'unconfirmed_messages.cpp',
   include_directories: root_inc, dependencies: [amqp091_codec_dep, net_dep],
   override_options: hot_code, cpp_pch: small_pch['json'])

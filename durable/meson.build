@@ -32,6 +32,7 @@ durable_served = static_library('durable_served',
   'served/served_run.cpp', 'served/task_channel.cpp',
   override_options: hot_code, cpp_pch: small_pch['broker'], kwargs: durable_settings)
 durable_cold = static_library('durable_cold',
+  'workflows/export_format.cpp', 'workflows/replay_check.cpp', 'workflows/run_export.cpp',
   'actor_registry_services.cpp', 'served/stored_kinds.cpp', 'workers/service_commands.cpp',
   'kinds/poison_problems.cpp', 'testing/test_node.cpp', 'workflows/retry_plan.cpp', 'workflows/run_problems.cpp',
   'workflows/reset_plan.cpp', 'workflows/run_cleanup.cpp', 'workflows/run_reset.cpp', 'workflows/start_request.cpp',

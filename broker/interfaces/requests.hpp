@@ -96,6 +96,12 @@ inline constexpr std::string_view start_type = "posthorn.start";
 inline constexpr std::string_view reset_type = "posthorn.reset";
 // A query for the steps of a run: {"after": NUMBER, "count": NUMBER}.
 inline constexpr std::string_view steps_type = "posthorn.steps";
+// A query for a page of a run's history: {"from"?: NUMBER, "execution"?: TEXT}. See docs/deploy-check.md.
+inline constexpr std::string_view history_type = "posthorn.history";
+// These need the permission to read the run, instead of that to write to it.
+[[nodiscard]] constexpr bool is_run_query(std::string_view type) noexcept {
+  return type == steps_type || type == history_type;
+}
 // Workflow kinds have an index of this name, with the state of each run.
 inline constexpr std::string_view run_state_index = "state";
 // Runs with a failed compensation have this value in a second index. In the first, they are failed or cancelled.

@@ -22,7 +22,7 @@ constexpr std::string_view reserved_name_prefix = "posthorn.";
 
 bool is_run_command(std::string_view type) {
   return type == requests::cancel_type || type == requests::retry_type || type == requests::skip_type ||
-         type == requests::terminate_type;
+         type == requests::terminate_type || type == requests::reset_type;
 }
 
 // Only the actor knows whether the call is open.
@@ -72,10 +72,12 @@ send_rights::answer send_rights::check_receivers(const guarded_receivers& receiv
   const auto type = text_property(properties, property::type).value_or("");
   for (const auto& to : receivers) {
     answer no;
-    if (!to.is_topic && (type == requests::steps_type || is_run_command(type))) {
+    if (!to.is_topic && (requests::is_run_query(type) || is_run_command(type))) {
       // An actor takes a message with a reserved correlation id for a reply, whatever its type.
       const bool is_reply = correlation_id_of(properties).value_or("").starts_with(reserved_name_prefix);
-      if (type == requests::steps_type) no = check_run_request(to, /*only_reads=*/true);
+      // The plan of a reset shows steps.
+      if (requests::is_run_query(type) || type == requests::reset_type)
+        no = check_run_request(to, /*only_reads=*/true);
       if (!no && (is_reply || is_run_command(type))) no = check_run_request(to, /*only_reads=*/false);
     } else if (exchange.empty() || is_served(node_, to)) {
       no = check_write(to);

@@ -39,6 +39,9 @@ struct Counter { sum @0 :Int64; }
 #include "messages.capnp.h"
 
 #include <posthorn/slim/durable.hpp>
+#include <posthorn/slim/workflow_kind.hpp>
+
+#include <chrono>
 
 inline auto counters() {
   return posthorn::durable<messages::Counter>("counter")
@@ -50,6 +53,17 @@ inline auto counters() {
       .on<messages::Show>([](posthorn::turn<messages::Counter>& turn, messages::Show::Reader) {
         turn.reply(turn.state());
       });
+}
+
+// Each run of this workflow adds its amount to a counter, an hour after its start.
+inline posthorn::flow<> add_later(posthorn::workflow& w, messages::Add::Reader wish) {
+  co_await w.sleep(std::chrono::hours{1});
+  w.send<messages::Add>("counter/later", [&](auto add) { add.setAmount(wish.getAmount()); });
+}
+
+inline auto delayed_additions() {
+  return posthorn::workflow_kind<messages::Add>("addition", add_later)
+      .reuse(posthorn::id_reuse::refuse);  // an id that is used again with another input is an error
 }
 )"},
     {"main.cpp", R"(// NAME: adds 1 to a durable counter, and prints it. Run it twice.
@@ -68,7 +82,7 @@ int main() {
     return 1;
   }
   auto& node = **started;
-  if (auto added = node.add(counters()); !added) {
+  if (auto added = node.add(counters(), delayed_additions()); !added) {
     std::cerr << "NAME: " << added.error().text << '\n';
     return 1;
   }
@@ -96,12 +110,14 @@ int main() {
 
 int main() try {
   posthorn::test_node node;
-  node.add(counters());
+  node.add(counters(), delayed_additions());
   for (int n = 1; n <= 3; ++n) (void)node.send<messages::Add>("counter/a", [&](auto add) { add.setAmount(n); });
   node.run();
   node.crash_and_restart();
   const auto sum = node.ask<messages::Show, messages::Counter>("counter/a", [](auto) {})->getSum();
   if (sum != 6) throw posthorn::test_failure{"the sum is " + std::to_string(sum) + ", not 6"};
+  const auto start = [&](int n) { return node.start_run<messages::Add>("addition/1", [&](auto add) { add.setAmount(n); }); };
+  if (!start(1).has_value() || start(2).has_value()) throw posthorn::test_failure{"only the first start must succeed"};
   std::cout << "passed\n";
 } catch (const std::exception& e) {
   std::cerr << "failed: " << e.what() << '\n';
@@ -168,10 +184,10 @@ project_template template_for(const std::string& language, const std::string& na
   }
   const auto run = " && ninja -C build test && ./build/" + name + '\n';
   if (has_clang()) return {files, "CXX=clang++ meson setup build", run};
-  return {
-      files, "meson setup build",
-      run +
-          "\nInstall clang++ before you write workflows, if your compiler is g++ 12: it miscompiles some.\n"};
+  return {files, "meson setup build",
+          run +
+              "\nInstall clang++ before you write more workflows, if your compiler is g++ 12: it miscompiles "
+              "some.\n"};
 }
 
 exit_code make_service(const command_context& context, const fs::path& place, const std::string& language) {

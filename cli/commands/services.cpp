@@ -65,11 +65,12 @@ std::string subscription_line(const boost::json::value& kind, const boost::json:
 }
 
 void print_served_kinds(const command_context& c, const boost::json::value& manifest) {
-  text_table table{{{"KIND"}, {"TYPE"}, {"MESSAGES"}, {"QUERIES"}, {"SIGNALS"}}};
+  text_table table{{{"KIND"}, {"TYPE"}, {"MESSAGES"}, {"QUERIES"}, {"SIGNALS"}, {"UPDATES"}}};
   std::string subscriptions;
   for (const auto& kind : items_at(manifest, "kinds")) {
     table.add_row({text_at(kind, "name"), text_at(kind, "type"), handler_names(part(kind, "messages")),
-                   handler_names(part(kind, "queries")), handler_names(part(kind, "signals"))});
+                   handler_names(part(kind, "queries")), handler_names(part(kind, "signals")),
+                   handler_names(part(kind, "updates"))});
     for (const auto& one : items_at(kind, "subscriptions")) subscriptions += subscription_line(kind, one);
   }
   c.out << table.to_string(c.screen) << '\n' << subscriptions << (subscriptions.empty() ? "" : "\n");

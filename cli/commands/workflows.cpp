@@ -2,10 +2,12 @@
 #include "base/answer_field.hpp"
 #include "base/json_text.hpp"
 #include "cli/api_request.hpp"
+#include "cli/commands/run_controls.hpp"
 #include "cli/message_fields.hpp"
 #include "cli/terminal/human_time.hpp"
 #include "cli/terminal/text_table.hpp"
 #include "cli/verb.hpp"
+#include "client/open_runs.hpp"
 
 #include <chrono>
 #include <cstdint>
@@ -18,13 +20,6 @@ struct run_options {
   std::string name, state, after, type, fields = "{}", reason;
   std::uint64_t count = 100, after_step = 0, step = 0;
 };
-
-// The option's validator has checked that the name contains a '/'.
-std::string path_of_run(const std::string& name) {
-  const auto slash = name.find('/');
-  return "/api/workflows/" + percent_encoded(name.substr(0, slash)) + '/' +
-         percent_encoded(name.substr(slash + 1));
-}
 
 std::string moment_of_run(const boost::json::value& from, std::string_view key) {
   const auto at = number_at(from, key);
@@ -43,6 +38,14 @@ std::string message_of_run(const boost::json::value& from, std::string_view key)
   return message.is_null() ? "" : message_text(message);
 }
 
+std::string result_of_step(const boost::json::value& step) {
+  const auto kind = text_at(step, "kind");
+  if (!part(step, "result").is_null()) return message_of_run(step, "result");
+  if (kind == "sleep" && text_at(step, "state") == "waiting" && number_at(step, "due_at") != 0)
+    return "due " + moment_of_run(step, "due_at");
+  return kind == "answer" ? message_of_run(step, "input") : "";
+}
+
 exit_code list_runs(const command_context& c, const run_options& o) {
   const auto found = http_get_json(c.access, "/api/workflows/" + percent_encoded(o.name) +
                                                  "?count=" + std::to_string(o.count) + "&state=" + o.state +
@@ -59,14 +62,16 @@ exit_code list_runs(const command_context& c, const run_options& o) {
 }
 
 void print_run(const command_context& c, const boost::json::value& run) {
-  const auto retries = number_at(run, "retries");
+  const auto retries = number_at(run, "retries"), resets = number_at(run, "resets");
+  const bool cleans_up = part(run, "cleaning_up") == boost::json::value(true);
   const std::pair<std::string, std::string> lines[] = {
       {"name", text_at(run, "name")},
-      {"state", text_at(run, "state")},
+      {"state", text_at(run, "state") + (cleans_up ? " (cancelled, and cleaning up)" : "")},
       {"problem", text_at(run, "problem")},
       {"started", moment_of_run(run, "started_at")},
       {"ended", moment_of_run(run, "ended_at")},
       {"retries", retries == 0 ? "" : std::to_string(retries)},
+      {"resets", resets == 0 ? "" : std::to_string(resets)},
       {"input", message_of_run(run, "input")},
       {"progress", message_of_run(run, "progress")},
       {"result", message_of_run(run, "result")},
@@ -75,6 +80,12 @@ void print_run(const command_context& c, const boost::json::value& run) {
   for (const auto& [label, value] : lines) {
     if (!value.empty())
       c.out << label << std::string(label_width - label.size(), ' ') << printable(value) << '\n';
+  }
+  const auto& attributes = part(run, "attributes");
+  if (const auto* const all = attributes.if_object()) {
+    for (const auto& one : *all)
+      c.out << "attribute " << printable(std::string{one.key()} + '=' + text_at(attributes, one.key()))
+            << '\n';
   }
   for (const auto& signal : items_at(run, "unread_signals"))
     c.out << "unread    " << printable(text_at(signal, "type") + ' ' + json_text(part(signal, "body")))
@@ -95,7 +106,7 @@ exit_code show_run(const command_context& c, const run_options& o) {
     table.add_row({std::to_string(number_at(step, "number")), text_at(step, "kind"), text_at(step, "name"),
                    text_at(step, "state") + (late.empty() || late == "ended" ? "" : " (" + late + ")"),
                    moment_of_run(step, "started_at"), time_of_step(step),
-                   failure.empty() ? message_of_run(step, "result") : failure});
+                   failure.empty() ? result_of_step(step) : failure});
   }
   c.out << '\n' << table.to_string(c.screen);
   if (!part(*run, "next").is_null()) c.out << "there are more: --after " << number_at(*run, "next") << '\n';
@@ -137,15 +148,7 @@ std::pair<CLI::App*, run_options*> add_run_verb(CLI::App& group, command_context
                                                 exit_code (*run)(const command_context&,
                                                                  const run_options&)) {
   const auto verb = add_verb(group, context, name, help, run);
-  const auto check = [](const std::string& given) -> std::string {
-    const auto slash = given.find('/');
-    const bool is_name = slash != std::string::npos && slash != 0 && slash + 1 < given.size();
-    return is_name ? "" : "the name of a run is KIND/ID, such as booking/42";
-  };
-  verb.first->add_option("RUN", verb.second->name, "Such as booking/42")
-      ->required()
-      ->check(check)
-      ->option_text(" ");
+  add_run_argument(*verb.first, verb.second->name)->required();
   return verb;
 }
 
@@ -177,6 +180,8 @@ void add_workflows(CLI::App& app, command_context& context) {
   showing->add_option("--count", shown->count, "Maximum number of steps (100)")
       ->check(CLI::Range(1, 1000))
       ->option_text("N");
+
+  add_run_controls(group, context);
 
   const auto [signalling, sent] = add_run_verb(group, context, "signal", "Send a run a signal", signal_run);
   signalling->add_option("TYPE", sent->type, "Message type, as listed by `posthorn actors kinds`")

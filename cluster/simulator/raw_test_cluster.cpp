@@ -261,6 +261,17 @@ test_outcome raw_test_cluster::ask_raw(int via, std::string_view to, const typed
                      [&](client& calls, auto& state) { state.asked = calls.ask_raw(to, message, within); });
 }
 
+result<envelope_ptr> raw_test_cluster::send_and_wait(
+    const std::function<std::future<result<envelope_ptr>>(posthorn::client&)>& request,
+    std::chrono::milliseconds within) {
+  const auto outcome = impl_->call(0, {.due_at = impl_->all.time.now + within + impl::wait_time_max},
+                                   [&request](client& calls, auto& state) { state.asked = request(calls); });
+  wait_raw(outcome);
+  if (outcome.confirmed()) return outcome.state_->reply;
+  if (outcome.is_open()) return error{errc::unreachable, "the node that has the request is paused"};
+  return error{outcome.refused() ? errc::refused : errc::unreachable, outcome.reason()};
+}
+
 void raw_test_cluster::wait_raw(const test_outcome& outcome) {
   impl_->run_until(outcome.state_->due_at - impl_->all.time.now, [&] { return !outcome.is_open(); });
 }

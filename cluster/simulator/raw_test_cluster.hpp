@@ -136,6 +136,10 @@ protected:
   [[nodiscard]] test_outcome ask_raw(int via, std::string_view to, const typed_message& message,
                                      std::chrono::milliseconds within, std::string reply_type,
                                      std::string reply_name);
+  // Makes a request with the client of a node, and runs until it has ended. Its deadline is `within`.
+  [[nodiscard]] result<envelope_ptr> send_and_wait(
+      const std::function<std::future<result<envelope_ptr>>(posthorn::client&)>& request,
+      std::chrono::milliseconds within);
   // Runs until the outcome is decided or overdue.
   void wait_raw(const test_outcome& outcome);
   // Returns the committed state of an actor, which is empty if it has none.

@@ -42,8 +42,9 @@ void test_outcome::state::poll() {
 
 void test_outcome::state::on_reply(envelope_ptr message) {
   const auto type = text_property(message->properties(), property::type);
-  if (type == error_reply_type) return on_error({errc::refused, error_in(*message)});
-  if (type != reply_type) {
+  // Without an expected type, the caller reads any reply itself.
+  if (!reply_type.empty() && type == error_reply_type) return on_error({errc::refused, error_in(*message)});
+  if (!reply_type.empty() && type != reply_type) {
     return on_error({errc::refused,
                      "the reply has the type '" + readable_type(type.value_or("")) + "', not " + reply_name});
   }

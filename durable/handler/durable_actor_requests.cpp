@@ -181,7 +181,7 @@ message_handler::answer actor_handler::take_deferred_reply(request& asked, std::
 
 message_handler::answer actor_handler::take_new(request& asked) {
   if (const auto& message = *asked.message.message;
-      asked.type == requests::steps_type &&
+      (requests::is_run_query(asked.type) || asked.type == requests::reset_type) &&
       (has_come_indirectly(message) || message.routing_key().starts_with("routers/")))
     return of(verdict::rejected,
               "the steps of a run must be requested by its name, through the default exchange");

@@ -37,6 +37,9 @@ class raw_turn;
 class remote_turns;
 struct remote_context;
 struct served_kind;
+namespace workflows {
+struct workflow_definition;
+}
 
 // How a kind keeps events beside its state. The typed face sets the functions.
 struct event_journal {
@@ -163,6 +166,7 @@ struct actor_kind {
   body_format state_format = body_format::capnp;  // also that of map values
   // The keys of `handlers` that a run keeps for its code. It answers the second.
   std::set<std::string, std::less<>> signals{}, updates{};
+  std::shared_ptr<const workflows::workflow_definition> workflow{};  // null unless `is_workflow`
 
   [[nodiscard]] bool is_activity() const noexcept { return activity.run || worker_queue; }
   [[nodiscard]] bool is_query(std::string_view type) const;

@@ -363,6 +363,17 @@ envelope_ptr raw_test_node::ask_raw(std::string_view to, const typed_message& m,
                      " ms of virtual time"};
 }
 
+result<envelope_ptr> raw_test_node::send_and_wait(
+    const std::function<std::future<result<envelope_ptr>>(posthorn::client&)>& request,
+    std::chrono::milliseconds within) {
+  auto reply = request(client());
+  const auto is_ready = [&reply] {
+    return reply.wait_for(std::chrono::seconds{0}) == std::future_status::ready;
+  };
+  if (simulation_.advance_until(within + std::chrono::seconds{1}, is_ready)) return reply.get();
+  return error{errc::unreachable, "the node has crashed before it replied"};
+}
+
 void raw_test_node::store(std::string_view name, std::uint32_t version, std::uint64_t type,
                           std::vector<std::byte> state) {
   must_run();

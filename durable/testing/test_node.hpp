@@ -155,6 +155,10 @@ protected:
   // Runs until the answer has come. Throws `test_failure` when none has by the deadline.
   [[nodiscard]] envelope_ptr ask_raw(std::string_view to, const typed_message& m,
                                      std::chrono::milliseconds deadline);
+  // Makes a request with the client of the node, and runs until it has ended. Its deadline is `within`.
+  [[nodiscard]] result<envelope_ptr> send_and_wait(
+      const std::function<std::future<result<envelope_ptr>>(posthorn::client&)>& request,
+      std::chrono::milliseconds within);
   // Runs until the future is ready, and gives what it has. Throws when it has an error.
   template <class T>
   T done(std::future<result<T>> when) {

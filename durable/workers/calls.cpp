@@ -37,7 +37,8 @@ std::string manifest_json_in(const fields& hello) {
 
 std::string_view type_of_call(const fields& call, call_verb verb) {
   constexpr std::array commands{requests::cancel_type,    requests::retry_type, requests::skip_type,
-                                requests::terminate_type, requests::steps_type, requests::join_type};
+                                requests::terminate_type, requests::steps_type, requests::join_type,
+                                requests::start_type,     requests::reset_type, requests::history_type};
   const auto type = short_field(call, "type", verb == call_verb::publish ? 0 : 1);
   if (type.starts_with("posthorn.") &&
       (verb == call_verb::publish || std::ranges::count(commands, type) == 0))
@@ -125,7 +126,7 @@ item welcome_item(std::string_view node, worker_id worker, std::chrono::millisec
   item out;
   out.head = {{"t", "welcome"},
               {"node", json_of_text(node)},
-              {"features", boost::json::array{}},
+              {"features", boost::json::array(1, boost::json::value("workflow-controls"))},
               {"frameMax", frame_size_max},
               {"bodyMax", body_size_max},
               {"silenceMax", silence_max.count()}};

@@ -64,6 +64,8 @@ public:
   [[nodiscard]] bool has_stopped() const noexcept override { return !stop_reason_.empty(); }
   [[nodiscard]] std::size_t matched_count() const noexcept override { return next_; }
   [[nodiscard]] const value_ptr& continuation() const noexcept override { return continuation_; }
+  // Returns the number of each guard that the code has asked for.
+  [[nodiscard]] const auto& versions() const noexcept { return versions_; }
 
   // --- for the code ---
 

@@ -5,6 +5,7 @@
 #include "durable/encoding/flat_records.hpp"
 #include "durable/turns/json_bodies.hpp"
 #include "durable/workflow.capnp.h"
+#include "durable/workflows/run_export.hpp"
 #include "durable/workflows/run_report.hpp"
 
 #include <capnp/dynamic.h>
@@ -67,6 +68,8 @@ void add_run_handlers(actor_kind& kind, const std::shared_ptr<const workflow_def
   };
   kind.journal.same_state = [](bytes a, bytes b) { return std::ranges::equal(a, b); };
   kind.is_workflow = true;
+  kind.workflow = workflow;
+  add_history_query(kind);
   // A run that lost a reply to the dead letters would wait for ever. Deliveries are counted only up to 65535.
   kind.rules.delivery_limit = 100'000;
 }

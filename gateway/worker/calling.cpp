@@ -146,6 +146,10 @@ std::optional<refusal> calling::publish(envelope_ptr message) {
 // `broker_session::route` would require write on the default exchange, and reject a key that is scoped to its user.
 std::optional<refusal> calling::route_to_actor(const envelope& message) {
   if (auto no = check_actor_rights(message)) return no;
+  if (const auto type = type_property_of(message);
+      (type == requests::start_type || type == requests::reset_type || type == requests::history_type) &&
+      !node_.members_support_controls())
+    return node_context::needs_upgrade("the request " + in_quotes(type));
   const auto name = message.routing_key();
   auto found = find_actor_mailbox(node_, *session_.vhost(), name);
   if (!found && !is_internal_actor(name) &&
@@ -164,9 +168,10 @@ std::optional<refusal> calling::route_to_actor(const envelope& message) {
 std::optional<refusal> calling::check_actor_rights(const envelope& message) {
   const auto& may = session_.permissions();
   const auto name = message.routing_key(), type = type_property_of(message);
-  if (type != requests::steps_type && !may_send_to_actor(may, node_, name))
+  if (!requests::is_run_query(type) && !may_send_to_actor(may, node_, name))
     return missing_right("write", name, session_.user());
-  if (!type.starts_with("posthorn.") || type == requests::poll_type || type == requests::join_type)
+  if (!type.starts_with("posthorn.") || type == requests::poll_type || type == requests::join_type ||
+      type == requests::start_type)
     return std::nullopt;
   return may.sends(node_, session_.snapshot())
       .check({{std::string{name}}}, "", without_private_key(envelope_ptr{&message})->properties());

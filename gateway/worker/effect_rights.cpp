@@ -61,8 +61,9 @@ effect_rights::answer effect_rights::check_entry(const workers::fields& entry) c
   const auto kind = entry.text_or("kind");
   if (kind == "publish") return check_publish(entry.text("name"), entry.text_or("routingKey"));
   if (kind == "call") return check_activity(entry.text("name"));
-  const bool sends = kind == "ask" || kind == "child" || kind == "send" ||
-                     (kind == "on_failure" && (entry.has("type") || entry.has("body")));
+  if (kind == "child") return check_child(entry.text("name"));
+  const bool sends =
+      kind == "ask" || kind == "send" || (kind == "on_failure" && (entry.has("type") || entry.has("body")));
   return sends ? check_send(entry.text("name")) : std::nullopt;
 }
 
@@ -76,6 +77,15 @@ effect_rights::answer effect_rights::check_send(std::string_view to) const {
     return std::nullopt;
   }
   return missing_right("write", to, session_.user());
+}
+
+// The node completes "KIND" and "KIND/" with an id, unless a queue has that name when the turn is applied.
+effect_rights::answer effect_rights::check_child(std::string_view name) const {
+  const auto prefix = std::string{name.substr(0, name.find('/'))} + '/';
+  if (name.size() > prefix.size()) return check_send(name);
+  if (is_internal_actor(prefix) || !may_send_to_actor(session_.permissions(), node_, prefix))
+    return missing_right("write", prefix, session_.user());
+  return session_.snapshot().find_queue(name) != nullptr ? check_send(name) : std::nullopt;
 }
 
 effect_rights::answer effect_rights::check_activity(std::string_view name) const {

@@ -29,6 +29,7 @@ private:
   [[nodiscard]] answer check_entry(const workers::fields& entry) const;
   [[nodiscard]] answer check_send(std::string_view to) const;
   [[nodiscard]] answer check_activity(std::string_view name) const;
+  [[nodiscard]] answer check_child(std::string_view name) const;
   [[nodiscard]] answer check_reply(std::string_view caller) const;
   [[nodiscard]] answer check_publish(std::string_view exchange, std::string_view key) const;
 

@@ -13,7 +13,7 @@
 #include "management/api/core/running_imports.hpp"
 #include "management/api/core/samples.hpp"
 #include "management/api/core/topology_request.hpp"
-#include "management/api/durable/actor_request.hpp"
+#include "management/api/durable/run_request.hpp"
 #include "management/api/placement.hpp"
 #include "management/api/routes.hpp"
 #include "management/views/json_body.hpp"
@@ -64,7 +64,8 @@ bool is_for_applications(const request& asked) {
 bool sends_to_actor(const route& line) {
   const auto last = line.pattern.substr(line.pattern.rfind('/') + 1);
   return line.method == "POST" &&
-         (line.who == who_may::applications || last == "send" || last == "ask" || last == "signal");
+         (line.who == who_may::applications || last == "send" || last == "ask" || last == "signal" ||
+          (line.where == answered::actor_leader && (last == "start" || last == "update")));
 }
 
 // Also those without a login hear whether the path and the method are there.
@@ -197,6 +198,7 @@ void run(const management& m, const caller& known, route_match& found, request& 
   // A node of an older version would ignore the key, so it is checked before the request is forwarded.
   if (auto refused = sends_to_actor(*found.line) ? refusal_of_key(one) : std::nullopt)
     return answer(std::move(*refused));
+  if (auto refused = refusal_before_upgrade(*found.line, one)) return answer(std::move(*refused));
   if (door == asked_at::another_node) return found.line->run(one, answer);
   run_in_its_place(*found.line, one, answer);
 }

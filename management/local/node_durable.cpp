@@ -44,7 +44,8 @@ std::shared_ptr<const actor_kind> addressable_kind(const node_context& node, std
 const message_manifest* manifest_of_message(const actor_kind& kind, std::string_view type) {
   if (!kind.served) return nullptr;
   const auto& manifest = kind.served->manifest;
-  for (const auto* const group : {&manifest.messages, &manifest.queries, &manifest.signals}) {
+  for (const auto* const group :
+       {&manifest.messages, &manifest.queries, &manifest.signals, &manifest.updates}) {
     if (const auto found = group->find(type); found != group->end()) return &found->second;
   }
   return nullptr;
@@ -203,6 +204,7 @@ std::optional<http::kind_description> node_durable::describe_kind(std::string_vi
   if (!found) return std::nullopt;
   http::kind_description out{found->name, found->is_workflow};
   out.served = found->served;
+  out.input = found->workflow_input;
   for (const auto& [name, form] : found->forms) {
     if (!form.schema && !found->served) continue;
     out.messages.push_back({name, form.schema, form.reply_schema, found->is_query(name)});
@@ -211,7 +213,7 @@ std::optional<http::kind_description> node_durable::describe_kind(std::string_vi
       out.messages.back().json_reply_schema = served->reply;
     }
     if (found->is_workflow && name != found->workflow_input && !found->is_query(name))
-      out.signals.push_back(name);
+      (found->updates.contains(name) ? out.updates : out.signals).push_back(name);
   }
   for (const auto& [name, indexer] : found->indexes) out.indexes.push_back(name);
   return out;
@@ -220,6 +222,11 @@ std::optional<http::kind_description> node_durable::describe_kind(std::string_vi
 bool node_durable::supports_keys() const {
   const node_context* const node = node_;
   return node != nullptr && supports_orders(*node);
+}
+
+bool node_durable::supports_controls() const {
+  const node_context* const node = node_;
+  return node != nullptr && node->members_support_controls();
 }
 
 result<void> node_durable::check_name(std::string_view actor) const {

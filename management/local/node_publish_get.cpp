@@ -144,7 +144,7 @@ void hand_over(node_context& node, const envelope_ptr& message, const std::vecto
 // Completes the checks of a request that the routes for actors and workflows have made.
 std::optional<refusal> admit_actor_request(const node_context& node, const send_rights& rights,
                                            envelope_ptr& message) {
-  if (text_property(message->properties(), property::type) != requests::steps_type) {
+  if (!requests::is_run_query(text_property(message->properties(), property::type).value_or(""))) {
     if (auto no = rights.check_address(message->routing_key())) return no;
   }
   // An older member would repeat the request without the prefix.

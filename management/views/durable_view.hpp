@@ -6,6 +6,7 @@
 
 #include "base/result.hpp"
 
+#include <algorithm>
 #include <chrono>
 #include <cstddef>
 #include <cstdint>
@@ -68,7 +69,12 @@ struct kind_description {
   std::vector<std::string> indexes{};
   std::vector<std::string> signals{};           // only a workflow has them
   std::shared_ptr<const served_kind> served{};  // null unless workers run the kind
+  std::vector<std::string> updates{};
+  std::string input{};  // the message that starts a run
 
+  [[nodiscard]] bool is_update(std::string_view type) const {
+    return std::find(updates.begin(), updates.end(), type) != updates.end();
+  }
   // Returns null if the kind does not handle this type.
   [[nodiscard]] const message* find(std::string_view type) const {
     for (const auto& one : messages) {
@@ -177,6 +183,8 @@ public:
   [[nodiscard]] virtual std::optional<kind_description> describe_kind(std::string_view kind) const = 0;
   // Returns false while a member of the cluster is too old for idempotency keys.
   [[nodiscard]] virtual bool supports_keys() const = 0;
+  // The same for updates, resets and the other controls of workflows.
+  [[nodiscard]] virtual bool supports_controls() const = 0;
   // Fails with `refused` if no actor can have this name.
   [[nodiscard]] virtual result<void> check_name(std::string_view actor) const = 0;
   // Returns true if a message to this name would reach an actor.

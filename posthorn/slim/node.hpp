@@ -24,6 +24,7 @@
 #include "posthorn/slim/durable.hpp"
 #include "posthorn/slim/past_event.hpp"
 #include "posthorn/slim/router.hpp"
+#include "posthorn/slim/run_calls.hpp"
 #include "posthorn/slim/service.hpp"
 
 #include <chrono>
@@ -59,7 +60,7 @@ class cluster_node;
 class remote_actors;
 }  // namespace cluster
 
-class node {
+class node : public run_calls<node> {
 public:
   // Opens the store, or creates it, and recovers its contents. Returns when all durable entities are usable.
   // The error says what is wrong with the directory, or that another node uses it.
@@ -259,6 +260,11 @@ public:
   [[nodiscard]] const http_door* inner_door() const noexcept { return inner_door_.get(); }
 
 private:
+  friend class run_calls<node>;
+  result<envelope_ptr> send_and_wait(const detail::request_sender& request, std::chrono::milliseconds) {
+    return request(*client_).get();
+  }
+
   static result<std::unique_ptr<node>> start_with(std::shared_ptr<cluster::cluster_node> part,
                                                   broker_settings settings);
   node(std::shared_ptr<cluster::cluster_node> part, std::unique_ptr<posthorn::broker> b);

@@ -61,7 +61,7 @@ private:
 };
 
 // The test cluster, with typed messages and states. It inherits the control of time and faults.
-class test_cluster : public raw_test_cluster {
+class test_cluster : public raw_test_cluster, public run_calls<test_cluster> {
 public:
   // The code of a node. It is called at each start of the node, so memory that it allocates for its handlers
   // belongs to that node and is lost in a crash.
@@ -196,6 +196,7 @@ public:
   }
 
 private:
+  friend class run_calls<test_cluster>;
   [[nodiscard]] node_client any_node() { return {*this, 0}; }
   [[nodiscard]] static raw_program raw(program code) {
     return [code = std::move(code)](int node) {

@@ -23,6 +23,7 @@
 #include "posthorn/slim/durable.hpp"
 #include "posthorn/slim/past_event.hpp"
 #include "posthorn/slim/router.hpp"
+#include "posthorn/slim/run_calls.hpp"
 #include "posthorn/slim/service.hpp"
 
 #include <chrono>
@@ -132,7 +133,7 @@ private:
 
 // The test node, with typed messages and states. It inherits the control of time and failures, and access to
 // the node's components.
-class test_node : public raw_test_node {
+class test_node : public raw_test_node, public run_calls<test_node> {
 public:
   // Starts the node. Throws `test_failure` if the broker does not start.
   explicit test_node(test_settings settings = {}) : raw_test_node{std::move(settings)} {}
@@ -259,6 +260,7 @@ public:
 
 private:
   friend class test_probe;
+  friend class run_calls<test_node>;
 };
 
 template <class Message, class Fill>

@@ -257,6 +257,12 @@ void call_actor(const call& asked, const responder& answer);
 void show_actor_reply(const call& asked, const responder& answer);
 response show_openapi(const call& asked);
 
+// run_controls.cpp
+void start_workflow_run(const call& asked, const responder& answer);
+void update_workflow_run(const call& asked, const responder& answer);
+void reset_workflow_run(const call& asked, const responder& answer);
+void export_workflow_run(const call& asked, const responder& answer);
+
 // workflows.cpp
 void list_workflow_runs(const call& asked, const responder& answer);
 void show_workflow_run(const call& asked, const responder& answer);

@@ -40,6 +40,8 @@ public:
   // The actor sees a hash of the key and the user's name, so that users cannot read each other's replies.
   void set_key(const std::string& key);
   void require_reply();
+  void set_header(std::string_view name, field_value value);
+  void set_body(std::string json) { order_.body = std::move(json); }
 
   // Responds with `accepted` when the message is durable.
   void send(response accepted, const responder& answer) const;
@@ -49,7 +51,6 @@ public:
   void ask(std::chrono::milliseconds within, reply_taker take, const responder& answer) const;
 
 private:
-  void set_header(std::string_view name, field_value value);
   void publish(std::function<void(std::optional<response>)> done) const;
 
   publish_get_view* mail_;

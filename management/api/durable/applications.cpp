@@ -1,18 +1,20 @@
 // The routes by which applications call durable actors and workflows (docs/applications.md).
 //
 //   POST /actors/KIND/ID/MESSAGE?wait=SECONDS   the body has the fields; the response is the reply
+//   POST /actors/KIND/ID/posthorn.start         starts a run, optionally with a signal or an update
 //   GET  /actors/KIND/ID/replies/KEY            the reply to an earlier request of this user
 //   GET  /actors/openapi.json
 //
-// The first two require the permission to write to the name KIND/ID in the virtual host "/".
+// The first three require the permission to write to the name KIND/ID in the virtual host "/".
 #include "access/service_rights.hpp"
+#include "base/json_text.hpp"
 #include "base/readable_text.hpp"
 #include "broker/interfaces/requests.hpp"
 #include "management/api/core/given_values.hpp"
 #include "management/api/core/handlers.hpp"
 #include "management/api/core/json_answer.hpp"
-#include "management/api/durable/actor_request.hpp"
 #include "management/api/durable/openapi.hpp"
+#include "management/api/durable/run_request.hpp"
 #include "management/views/field_check.hpp"
 #include "net/http/query.hpp"
 
@@ -96,6 +98,21 @@ void respond_with_reply(const actor_request& request, std::chrono::seconds withi
       within, [url, answer](const auto& reply) { answer(response_of_reply(reply, url)); }, answer);
 }
 
+result<typed_json> message_of_application(const call& asked, const kind_description& kind) {
+  const auto& type = asked["message"];
+  if (type == requests::start_type) {
+    const auto fields = start_in_body(asked, kind);
+    if (!fields) return fields.error();
+    return typed_json{type, json_text(*fields)};
+  }
+  // Before any handler runs, the body is known to be a JSON object, or to stand for an empty one.
+  const auto& body = asked.request.body;
+  typed_json message{type, body.find('{') == std::string::npos ? "{}" : compact_json(body)};
+  if (const auto fits = asked.node.durable->check_message(actor_in_path(asked), message); !fits)
+    return fits.error();
+  return message;
+}
+
 }  // namespace
 
 void call_actor(const call& asked, const responder& answer) {
@@ -103,25 +120,26 @@ void call_actor(const call& asked, const responder& answer) {
   if (const auto* const no = std::get_if<response>(&found)) return answer(*no);
   const auto& kind = std::get<kind_description>(found);
   const auto* const form = kind.find(asked["message"]);
-  if (form == nullptr) return answer(no_such_message(kind, asked["message"]));
+  if (form == nullptr && (!kind.is_workflow || asked["message"] != requests::start_type))
+    return answer(no_such_message(kind, asked["message"]));
+  const bool is_query = form != nullptr && form->is_query;
   auto given = given_values::in_query(asked.request);
   const auto seconds = given.number("wait", 0, actor_request::wait_max.count());
+  const auto reuse = asked["message"] == kind.input ? given.text("reuse") : std::nullopt;
   if (const auto wrong = given.fault()) return answer(error_response(*wrong));
+  if (const auto valid = reuse ? check_reuse(*reuse) : result<void>{}; !valid)
+    return answer(error_response(valid.error()));
   const auto wait = seconds ? std::chrono::seconds{static_cast<int>(*seconds)} : actor_request::wait_max;
 
-  // Before any handler runs, the body is known to be a JSON object, or to stand for an empty one.
-  const auto& body = asked.request.body;
-  typed_json message{form->name, body.find('{') == std::string::npos ? "{}" : compact_json(body)};
-  const auto actor = actor_in_path(asked);
-  if (const auto fits = asked.node.durable->check_message(actor, message); !fits)
-    return answer(error_response(fits.error()));
-  actor_request request{asked, actor, std::move(message), refusal_for_application};
+  auto message = message_of_application(asked, kind);
+  if (!message) return answer(error_response(message.error()));
+  actor_request request{asked, actor_in_path(asked), std::move(*message), refusal_for_application};
+  if (reuse) request.set_header(requests::reuse_header, field_value::of_string(*reuse));
   request.require_reply();
 
-  if (form->is_query || !asked.node.durable->supports_keys()) {
+  if (is_query || !asked.node.durable->supports_keys()) {
     if (wait.count() != 0) return respond_with_reply(request, wait, "", answer);
-    if (form->is_query)
-      return answer(error_response(400, "wait=0 is not possible: a query's reply is not kept"));
+    if (is_query) return answer(error_response(400, "wait=0 is not possible: a query's reply is not kept"));
     return answer(error_response(503,
                                  "wait=0 requires that all members of the cluster run this version of "
                                  "Posthorn: upgrade the others"));

@@ -132,7 +132,11 @@ response list_actor_kinds(const call& asked) {
     one["workflow"] = kind.is_workflow;
     if (const auto described = asked.node.durable->describe_kind(kind.name)) {
       one["indexes"] = list_of(described->indexes);
-      if (kind.is_workflow) one["signals"] = list_of(described->signals);
+      if (kind.is_workflow) {
+        one["input"] = text_of(described->input);
+        one["signals"] = list_of(described->signals);
+        one["updates"] = list_of(described->updates);
+      }
     }
     one["messages"] = std::move(forms);
     out.push_back(std::move(one));

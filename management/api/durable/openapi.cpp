@@ -3,6 +3,7 @@
 #include "base/answer_field.hpp"
 #include "base/json_text.hpp"
 #include "base/version.hpp"
+#include "broker/interfaces/requests.hpp"
 #include "management/views/json_schema.hpp"
 #include "net/http/query.hpp"
 
@@ -34,6 +35,7 @@ constexpr std::string_view openapi_frame = R"({
             "description": "The idempotency key of the request."},
     "wait": {"name": "wait", "in": "query", "schema": {"type": "integer", "minimum": 0, "maximum": 20, "default": 20},
              "description": "Seconds to wait for the reply. With 0, the response is 202 once the message is durable."},
+    "reuse": {"name": "reuse", "in": "query", "schema": {"$ref": "#/components/schemas/IdReuse"}},
     "idempotencyKey": {"name": "Idempotency-Key", "in": "header",
                        "schema": {"type": "string", "minLength": 1, "maxLength": 200},
                        "description": "For 24 hours, a repeated key returns the first reply and has no second effect."}},
@@ -44,6 +46,8 @@ constexpr std::string_view openapi_frame = R"({
     "error": {"description": "400: invalid. 403: not permitted. 404: unknown. 409: the key was used for another message. 422: the actor rejected the message, or the workflow failed. 429, 503: try again. 504: no reply in time.",
               "content": {"application/json": {"schema": {"$ref": "#/components/schemas/Error"}}}}},
   "schemas": {
+    "IdReuse": {"type": "string", "enum": ["join", "refuse", "new"],
+                "description": "The policy if the run exists. The default is that of the workflow."},
     "Error": {"type": "object", "required": ["error", "reason"],
               "properties": {"error": {"type": "string"}, "reason": {"type": "string"}}}}}})";
 
@@ -199,6 +203,50 @@ json::object add_json_schema(json::object& components, std::string name, std::st
   return component_reference("schemas/" + name);
 }
 
+json::object closed_object_schema(json::object properties) {
+  return {{"type", "object"}, {"properties", std::move(properties)}, {"additionalProperties", false}};
+}
+
+// Describes `requests::start_type` by the messages of a workflow.
+class start_operation {
+public:
+  explicit start_operation(const kind_description& kind) : kind_{kind} {
+    json::object started;
+    started["started"] = typed_schema("boolean");
+    replies_.push_back(closed_object_schema(std::move(started)));
+    fields_["reuse"] = component_reference("schemas/IdReuse");
+  }
+
+  void add(const std::string& name, const json::object& body, const json::object& reply) {
+    if (name == kind_.input) {
+      fields_["input"] = body;
+      return;
+    }
+    auto type = typed_schema("string");
+    type["const"] = name;
+    auto signal = closed_object_schema({{"type", std::move(type)}, {"body", body}});
+    signal["required"].emplace_array().emplace_back("type");
+    signals_.push_back(std::move(signal));
+    if (kind_.is_update(name)) replies_.push_back(reply);
+  }
+
+  [[nodiscard]] json::object finish() {
+    if (!signals_.empty()) fields_["signal"].emplace_object()["oneOf"] = std::move(signals_);
+    json::object reply;
+    reply["anyOf"] = std::move(replies_);
+    auto out = openapi_operation(kind_, std::string{requests::start_type}, std::move(reply),
+                                 {"id", "wait", "idempotencyKey"});
+    out["summary"] = "Start a run, optionally with a signal or an update";
+    out["requestBody"].emplace_object()["content"] = json_content(closed_object_schema(std::move(fields_)));
+    return out;
+  }
+
+private:
+  const kind_description& kind_;
+  json::object fields_;
+  json::array signals_, replies_;
+};
+
 void add_openapi_kind(json::object& document, const kind_description& kind) {
   if (kind.messages.empty()) return;
   auto& paths = document["paths"].get_object();
@@ -207,6 +255,7 @@ void add_openapi_kind(json::object& document, const kind_description& kind) {
   // A worker may reply with any JSON value.
   const auto any_reply = kind.served ? json::object{} : typed_schema("object");
   kind_schemas schemas{kind.name};
+  start_operation start{kind};
   for (const auto& message : kind.messages) {
     auto body = message.schema ? schemas.reference_to(*message.schema) : typed_schema("object");
     auto reply = message.reply_schema ? schemas.reference_to(*message.reply_schema) : any_reply;
@@ -216,11 +265,18 @@ void add_openapi_kind(json::object& document, const kind_description& kind) {
       reply = add_json_schema(components, name + ".reply", message.json_reply_schema);
     std::vector<std::string> parameters{"id", "wait"};
     if (!message.is_query) parameters.emplace_back("idempotencyKey");
+    if (message.name == kind.input) parameters.emplace_back("reuse");
+    if (kind.is_workflow && !message.is_query) start.add(message.name, body, reply);
     auto post = openapi_operation(kind, message.name, std::move(reply), parameters);
-    post["summary"] = (message.is_query ? "Query " : "Send ") + message.name;
+    post["summary"] = (message.is_query               ? "Query "
+                       : kind.is_update(message.name) ? "Update "
+                                                      : "Send ") +
+                      message.name;
     post["requestBody"].emplace_object()["content"] = json_content(std::move(body));
     paths[actor + percent_encoded(message.name)].emplace_object()["post"] = std::move(post);
   }
+  if (kind.is_workflow)
+    paths[actor + std::string{requests::start_type}].emplace_object()["post"] = start.finish();
   std::string fetch_name = "reply";
   while (kind.find(fetch_name) != nullptr) fetch_name += '_';
   auto get = openapi_operation(kind, fetch_name, any_reply, {"id", "key"});

@@ -17,8 +17,8 @@
 #include "management/api/core/given_values.hpp"
 #include "management/api/core/handlers.hpp"
 #include "management/api/core/json_answer.hpp"
-#include "management/api/durable/actor_request.hpp"
 #include "management/api/durable/actors_at_leaders.hpp"
+#include "management/api/durable/run_request.hpp"
 
 #include <algorithm>
 #include <array>
@@ -39,37 +39,6 @@ constexpr std::array<std::string_view, 7> run_states{"running",
 constexpr std::size_t run_page_default = 100, run_page_max = 1000;
 // The command line waits five seconds for the response to a GET.
 constexpr std::chrono::seconds steps_wait{4};
-
-// Returns the response if the path does not name a workflow, or a possible run of one.
-std::optional<response> refusal_of_workflow(const call& asked) {
-  if (asked.node.durable == nullptr || asked.node.mail == nullptr) return nothing_here(asked);
-  const auto kind = asked.node.durable->describe_kind(asked["kind"]);
-  if (!kind) return no_such_kind(asked, asked["kind"]);
-  if (!kind->is_workflow)
-    return error_response(404, "the kind " + in_quotes(kind->name) + " is not a workflow");
-  if (asked.find("id") == nullptr) return std::nullopt;
-  const auto valid = asked.node.durable->check_name(actor_in_path(asked));
-  return valid ? std::nullopt : std::optional{error_response(valid.error())};
-}
-
-std::optional<response> refusal_to_change_run(const call& asked) {
-  const vhost_access permissions{asked.permissions("/")};
-  if (const auto no = permissions.publish("")) return error_response(401, no->text);
-  return refusal_of_workflow(asked);
-}
-
-actor_request request_to_run(const call& asked, std::string_view type, const boost::json::object& fields) {
-  actor_request out{asked, actor_in_path(asked), {std::string{type}, json_text(fields)}};
-  out.require_reply();
-  return out;
-}
-
-// Returns the response if the run did not reply, or replied with an error.
-std::optional<response> failure_of_run(const std::optional<typed_json>& reply) {
-  if (!reply) return error_response(504, "the run did not reply in time; the request may still take effect");
-  if (reply->type != "posthorn.error") return std::nullopt;
-  return error_response(reply->detail == error_detail::not_found ? 404 : 409, text_of_error(*reply));
-}
 
 void command_run(const call& asked, std::string_view type, const boost::json::object& fields,
                  const responder& answer) {
@@ -152,6 +121,8 @@ void signal_workflow_run(const call& asked, const responder& answer) {
   if (const auto wrong = given.fault()) return answer(error_response(*wrong));
   if (!type || type->starts_with("posthorn."))
     return answer(error_response(400, R"(a signal is such as {"type": "Confirm", "body": {"by": "anna"}})"));
+  if (const auto kind = asked.node.durable->describe_kind(asked["kind"]); kind && kind->is_update(*type))
+    return answer(error_response(400, in_quotes(*type) + " is not a signal: send it as an update"));
   typed_json message{*type, body == nullptr ? "{}" : json_text(*body)};
   const auto run = actor_in_path(asked);
   if (const auto fits = asked.node.durable->check_message(run, message); !fits)

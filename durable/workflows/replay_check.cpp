@@ -1,0 +1,81 @@
+#include "durable/workflows/replay_check.hpp"
+
+#include "base/exception_text.hpp"
+#include "broker/interfaces/requests.hpp"
+#include "durable/encoding/message_tree.hpp"
+#include "durable/workflows/run_turn.hpp"
+
+#include <algorithm>
+#include <charconv>
+
+namespace posthorn::workflows {
+
+namespace {
+
+// The code reads these values without further checks, because a node records only valid ones.
+result<void> check_imported_values(const std::vector<history_entry>& entries) {
+  const auto is_message = [](const value_ptr& one) { return one && check_tree(one->body).has_value(); };
+  const auto& input = entries.front().spec.input;
+  if (!input->json_type.empty()) return refused("it is a run of workers: check it with their SDK");
+  if (!is_message(input)) return refused("its input is damaged");
+  std::vector<const step_spec*> steps;
+  for (const auto& entry : entries) {
+    bool is_valid = true;
+    if (entry.what == history_entry::event::started) {
+      const auto& spec = *steps.emplace_back(&entry.spec);
+      if (spec.kind == step_kind::run || spec.kind == step_kind::version)
+        is_valid = spec.input && (spec.input->type == 0 || is_message(spec.input));
+    } else if (entry.what == history_entry::event::ended) {
+      const bool needs_result =
+          entry.outcome.end == step_end::done && steps.at(entry.step - 1)->result_type != 0;
+      if (needs_result || entry.outcome.result) is_valid = is_message(entry.outcome.result);
+    }
+    if (!is_valid) return refused("a value of step " + std::to_string(entry.step) + " is damaged");
+  }
+  return {};
+}
+
+std::map<std::string, std::uint32_t> recorded_guards(const std::vector<history_entry>& entries) {
+  std::map<std::string, std::uint32_t> out;
+  for (const auto& entry : entries) {
+    if (entry.what != history_entry::event::started || entry.spec.kind != step_kind::version) continue;
+    const auto* const digits = reinterpret_cast<const char*>(entry.spec.input->body.data());
+    std::from_chars(digits, digits + entry.spec.input->body.size(), out[entry.spec.name]);
+  }
+  return out;
+}
+
+// The node has added these entries after the code had run for the last time.
+void erase_compensations(std::vector<history_entry>& entries) {
+  const auto compensates = [](const history_entry& entry) {
+    return entry.spec.kind == step_kind::compensate;
+  };
+  entries.erase(std::ranges::find_if(entries, compensates), entries.end());
+}
+
+}  // namespace
+
+result<replay_verdict> check_replay(const workflow_definition& workflow, exported_run run) {
+  if (auto checked = check_imported_values(run.entries); !checked) return checked.error();
+  // Compensations are messages, so these runs no longer need their code.
+  if (run.state == "compensating" || run.state == requests::compensation_failed) return replay_verdict{};
+  if (!is_open_state(run.state)) erase_compensations(run.entries);
+  replay_verdict out{.versions = recorded_guards(run.entries)};
+  const auto now = run.entries.back().at;
+  execution code{run.name};
+  try {
+    code.replay(workflow.code, std::move(run.entries), now);
+    (void)code.ending();
+    if (code.continuation() && code.continuation()->type != workflow.input_type)
+      code.stop("continue_as_new needs the workflow's own type of input");
+  } catch (...) {
+    out.stop_reason = current_exception_text();
+    const auto prefix = "the run '" + run.name + "' has stopped: ";
+    if (out.stop_reason.starts_with(prefix)) out.stop_reason.erase(0, prefix.size());
+    if (out.stop_reason.empty()) out.stop_reason = "its code threw an exception";
+  }
+  out.versions.insert(code.versions().begin(), code.versions().end());
+  return out;
+}
+
+}  // namespace posthorn::workflows
