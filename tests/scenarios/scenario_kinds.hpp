@@ -7,6 +7,9 @@
 #include "posthorn/slim/durable.hpp"
 #include "posthorn/slim/workflow_kind.hpp"
 
+#include <cctype>
+#include <set>
+
 namespace scenarios {
 
 using json = boost::json::value;
@@ -15,6 +18,8 @@ using bank::Line, bank::Notes, bank::Script;
 struct deployment {
   bool is_fixed = false;
   int count = 0;
+  std::string outside;
+  std::set<std::string> keys;
 };
 
 inline std::string text_at(const json& list, std::size_t index) {
@@ -22,6 +27,10 @@ inline std::string text_at(const json& list, std::size_t index) {
 }
 inline std::chrono::milliseconds time_at(const json& list, std::size_t index, std::int64_t otherwise = 0) {
   return std::chrono::milliseconds{index < list.as_array().size() ? list.at(index).as_int64() : otherwise};
+}
+inline std::uint32_t option_of(const json& options, const char* name, std::uint32_t otherwise = 0) {
+  const auto* const found = options.as_object().if_contains(name);
+  return found != nullptr ? found->to_number<std::uint32_t>() : otherwise;
 }
 inline std::string joined(const std::string& first, const std::string& second) {
   return first + (first.empty() || second.empty() ? "" : " ") + second;
@@ -105,16 +114,31 @@ inline auto box_kind(const deployment& code) {
       .delivery_limit(2);
 }
 
+inline auto step_activity(deployment& code) {
+  return posthorn::activity<Script, Line>("step",
+                                          [&code](auto& call, Script::Reader script, auto out) {
+                                            const auto op = operations_of(script);
+                                            code.outside = joined(code.outside, text_at(op, 1));
+                                            code.keys.insert(call.idempotency_key());
+                                            if (call.attempts() < option_of(op.at(2), "failTimes"))
+                                              throw std::runtime_error{"not yet"};
+                                            out.setText(text_at(op, 1));
+                                          })
+      .retry({.attempts_max = 3});
+}
+
 // Each step is made in a statement of its own: docs/workflows.md, "Compilers".
 struct flow_code {
   deployment& code;
+  std::chrono::system_clock::time_point begun_at{};
 
   posthorn::flow<Line> operator()(posthorn::workflow& w, Script::Reader input) const {
     const auto script = operations_of(input);
+    const flow_code own{code, w.time()};
     std::string result;
     for (const auto& op : script.as_array()) {
       if (op.at(0) == "continue") co_return w.continue_as_new<Script>(script_of(op.at(1)));
-      const auto text = co_await run(w, op);
+      const auto text = co_await own.run(w, op);
       result = joined(result, text);
     }
     co_return line_of(result);
@@ -126,14 +150,34 @@ struct flow_code {
     if (verb == "any" || verb == "all") return run_both(w, op);
     if (verb == "changed") return run(w, op.at(code.is_fixed ? 2 : 1));
     if (verb == "try") return catch_failure(w, op.at(1));
+    if (verb == "catchAll") return catch_all(w, op.at(1));
+    if (verb == "step") return wait_for_line(call_activity(w, op));
+    if (verb == "inOrder") return run_in_order(w, op);
+    if (verb == "guard") return run(w, op.at(w.version("change", 1) >= 1 ? 1 : 2));
+    if (verb == "update" || verb == "ignoreUpdate") return serve_update(w, op);
+    if (verb == "onCancel") return run_with_cleanup(w, op);
     return run_plain(w, op);
   }
 
   static posthorn::step<Line> start(posthorn::workflow& w, const std::string& verb, const json& op) {
     constexpr std::int64_t day = 86'400'000;
     if (verb == "signal") return w.signal<Line>().within(time_at(op, 1, day));
-    if (verb == "child") return w.child<Script, Line>(text_at(op, 1), script_of(op.at(2)));
+    if (verb == "child") {
+      auto child = w.child<Script, Line>(text_at(op, 1), script_of(op.at(2)));
+      return op.as_array().size() > 3 ? child.reuse(posthorn::parse_id_reuse(text_at(op, 3)).value()) : child;
+    }
     return w.ask<Script, Line>(text_at(op, 1), time_at(op, 3, day), script_of(op.at(2)));
+  }
+
+  // An activity of a test node cannot take time, so a step that does goes to workers, which never reply.
+  static posthorn::step<Line> call_activity(posthorn::workflow& w, const json& op) {
+    using std::chrono::milliseconds;
+    const auto& plan = op.at(2);
+    auto step = w.call<Script, Line>(option_of(plan, "takes") != 0 ? "silent" : "step", script_of(op));
+    if (const auto attempts = option_of(plan, "attempts"))
+      step = step.retry({attempts, milliseconds{option_of(plan, "retryMin", 5)}});
+    if (const auto timeout = option_of(plan, "timeout")) step = step.timeout(milliseconds{timeout});
+    return step;
   }
 
   static posthorn::flow<std::string> wait_for_line(posthorn::step<Line> step) {
@@ -159,14 +203,52 @@ struct flow_code {
     }
   }
 
+  posthorn::flow<std::string> catch_all(posthorn::workflow& w, const json& op) const {
+    try {
+      co_return co_await run(w, op);
+    } catch (...) {
+      co_return std::string{"caught"};
+    }
+  }
+
+  posthorn::flow<std::string> run_in_order(posthorn::workflow& w, const json& op) const {
+    std::string result;
+    for (std::size_t at = 1; at < op.as_array().size(); ++at) {
+      const auto text = co_await run(w, op.at(at));
+      result = joined(result, text);
+    }
+    co_return result;
+  }
+
+  posthorn::flow<std::string> serve_update(posthorn::workflow& w, const json& op) const {
+    auto asked = co_await w.update<Notes, Line>();
+    const std::string text = asked->getText().cStr();
+    const auto more = co_await run_in_order(w, op);
+    auto capitals = text;
+    for (auto& letter : capitals) letter = static_cast<char>(std::toupper(letter));
+    if (text == "no") {
+      asked.refuse("not that");
+    } else if (op.at(0) == "update") {
+      asked.reply(line_of(joined(capitals, more)));
+    }
+    co_return text;
+  }
+
+  posthorn::flow<std::string> run_with_cleanup(posthorn::workflow& w, const json& op) const {
+    const auto guard = w.on_cancel([&](std::string) -> posthorn::flow<> { co_await run(w, op.at(1)); });
+    co_return co_await run(w, op.at(2));
+  }
+
   posthorn::flow<std::string> run_plain(posthorn::workflow& w, const json& op) const {
     const auto verb = text_at(op, 0);
     if (verb == "count") co_return std::to_string(w.run("count", [this] { return ++code.count; }));
     if (verb == "version") co_return std::to_string(w.version("change", 1));
     if (verb == "text") co_return text_at(op, 1);
     if (verb == "fail") throw w.fail(text_at(op, 1));
-    if (verb == "sleep") {
-      co_await w.sleep(time_at(op, 1));
+    if (verb == "hours") co_return std::to_string((w.time() - begun_at) / std::chrono::hours{1});
+    if (verb == "sleep" || verb == "sleepUntil") {
+      const auto step = verb == "sleep" ? w.sleep(time_at(op, 1)) : w.sleep_until(begun_at + time_at(op, 1));
+      co_await step;
       co_return std::string{"slept"};
     }
     if (verb == "send") {

@@ -16,7 +16,11 @@ using namespace std::chrono_literals;
 class player : posthorn::test_node {
 public:
   explicit player(deployment& code) : code_{code} {
-    add(box_kind(code), posthorn::workflow_kind<Script, Line>("flow", flow_code{code}).signals<Line>());
+    add(box_kind(code), step_activity(code), posthorn::activity<Script, Line>("silent").by_workers(),
+        posthorn::workflow_kind<Script, Line>("flow", flow_code{code}).signals<Line>().update<Notes, Line>(),
+        posthorn::workflow_kind<Script, Line>("strict", flow_code{code})
+            .signals<Line>()
+            .reuse(posthorn::id_reuse::refuse));
     declare_queue("published");
     bind("published", "amq.topic", "#");
   }
@@ -28,7 +32,7 @@ public:
       send<Script>(text_at(action, 1), script_of(action.at(2)));
     } else if (verb == "signal") {
       send<Line>(text_at(action, 1), line_of(text_at(action, 2)));
-    } else if (verb == "open") {
+    } else if (verb == "open" || verb == "openUpdate") {
       open_ = request_for(action);
     } else if (verb == "advance") {
       advance(time_at(action, 1));
@@ -54,12 +58,19 @@ private:
   };
 
   json observe(const std::string& verb, const json& action) {
-    if (verb == "ask") return reply_to(request_for(action));
+    if (verb == "ask" || verb == "update" || verb == "start") return reply_to(request_for(action));
     if (verb == "await") return reply_to(std::exchange(open_, std::nullopt).value());
     if (verb == "published") return routing_keys_in("published");
     if (verb == "dead") return routing_keys_in("box.dead").size();
     if (verb == "crashes") return crashes_;
+    if (verb == "outside") return code_.outside.c_str();
+    if (verb == "keys") return code_.keys.size();
     const auto name = text_at(action, 1);
+    if (verb == "plan") return plan(name, action.at(2).to_number<std::uint32_t>());
+    if (verb == "reset") {
+      const auto outcome = reset_run(plan_);
+      return outcome ? json{} : boost::json::object{{"error", outcome.error().text}};
+    }
     if (verb == "query") return ask<bank::Ask, Line>(name)->getText().cStr();
     if (verb == "state") return state<Notes>(name)->getText().cStr();
     if (verb == "run") return posthorn::json_value(describe_run(name)).value().at("state");
@@ -74,12 +85,41 @@ private:
     return keys;
   }
 
+  json plan(const std::string& name, std::uint32_t step) {
+    const auto made = plan_reset(name, step);
+    if (!made) return boost::json::object{{"error", made.error().text}};
+    plan_ = *made;
+    boost::json::array repeated, dropped;
+    for (const auto& one : plan_.repeated) repeated.emplace_back(one.number);
+    for (const auto& one : plan_.dropped_compensations) dropped.emplace_back(one.number);
+    return boost::json::array{repeated, dropped, plan_.redelivered};
+  }
+
+  static boost::json::object start_of(const boost::json::object& input, const boost::json::object& options) {
+    boost::json::object body{{"input", input}};
+    if (options.contains("reuse")) body["reuse"] = options.at("reuse");
+    for (const auto& [option, type] : {std::pair{"signal", "Line"}, {"update", "Notes"}}) {
+      if (options.contains(option))
+        body["signal"] = {{"type", type}, {"body", boost::json::object{{"text", options.at(option)}}}};
+    }
+    return body;
+  }
+
   request request_for(const json& action) {
+    const auto& content = action.at(2);
+    const auto* key = action.as_array().if_contains(3);
+    const auto* type = content.is_string() ? "Notes" : "Script";
+    auto body = content.is_string() ? boost::json::object{{"text", content}}
+                                    : boost::json::object{{"json", posthorn::json_text(content)}};
+    if (action.at(0) == "start") {
+      type = "posthorn.start";
+      body = start_of(body, action.at(3).as_object());
+      key = action.at(3).as_object().if_contains("key");
+    }
     request made;
-    const auto key = action.as_array().size() > 3 ? text_at(action, 3) : std::to_string(++last_key_);
-    made.call.head = {{"do", "request"}, {"to", action.at(1)}, {"type", "Script"}, {"key", key}, {"body", 0}};
-    made.call.bodies = {
-        posthorn::json_text(boost::json::object{{"json", posthorn::json_text(action.at(2))}})};
+    made.call.head = {{"do", "request"}, {"to", action.at(1)}, {"type", type}, {"body", 0}};
+    made.call.head["key"] = key != nullptr ? *key : json(std::to_string(++last_key_));
+    made.call.bodies = {posthorn::json_text(body)};
     submit(made);
     return made;
   }
@@ -107,11 +147,12 @@ private:
         posthorn::json_value({reinterpret_cast<const char*>(reply->body().data()), reply->body().size()})
             .value();
     if (type == posthorn::error_reply_type) return boost::json::object{{"error", body}};
-    return body.at("text");
+    return body.at(body.as_object().contains("started") ? "started" : "text");
   }
 
   deployment& code_;
   std::optional<request> open_;
+  posthorn::reset_plan plan_;
   int last_key_ = 0, crashes_ = 0;
 };
 

@@ -33,17 +33,48 @@ public:
   void on_attempt(const std::string& key, const request& what) {
     if (owners_.emplace(key, what).first->second != what) report("a key is shared", what);
     if (!what.is_undo && calls_[what].is_compensated) calls_[what].has_late_attempt = true;
+    if (calls_[what].is_cleaned) calls_[what].overlaps_cleanup = true;
     if (what.is_undo) each_inside(what, [](call& one) { one.is_compensated = true; });
   }
   // Returns false if the request is refused. The first decision about a key stays.
   bool decide(const std::string& key, const request& what, bool accepts) {
     const auto [decision, is_new] = decisions_.emplace(key, accepts);
     if (!is_new || !accepts) return decision->second;
-    if (++calls_[what].effects > 1) report("an effect happened twice", what);
+    if (calls_[what].is_cleaned) calls_[what].overlaps_cleanup = true;
+    if (++calls_[what].effects > calls_[what].effects_max) report("an effect happened twice", what);
     calls_[what].stands = !what.is_undo;
     if (what.is_undo) each_inside(what, [](call& one) { one.stands = false; });
     return true;
   }
+
+  void on_cleanup(const request& body) {
+    cleaned_.insert(body);
+    each_inside(body, [](call& one) { one.is_cleaned = true; });
+    for (auto id = body.id; id < code_.statements[body.id].end;) {
+      const auto& one = calls_[{id, body.round}];
+      if (one.is_compensated && !one.is_unknown) report("a compensation came before the clean-up", body);
+      id = code_.statements[id].what == op::child ? code_.statements[id].end : id + 1;
+    }
+  }
+  void check_cleanup(const request& body, bool is_expected) {
+    if (cleaned_.contains(body) != is_expected && !calls_[body].is_unknown)
+      report(
+          is_expected ? "a cancelled run has not cleaned up" : "a run has cleaned up without a cancellation",
+          body);
+  }
+
+  // The plan of a reset says that this call or child is repeated with new keys. The run forgets its first effects.
+  void on_repeat(const request& what) {
+    for (auto id = what.id; id < code_.statements[what.id].end; ++id) {
+      on_unknown({id, what.round});
+      for (const bool is_undo : {false, true}) ++calls_[{id, what.round, is_undo}].effects_max;
+    }
+  }
+  // A new run owes nothing for the one that it replaces.
+  void on_replacement() {
+    each_inside({0, last_round_}, [](call& one) { one.is_unknown = true; });
+  }
+  unsigned effects_of(const request& what) { return calls_[what].effects; }
 
   // A run has named this call as of unknown outcome.
   void on_unknown(const request& what) { calls_[what].is_unknown = true; }
@@ -60,6 +91,7 @@ public:
   }
   void check_attempts() {
     for (const auto& [what, one] : calls_) {
+      if (one.overlaps_cleanup && !one.is_unknown) report("a step went on during the clean-up", what);
       if (one.has_late_attempt && !one.is_unknown) report("an attempt started after its compensation", what);
     }
   }
@@ -73,7 +105,8 @@ public:
 
 private:
   struct call {
-    unsigned effects = 0;
+    unsigned effects = 0, effects_max = 1;
+    bool is_cleaned = false, overlaps_cleanup = false;
     bool stands = false, has_succeeded = false, is_compensated = false, has_late_attempt = false,
          is_unknown = false;
   };
@@ -89,6 +122,7 @@ private:
   std::map<std::string, request> owners_;
   std::map<std::string, bool> decisions_;
   std::map<request, call> calls_;
+  std::set<request> cleaned_;
 };
 
 }  // namespace saga_model

@@ -1,7 +1,7 @@
 // Generated workflows go through generated histories, and a ledger checks their effects: docs/testing.md.
 #include "posthorn/slim/test_cluster.hpp"
 #include "posthorn/slim/workflow_kind.hpp"
-#include "tests/simulator/saga_ledger.hpp"
+#include "tests/simulator/saga_messages.hpp"
 
 #include <boost/json/parse.hpp>
 #include <boost/json/serialize.hpp>
@@ -15,7 +15,7 @@
 namespace saga_model {
 
 using namespace std::chrono_literals;
-using posthorn::test_cluster, posthorn::test_node;
+using posthorn::id_reuse, posthorn::test_cluster, posthorn::test_node;
 using tally = std::map<std::string, unsigned>;
 
 request request_in(const boost::json::value& body) {
@@ -41,16 +41,17 @@ public:
   template <class Settings>
   history(const Settings& settings, tally& seen) : random_{settings.seed}, seen_{seen}, node_{settings} {
     const auto saga = posthorn::workflow_kind<order, order>("saga", interpreter{code_, ledger_})
+                          .template signals<nudge>()
+                          .template update<inquiry, inquiry>()
+                          .reuse(random_.one_in(2) ? id_reuse::join : id_reuse::refuse)
                           .idle_after(random_.one_in(2) ? 300ms : 1min);
-    const auto act =
-        posthorn::activity<order, order>(
-            "act",
-            [this](auto& call, auto wish, auto out) {
-              attempt(call.idempotency_key(), {wish.getAfter(), wish.getPeriod(), wish.getAmount() != 0});
-              out.setPeriod(wish.getPeriod());
-            })
-            .at_once(1)
-            .retry({.attempts_max = 4, .first_delay = 400ms});
+    const auto act = posthorn::activity<order, order>("act",
+                                                      [this](auto& call, auto wish, auto out) {
+                                                        on_call(call, wish);
+                                                        out.setPeriod(wish.getPeriod());
+                                                      })
+                         .at_once(1)
+                         .retry({.attempts_max = usual_attempts, .first_delay = 400ms});
     const auto slow = posthorn::activity<order, order>("slow").by_workers().time_limit(3s);
     if (random_.one_in(2)) {
       node_.add(posthorn::service("sagas").shards(2).with(saga, act, slow), relay());
@@ -61,24 +62,33 @@ public:
 
   // Returns the broken promises.
   std::string play() {
-    do send_start();
-    while (!describe(0));
+    if (random_.one_in(3)) {
+      if (random_.one_in(2)) break_node();
+      if (start_with_signal(0, id_reuse::join) != "started")
+        messages_.report("the first start has not started a run", 1);
+      recover();
+    }
+    while (!describe(0)) send_start();
     for (auto left = 3 + random_.below(20); left != 0; --left) {
       pass(std::chrono::milliseconds{random_.below(random_.one_in(3) ? 10 : 1500)});
       disturb();
+      recover_from_crash();
     }
     recover();
     is_down_ = false;
-    for (auto retries = random_.below(3); settle(), retries != 0; --retries) retry();
+    for (auto retries = random_.below(3); settle(), retries != 0; --retries)
+      random_.one_in(3) ? reset() : retry();
     // A call that was forgotten would now be made.
     pass(5s);
     audit(/*is_final=*/true);
+    check_messages();
     ledger_.check_attempts();
     return ledger_.broken.empty() ? "" : ledger_.broken + log_;
   }
 
 private:
   static constexpr bool is_cluster = std::is_same_v<Node, test_cluster>;
+  static constexpr unsigned usual_attempts = 4;
 
   void note(const std::string& what) { log_ += std::to_string(node_.now() % 1'000'000) + ' ' + what + '\n'; }
   void count(const std::string& what) { ++seen_[what], note(what); }
@@ -92,6 +102,20 @@ private:
     note((what.is_undo ? "undo " : "call ") + std::to_string(what.id) + " round " +
          std::to_string(what.round) + ' ' + key);
     ledger_.on_attempt(key, what);
+  }
+
+  void on_call(const posthorn::activity_call& call, order::Reader wish) {
+    const auto why = static_cast<purpose>(wish.getAmount());
+    const request what{wish.getAfter(), wish.getPeriod(), why == purpose::undo};
+    const auto own = why == purpose::step ? code_.statements[what.id].attempts : 0;
+    if (call.attempts() >= (own != 0 ? own : usual_attempts))
+      ledger_.report("a call has too many attempts", what);
+    if (call.attempts() >= usual_attempts) count("attempts beyond the activity's limit");
+    if (call.attempts() + 1 == own) count("last attempts by a call's own limit");
+    if (why != purpose::cleanup) return attempt(call.idempotency_key(), what);
+    count(what.id == 0 ? "clean-ups" : "clean-ups of children");
+    ledger_.on_cleanup(what);
+    if (is_down_) throw std::runtime_error{"no connection"};
   }
 
   void attempt(const std::string& key, const request& what) {
@@ -135,17 +159,27 @@ private:
     for (; time > 0ms; time -= 500ms) {
       node_.advance(std::min<std::chrono::milliseconds>(time, 500ms));
       if (!has_fault_) work();
-      if constexpr (!is_cluster) {
-        if (node_.has_crashed()) recover();
-      }
+      recover_from_crash();
+    }
+  }
+
+  void recover_from_crash() {
+    if constexpr (!is_cluster) {
+      if (node_.has_crashed()) recover();
     }
   }
 
   void disturb() {
-    switch (random_.below(12)) {
+    switch (random_.below(14)) {
       case 0: is_down_ = !is_down_; break;
-      case 1:
-      case 2: (void)node_.template send<bank::Ask>("saga/0"); break;
+      case 1: (void)node_.template send<nudge>("saga/0"); break;
+      case 2: join_with_signal(); break;
+      case 8:
+      case 9: send_update(); break;
+      case 10:
+        if (random_.one_in(2)) recover(), reset();
+        break;
+      case 11: code_.is_replaced ? replace() : join_with_signal(); break;
       case 3:
         if (random_.one_in(2)) count("cancels"), (void)node_.cancel_run("saga/0");
         break;
@@ -154,6 +188,142 @@ private:
       case 6:
       case 7: recover(), break_node(); break;
       default: break;
+    }
+  }
+
+  // A node that is cut off refuses requests, too.
+  static bool is_from_run(const posthorn::error& why) {
+    return why.code == posthorn::errc::refused &&
+           (!is_cluster || why.text.starts_with("the run ") || why.text.starts_with("the step ") ||
+            why.text == "declined");
+  }
+
+  // Repeats a request, which must be idempotent, until its outcome is known.
+  template <class Request>
+  auto until_decided(const Request& send) {
+    for (int tries = 1;; ++tries) {
+      auto outcome = send();
+      if (outcome || is_from_run(outcome.error())) return outcome;
+      if (tries == 10) throw std::runtime_error{outcome.error().text + '\n' + log_};
+      recover();
+      node_.advance(500ms);
+    }
+  }
+
+  // Returns "started", "joined" or the refusal. The run's own input has the variant 0.
+  std::string start_with_signal(unsigned variant, id_reuse policy) {
+    const auto number = messages_.next_number();
+    const auto started = until_decided([&] {
+      return node_.template signal_with_start<order, nudge>("saga/0", order_for(0, variant), numbered(number),
+                                                            {policy, std::to_string(number), 2s});
+    });
+    messages_.on_signal(number, static_cast<bool>(started));
+    const auto outcome = !started ? started.error().text : *started ? "started" : "joined";
+    note("signal " + std::to_string(number) + ": " + outcome);
+    if (started) count("signals that " + outcome + " a run");
+    return outcome;
+  }
+
+  void join_with_signal() {
+    const auto variant = random_.below(2);
+    const auto policy = random_.one_in(2) ? id_reuse::join : id_reuse::refuse;
+    const auto outcome = start_with_signal(variant, policy);
+    if (outcome.starts_with("the run has ended")) return;
+    const bool must_refuse = variant != 0 && policy == id_reuse::refuse;
+    if (must_refuse) count("refused starts");
+    if (outcome.find(must_refuse ? "exists with another input" : "joined") == std::string::npos)
+      ledger_.report("a start has ignored its policy", {});
+  }
+
+  void replace() {
+    recover();
+    const auto state = state_of(describe(0).value());
+    if (is_active(state)) return;
+    audit(/*is_final=*/false);
+    const bool must_start = state != "compensation_failed";
+    if (must_start) {
+      count("replaced runs");
+      is_history_whole_ = false;
+      ledger_.on_replacement();
+      messages_.before_replacement();
+    }
+    if ((start_with_signal(0, id_reuse::start_new) == "started") != must_start)
+      ledger_.report("a start has ignored its policy", {});
+  }
+
+  // Returns nullopt if the update is still open, or was lost.
+  std::optional<std::string> ask_update(unsigned number, std::chrono::milliseconds within) {
+    const auto answer = node_.template update_run<inquiry, inquiry>(
+        "saga/0", numbered(number), {.key = std::to_string(number), .within = within});
+    if (!answer && !is_from_run(answer.error())) return std::nullopt;
+    const auto reply = answer ? std::to_string((*answer)->get().getAmount()) : answer.error().text;
+    note("update " + std::to_string(number) + ": " + reply);
+    messages_.on_reply(number, reply);
+    return answer ? "answered" : reply;
+  }
+
+  void send_update() {
+    if (updates_.empty() || !random_.one_in(4)) updates_.push_back(messages_.next_number());
+    ask_update(updates_.back(), 50ms);
+  }
+
+  void check_messages() {
+    for (const auto number : updates_) {
+      const auto reply = ask_update(number, 20s);
+      reply ? count("updates: " + *reply) : messages_.report("an update is never answered", number);
+    }
+    const auto run = describe(0).value();
+    if (!run.at("next").is_null()) return;
+    messages_.check_signals(run);
+    messages_.check_updates(run, is_history_whole_);
+  }
+
+  void reset() {
+    const auto count_before = describe(0).value().at("step_count").template to_number<unsigned>();
+    const auto step = 1 + random_.below(count_before);
+    const auto plan = until_decided([&] { return node_.plan_reset("saga/0", step); });
+    if (!plan) return count("refused resets");
+    audit(/*is_final=*/false);
+    const auto steps = describe(0).value().at("steps").as_array();
+    std::map<request, unsigned> effects;
+    for (const auto& one : plan->repeated) {
+      if (one.number > steps.size()) return;
+      auto what = request_in(steps[one.number - 1].at("input").at("body"));
+      if (one.kind == "child") {
+        ledger_.on_repeat({what.id - 1, what.round});
+      } else if (!one.has_same_key) {
+        ledger_.on_repeat(what);
+        effects[what] = ledger_.effects_of(what);
+      }
+    }
+    is_history_whole_ = false;
+    note("reset to step " + std::to_string(step));
+    if (random_.one_in(4)) break_node();
+    if (!until_decided([&] { return node_.reset_run(*plan); })) return recover();
+    recover();
+    count(step == 1 ? "resets to the beginning" : "resets to a later step");
+    if (plan->redelivered != 0) count("resets that redeliver");
+    effects_before_reset_ = std::move(effects);
+  }
+
+  void check_steps(const request& body, const boost::json::value& run) {
+    const auto state = state_of(run);
+    const auto says = [](const boost::json::value& text, const char* part) {
+      return text.is_string() && text.get_string().find(part) != boost::json::string::npos;
+    };
+    if (state == "completed" || state == "failed") ledger_.check_cleanup(body, false);
+    for (const auto& step : run.at("steps").as_array()) {
+      const bool is_done = step.at("state") == "done";
+      if (step.at("kind") == "on_cancel" && state == "cancelled" && (is_done || is_history_whole_))
+        ledger_.check_cleanup(body, !says(run.at("failure"), "was skipped"));
+      if (!code_.is_replaced && says(step.at("failure"), "another input"))
+        ledger_.report("a retry or a reset counts as a reused id", body);
+      if (step.at("kind") != "call" || !is_done || state != "completed") continue;
+      const auto before = effects_before_reset_.find(request_in(step.at("input").at("body")));
+      if (before == effects_before_reset_.end()) continue;
+      count("effects that a reset repeated");
+      if (ledger_.effects_of(before->first) == before->second)
+        ledger_.report("a reset has kept a key", before->first);
     }
   }
 
@@ -211,6 +381,8 @@ private:
       ledger_.has_bug = false;
     } else if (state.ends_with("failed")) {
       audit(/*is_final=*/false);
+      messages_.before_retry(describe(0).value());
+      is_history_whole_ = false;
     } else {
       return;
     }
@@ -254,6 +426,7 @@ private:
       if (is_final && body == 0) count(state);
       const auto round = static_cast<unsigned>(
           std::stoul(run.at("steps").at(0).at("result").at("body").as_string().c_str()));
+      check_steps({body, round}, run);
       std::set<unsigned> named;
       for (const auto& step : run.at("failed_compensations").as_array())
         named.insert(request_in(step.at("input").at("body")).id);
@@ -269,6 +442,10 @@ private:
   tally& seen_;
   const program code_{random_};
   ledger ledger_{code_};
+  message_ledger messages_{ledger_};
+  std::vector<unsigned> updates_;
+  std::map<request, unsigned> effects_before_reset_;
+  bool is_history_whole_ = true;
   std::string log_;
   bool is_down_ = false, has_fault_ = false;
   std::multimap<std::int64_t, posthorn::envelope_ptr> running_;  // by the time of their effects
@@ -291,7 +468,7 @@ void play_histories(std::uint64_t usual_count) {
   }
   CHECK(seen["completed"] + seen["failed"] + seen["cancelled"] + seen["compensation_failed"] == count);
   // Each kind of event and of end has occurred.
-  if (count >= 200) CHECK(seen.size() == 10);
+  if (count >= 200) CHECK(seen.size() == 28);
 }
 
 TEST_CASE("generated sagas keep their promises on a node", "[sagas][saga-node]") {
@@ -307,7 +484,11 @@ TEST_CASE("the model of sagas finds planted defects", "[sagas]") {
       table<std::string, std::string>({{"cancel_forgotten", "an attempt started after its compensation"},
                                        {"child_not_rerun", "the result of an undone round"},
                                        {"failed_undo_counts", "neither undone nor named"},
-                                       {"outcome_lost", "neither undone nor named"}}));
+                                       {"outcome_lost", "neither undone nor named"},
+                                       {"update_unanswered", "an update is never answered"},
+                                       {"cleanup_early", "a step went on during the clean-up"},
+                                       {"reuse_joins", "a start has ignored its policy"},
+                                       {"reset_drops_signals", "a signal is lost"}}));
   INFO(std::get<0>(planted));
   tally seen;
   bool is_found = false;
@@ -328,6 +509,30 @@ TEST_CASE("the ledger of sagas finds shared keys, and double or missing effects"
   book.on_attempt("a", {0, 2});
   for (const auto* key : {"a", "b"}) book.decide(key, {0, 1}, true);
   for (const auto* promise : {"without an effect", "a key is shared", "happened twice"})
+    CHECK_THAT(book.broken, Catch::Matchers::ContainsSubstring(promise));
+}
+
+TEST_CASE("the ledgers of sagas find wrong clean-ups, signals and replies", "[sagas]") {
+  dice random{1};
+  program code{random};
+  code.statements = {{.what = op::call, .end = 1}};
+  ledger book{code};
+  book.check_cleanup({0, 1}, true);
+  book.on_attempt("a", {0, 1, true});
+  book.on_cleanup({0, 1});
+  book.check_cleanup({0, 1}, false);
+  message_ledger messages{book};
+  messages.on_signal(1, /*is_accepted=*/false);
+  for (const auto* reply : {"the run has ended", "7"}) messages.on_reply(1, reply);
+  const auto shown = boost::json::parse(R"({"body": {"amount": 1}})");
+  const boost::json::object taken{{"kind", "update"}, {"state", "done"}, {"result", shown}},
+      answer{{"kind", "answer"}};
+  const boost::json::object run{{"steps", {taken, taken, answer}}, {"unread_signals", {shown, shown}}};
+  messages.check_signals(run);
+  messages.check_updates(run, /*is_whole=*/true);
+  for (const auto* promise :
+       {"has not cleaned up", "before the clean-up", "without a cancellation", "two replies", "wrong reply",
+        "came twice", "has delivered its signal", "read twice", "contradicts", "has not reached"})
     CHECK_THAT(book.broken, Catch::Matchers::ContainsSubstring(promise));
 }
 

@@ -18,7 +18,19 @@ struct dice {
 };
 
 // `slow_call` goes to a worker. `buggy_call` registers its compensation after the call, and then throws until a fix is deployed.
-enum class op : std::uint8_t { call, slow_call, sleep, signal, child, sequence, any, race, all, buggy_call };
+enum class op : std::uint8_t {
+  call,
+  slow_call,
+  sleep,
+  signal,
+  update,
+  child,
+  sequence,
+  any,
+  race,
+  all,
+  buggy_call
+};
 
 struct statement {
   op what = op::sequence;
@@ -26,29 +38,39 @@ struct statement {
   bool is_optional = false;   // its failure is caught
   std::vector<unsigned> parts{};
   unsigned end = 0;  // the statements inside of it have the ids from its own up to this one
+  unsigned attempts = 0, attempt_timeout = 0;  // the options of a call; 0: the activity's
+  bool cleans_up = false;                      // It is the body of a run that has clean-up code.
 };
 
 // The id of a statement is its index. Statement 0 is the body of the run "saga/0", and a child's run is named after its body.
 struct program {
-  explicit program(dice& random) : compensates{!random.one_in(4)} { add(random, op::sequence, 0); }
+  explicit program(dice& random) : compensates{!random.one_in(4)}, is_replaced{random.one_in(4)} {
+    add(random, op::sequence, 0);
+    statements[0].cleans_up = random.one_in(2);
+  }
 
   const bool compensates;  // each call and each child, or none
+  const bool is_replaced;  // Starts with the policy `new` replace the run and its children.
   std::vector<statement> statements;
 
 private:
   unsigned add(dice& random, op what, unsigned depth) {
     const auto id = static_cast<unsigned>(statements.size());
-    const bool has_time = what == op::sleep || what == op::signal || random.one_in(4);
+    const bool has_time = what == op::sleep || what == op::signal || what == op::update || random.one_in(4);
     statement made{what, has_time ? 1 + random.below(4000) : 0, depth != 0 && random.one_in(4)};
+    if (random.one_in(3)) made.attempts = random.one_in(2) ? 2 : 6;
+    if (what == op::slow_call && random.one_in(4)) made.attempt_timeout = 2000 + random.below(2000);
     statements.emplace_back();
     if (depth == 0 && random.one_in(6)) made.parts.push_back(add(random, op::buggy_call, 1));
     const auto count = what == op::child                           ? 1
                        : what > op::child && what < op::buggy_call ? 2 + random.below(2)
                                                                    : 0;
     for (unsigned n = 0; n < count; ++n) {
-      const auto next = random.one_in(3) ? op::call : static_cast<op>(random.below(depth < 3 ? 9 : 4));
+      const auto next = random.one_in(3) ? op::call : static_cast<op>(random.below(depth < 3 ? 10 : 5));
       made.parts.push_back(add(random, next, depth + 1));
     }
+    // A child that has cleaned up is retried from its beginning, which needs a new round.
+    if (what == op::child) statements[id + 1].cleans_up = compensates && random.one_in(2);
     made.end = static_cast<unsigned>(statements.size());
     statements[id] = made;
     return id;
@@ -57,9 +79,20 @@ private:
 
 // The message of calls, compensations and children. A *round* is one pass of the outermost run from its beginning.
 using order = bank::Remind;
-inline auto order_for(unsigned id, unsigned round, bool is_undo = false) {
-  return [=](order::Builder out) { out.setAfter(id), out.setPeriod(round), out.setAmount(is_undo ? 1 : 0); };
+enum class purpose : std::uint8_t { step, undo, cleanup };
+inline auto order_for(unsigned id, unsigned round, purpose why = purpose::step) {
+  return [=](order::Builder out) {
+    out.setAfter(id), out.setPeriod(round), out.setAmount(static_cast<int>(why));
+  };
 }
+
+// The signal and the update carry a number, which the answer repeats.
+using nudge = bank::Deposit;
+using inquiry = bank::Balance;
+inline auto numbered(unsigned number) {
+  return [number](auto out) { out.setAmount(number); };
+}
+inline bool is_declined(unsigned number) { return number % 3 == 0; }
 
 // The workflow reports these facts to the test. A replay reports them again.
 class observer {
@@ -78,8 +111,27 @@ struct interpreter {
   posthorn::flow<order> operator()(posthorn::workflow& w, order::Reader input) const {
     const auto round =
         w.run("round", [&] { return input.getAfter() == 0 ? test.next_round() : input.getPeriod(); });
-    co_await guarded(w, input.getAfter(), round);
+    const auto body = code.statements[input.getAfter()].cleans_up ? with_cleanup(w, input.getAfter(), round)
+                                                                  : guarded(w, input.getAfter(), round);
+    co_await body;
     co_return order_for(input.getAfter(), round);
+  }
+
+  posthorn::flow<> with_cleanup(posthorn::workflow& w, unsigned id, unsigned round) const {
+    const auto guard = w.on_cancel([&](std::string) -> posthorn::flow<> {
+      const auto step = w.call<order, order>("act", order_for(id, round, purpose::cleanup));
+      if (const auto done = co_await step; !done) throw w.fail(done.reason());
+      co_await w.sleep(std::chrono::seconds{1});
+    });
+    co_await guarded(w, id, round);
+  }
+
+  static posthorn::flow<> serve_update(posthorn::workflow& w, std::chrono::milliseconds time) {
+    auto asked = co_await w.update<inquiry, inquiry>().within(time);
+    if (!asked) co_return;
+    if (time.count() % 2 == 0) co_await w.sleep(time);
+    const auto number = static_cast<unsigned>(asked->getAmount());
+    is_declined(number) ? asked.refuse("declined") : asked.reply(numbered(number));
   }
 
   posthorn::flow<> guarded(posthorn::workflow& w, unsigned id, unsigned round) const {
@@ -98,8 +150,9 @@ struct interpreter {
     switch (own.what) {
       case op::sleep: co_await w.sleep(time); break;
       case op::signal:
-        if (const auto got = co_await w.signal<bank::Ask>().within(time); !got) throw w.fail(got.reason());
+        if (const auto got = co_await w.signal<nudge>().within(time); !got) throw w.fail(got.reason());
         break;
+      case op::update: co_await serve_update(w, time); break;
       case op::any: co_await w.any(parts); break;
       case op::race: co_await w.race(parts); break;
       case op::all: co_await w.all(parts); break;
@@ -113,7 +166,7 @@ struct interpreter {
   posthorn::flow<> act(posthorn::workflow& w, unsigned id, unsigned round) const {
     const auto& own = code.statements[id];
     const auto undo = [&] {
-      if (code.compensates) w.on_failure<order>("act", order_for(id, round, true));
+      if (code.compensates) w.on_failure<order>("act", order_for(id, round, purpose::undo));
     };
     if (own.what != op::buggy_call) undo();
     auto step = own.what == op::child
@@ -121,6 +174,10 @@ struct interpreter {
                     : w.call<order, order>(own.what == op::slow_call ? "slow" : "act", order_for(id, round));
     if (own.milliseconds != 0 && own.what != op::buggy_call)
       step = step.within(std::chrono::milliseconds{own.milliseconds});
+    if (own.what == op::child && code.is_replaced) step = step.reuse(posthorn::id_reuse::start_new);
+    if (own.what != op::child && own.attempts != 0)
+      step = step.retry({own.attempts, std::chrono::milliseconds{100}});
+    if (own.attempt_timeout != 0) step = step.timeout(std::chrono::milliseconds{own.attempt_timeout});
     const auto result = co_await step;
     test.on_success(id, round, *result);
     if (own.what != op::buggy_call) co_return;

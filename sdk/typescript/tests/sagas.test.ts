@@ -2,8 +2,10 @@
 
 import assert from 'node:assert/strict';
 import { type TestContext, test } from 'node:test';
+import type { RunDescription } from 'posthorn';
 import { History } from './sagas/history.js';
 import { Ledger } from './sagas/ledger.js';
+import { MessageLedger } from './sagas/messages.js';
 import type { Statement } from './sagas/program.js';
 
 async function playHistories(t: TestContext, usualCount: number, nodes?: number): Promise<void> {
@@ -23,7 +25,7 @@ async function playHistories(t: TestContext, usualCount: number, nodes?: number)
     count,
   );
   // Each kind of event and of end has occurred.
-  if (count >= 200) assert.equal(seen.size, 12);
+  if (count >= 200) assert.equal(seen.size, 29);
 }
 
 test('generated sagas keep their promises on a node', t => playHistories(t, 30));
@@ -44,6 +46,10 @@ for (const [defect, promise, first] of [
   ['child_not_rerun', 'the result of an undone round', 31],
   ['failed_undo_counts', 'neither undone nor named', 31],
   ['outcome_lost', 'neither undone nor named', 4],
+  ['update_unanswered', 'an update is never answered', 1],
+  ['cleanup_early', 'a step went on during the clean-up', 1],
+  ['reuse_joins', 'a start has ignored its policy', 1],
+  ['reset_drops_signals', 'a signal is lost', 1],
 ] as const) {
   test(`the model finds the planted defect ${defect}`, async t => {
     for (let seed: number = first; seed < first + 500; seed++) {
@@ -59,7 +65,7 @@ test('the ledger finds wrong keys, late attempts, and double or missing effects'
     { op: 'step', end: 1 },
     { op: 'actorCall', end: 2 },
   ] as Statement[];
-  const ledger = new Ledger({ compensates: true, statements });
+  const ledger = new Ledger({ compensates: true, isReplaced: false, statements });
   const [step, call] = [
     { id: 0, round: 1 },
     { id: 1, round: 1 },
@@ -80,6 +86,42 @@ test('the ledger finds wrong keys, late attempts, and double or missing effects'
       'a call was undone without its effect (statement 1, round 1)',
       'an effect happened twice (statement 1, round 1)',
       'an attempt started after its compensation (statement 0, round 1)',
+    ],
+  );
+});
+
+test('the ledgers find wrong clean-ups, signals and replies', () => {
+  const ledger = new Ledger({
+    compensates: true,
+    isReplaced: false,
+    statements: [{ op: 'step', end: 1 } as Statement],
+  });
+  const body = { id: 0, round: 1 };
+  ledger.checkCleanup(body, true);
+  ledger.onAttempt('a', { ...body, isUndo: true });
+  ledger.onCleanup(body);
+  ledger.checkCleanup(body, false);
+  const messages = new MessageLedger(ledger.broken);
+  messages.onSignal(1, false);
+  for (const reply of ['the run has ended', '7']) messages.onReply(1, reply);
+  const result = { body: { number: 1 } };
+  const taken = { kind: 'update', state: 'done', result };
+  const run = { steps: [taken, taken, { kind: 'answer' }], unread_signals: [result, result] } as RunDescription;
+  messages.checkSignals(run);
+  messages.checkUpdates(run, true);
+  assert.deepEqual(
+    [...ledger.broken].map(line => line.split(' (')[0]),
+    [
+      'a cancelled run has not cleaned up',
+      'a compensation came before the clean-up',
+      'a run has cleaned up without a cancellation',
+      'an update got two replies',
+      'an update got the wrong reply 7',
+      'a signal came twice',
+      'a refused start has delivered its signal',
+      'an update was read twice',
+      'a reply contradicts the history',
+      'an answer has not reached its caller',
     ],
   );
 });

@@ -13,6 +13,8 @@ import {
   StepError,
   signal,
   type Turn,
+  type UpdateRequest,
+  update,
   type Workflow,
   type WorkflowContext,
   workflow,
@@ -38,11 +40,13 @@ interface StepPlan {
   takes?: number;
   aborts?: boolean;
   attempts?: number;
+  retryMin?: number;
   timeout?: number;
   undo?: boolean;
 }
 
 export const line = signal<{ text: string }>('line');
+export const shout = update<{ text: string }, string>('shout');
 export const flow = remote<Workflow<Script, string>>('flow');
 export const box = remote<Actor<{ start(m: Script): string }, { read(m: unknown): string }>>('box');
 export const idOf = (name: string) => name.split('/')[1]!;
@@ -125,17 +129,27 @@ async function attempt({ node, outside, keys }: Stage, name: string, plan: StepP
   return name;
 }
 
-function stepVerbs(w: WorkflowContext, stage: Stage): Verbs<Step<unknown>> {
+interface Scope {
+  stage: Stage;
+  isFixed: boolean;
+  begunAt: number;
+}
+
+function stepVerbs(w: WorkflowContext, { stage, begunAt }: Scope): Verbs<Step<unknown>> {
   return {
     call: (to, script, within) => w.call(box, idOf(to)).start({ script }, { within }),
     callWithUndo: (to, script, undo) =>
       w.call(box, idOf(to)).start({ script }, { undo: b => b.start({ script: undo }) }),
-    child: (name, script) => w.child(flow, idOf(name), { script }),
+    child: (name, script, reuse) =>
+      idOf(name) ? w.child(flow, idOf(name), { script }, { reuse }) : w.child(flow, { script }),
+    update: () => w.update(shout),
+    sleepUntil: (time: number) => w.sleepUntil(new Date(begunAt + time)),
     signal: within => w.signal(line, { within }),
     sleep: time => w.sleep(time),
     step: (name: string, plan: StepPlan) =>
       w.step(name, context => attempt(stage, name, plan, context), {
         attempts: plan.attempts,
+        retryMin: plan.retryMin,
         timeout: plan.timeout,
         undo: plan.undo ? ({ result }) => stage.outside.push(`-${result ?? `${name}?`}`) : undefined,
       }),
@@ -144,17 +158,41 @@ function stepVerbs(w: WorkflowContext, stage: Stage): Verbs<Step<unknown>> {
 
 function textOf([verb]: Op, value: unknown): unknown {
   if (verb === 'signal') return (value as { text: string } | undefined)?.text ?? 'late';
-  return verb === 'sleep' ? 'slept' : value;
+  return verb.startsWith('sleep') ? 'slept' : value;
 }
 
-async function runOp(w: WorkflowContext, stage: Stage, isFixed: boolean, op: Op): Promise<unknown> {
-  const run = (inner: Op) => runOp(w, stage, isFixed, inner);
-  const steps = stepVerbs(w, stage);
+function answer(request: UpdateRequest<{ text: string }, string>, more: string): string {
+  const { text } = request.input;
+  if (text === 'no') request.refuse('not that');
+  else request.reply(joined(text.toUpperCase(), more));
+  return text;
+}
+
+async function runInOrder(w: WorkflowContext, scope: Scope, ops: Op[]): Promise<string> {
+  let result = '';
+  for (const op of ops) result = joined(result, await runOp(w, scope, op));
+  return result;
+}
+
+async function runOp(w: WorkflowContext, scope: Scope, op: Op): Promise<unknown> {
+  const { stage, isFixed, begunAt } = scope;
+  const run = (inner: Op) => runOp(w, scope, inner);
+  const steps = stepVerbs(w, scope);
   const verbs: Verbs = {
     ...steps,
     any: (...ops: Op[]) => w.any(ops.map(one => apply(steps, one))).then(({ key, value }) => textOf(ops[key]!, value)),
     all: async (...ops: Op[]) => joined(...(await Promise.all(ops.map(run)))),
     try: inner => run(inner).catch(error => (error instanceof StepError ? 'caught' : raise(error))),
+    catchAll: inner => run(inner).catch(() => 'caught'),
+    inOrder: (...ops: Op[]) => runInOrder(w, scope, ops),
+    guard: (added, old) => run(w.version('change', 1) >= 1 ? added : old),
+    update: async (...ops: Op[]) => answer(await w.update(shout), await runInOrder(w, scope, ops)),
+    ignoreUpdate: async () => (await w.update(shout)).input.text,
+    onCancel: (cleanup, inner) => {
+      const remove = w.onCancel(async () => void (await run(cleanup)));
+      return run(inner).finally(remove);
+    },
+    hours: () => String(Math.floor((w.time().getTime() - begunAt) / 3_600_000)),
     changed: (first, fixed) => run(isFixed ? fixed : first),
     count: () => w.run('count', () => ++stage.count),
     version: () => String(w.version('change', 1)),
@@ -174,10 +212,7 @@ async function runOp(w: WorkflowContext, stage: Stage, isFixed: boolean, op: Op)
   }
 }
 
-export function flowKind(stage: Stage, isFixed: boolean) {
-  return workflow('flow', async (w, { script }: Script) => {
-    let result = '';
-    for (const op of script) result = joined(result, await runOp(w, stage, isFixed, op));
-    return result;
-  });
+export function flowKinds(stage: Stage, isFixed: boolean) {
+  const code = (w: WorkflowContext, { script }: Script) => runInOrder(w, { stage, isFixed, begunAt: w.now() }, script);
+  return [workflow('flow', { reuse: 'join' }, code), workflow('strict', code)];
 }

@@ -3,15 +3,37 @@
 import assert from 'node:assert/strict';
 import { readFileSync } from 'node:fs';
 import { test } from 'node:test';
-import { PosthornError, remote } from 'posthorn';
+import { type IdReuse, PosthornError, type ResetPlan, remote } from 'posthorn';
 import { testNode } from 'posthorn/testing';
-import { apply, box, boxKind, flow, flowKind, idOf, line, type Op, Stage, type Verbs } from './scenario-kinds.js';
+import {
+  apply,
+  box,
+  boxKind,
+  flow,
+  flowKinds,
+  idOf,
+  line,
+  type Op,
+  Stage,
+  shout,
+  type Verbs,
+} from './scenario-kinds.js';
 
 type Steps = { do: Op; is?: unknown }[];
+type StartPlan = { reuse?: IdReuse; key?: string; signal?: string; update?: string };
 
 const file = new URL('../../../tests/scenarios/scenarios.json', import.meta.url);
 const table: { name: string; steps: Steps }[] = JSON.parse(readFileSync(file, 'utf8'));
-const kindsOf = (stage: Stage, release: string) => [boxKind, flowKind].map(kind => kind(stage, release === 'fixed'));
+const kindsOf = (stage: Stage, release: string) => [
+  boxKind(stage, release === 'fixed'),
+  ...flowKinds(stage, release === 'fixed'),
+];
+
+function refusal(error: unknown) {
+  if (error instanceof PosthornError && error.code === 'conflict') return { error: 'conflict' };
+  if (error instanceof PosthornError && ['rejected', 'not_found'].includes(error.code)) return { error: error.message };
+  throw error;
+}
 
 async function actionsOf(stage: Stage): Promise<Verbs> {
   const { node } = stage;
@@ -21,11 +43,21 @@ async function actionsOf(stage: Stage): Promise<Verbs> {
     node
       .call(remote<typeof box>(to.split('/')[0]!), idOf(to))
       .start({ script }, { key })
-      .catch(error => {
-        if (error instanceof PosthornError && error.code === 'conflict') return { error: 'conflict' };
-        if (error instanceof PosthornError && error.code === 'rejected') return { error: error.message };
-        throw error;
-      });
+      .catch(refusal);
+  const update = (to: string, text: string, key?: string) => run(to).update(shout, { text }, { key }).catch(refusal);
+  const start = async (id: string, script: Op[], { signal, update: text, ...options }: StartPlan) => {
+    if (text) return node.updateWithStart(flow, id, { script }, shout, { text }, options);
+    if (signal) return (await node.signalWithStart(flow, id, { script }, line, { text: signal }, options)).started;
+    return (await node.start(flow, id, { script }, options)).started;
+  };
+  let plan: ResetPlan;
+  const makePlan = async (name: string, step: number) => {
+    plan = await run(name).planReset(step);
+    return [
+      ...[plan.repeated, plan.dropped_compensations].map(steps => steps.map(one => one.number)),
+      plan.redelivered,
+    ];
+  };
   let open: unknown;
   return {
     ask,
@@ -35,6 +67,14 @@ async function actionsOf(stage: Stage): Promise<Verbs> {
       open = ask(to, script);
       return node.advance(0);
     },
+    update,
+    openUpdate: (to, text) => {
+      open = update(to, text);
+      return node.advance(0);
+    },
+    start: (name, script, options) => start(idOf(name), script, options).catch(refusal),
+    plan: (name, step) => makePlan(name, step).catch(refusal),
+    reset: name => run(name).reset(plan).catch(refusal),
     await: () => open,
     advance: time => node.advance(time),
     crash: () => node.crash(),

@@ -1,6 +1,7 @@
 // Takes one generated workflow through a generated history of faults and commands.
 
 import {
+  type IdReuse,
   PosthornError,
   type RunDescription,
   reject,
@@ -9,8 +10,9 @@ import {
   type UndoContext,
 } from 'posthorn';
 import { type TestNode, type TestOptions, testNode } from 'posthorn/testing';
-import { bankKind, nudge, sagaKind, type World } from './interpreter.js';
+import { bankKind, inquiry, nudge, sagaKind, type World } from './interpreter.js';
 import { Ledger, type Request } from './ledger.js';
+import { MessageLedger } from './messages.js';
 import { Dice, generate, type Program } from './program.js';
 
 const faultPoints = [
@@ -36,9 +38,13 @@ export class History implements World {
   readonly #dice: Dice;
   readonly #code: Program;
   readonly #ledger: Ledger;
+  readonly #messages: MessageLedger;
+  readonly #updates: number[] = [];
   readonly #bank;
   readonly #saga;
   #node!: TestNode;
+  #effectsBeforeReset = new Map<string, number>();
+  #isHistoryWhole = true;
   #lastRound = 0;
   #isOutage = false;
   #faultCount = 0;
@@ -54,6 +60,7 @@ export class History implements World {
     this.#dice = new Dice(options.seed);
     this.#code = generate(this.#dice);
     this.#ledger = new Ledger(this.#code);
+    this.#messages = new MessageLedger(this.#ledger.broken);
     this.#bank = bankKind(this.#dice, this);
     this.#saga = sagaKind(this.#code, this.#dice, this, this.#bank);
     this.log.push(...this.#code.statements.map((one, id) => `${id}: ${JSON.stringify(one)}`));
@@ -72,7 +79,7 @@ export class History implements World {
     this.#node = await testNode([this.#saga, this.#bank], { ...this.options, ...tuning, log, timeout: '5m' });
     try {
       if (dice.oneIn(3)) await this.#node.startWorker();
-      await this.#node.start(this.#saga, '0', { id: 0, round: 0 });
+      await this.#start();
       for (let left = 3 + dice.below(20); left > 0; left--) {
         await this.#node.advance(dice.below(dice.oneIn(3) ? 10 : 1500));
         await this.#disturb();
@@ -80,12 +87,13 @@ export class History implements World {
       this.#isOutage = false;
       for (let retries = dice.below(3); retries > 0; retries--) {
         await this.#settle(false);
-        await this.#retry();
+        await (dice.oneIn(3) ? this.#reset() : this.#retry());
       }
       await this.#settle(true);
       // A step that was forgotten would now be attempted.
       await this.#node.advance('5s');
       await this.#audit(true);
+      await this.#checkMessages();
       this.#ledger.checkAtEnd();
       this.#note(await this.#node.fingerprint());
     } catch (error) {
@@ -109,12 +117,22 @@ export class History implements World {
     this.#ledger.onSuccess(request, result);
   }
 
+  cleanUp(body: Request): void {
+    this.#landRequests();
+    this.#count(body.id === 0 ? 'clean-ups' : 'clean-ups of children');
+    this.#ledger.onCleanup(body);
+    if (this.#isOutage) throw new Error('no connection');
+  }
+
   async attempt(context: StepContext, request: Request): Promise<Request> {
     const { key, signal, stepKey } = context as UndoContext;
     const decide = () => this.#ledger.decide(key, request, !this.#dice.oneIn(10));
     this.#landRequests();
     this.#note(`attempt ${JSON.stringify(request)} ${key}`);
     this.#ledger.onAttempt(key, request, stepKey);
+    const attemptsLeft = request.isUndo ? 1 : this.#code.statements[request.id]!.attempts - context.attempts - 1;
+    if (attemptsLeft < 0) this.#ledger.report('a step has too many attempts', request);
+    if (attemptsLeft === 0) this.#count("last attempts by a step's own limit");
     if (this.#isOutage || this.#dice.oneIn(5)) throw new Error('no connection');
     if (this.#code.statements[request.id]!.op === 'slowStep' && !request.isUndo) await this.#takeTime(signal, decide);
     if (!decide()) throw reject('refused');
@@ -142,13 +160,115 @@ export class History implements World {
   }
 
   async #disturb(): Promise<void> {
-    const choice = this.#dice.below(12);
+    const choice = this.#dice.below(16);
     if (choice === 0) this.#isOutage = !this.#isOutage;
-    else if (choice <= 2) await this.#run(0).signal(nudge);
+    else if (choice === 1) await this.#run(0).signal(nudge, { number: this.#messages.nextNumber() });
+    else if (choice === 2) await this.#joinWithSignal();
     else if (choice === 3 && this.#dice.oneIn(2)) await this.#cancel();
     else if (choice === 4 || choice === 5) await this.#retry();
     else if (choice === 6 || choice === 7) await this.#breakNode();
     else if (choice === 8 || choice === 9) await this.#breakWorker();
+    else if (choice === 10 || choice === 11) await this.#sendUpdate();
+    else if (choice === 12 && this.#dice.oneIn(2)) await this.#reset();
+    else if (choice === 13) await (this.#code.isReplaced ? this.#replace() : this.#joinWithSignal());
+  }
+
+  async #start(): Promise<void> {
+    if (!this.#dice.oneIn(3)) return void (await this.#node.start(this.#saga, '0', { id: 0, round: 0 }));
+    if (this.#dice.oneIn(2)) await this.#breakNode();
+    if ((await this.#startWithSignal(0, 'join')) !== 'started')
+      this.#messages.report('the first start has not started a run', 1);
+  }
+
+  /** Returns "started", "joined" or the refusal. The run's own input has the variant 0. */
+  async #startWithSignal(variant: number, reuse: IdReuse): Promise<string> {
+    const number = this.#messages.nextNumber();
+    const outcome = await this.#node
+      .signalWithStart(this.#saga, '0', { id: 0, round: variant }, nudge, { number }, { reuse })
+      .then(run => (run.started ? 'started' : 'joined'), refusal);
+    const isAccepted = outcome === 'started' || outcome === 'joined';
+    this.#messages.onSignal(number, isAccepted);
+    this.#note(`signal ${number}: ${outcome}`);
+    if (isAccepted) this.#count(`signals that ${outcome} a run`);
+    return outcome;
+  }
+
+  async #joinWithSignal(): Promise<void> {
+    const [variant, reuse] = [this.#dice.below(2), this.#dice.pick(['join', 'refuse'] as const)];
+    const outcome = await this.#startWithSignal(variant, reuse);
+    if (outcome.startsWith('the run has ended')) return;
+    const mustRefuse = variant !== 0 && reuse === 'refuse';
+    if (mustRefuse) this.#count('refused starts');
+    if (!outcome.includes(mustRefuse ? 'exists with another input' : 'joined'))
+      this.#ledger.broken.add('a start has ignored its policy');
+  }
+
+  async #replace(): Promise<void> {
+    const run = (await this.#describe(0))!;
+    if (isActive(run)) return;
+    await this.#audit(false);
+    const mustStart = run.state !== 'compensation_failed';
+    if (mustStart) {
+      this.#count('replaced runs');
+      this.#isHistoryWhole = false;
+      this.#ledger.onReplacement(this.#lastRound);
+      this.#messages.beforeReplacement();
+    }
+    if (((await this.#startWithSignal(0, 'new')) === 'started') !== mustStart)
+      this.#ledger.broken.add('a start has ignored its policy');
+  }
+
+  /** Returns undefined if the update is still open, or was lost. */
+  async #askUpdate(number: number, timeout: number): Promise<string | undefined> {
+    const reply = await this.#run(0)
+      .update(inquiry, { number }, { key: `${number}`, timeout })
+      .catch(refusal)
+      .catch(ignoring('timeout', 'unavailable'));
+    this.#note(`update ${number}: ${reply}`);
+    if (reply !== undefined) this.#messages.onReply(number, `${reply}`);
+    return typeof reply === 'number' ? 'answered' : reply;
+  }
+
+  async #sendUpdate(): Promise<void> {
+    if (this.#updates.length === 0 || !this.#dice.oneIn(4)) this.#updates.push(this.#messages.nextNumber());
+    await this.#askUpdate(this.#updates.at(-1)!, 50);
+  }
+
+  async #checkMessages(): Promise<void> {
+    for (const number of this.#updates) {
+      const reply = await this.#askUpdate(number, 60_000);
+      if (reply) this.#count(`updates: ${reply}`);
+      else this.#messages.report('an update is never answered', number);
+    }
+    const run = (await this.#describe(0))!;
+    this.#messages.checkSignals(run);
+    this.#messages.checkUpdates(run, this.#isHistoryWhole);
+  }
+
+  async #reset(): Promise<void> {
+    const step = 1 + this.#dice.below((await this.#describe(0))!.step_count);
+    const plan = await this.#run(0).planReset(step).catch(ignoring('rejected'));
+    if (!plan) return this.#count('refused resets');
+    await this.#audit(false);
+    const { steps } = (await this.#describe(0))!;
+    const effects = new Map<string, number>();
+    for (const { number, kind, name, same_key } of plan.repeated) {
+      if ((kind === 'function' && same_key) || name === 'clean-up') continue;
+      const request = requestOf(steps[number - 1]!);
+      this.#ledger.onRepeat(request);
+      if (kind === 'function') effects.set(name, this.#ledger.call(request).effects);
+    }
+    this.#isHistoryWhole = false;
+    if (this.#dice.oneIn(4)) await this.#breakNode();
+    if (
+      await this.#run(0)
+        .reset(plan)
+        .then(() => '', refusal)
+    )
+      return;
+    this.#count(step === 1 ? 'resets to the beginning' : 'resets to a later step', JSON.stringify(plan));
+    if (plan.redelivered > 0) this.#count('resets that redeliver');
+    this.#effectsBeforeReset = effects;
   }
 
   async #breakNode(): Promise<void> {
@@ -183,10 +303,14 @@ export class History implements World {
   }
 
   async #retry(): Promise<void> {
-    const { state } = (await this.#describe(0))!;
+    const run = (await this.#describe(0))!;
+    const { state } = run;
     if (state === 'stopped') this.hasBug = false;
-    else if (state.endsWith('failed')) await this.#audit(false);
-    else return;
+    else if (state.endsWith('failed')) {
+      await this.#audit(false);
+      this.#messages.beforeRetry(run);
+      this.#isHistoryWhole = false;
+    } else return;
     this.#count(`retries of ${state}`);
     await this.#run(0).retry().catch(ignoring('rejected'));
   }
@@ -229,6 +353,20 @@ export class History implements World {
       ledger.report('a state hides a failed compensation', body);
     if (run.state !== 'completed') ledger.checkUndone(body, named);
     for (let round = 1; body.id === 0 && round < body.round; round++) ledger.checkUndone({ id: 0, round });
+    if (run.state === 'completed' || run.state === 'failed') ledger.checkCleanup(body, false);
+    for (const step of run.steps) this.#auditStep(body, run, step);
+  }
+
+  #auditStep(body: Request, run: RunDescription, step: StepDescription): void {
+    const [ledger, isDone] = [this.#ledger, step.state === 'done'];
+    if (step.kind === 'on_cancel' && run.state === 'cancelled' && (isDone || this.#isHistoryWhole))
+      ledger.checkCleanup(body, !run.failure?.includes('was skipped'));
+    if (!this.#code.isReplaced && step.failure?.includes('another input'))
+      ledger.report('a retry or a reset counts as a reused id', body);
+    const before = this.#effectsBeforeReset.get(step.name);
+    if (step.kind !== 'function' || !isDone || run.state !== 'completed' || before === undefined) return;
+    this.#count('effects that a reset repeated');
+    if (ledger.call(requestOf(step)).effects === before) ledger.report('a reset has kept a key', requestOf(step));
   }
 
   async #describeAll(): Promise<Map<number, RunDescription>> {
@@ -238,7 +376,7 @@ export class History implements World {
   }
 
   async #describe(id: number): Promise<RunDescription | undefined> {
-    const run = await this.#run(id).describe().catch(ignoring('not_found'));
+    const run = await this.#run(id).describe({ count: 1000 }).catch(ignoring('not_found'));
     if (run?.state !== 'stopped') return run;
     const round = roundOf(run) ?? 0;
     if (run.problem?.includes('a bug')) this.#ledger.call({ id: 1, round }).hasStopped = true;
@@ -269,7 +407,9 @@ function roundOf(run: RunDescription): number | undefined {
 }
 
 function requestOf(step: StepDescription): Request {
-  return step.name === 'bank/1' ? (step.input?.body as Request) : JSON.parse(step.name);
+  const input = step.input?.body as Request;
+  if (step.kind === 'child') return { ...input, id: input.id - 1 };
+  return step.name === 'bank/1' ? input : JSON.parse(step.name);
 }
 
 function runInWords({ name, state, failure, steps }: RunDescription): string {
@@ -287,8 +427,13 @@ function runInWords({ name, state, failure, steps }: RunDescription): string {
   return [`${name} is ${state}: ${failure?.split('\n')[0]}`, ...lines].join('\n    ');
 }
 
-function ignoring(code: string): (error: unknown) => undefined {
+function refusal(error: unknown): string {
+  if (error instanceof PosthornError && error.code === 'rejected') return error.message;
+  throw error;
+}
+
+function ignoring(...codes: string[]): (error: unknown) => undefined {
   return error => {
-    if (!(error instanceof PosthornError && error.code === code)) throw error;
+    if (!(error instanceof PosthornError && codes.includes(error.code))) throw error;
   };
 }

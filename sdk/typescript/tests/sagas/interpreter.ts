@@ -8,6 +8,8 @@ import {
   type StepContext,
   StepError,
   signal,
+  type UpdateRequest,
+  update,
   type Workflow,
   type WorkflowContext,
   workflow,
@@ -21,11 +23,16 @@ export interface World {
   nextRound(): number;
   onSuccess(request: Request, result: Request): void;
   attempt(context: StepContext, request: Request): Promise<Request>;
+  cleanUp(body: Request): void;
   /** Returns how long a slow request takes. */
   nextDelay(): number;
 }
 
-export const nudge = signal('nudge');
+/** The signal and the update carry a number, which the answer repeats. */
+export type Numbered = { number: number };
+export const nudge = signal<Numbered>('nudge');
+export const inquiry = update<Numbered, number>('inquiry');
+export const isDeclined = (number: number) => number % 3 === 0;
 
 /** Its state lists the requests that it has accepted. It decides some of them later. */
 export function bankKind(dice: Dice, world: World) {
@@ -54,12 +61,25 @@ export function bankKind(dice: Dice, world: World) {
 
 export function sagaKind(code: Program, dice: Dice, world: World, bank: ReturnType<typeof bankKind>) {
   const policy = { attempts: 4, retryMin: 400 };
-  const options = { idleAfter: dice.oneIn(2) ? 300 : 60_000 };
+  const options = { idleAfter: dice.oneIn(2) ? 300 : 60_000, reuse: dice.pick(['join', 'refuse'] as const) };
   const saga: Workflow<Request, Request> = workflow('saga', options, async (w, { id, round: given }: Request) => {
     const round = w.run('round', () => (id === 0 ? world.nextRound() : given));
+    if (code.statements[id]!.cleansUp) w.onCancel(() => cleanUp(w, { id, round }));
     await guarded(id, run(w, { id, round }));
     return { id, round };
   });
+
+  async function cleanUp(w: WorkflowContext, body: Request): Promise<void> {
+    await w.step('clean-up', () => world.cleanUp(body), policy);
+    await w.sleep(1000);
+  }
+
+  async function answer(w: WorkflowContext, time: number, asked?: UpdateRequest<Numbered, number>): Promise<void> {
+    if (!asked) return;
+    if (time % 2 === 0) await w.sleep(time);
+    if (isDeclined(asked.input.number)) asked.refuse('declined');
+    else asked.reply(asked.input.number);
+  }
 
   async function guarded(id: number, work: Promise<unknown>): Promise<void> {
     try {
@@ -81,33 +101,38 @@ export function sagaKind(code: Program, dice: Dice, world: World, bank: ReturnTy
       await Promise.race(inner.map(runPart));
     } else if (op === 'any') {
       const first = await w.any(inner.map(part => start(w, part)));
-      finish(w, inner[first.key]!, first.value);
+      await finish(w, inner[first.key]!, first.value);
     } else {
-      finish(w, request, await start(w, request));
+      await finish(w, request, await start(w, request));
     }
   }
 
   function start(w: WorkflowContext, request: Request): Step<unknown> {
-    const { op, time: within, hasUndoOption, attemptTimeout: timeout } = code.statements[request.id]!;
+    const { op, time: within, attempts, hasUndoOption, attemptTimeout: timeout } = code.statements[request.id]!;
     if (op === 'sleep') return w.sleep(within!);
     if (op === 'signal') return w.signal(nudge, { within });
+    if (op === 'update') return w.update(inquiry, { within });
     if (op === 'actorCall') {
       const undo = { ...request, isUndo: true };
       return w.call(bank, '1').book(request, { within, undo: code.compensates ? b => b.book(undo) : undefined });
     }
     if (op === 'child' || (op !== 'buggyStep' && !hasUndoOption)) onFailure(w, request);
-    if (op === 'child') return w.child(saga, `${request.id + 1}`, { ...request, id: request.id + 1 }, { within });
+    const reuse = code.isReplaced ? 'new' : undefined;
+    if (op === 'child')
+      return w.child(saga, `${request.id + 1}`, { ...request, id: request.id + 1 }, { within, reuse });
     const undo = code.compensates && hasUndoOption ? { undo: undoOf(request), undoPolicy: policy } : {};
     return w.step(JSON.stringify(request), context => world.attempt(context, request), {
       ...policy,
+      attempts,
       within,
       timeout,
       ...undo,
     });
   }
 
-  function finish(w: WorkflowContext, request: Request, result: unknown): void {
-    const { op } = code.statements[request.id]!;
+  async function finish(w: WorkflowContext, request: Request, result: unknown): Promise<void> {
+    const { op, time } = code.statements[request.id]!;
+    if (op === 'update') return answer(w, time!, result as UpdateRequest<Numbered, number> | undefined);
     if (op === 'signal' && !result) throw new StepError('no signal came', 'nudge', 'timeout');
     if (op === 'sleep' || op === 'signal') return;
     world.onSuccess(request, result as Request);

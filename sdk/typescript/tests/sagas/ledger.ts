@@ -11,6 +11,11 @@ export interface Request {
 
 class Call {
   effects = 0;
+  effectsMax = 1;
+  isCleaned = false;
+  overlapsCleanup = false;
+  /** The run with this body has begun its clean-up. */
+  hasCleanedUp = false;
   stands = false;
   hasSucceeded = false;
   isCompensated = false;
@@ -51,9 +56,12 @@ export class Ledger {
     if ((this.#owners.get(key) ?? own) !== own) this.report('a key is shared', request);
     this.#owners.set(key, own);
     own.hasLateAttempt ||= own.isCompensated;
+    own.overlapsCleanup ||= own.isCleaned;
     if (!request.isUndo) return;
     const inside = this.#inside(request);
     for (const one of inside) one.isCompensated = true;
+    // After a reset, the effect that stands may be that of an earlier key.
+    if (own.effectsMax > 1) return;
     if (stepKey && inside[0]!.stands && !(this.#owners.get(stepKey) === inside[0] && this.#decisions.get(stepKey)))
       this.report('an undo has the wrong key of its step', request);
   }
@@ -64,13 +72,50 @@ export class Ledger {
     this.#decisions.set(key, accepts);
     if (!accepts) return false;
     const own = this.call(request);
-    if (++own.effects > 1) this.report('an effect happened twice', request);
+    own.overlapsCleanup ||= own.isCleaned;
+    if (++own.effects > own.effectsMax) this.report('an effect happened twice', request);
     own.stands = !request.isUndo;
     for (const one of request.isUndo ? this.#inside(request) : []) {
       one.stands = false;
       one.isUndoneByParent = one.request.id !== request.id;
     }
     return true;
+  }
+
+  onCleanup(body: Request): void {
+    const { statements } = this.code;
+    this.call(body).hasCleanedUp = true;
+    for (const one of this.#inside(body)) one.isCleaned = true;
+    for (
+      let { id } = body;
+      id < statements[body.id]!.end;
+      id = statements[id]!.op === 'child' ? statements[id]!.end : id + 1
+    ) {
+      const one = this.call({ id, round: body.round });
+      if (one.isCompensated && !one.isUnknown) this.report('a compensation came before the clean-up', body);
+    }
+  }
+
+  checkCleanup(body: Request, isExpected: boolean): void {
+    if (this.call(body).hasCleanedUp === isExpected || this.call(body).isUnknown) return;
+    this.report(
+      isExpected ? 'a cancelled run has not cleaned up' : 'a run has cleaned up without a cancellation',
+      body,
+    );
+  }
+
+  /** The plan of a reset says that this step is repeated with new keys. The run forgets its first effects. */
+  onRepeat(request: Request): void {
+    for (const one of this.#inside(request)) {
+      one.isUnknown = true;
+      one.effectsMax++;
+      this.call({ ...one.request, isUndo: true }).effectsMax++;
+    }
+  }
+
+  /** A new run owes nothing for the one that it replaces. */
+  onReplacement(round: number): void {
+    for (const one of this.#inside({ id: 0, round })) one.isUnknown = true;
   }
 
   /** Takes all that the actor has committed so far. */
@@ -100,6 +145,7 @@ export class Ledger {
 
   checkAtEnd(): void {
     for (const one of this.#calls.values()) {
+      if (one.overlapsCleanup && !one.isUnknown) this.report('a step went on during the clean-up', one.request);
       if (one.hasLateAttempt && !one.isUnknown) this.report('an attempt started after its compensation', one.request);
       if (this.code.statements[one.request.id]!.op === 'actorCall') this.#checkEffect(one);
     }

@@ -22,7 +22,7 @@ export class Dice {
   }
 }
 
-const leaves = ['step', 'slowStep', 'actorCall', 'sleep', 'signal'] as const;
+const leaves = ['step', 'slowStep', 'actorCall', 'sleep', 'signal', 'update'] as const;
 const groups = ['sequence', 'any', 'race', 'all'] as const;
 
 /** A `buggyStep` registers its compensation after the step, and then throws until a fix is deployed. */
@@ -37,6 +37,9 @@ export interface Statement {
   /** A step has the option `undo`, instead of `w.onFailure` before it. */
   hasUndoOption: boolean;
   attemptTimeout: number | undefined;
+  attempts: number;
+  /** It is the body of a run that has clean-up code. */
+  cleansUp: boolean;
   parts: number[];
   /** The statements inside of it have the ids from its own up to this one. */
   end: number;
@@ -46,19 +49,24 @@ export interface Statement {
 export interface Program {
   /** Each step, call and child has a compensation, or none has. */
   compensates: boolean;
+  /** Starts with the policy `new` replace the run and its children. */
+  isReplaced: boolean;
   statements: Statement[];
 }
 
 export function generate(dice: Dice): Program {
   const statements: Statement[] = [];
+  const compensates = !dice.oneIn(4);
   const add = (op: Op, depth: number): number => {
-    const hasTime = op === 'sleep' || op === 'signal' || (op !== 'buggyStep' && dice.oneIn(4));
+    const hasTime = op === 'sleep' || op === 'signal' || op === 'update' || (op !== 'buggyStep' && dice.oneIn(4));
     const made: Statement = {
       op,
       time: hasTime ? 1 + dice.below(4000) : undefined,
       isOptional: depth !== 0 && dice.oneIn(4),
       hasUndoOption: op !== 'buggyStep' && !dice.oneIn(4),
       attemptTimeout: dice.oneIn(4) ? 1 + dice.below(3000) : undefined,
+      attempts: dice.pick([2, 4, 4, 6]),
+      cleansUp: depth === 0 && dice.oneIn(2),
       parts: [],
       end: 0,
     };
@@ -68,9 +76,11 @@ export function generate(dice: Dice): Program {
     const choices: readonly Op[] = depth >= 3 ? leaves : [...leaves, 'child', ...(op === 'any' ? [] : groups)];
     const count = op === 'child' ? 1 : groups.some(one => one === op) ? 2 + dice.below(2) : 0;
     for (let n = 0; n < count; n++) made.parts.push(add(dice.oneIn(3) ? 'step' : dice.pick(choices), depth + 1));
+    // A child that has cleaned up is retried from its beginning, which needs a new round.
+    if (op === 'child') statements[id + 1]!.cleansUp = compensates && dice.oneIn(2);
     made.end = statements.length;
     return id;
   };
   add('sequence', 0);
-  return { compensates: !dice.oneIn(4), statements };
+  return { compensates, isReplaced: dice.oneIn(4), statements };
 }

@@ -1,0 +1,85 @@
+// Checks the signals and updates of the outermost run in the model test of sagas. Each has a number of its own.
+#pragma once
+
+#include "tests/simulator/saga_ledger.hpp"
+
+#include <boost/json/value.hpp>
+
+#include <algorithm>
+
+namespace saga_model {
+
+class message_ledger {
+public:
+  explicit message_ledger(ledger& effects) : effects_{effects} {}
+
+  unsigned next_number() { return ++last_number_; }
+  void on_signal(unsigned number, bool is_accepted) { (is_accepted ? owed_ : refused_).insert(number); }
+  // A retry may erase the signals that the run has read.
+  void before_retry(const boost::json::value& run) {
+    for (const auto number : numbers_read(run, "signal")) owed_.erase(number);
+  }
+  void before_replacement() { owed_.clear(); }
+
+  // `reply` is the number in the answer, or an error.
+  void on_reply(unsigned number, const std::string& reply) {
+    if (replies_.emplace(number, reply).first->second != reply) report("an update got two replies", number);
+    if (reply != answer_to(number) && !reply.starts_with("the run has ended"))
+      report("an update got the wrong reply " + reply, number);
+  }
+
+  void check_signals(const boost::json::value& run) {
+    auto kept = numbers_read(run, "signal");
+    for (const auto& signal : run.at("unread_signals").as_array()) kept.insert(number_in(signal));
+    for (const auto number : owed_) {
+      if (!kept.contains(number)) report("a signal is lost", number);
+    }
+    for (const auto number : kept) {
+      if (number != 0 && kept.count(number) > 1) report("a signal came twice", number);
+      if (refused_.contains(number)) report("a refused start has delivered its signal", number);
+    }
+  }
+
+  // The history is whole unless the run was retried, reset or replaced.
+  void check_updates(const boost::json::value& run, bool is_whole) {
+    const auto taken = numbers_read(run, "update");
+    std::ptrdiff_t answered = 0;
+    for (const auto& [number, reply] : replies_) {
+      const bool is_read = reply == answer_to(number) || reply.ends_with("answered the update");
+      answered += reply == answer_to(number) ? 1 : 0;
+      if (taken.count(number) > 1) report("an update was read twice", number);
+      if (is_whole && is_read != taken.contains(number)) report("a reply contradicts the history", number);
+    }
+    const auto is_answer = [](const auto& step) { return step.at("kind") == "answer"; };
+    if (is_whole && answered != std::ranges::count_if(run.at("steps").as_array(), is_answer))
+      report("an answer has not reached its caller", 0);
+  }
+
+  void report(const std::string& promise, unsigned number) {
+    effects_.broken += promise + " (message " + std::to_string(number) + ")\n";
+  }
+
+private:
+  static std::string answer_to(unsigned number) {
+    return is_declined(number) ? "declined" : std::to_string(number);
+  }
+  static unsigned number_in(const boost::json::value& shown) {
+    const auto& field = shown.at("body").at("amount");
+    return field.is_string() ? static_cast<unsigned>(std::stoul(field.get_string().c_str()))
+                             : field.to_number<unsigned>();
+  }
+  static std::multiset<unsigned> numbers_read(const boost::json::value& run, const char* kind) {
+    std::multiset<unsigned> numbers;
+    for (const auto& step : run.at("steps").as_array()) {
+      if (step.at("kind") == kind && step.at("state") == "done") numbers.insert(number_in(step.at("result")));
+    }
+    return numbers;
+  }
+
+  ledger& effects_;
+  unsigned last_number_ = 0;
+  std::set<unsigned> owed_, refused_;
+  std::map<unsigned, std::string> replies_;
+};
+
+}  // namespace saga_model
