@@ -106,6 +106,7 @@ struct Options {  # Those of a start. 0 and an empty text mean that an option is
   until @8 :Int64;
   answers @9 :UInt32;
   refusal @10 :Text;
+  undoneAt @11 :Int64 = -1;  # It replaces that of the run for a child that a reset has kept. -1: not set.
 }
 
 struct Served {

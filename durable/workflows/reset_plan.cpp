@@ -28,7 +28,6 @@ reset_plan plan_reset(const std::vector<history_entry>& history, std::uint32_t s
         !refused.contains(one.start->step))
       out.redelivered.push_back(one);
   }
-  if (has_step(history, step_kind::compensate)) out.dropped_compensations.clear();
   std::ranges::sort(out.redelivered, {}, &step_state::end);
 
   for (const auto& entry : std::span{history.data(), cut}) {

@@ -12,8 +12,11 @@ namespace {
 class retry_planner {
 public:
   retry_planner(const code_maker& code, const std::vector<history_entry>& history) : code_{code} {
+    std::uint32_t cancel_step = 0;
     for (const auto& entry : history) {
-      if (entry.is_hidden()) continue;
+      if (entry.spec.kind == step_kind::on_cancel) cancel_step = entry.step;
+      // A retry takes the cancellation back.
+      if (entry.is_hidden() || (entry.is_delivery() && entry.step == cancel_step)) continue;
       if (entry.is_delivery()) last_ = all_.size();
       all_.push_back(entry);
     }

@@ -131,7 +131,8 @@ void run_turn::end(run_state how) {
               : how == run_state::failed    ? run_event::failed
               : how == run_state::cancelled ? run_event::cancelled
                                             : run_event::terminated);
-  for (auto left = run_.signal_count; left != 0; --left) turn_.count(run_event::unread_signal);
+  for (auto left = run_.signal_count + run_.update_count; left != 0; --left)
+    turn_.count(run_event::unread_signal);
   if (auto& node = turn_.context().node; !run_.warning.empty() && node.deaths.take(node.now()))
     node.log(log_severity::warning, "the run " + in_quotes(turn_.self()) + " has ended, but " + run_.warning);
   tell_callers();
@@ -301,8 +302,14 @@ void run_turn::retry(run_restart how) {
   history_.save();
 }
 
-bool run_turn::is_undone(const std::vector<history_entry>& entries) const {
-  return run_.cleanup == run_cleanup::started || has_step(entries, step_kind::compensate);
+bool run_turn::is_undone(const std::vector<history_entry>& entries) {
+  const auto guard =
+      std::ranges::find(entries, step_kind::on_cancel, [](const auto& one) { return one.spec.kind; });
+  const auto cleanup = std::find_if(
+      guard, entries.end(), [&](const auto& one) { return one.step == guard->step && one.is_delivery(); });
+  return std::any_of(cleanup, entries.end(),
+                     [](const auto& one) { return one.what == history_entry::event::started; }) ||
+         has_step(entries, step_kind::compensate);
 }
 
 void run_turn::rewrite_history(std::vector<history_entry> entries) {

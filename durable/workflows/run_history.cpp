@@ -61,6 +61,7 @@ void encode_options(stored::Options::Builder out, const step_spec& spec) {
   out.setUntil(spec.until);
   out.setAnswers(spec.answers);
   out.setRefusal(spec.refusal);
+  out.setUndoneAt(spec.undone_at.value_or(-1));
 }
 
 void decode_options(stored::Options::Reader in, step_spec& spec) {
@@ -75,6 +76,7 @@ void decode_options(stored::Options::Reader in, step_spec& spec) {
   spec.until = in.getUntil();
   spec.answers = in.getAnswers();
   spec.refusal = text_string(in.getRefusal());
+  if (in.getUndoneAt() >= 0) spec.undone_at = in.getUndoneAt();
 }
 
 void encode_controls(stored::Run::Builder out, const run_record& run) {
@@ -306,20 +308,25 @@ kept_message run_inbox::take(std::uint64_t type) {
   const auto first = turn_.map_page(map_, last, 1);
   if (first.empty() || !first.front().key.starts_with(prefix)) return {};
   last = first.front().key;
-  turn_.map_erase(map_, last);
-  --count_;
+  erase(last);
   return read_kept(first.front().value);
 }
 
 // It reads one message at a time, because each may be large.
-void run_inbox::each(std::size_t count_max, const std::function<void(const kept_message&)>& visit) const {
+void run_inbox::each(std::size_t count_max,
+                     const std::function<void(const std::string& key, const kept_message&)>& visit) const {
   std::string last;
   for (auto left = std::min<std::size_t>(count_, count_max); left != 0; --left) {
     const auto page = turn_.map_page(map_, last, 1);
     if (page.empty()) return;
     last = page.front().key;
-    visit(read_kept(page.front().value));
+    visit(last, read_kept(page.front().value));
   }
+}
+
+void run_inbox::erase(const std::string& key) {
+  turn_.map_erase(map_, key);
+  --count_;
 }
 
 void run_inbox::clear() {

@@ -118,7 +118,9 @@ public:
   void push_front(const value& content, const std::string& caller);
   // The content is null if there is no such message.
   [[nodiscard]] kept_message take(std::uint64_t type);
-  void each(std::size_t count_max, const std::function<void(const kept_message&)>& visit) const;
+  void each(std::size_t count_max,
+            const std::function<void(const std::string& key, const kept_message&)>& visit) const;
+  void erase(const std::string& key);
   void clear();
 
 private:

@@ -94,16 +94,14 @@ void run_turn::fail_unanswered(std::string_view event) {
 void run_turn::fail_updates() {
   if (has_defect("update_unanswered")) return;
   fail_unanswered("ended");
-  history_.updates.each(SIZE_MAX, [this](const kept_message& update) {
+  history_.updates.each(SIZE_MAX, [this](const std::string& key, const kept_message& update) {
+    // Nobody would learn of its loss, so it stays like an unread signal.
+    if (update.caller.empty()) return;
     turn_.count(run_event::update_unanswered);
-    if (update.caller.empty()) {
-      // Nobody would learn of its loss, so it stays among the unread signals.
-      return history_.signals.push_back(*update.content);
-    }
+    history_.updates.erase(key);
     turn_.reply_refusal(reply_address::parse(update.caller).value(),
                         "the run has ended before it read the update", raw_turn::reply_way::deferred);
   });
-  history_.updates.clear();
 }
 
 void run_turn::reply_with(const reply_address& caller, const value_ptr& result, raw_turn::reply_way way) {

@@ -176,8 +176,10 @@ std::string report_of_run(raw_turn& turn, std::span<const std::byte> query) {
   }
   constexpr std::size_t listed_max = 100, awaited_max = 10;
   if (run.state != run_state::running) {
-    history.signals.each(listed_max,
-                         [&unread](const kept_message& one) { unread.push_back(shown_value(one.content)); });
+    for (const auto* const inbox : {&history.signals, &history.updates})
+      inbox->each(listed_max - unread.size(), [&unread](const std::string&, const kept_message& one) {
+        unread.push_back(shown_value(one.content));
+      });
   }
   json::object out;
   out["name"] = turn.self();

@@ -1,6 +1,8 @@
 // The part of a run's turn that resets the run to one of its steps.
 #include <algorithm>
 #include "base/json_text.hpp"
+#include "base/readable_text.hpp"
+#include "broker/node_context.hpp"
 #include "durable/encoding/known_types.hpp"
 #include "durable/kinds/kind_stats.hpp"
 #include "durable/workflows/reset_plan.hpp"
@@ -23,8 +25,9 @@ boost::json::object planned_step(const step_state& step, std::uint32_t cut) {
   out["state"] = step.is_open()                                  ? "waiting"
                  : step.end == nullptr || step.is_late_success() ? "done"
                                                                  : to_string(step.end->outcome.end);
+  const bool keeps_key = spec.call_id != 0 && (step.end == nullptr || !step.end->outcome.is_refusal);
   out["same_key"] =
-      step.start->step < cut && spec.call_id != 0 && (step.end == nullptr || !step.end->outcome.is_refusal);
+      step.start->step < cut && (spec.kind == step_kind::child ? out["state"] == "done" : keeps_key);
   return out;
 }
 
@@ -54,7 +57,10 @@ void run_turn::on_reset(std::uint32_t step, const std::string& token) {
         json_text(boost::json::object{{"step", run_.reset_step}, {"token", token}, {"done", true}}));
   const auto entries = history_.read();
   if (const auto why = why_no_reset(entries, step); !why.empty()) return refuse(why);
-  const auto plan = plan_reset(entries, step);
+  auto plan = plan_reset(entries, step);
+  // Such a run has already sent the compensations that it owed.
+  if (run_.state == run_state::failed || run_.state == run_state::cancelled)
+    plan.dropped_compensations.clear();
   const auto current = std::to_string(run_.nonce) + '.' + std::to_string(run_.entry_count) + '.' +
                        std::to_string(run_.resets) + '.' + std::to_string(plan.step);
   if (!token.empty() && token != current)
@@ -105,7 +111,13 @@ void run_turn::cut_history(const std::vector<history_entry>& entries) {
   for (auto step = plan.redelivered.rbegin(); step != plan.redelivered.rend(); ++step)
     history_.inbox_of(step->start->spec.kind)
         .push_front(*step->end->outcome.result, history_.take_caller(step->start->step));
-  // A later time makes the children run again, as after compensations.
+  for (auto& entry : plan.kept) {
+    if (entry.spec.kind == step_kind::child && !entry.spec.undone_at) entry.spec.undone_at = run_.undone_at;
+  }
+  if (!run_.warning.empty())
+    turn_.context().node.log(log_severity::warning,
+                             "the run " + in_quotes(turn_.self()) + " is reset, but " + run_.warning);
+  // A later time makes the dropped children run again, as after compensations.
   if (std::ranges::any_of(plan.repeated,
                           [](const auto& step) { return step.start->spec.kind == step_kind::child; }))
     run_.undone_at = std::max(run_.undone_at + 1, turn_.now());

@@ -67,7 +67,7 @@ bool run_turn::admit_start(const value& input, id_reuse policy, std::uint64_t pa
   const bool is_other = first && !are_equal(*first, input);
   const bool is_later = is_parent && parent_continuations != run_.parent_continuations;
   // A parent that was retried or reset repeats its step, which is no reuse.
-  if (is_parent && !is_later && (asked.undone_at > run_.parent_undone_at || (asked.is_retried && !is_other)))
+  if (is_parent && (asked.undone_at > run_.parent_undone_at || (asked.is_retried && !is_other && !is_later)))
     return true;
   if (policy == id_reuse::start_new && run_.has_ended()) return replace_run();
   if (!is_other && !is_later) return true;
@@ -95,6 +95,7 @@ bool run_turn::replace_run() {
   steps_.forget_closing();
   history_.clear();
   history_.signals.clear();
+  history_.updates.clear();
   history_.forget_first_input();
   turn_.cancel_reminder(run_reminder);
   turn_.memory().reset();

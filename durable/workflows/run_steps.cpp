@@ -150,7 +150,8 @@ void run_steps::post(const history_entry& start, bool is_retry) {
 
 void run_steps::add_child_headers(const step_spec& spec, bool is_retry, field_table& to) const {
   const auto& run = history_.record;
-  if (run.undone_at != 0) to.set(requests::undone_header, field_value::of_long(run.undone_at));
+  if (const auto at = spec.undone_at.value_or(run.undone_at); at != 0)
+    to.set(requests::undone_header, field_value::of_long(at));
   if (is_retry) to.set(requests::retried_header, field_value::of_bool(true));
   if (spec.reuse) to.set(requests::reuse_header, field_value::of_string(to_string(*spec.reuse)));
   if (run.continuations != 0)

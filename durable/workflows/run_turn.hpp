@@ -150,8 +150,8 @@ private:
   [[nodiscard]] bool restart();
   // Makes these entries the history, and sends their open steps again.
   void rewrite_history(std::vector<history_entry> entries);
-  // Returns true if compensations or clean-up code have run.
-  [[nodiscard]] bool is_undone(const std::vector<history_entry>& entries) const;
+  // Returns true if compensations or steps of clean-up code have started.
+  [[nodiscard]] static bool is_undone(const std::vector<history_entry>& entries);
   void leave_code();
   // These two return true if they have refused the request.
   [[nodiscard]] bool refuse_if_missing();

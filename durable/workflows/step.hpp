@@ -119,10 +119,12 @@ struct step_spec {
   std::int64_t until = 0;           // the date at which a sleep ends; 0: it ends after `limit`
   std::uint32_t answers = 0;        // the update that an answer belongs to
   std::string refusal{};            // the reason if the answer refuses its update
+  // A child from before the cut of a reset keeps the `undone_at` that its run had then.
+  std::optional<std::int64_t> undone_at{};
 
   [[nodiscard]] bool is_function() const noexcept { return function_step != 0; }
   [[nodiscard]] bool has_options() const noexcept {
-    return options != call_options{} || reuse || until != 0 || answers != 0;
+    return options != call_options{} || reuse || until != 0 || answers != 0 || undone_at;
   }
 };
 
