@@ -204,6 +204,13 @@ public:
   // Requeues messages that never reached their client, without counting a delivery.
   void return_unsent(consumer_id holder, std::span<const sequence_range> which, std::int64_t now);
 
+  // From now on, the consumer applies the delivery limit itself, and may have another one for each message.
+  void leave_limit_to_consumer();
+  // The messages become dead letters, as at the delivery limit.
+  void give_up(consumer_id holder, std::span<const sequence_range> which, effects& out, blame why);
+  // Counts a failed delivery. The messages are ready again at `due`, whatever the rules say.
+  void retry_at(consumer_id holder, std::span<const sequence_range> which, std::int64_t due);
+
   // Modifies held messages, before they are requeued or rejected. The annotations are merged with earlier ones, or replace
   // them if both do not fit. Returns false if `annotations_max` has made it leave out annotations.
   bool modify(consumer_id holder, std::span<const sequence_range> which, const modification& change);
@@ -627,7 +634,7 @@ private:
 
   // fixed after construction
   bool durable_;
-  bool hands_out_unwritten_ = true, is_replicated_ = false;
+  bool hands_out_unwritten_ = true, is_replicated_ = false, applies_delivery_limit_ = true;
   mailbox_limits limits_;
   // The limit for held bodies that only an acknowledgement frees. Never lowered, or a consumer that answers in large
   // batches could wait for ever.

@@ -444,11 +444,46 @@ void mailbox::set_aside(consumer_id from, consumer_id aside, std::span<const seq
   drop_if_idle(k);
 }
 
+void mailbox::leave_limit_to_consumer() {
+  if (!book_) book_ = std::make_unique<rule_book>();
+  applies_delivery_limit_ = false;
+  book_->over_limit_count = 0;
+  for (auto& [at, counts] : return_counts_) counts.over_limit = false;
+}
+
+void mailbox::give_up(consumer_id id, std::span<const sequence_range> which, effects& out, blame why) {
+  const auto found = holders_.find(id);
+  if (found == holders_.end()) return;
+  take_held(*found->second, which, left::unanswered, [&](entry& e) {
+    if (e.message) resident_ -= e.message->footprint();
+    if (why == blame::yes) count_failure(e);
+    count_return(e);
+    // A dead letter that waits for its queue must get no further attempt after a crash.
+    store_counts(e);
+    end(e, death_reason::delivery_limit, out);
+  });
+  after_taking(*found->second);
+}
+
+void mailbox::retry_at(consumer_id id, std::span<const sequence_range> which, std::int64_t due) {
+  expects(!applies_delivery_limit_, "only a consumer that applies the delivery limit sets delays");
+  const auto found = holders_.find(id);
+  if (found == holders_.end()) return;
+  take_held(*found->second, which, left::unanswered, [&](entry& e) {
+    count_failure(e);
+    count_return(e);
+    store_counts(e);
+    park({.e = std::move(e), .due = due});
+  });
+  after_taking(*found->second);
+}
+
 // The message goes from a holder to where it stood; or away, if it was delivered too often [amqp 49].
 void mailbox::come_back(entry e, effects& out, blame why, std::int64_t now) {
   if (why == blame::yes) {
     count_failure(e);
-    if (book_ && book_->rules.delivery_limit && counts_of(e).attempts > *book_->rules.delivery_limit) {
+    if (book_ && applies_delivery_limit_ && book_->rules.delivery_limit &&
+        counts_of(e).attempts > *book_->rules.delivery_limit) {
       count_return(e);
       if (e.message) {
         held_resident_ -= e.message->footprint();
