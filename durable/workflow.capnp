@@ -136,4 +136,25 @@ struct WorkerCall {  # An entry of the map "calls".
   waitsForRetry @5 :Bool;  # No attempt is open.
   isCancelled @6 :Bool;
   isRecalled @7 :Bool;  # The queue has no attempt of the cancelled call left.
+  properties @8 :Data;  # Those of the request, if it has options.
+  progress @9 :Text;    # JSON
+  timeoutAt @10 :Int64;     # These two end the open attempt, by the node's clock for durations. 0: never.
+  heartbeatDue @11 :Int64;
+  permit @12 :UInt8;  # 0: none; 1: the call waits for one; 2: its attempt has one.
+}
+
+struct LimitedCall {  # An entry of the map "limited": a call that has left its mailbox to wait for a permit.
+  sequence @0 :UInt64;
+  attempts @1 :UInt16;  # Those that have failed.
+  idempotencyKey @2 :Text;
+  exchange @3 :Text;
+  routingKey @4 :Text;
+  properties @5 :Data;
+  body @6 :Data;
+}
+
+struct Heartbeat {  # An entry of the map "heartbeats": the last one of a step.
+  at @0 :Int64;
+  attempt @1 :UInt32;
+  progress @2 :Text;  # JSON
 }

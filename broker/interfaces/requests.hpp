@@ -83,6 +83,9 @@ inline constexpr std::string_view pending_type = "posthorn.pending", unknown_typ
 inline constexpr std::string_view cancel_type = "posthorn.cancel";
 // Confirms that no attempt of a cancelled call is running or will start. Before it, `pending_type` may set another deadline.
 inline constexpr std::string_view withdrawn_type = "posthorn.withdrawn";
+// An AMQP worker sends this type to its activity, and the activity to the run. The worker gets one of the next two.
+inline constexpr std::string_view heartbeat_type = "posthorn.heartbeat";
+inline constexpr std::string_view continue_type = "posthorn.continue", stop_type = "posthorn.stop";
 // Waits for the result of a run, like a repeated start, but never starts one.
 inline constexpr std::string_view join_type = "posthorn.join";
 inline constexpr std::string_view retry_type = "posthorn.retry";

@@ -31,6 +31,7 @@ bool has_form_of_reply(std::string_view actor, std::span<const std::byte> proper
   if (!correlation.starts_with(requests::question_start) && !requests::is_step(actor, correlation))
     return false;
   const auto type = text_property(properties, property::type).value_or("");
+  if (type == requests::heartbeat_type) return requests::is_step(actor, correlation);
   return !type.starts_with(reserved_name_prefix) || type == error_reply_type || type == requests::done_type;
 }
 

@@ -92,6 +92,21 @@ void print_run(const command_context& c, const boost::json::value& run) {
           << '\n';
 }
 
+void print_heartbeats(const command_context& c, const boost::json::value& run) {
+  constexpr auto right = text_table::align::right;
+  text_table table{{{"STEP", right}, {"ATTEMPT", right}, {"HEARTBEAT"}, {"PROGRESS"}}};
+  bool has_any = false;
+  for (const auto& step : items_at(run, "steps")) {
+    const auto& last = part(step, "heartbeat");
+    if (last.is_null() || text_at(step, "state") == "done") continue;
+    has_any = true;
+    const auto& progress = part(last, "progress");
+    table.add_row({std::to_string(number_at(step, "number")), std::to_string(number_at(last, "attempt")),
+                   moment_of_run(last, "at"), progress.is_null() ? "-" : json_text(progress)});
+  }
+  if (has_any) c.out << '\n' << table.to_string(c.screen);
+}
+
 exit_code show_run(const command_context& c, const run_options& o) {
   const auto run = http_get_json(c.access, path_of_run(o.name) + "?after=" + std::to_string(o.after_step) +
                                                "&count=" + std::to_string(o.count));
@@ -109,6 +124,7 @@ exit_code show_run(const command_context& c, const run_options& o) {
                    failure.empty() ? result_of_step(step) : failure});
   }
   c.out << '\n' << table.to_string(c.screen);
+  print_heartbeats(c, *run);
   if (!part(*run, "next").is_null()) c.out << "there are more: --after " << number_at(*run, "next") << '\n';
   return exit_code::ok;
 }

@@ -44,6 +44,36 @@ std::int64_t announce_time_limit(raw_turn& turn, const requests::options& cancel
   return deadline;
 }
 
+void wake_queue(const std::weak_ptr<queue_port>& queue) {
+  if (const auto port = queue.lock(); port && !port->origin->node.stopping && !port->is_closed())
+    port->post(arrived{});
+}
+
+void running_call::on_heartbeat(std::optional<std::string_view> text) {
+  const auto port = is_decided ? nullptr : queue.lock();
+  if (!port) return;
+  alive_at = std::chrono::steady_clock::now();
+  {
+    const std::lock_guard guard{progress_mutex};
+    last_progress.at = port->origin->node.clock.date();
+    if (text) last_progress.text = *text;
+    if (is_unsaved.exchange(true)) return;
+  }
+  wake_queue(queue);
+}
+
+running_call::progress running_call::take_progress(std::int64_t now) {
+  next_save_at = now + call_heartbeat::interval;
+  const std::lock_guard guard{progress_mutex};
+  is_unsaved = false;
+  return last_progress;
+}
+
+activity_threads::clock::time_point activity_threads::started_call::due() const {
+  return heartbeat_timeout.count() == 0 ? stop_at
+                                        : std::min(stop_at, call->alive_at.load() + heartbeat_timeout);
+}
+
 activity_threads::activity_threads(node_context& node, activity_work work, std::shared_ptr<crash_log> crashes)
     : node_{node},
       work_{std::move(work)},
@@ -57,14 +87,15 @@ void activity_threads::start(const std::shared_ptr<running_call>& call) {
   });
 }
 
-void activity_threads::abandon(running_call& call) {
-  if (call.is_decided.exchange(true)) return;
+bool activity_threads::abandon(running_call& call) {
+  if (call.is_decided.exchange(true)) return false;
   call.failure = std::make_exception_ptr(std::runtime_error{"the call was cancelled"});
   call.has_ended = true;
   const std::lock_guard guard{mutex_};
   if (const auto found = started_.find(&call); found != started_.end()) found->second.stop_at = {};
   has_news_ = true;
   news_.notify_one();
+  return true;
 }
 
 void activity_threads::stop() {
@@ -95,7 +126,13 @@ void activity_threads::run(const std::shared_ptr<running_call>& call) {
   if (!queue || !await_lease(queue->origin->journal, *call)) return;
   started_call started{call, queue->path, node_.now(), clock::now()};
   const auto begun = started.begun;
-  if (work_.timeout.count() > 0) started.stop_at = begun + std::min(work_.timeout, call_time_max);
+  const auto own_or = [](std::int64_t own, std::chrono::milliseconds otherwise) {
+    return std::min(own != 0 ? std::chrono::milliseconds{own} : otherwise, call_time_max);
+  };
+  if (const auto timeout = own_or(call->options.timeout, work_.timeout); timeout.count() > 0)
+    started.stop_at = begun + timeout;
+  started.heartbeat_timeout = own_or(call->options.heartbeat_timeout, work_.heartbeat_timeout);
+  call->alive_at = begun;
   if (call->deadline != 0) {
     const auto now = node_.clock.date();
     if (call->deadline <= now)
@@ -106,7 +143,7 @@ void activity_threads::run(const std::shared_ptr<running_call>& call) {
   {
     const std::lock_guard guard{mutex_};
     if (is_stopping_ || call->is_decided) return;
-    if (started.stop_at != clock::time_point::max()) {
+    if (started.due() != clock::time_point::max()) {
       has_news_ = true;
       news_.notify_one();
     }
@@ -118,8 +155,7 @@ void activity_threads::run(const std::shared_ptr<running_call>& call) {
     const auto& message = *call->request.message;
     const message_in_progress in_case_of_crash{{crashes_->file_for_signals(), queue->described, call->type,
                                                 message, call->request.at, crashes_->key()}};
-    reply = work_.run(call->idempotency_key, call->request.attempts, call->stop.get_token(), message.body(),
-                      call->format);
+    reply = work_.run(*call, message.body(), call->format);
   } catch (...) {
     failure = std::current_exception();
   }
@@ -140,6 +176,17 @@ void activity_threads::end(running_call& call, activity_work::reply reply, std::
   if (const auto queue = call.queue.lock(); queue && !node_.stopping) queue->post(arrived{});
 }
 
+void activity_threads::time_out(const started_call& started, clock::time_point now) const {
+  auto& call = *started.call;
+  const auto took = std::chrono::duration_cast<std::chrono::milliseconds>(now - started.begun).count();
+  const std::runtime_error why{
+      started.stop_at <= now
+          ? "the call timed out after " + std::to_string(took) + " ms"
+          : report_missed_heartbeat(node_, call.activity, started.heartbeat_timeout.count())};
+  end(call, {}, std::make_exception_ptr(why), started.begun);
+  call.stop.request_stop();
+}
+
 void activity_threads::watch(const std::stop_token& until) {
   std::unique_lock lock{mutex_};
   while (!until.stop_requested()) {
@@ -148,19 +195,15 @@ void activity_threads::watch(const std::stop_token& until) {
     auto next = now + std::chrono::hours{1};
     std::vector<started_call> due;
     for (auto& [address, started] : started_) {
-      if (started.stop_at <= now) {
+      if (started.due() <= now) {
         due.push_back(started);
         started.stop_at = clock::time_point::max();
+        started.heartbeat_timeout = {};
       }
-      next = std::min(next, started.stop_at);
+      next = std::min(next, started.due());
     }
     lock.unlock();
-    for (const auto& one : std::exchange(due, {})) {
-      const auto took = std::chrono::duration_cast<std::chrono::milliseconds>(now - one.begun).count();
-      const std::runtime_error why{"the call timed out after " + std::to_string(took) + " ms"};
-      end(*one.call, {}, std::make_exception_ptr(why), one.begun);
-      one.call->stop.request_stop();
-    }
+    for (const auto& one : std::exchange(due, {})) time_out(one, now);
     lock.lock();
     news_.wait_until(lock, until, next, [this] { return has_news_; });
   }
@@ -176,7 +219,10 @@ std::vector<problem> activity_threads::overdue() const {
   std::vector<problem> out;
   const std::lock_guard guard{mutex_};
   for (const auto& [call, started] : started_) {
-    const auto due = started.at + work_.time_limit.count();
+    // The time counts from the last heartbeat.
+    const auto alive_for =
+        std::chrono::duration_cast<std::chrono::milliseconds>(call->alive_at.load() - started.begun);
+    const auto due = started.at + alive_for.count() + work_.time_limit.count();
     if (work_.time_limit.count() == 0 || node_.now() <= due) continue;
     out.push_back({problem_kind::handler_stuck, started.path,
                    "a call of type '" + call->type + "' has run for more than " +
@@ -188,7 +234,7 @@ std::vector<problem> activity_threads::overdue() const {
 
 // Another node, or this one after a rebuild, runs the calls again.
 queue_calls::~queue_calls() {
-  for (const auto& [at, call] : calls_) threads_->abandon(*call);
+  for (const auto& [at, call] : calls_) abandon(*call);
 }
 
 running_call* queue_calls::find(sequence at) const {
@@ -196,15 +242,42 @@ running_call* queue_calls::find(sequence at) const {
   return found == calls_.end() ? nullptr : found->second.get();
 }
 
-void queue_calls::start(std::shared_ptr<running_call> call) {
-  threads_->start(call);
-  const auto at = call->request.at;
-  calls_[at] = std::move(call);
+std::shared_ptr<running_call> queue_calls::take(sequence at) {
+  const auto call = calls_.extract(at);
+  return call ? std::move(call.mapped()) : nullptr;
 }
 
-std::chrono::nanoseconds queue_calls::erase(sequence at) {
-  const auto call = calls_.extract(at);
-  return call ? call.mapped()->took : std::chrono::nanoseconds{0};
+void queue_calls::start(running_call& call) {
+  call.last_progress.text = call.earlier_progress = stored.progress_of(call.idempotency_key);
+  if (threads_) threads_->start(call.shared_from_this());
+}
+
+bool queue_calls::abandon(running_call& call) {
+  return threads_ && call.is == running_call::stage::started && threads_->abandon(call);
+}
+
+void queue_calls::keep_progress(std::shared_ptr<running_call> call) {
+  if (call->is_unsaved) ended_unsaved_.push_back(std::move(call));
+}
+
+std::shared_ptr<running_call> queue_calls::next_unsaved(std::int64_t now) {
+  if (!ended_unsaved_.empty()) {
+    auto call = std::move(ended_unsaved_.back());
+    ended_unsaved_.pop_back();
+    return call;
+  }
+  for (const auto& [at, call] : calls_) {
+    if (call->is_unsaved && call->next_save_at <= now) return call;
+  }
+  return nullptr;
+}
+
+std::optional<std::int64_t> queue_calls::next_save_at() const {
+  std::optional<std::int64_t> first;
+  for (const auto& [at, call] : calls_) {
+    if (call->is_unsaved) first = std::min(first.value_or(INT64_MAX), call->next_save_at);
+  }
+  return first;
 }
 
 bool queue_calls::cancel(const envelope& order) {
@@ -212,8 +285,9 @@ bool queue_calls::cancel(const envelope& order) {
   bool was_running = false;
   for (const auto& [at, call] : calls_) {
     if (name_of_call(*call->request.message) != name) continue;
-    threads_->abandon(*call);
-    was_running = true;
+    was_running = was_running || threads_ || call->is == running_call::stage::undecided;
+    abandon(*call);
+    if (!call->ticket.empty()) call->is = running_call::stage::dropped;
   }
   cancelled_.insert(std::move(name));
   return was_running;

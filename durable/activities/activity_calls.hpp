@@ -14,7 +14,11 @@
 #include "broker/interfaces/requests.hpp"
 #include "broker/queues/queue_port.hpp"
 #include "broker/telemetry/problems.hpp"
+#include "durable/activities/call_heartbeat.hpp"
+#include "durable/activities/stored_calls.hpp"
 #include "durable/kinds/actor_kind.hpp"
+#include "durable/kinds/call_options.hpp"
+#include "durable/limits/permits.hpp"
 
 #include <boost/asio/thread_pool.hpp>
 
@@ -44,11 +48,40 @@ class crash_log;
 // Returns the same in the turn of a cancellation. Tells the run, if its program knows another time limit or none.
 std::int64_t announce_time_limit(raw_turn& turn, const requests::options& cancellation);
 
-struct running_call {
+// Makes an actor check its calls, unless it has ended.
+void wake_queue(const std::weak_ptr<queue_port>& queue);
+
+// One delivery of a call. Its `ticket` is empty unless it has waited for a permit.
+struct running_call : limited_call, std::enable_shared_from_this<running_call> {
+  enum class stage : std::uint8_t {
+    undecided,  // It waits for the claim of its permit, or for the lease.
+    started,
+    // The others have no attempt.
+    skipped,    // The turn rejects, drops or keeps the message.
+    waiting,    // The turn asks for a permit.
+    invalid,    // The turn rejects its options.
+    exhausted,  // It had used its attempts before a restart.
+    dropped,    // It is the offer for a call that was cancelled.
+  };
+  struct progress {
+    std::int64_t at = 0;  // by the wall clock
+    std::string text{};
+  };
+
+  // Any thread may call it. Without a text, the progress stays the same.
+  void on_heartbeat(std::optional<std::string_view> text);
+  // Returns the last heartbeat, which then counts as stored.
+  [[nodiscard]] progress take_progress(std::int64_t now);
+
+  // used only by the actor
+  stage is = stage::undecided;
+  std::int64_t next_save_at = 0;
+
   // fixed before the call starts
   std::weak_ptr<queue_port> queue;
-  delivery request;
-  std::string type, idempotency_key;
+  std::string activity, type, earlier_progress;
+  call_options options;
+  std::shared_ptr<permits::permit> permit;  // is released when both the turn and the thread have ended
   body_format format = body_format::capnp;
   std::int64_t deadline = 0;  // by the wall clock; 0: none
 
@@ -59,6 +92,11 @@ struct running_call {
   std::exception_ptr failure;
   std::chrono::nanoseconds took{0};
   std::atomic<bool> has_ended{false};
+
+  std::atomic<std::chrono::steady_clock::time_point> alive_at{};
+  std::atomic<bool> is_unsaved{false};
+  std::mutex progress_mutex;  // guards the next one
+  progress last_progress;
 };
 
 // The threads of one activity on this node. They serve all of its queues that the node leads.
@@ -70,8 +108,8 @@ public:
 
   // Wakes the queue when the call has ended. The call is skipped if it is dropped before a thread is free.
   void start(const std::shared_ptr<running_call>& call);
-  // Ends the call with a failure, and does not wake the queue.
-  void abandon(running_call& call);
+  // Ends the call with a failure, and does not wake the queue. Returns false if it had ended.
+  bool abandon(running_call& call);
   // Asks the running calls to stop, waits for them, and starts no others.
   void stop();
   // Returns true if a thread is inside an attempt of this call, even one that has timed out or was abandoned.
@@ -86,12 +124,16 @@ private:
     std::string path;
     std::int64_t at = 0;  // by the node's clock for durations
     clock::time_point begun{}, stop_at = clock::time_point::max();
+    std::chrono::milliseconds heartbeat_timeout{0};
+
+    [[nodiscard]] clock::time_point due() const;
   };
 
   void run(const std::shared_ptr<running_call>& call);
   void end(running_call& call, activity_work::reply reply, std::exception_ptr failure,
            clock::time_point begun) const;
   [[nodiscard]] bool await_lease(const journal& writes, const running_call& call);
+  void time_out(const started_call& started, clock::time_point now) const;
   void watch(const std::stop_token& until);
 
   node_context& node_;
@@ -112,7 +154,7 @@ class queue_calls {
 public:
   // `threads` is null on a test node, whose calls run inside their turns.
   queue_calls(std::shared_ptr<activity_threads> threads, actor_entries& entries)
-      : threads_{std::move(threads)}, entries_{entries} {}
+      : stored{entries}, threads_{std::move(threads)}, entries_{entries} {}
   ~queue_calls();
   queue_calls(const queue_calls&) = delete;
   queue_calls& operator=(const queue_calls&) = delete;
@@ -120,9 +162,19 @@ public:
   [[nodiscard]] bool has_threads() const noexcept { return threads_ != nullptr; }
   // Returns null if the message has no call.
   [[nodiscard]] running_call* find(sequence at) const;
-  void start(std::shared_ptr<running_call> call);
-  // Returns how long the call took.
-  std::chrono::nanoseconds erase(sequence at);
+  running_call& add(sequence at, std::shared_ptr<running_call> call) {
+    return *(calls_[at] = std::move(call));
+  }
+  // Removes the call for its turn. Returns null if the message has none.
+  [[nodiscard]] std::shared_ptr<running_call> take(sequence at);
+  void start(running_call& call);
+  // Returns false if no attempt of the call was running.
+  bool abandon(running_call& call);
+  // The last heartbeat of an attempt that has not succeeded is stored at once.
+  void keep_progress(std::shared_ptr<running_call> call);
+  // Returns a call whose heartbeat has to be stored now, or null.
+  [[nodiscard]] std::shared_ptr<running_call> next_unsaved(std::int64_t now);
+  [[nodiscard]] std::optional<std::int64_t> next_save_at() const;
   // Abandons the call with the sender and correlation id of this message. Returns true if it was running.
   bool cancel(const envelope& order);
   // Keeps the cancellation beyond `on_cancel_taken`, as part of its turn.
@@ -137,6 +189,9 @@ public:
 
   // True while the journal will wake the queue when it has its lease again.
   const std::shared_ptr<std::atomic<bool>> awaits_lease = std::make_shared<std::atomic<bool>>(false);
+  stored_calls stored;
+  std::optional<limited_call> dying;  // from the mark of its dead letter until the reply
+  bool has_warned = false;            // of progress that it cannot store
 
 private:
   [[nodiscard]] bool has_records() const;
@@ -144,6 +199,7 @@ private:
   const std::shared_ptr<activity_threads> threads_;
   actor_entries& entries_;
   std::map<sequence, std::shared_ptr<running_call>> calls_;
+  std::vector<std::shared_ptr<running_call>> ended_unsaved_;
   std::set<std::string> cancelled_;          // by cancellations that wait for their turn
   mutable std::optional<bool> has_records_;  // nullopt until the store was read
   std::size_t recorded_count_ = 0;

@@ -1,14 +1,15 @@
 #include "durable/activities/worker_calls.hpp"
 
-#include "base/backoff.hpp"
 #include "base/readable_text.hpp"
 #include "broker/interfaces/requests.hpp"
+#include "broker/node_context.hpp"
 #include "broker/queues/queue_port.hpp"
 #include "broker/queues/recalled_requests.hpp"
 #include "durable/activities/activity_calls.hpp"
 #include "durable/encoding/flat_records.hpp"
 #include "durable/encoding/known_types.hpp"
 #include "durable/turns/json_bodies.hpp"
+#include "durable/turns/message_handler.hpp"
 #include "durable/workflow.capnp.h"
 #include "mailbox/message/outbox_ids.hpp"
 #include "mailbox/message/properties.hpp"
@@ -29,8 +30,11 @@ struct worker_policy {
   std::string queue, dead_letter_queue;
   capnp::StructSchema request, result;
   std::uint32_t retries_max = 0;
-  std::chrono::milliseconds timeout{0}, first_delay{0}, delay_max{0};
+  std::chrono::milliseconds timeout{0}, first_delay{0}, delay_max{0}, heartbeat_timeout{0};
 };
+
+// The values are stored.
+enum class worker_permit : std::uint8_t { none, awaited, held };
 
 // The fields of `WorkerCall` in durable/workflow.capnp.
 struct worker_call {
@@ -38,6 +42,10 @@ struct worker_call {
   std::uint32_t attempts = 0;
   std::int64_t deadline = 0;
   bool waits_for_retry = false, is_cancelled = false, is_recalled = false;
+  std::vector<std::byte> properties{};
+  std::string progress{};
+  std::int64_t timeout_at = 0, heartbeat_due = 0;
+  worker_permit permit = worker_permit::none;
 };
 
 class worker_turn {
@@ -52,13 +60,14 @@ public:
                             {std::string{dropped_type}, std::as_bytes(std::span{empty}), body_format::json},
                             {sender.correlation}, /*must_exist=*/false);
     }
+    take_options();
     call_.request = json_body_of(policy_.request, flat_body(policy_.request, body, format));
     if (const auto& caller = turn_.defer(); !caller.to.empty()) call_.caller = caller.text();
     call_.idempotency_key = turn_.idempotency_key();
     call_.deadline = requests::options::of(turn_.message().properties()).deadline;
     key_ =
         is_step_of(sender) ? key_of_step(sender) : 'c' + std::to_string(lasting_hash(call_.idempotency_key));
-    publish();
+    begin_attempt();
   }
 
   void on_cancel() {
@@ -67,6 +76,7 @@ public:
     // The call has ended, but a worker may still hold an attempt that has timed out.
     if (!load()) call_ = {turn_.caller().text(), {}, {}, 0, 0, /*waits_for_retry=*/true};
     if (std::exchange(call_.is_cancelled, true)) return;
+    if (call_.permit == worker_permit::awaited) leave_limit();
     recall();
     const auto times = requests::options::of(turn_.message().properties());
     if (times.cancelled_at == 0) return erase();
@@ -78,19 +88,20 @@ public:
     const auto rest =
         requests::rest_of(turn_.correlation_id().value_or(""), turn_.self(), requests::step_prefix);
     key_ = rest.substr(0, std::min(rest.find('.'), key_size_max));
-    if (key_.empty() || !load()) return;
+    const bool is_open = !key_.empty() && load();
     const auto& reply = turn_.message();
     const auto type = text_property(reply.properties(), property::type).value_or("");
     const bool is_current = turn_.correlation_id() == correlation();
+    if (type == requests::heartbeat_type)
+      return on_heartbeat(is_open && is_current && !call_.waits_for_retry && !call_.is_cancelled);
+    if (!is_open) return;
+    if (const auto offer = permits::offer_in(reply)) return on_offer(*offer);
     if (call_.is_cancelled) return on_reply_to_cancelled(type, is_current);
-    if (type == requests::due_type) {
-      if (!is_current) return;
-      if (call_.waits_for_retry) return publish();
-      return retry("no worker replied within " + std::to_string(policy_.timeout.count()) + " ms");
-    }
+    if (type == requests::due_type) return is_current ? on_due() : void();
     if (type == error_reply_type) {
       note_failure(error_in(reply));
-      return give_up(error_in(reply), /*is_refusal=*/call_.attempts == 0 || policy_.timeout.count() == 0);
+      return give_up(error_in(reply), /*is_refusal=*/call_.attempts == 0 ||
+                                          (timeout().count() == 0 && heartbeat_timeout() == 0));
     }
     std::string why = "a worker rejected the request, or it expired in the queue";
     try {
@@ -119,6 +130,97 @@ private:
     return {struct_name(policy_.request), std::as_bytes(std::span{call_.request}), body_format::json};
   }
 
+  [[nodiscard]] node_context& node() const { return turn_.context().node; }
+  // Returns the time by the clock for durations.
+  [[nodiscard]] std::int64_t now() const { return turn_.context().when.now; }
+  [[nodiscard]] std::chrono::milliseconds timeout() const {
+    return options_.timeout != 0 ? std::chrono::milliseconds{options_.timeout} : policy_.timeout;
+  }
+  [[nodiscard]] std::int64_t heartbeat_timeout() const {
+    return options_.heartbeat_timeout != 0 ? options_.heartbeat_timeout : policy_.heartbeat_timeout.count();
+  }
+
+  void take_options() {
+    const auto properties = turn_.message().properties();
+    options_ = call_options::of(properties);
+    if (options_ == call_options{}) return;
+    if (const auto why = options_.problem(); !why.empty()) throw permanent_failure{why};
+    if (!node().members_support_controls())
+      throw permanent_failure{node_context::needs_upgrade("a call with options").text};
+    call_.properties.assign(properties.begin(), properties.end());
+  }
+
+  // --- permits ---
+
+  [[nodiscard]] std::string ticket() const {
+    return requests::correlation_for(turn_.self(), requests::step_prefix, key_ + ".permit");
+  }
+
+  void begin_attempt() {
+    const auto& limit = options_.limit_or(policy_.queue);
+    if (!permits::is_limited(node(), limit)) return publish();
+    permits::wait(turn_, limit, options_.limit_key, ticket(), permits::tenure::lasting);
+    call_.permit = worker_permit::awaited;
+    call_.waits_for_retry = true;
+    store();
+  }
+
+  void on_offer(const permits::offer& offer) {
+    if (call_.permit != worker_permit::awaited) return;
+    call_.permit = offer.number == 0 ? worker_permit::none : worker_permit::held;
+    offer.number == 0 ? begin_attempt() : publish();
+  }
+
+  void leave_limit() {
+    if (std::exchange(call_.permit, worker_permit::none) != worker_permit::none)
+      permits::leave(turn_, options_.limit_or(policy_.queue), ticket());
+  }
+
+  // --- heartbeats and timeouts ---
+
+  void on_heartbeat(bool is_wanted) {
+    const auto body = turn_.message().body();
+    const std::string_view progress{reinterpret_cast<const char*>(body.data()), body.size()};
+    auto why = progress.empty() ? std::string{} : problem_of_progress(progress);
+    if (!node().members_support_controls()) why = node_context::needs_upgrade("a heartbeat").text;
+    if (is_wanted) why.empty() ? store_heartbeat(progress) : retry(why);
+    // A worker may copy all properties of its request, and so name this actor.
+    const auto worker = turn_.caller();
+    if (worker.to.empty() || turn_.is_actor(worker.to)) return;
+    if (!is_wanted || !why.empty())
+      return turn_.reply_status(worker, requests::stop_type, raw_turn::reply_way::now);
+    const std::string last = call_.progress.empty() ? "null" : call_.progress;
+    turn_.reply_raw(
+        {std::string{requests::continue_type}, std::as_bytes(std::span{last}), body_format::json});
+  }
+
+  void store_heartbeat(std::string_view progress) {
+    if (!progress.empty()) call_.progress = progress;
+    if (heartbeat_timeout() != 0 && std::exchange(call_.heartbeat_due, now() + heartbeat_timeout()) == 0)
+      await_heartbeat();
+    if (const auto caller = reply_address::parse(call_.caller))
+      call_heartbeat{turn_.now(), call_.attempts + 1, call_.progress}.send_to(*caller, turn_);
+    store();
+    count_heartbeat(node(), policy_.queue);
+  }
+
+  // One reminder serves both timeouts. Further heartbeats do not move it.
+  void await_heartbeat() {
+    const auto due =
+        call_.timeout_at == 0 ? call_.heartbeat_due : std::min(call_.timeout_at, call_.heartbeat_due);
+    turn_.remind_step(key_, std::chrono::milliseconds{due - now()}, correlation());
+  }
+
+  void on_due() {
+    if (call_.waits_for_retry) return begin_attempt();
+    if (call_.heartbeat_due == 0 || (call_.timeout_at != 0 && call_.timeout_at <= now()))
+      return retry("no worker replied within " + std::to_string(timeout().count()) + " ms");
+    if (now() < call_.heartbeat_due) return await_heartbeat();
+    retry(report_missed_heartbeat(node(), policy_.queue, heartbeat_timeout()));
+  }
+
+  // --- attempts ---
+
   void on_reply_to_cancelled(std::string_view type, bool is_current) {
     if (type == requests::due_type) {
       if (turn_.now() >= call_.deadline) return erase();
@@ -142,14 +244,16 @@ private:
   }
 
   void publish() {
-    auto time_left = policy_.timeout;
+    auto time_left = timeout();
     if (call_.deadline != 0) {
       const std::chrono::milliseconds until_deadline{call_.deadline - turn_.now()};
       if (until_deadline.count() <= 0) return erase();
       time_left = time_left.count() == 0 ? until_deadline : std::min(time_left, until_deadline);
     }
     const auto id = correlation();
-    const field_table headers{{"x-attempts", field_value::of_long(call_.attempts)}};
+    field_table headers{{"x-attempts", field_value::of_long(call_.attempts)}};
+    if (heartbeat_timeout() != 0)
+      headers.set("x-heartbeat-timeout", field_value::of_long(heartbeat_timeout()));
     // The mailbox accepts no expiration of more than ten years.
     turn_.post_raw(
         policy_.queue, request(),
@@ -158,7 +262,9 @@ private:
          .headers = &headers,
          .message_id = call_.idempotency_key.size() <= envelope::name_size_max ? call_.idempotency_key : key_,
          .expiration = std::min<std::chrono::milliseconds>(time_left, std::chrono::days{3650})});
-    if (policy_.timeout.count() != 0) turn_.remind_step(key_, policy_.timeout, id);
+    if (timeout().count() != 0) turn_.remind_step(key_, timeout(), id);
+    call_.timeout_at = timeout().count() != 0 ? now() + timeout().count() : 0;
+    call_.heartbeat_due = 0;
     call_.waits_for_retry = false;
     store();
   }
@@ -170,8 +276,11 @@ private:
 
   void retry(const std::string& why) {
     note_failure(why);
-    if (call_.attempts >= policy_.retries_max) return give_up(why);
-    const auto delay = backoff_delay(policy_.first_delay, std::min(call_.attempts, 20U), policy_.delay_max);
+    if (call_.attempts >= (options_.attempts != 0 ? options_.attempts - 1 : policy_.retries_max))
+      return give_up(why);
+    leave_limit();
+    const std::chrono::milliseconds delay{
+        options_.retry_delay(call_.attempts, policy_.first_delay.count(), policy_.delay_max.count())};
     ++call_.attempts;
     call_.waits_for_retry = true;
     turn_.remind_step(key_, delay, correlation());
@@ -226,7 +335,13 @@ private:
              in.getDeadline(),
              in.getWaitsForRetry(),
              in.getIsCancelled(),
-             in.getIsRecalled()};
+             in.getIsRecalled(),
+             byte_vector(in.getProperties()),
+             text_string(in.getProgress()),
+             in.getTimeoutAt(),
+             in.getHeartbeatDue(),
+             static_cast<worker_permit>(in.getPermit())};
+    if (!call_.properties.empty()) options_ = call_options::of(call_.properties);
     return true;
   }
 
@@ -240,11 +355,17 @@ private:
       out.setWaitsForRetry(call_.waits_for_retry);
       out.setIsCancelled(call_.is_cancelled);
       out.setIsRecalled(call_.is_recalled);
+      if (!call_.properties.empty()) out.setProperties(data_reader(call_.properties));
+      if (!call_.progress.empty()) out.setProgress(call_.progress);
+      out.setTimeoutAt(call_.timeout_at);
+      out.setHeartbeatDue(call_.heartbeat_due);
+      out.setPermit(static_cast<std::uint8_t>(call_.permit));
     });
     turn_.map_put(calls_map, key_, {type_text(capnp::typeId<stored_workflow::WorkerCall>()), flat});
   }
 
   void erase() {
+    leave_limit();
     turn_.map_erase(calls_map, key_);
     turn_.cancel_reminder(key_);
   }
@@ -253,6 +374,7 @@ private:
   const worker_policy& policy_;
   std::string key_;  // of the call's entry and of its reminder
   worker_call call_;
+  call_options options_;
 };
 
 }  // namespace
@@ -262,7 +384,8 @@ actor_kind::handler serve_by_workers(actor_kind& kind, capnp::StructSchema reque
   using bytes = std::span<const std::byte>;
   const auto policy = std::make_shared<const worker_policy>(worker_policy{
       kind.name, kind.dead_letter_queue(), request, result, kind.rules.delivery_limit.value_or(0),
-      kind.activity.timeout, kind.supervision.back_off.minimum, kind.supervision.back_off.maximum});
+      kind.activity.timeout, kind.supervision.back_off.minimum, kind.supervision.back_off.maximum,
+      kind.activity.heartbeat_timeout});
   kind.handlers[std::string{requests::step_reply_type}] = [policy](raw_turn& turn, bytes, body_format) {
     worker_turn{turn, *policy}.on_reply();
   };

@@ -8,6 +8,8 @@
 // A cancellation recalls the attempts from the queue (broker/queues/recalled_requests.hpp). It is confirmed when the
 // queue has none left, and the last attempt was removed or has ended.
 //
+// A heartbeat is a reply that leaves its attempt open. The answer to it tells the worker whether to go on.
+//
 // Threads   the handlers'.
 #pragma once
 

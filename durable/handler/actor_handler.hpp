@@ -1,5 +1,6 @@
-// The handler of a durable actor's mailbox. Five files implement it: durable_actor.cpp runs turns and queries,
-// durable_actor_calls.cpp starts and cancels the calls of an activity, durable_actor_workers.cpp waits for workers,
+// The handler of a durable actor's mailbox. Six files implement it: durable_actor.cpp runs turns and queries,
+// durable_actor_attempts.cpp starts the calls of an activity, durable_actor_calls.cpp ends and cancels them,
+// durable_actor_workers.cpp waits for workers,
 // durable_actor_requests.cpp decides which requests need a turn and how they end, and durable_actor_orders.cpp
 // forgets the actor and follows the node's orders.
 //
@@ -38,6 +39,8 @@ public:
   [[nodiscard]] bool prepares() const override { return calls_ != nullptr; }
   [[nodiscard]] bool has_independent_messages() const override { return kind_->is_activity(); }
   bool prepare(const delivery& message) override;
+  std::optional<answer> take_due_work(outgoing& sent, const occasion& when) override;
+  [[nodiscard]] std::optional<std::int64_t> next_work_due() const override { return calls_->next_save_at(); }
   answer take(const delivery& message, outgoing& sent, const occasion& when) override;
   answer take_death(const dead_letter& dead, outgoing& sent, const occasion& when) override;
   void save(outgoing& to, sequence used) override;
@@ -73,6 +76,7 @@ private:
     requests::options options{};
     std::string_view type{}, correlation{};
     envelope_ptr reply{};  // the first that its turn gave
+    running_call* call = nullptr;
 
     request(const delivery& taken, outgoing& to, const occasion& at);
   };
@@ -121,8 +125,27 @@ private:
   // Returns null unless workers keep the format of the state to themselves.
   [[nodiscard]] remote_turns* state_owner() const { return kind_->is_workflow ? nullptr : remote_.get(); }
 
+  // --- durable_actor_attempts.cpp ---
+  // An offer gives the call that it stands for, or nullopt if that was cancelled.
+  [[nodiscard]] std::optional<limited_call> call_in(const delivery& message) const;
+  [[nodiscard]] std::shared_ptr<running_call> make_call(const delivery& message);
+  // Returns true if the call is ready for its turn.
+  [[nodiscard]] bool advance_call(running_call& call);
+  [[nodiscard]] running_call::stage first_stage(running_call& call, bool has_permit);
+  [[nodiscard]] std::uint32_t retries_of(const call_options& options) const;
+  answer wait_for_permit(request& asked);
+  void leave_limits(const envelope& cancellation, raw_turn& turn);
+  // Runs `work` as a turn that may change the actor's maps.
+  answer with_own_turn(request& asked, const std::function<void(raw_turn&)>& work);
+
   // --- durable_actor_calls.cpp ---
-  void end_call(sequence at, raw_turn& turn, turn_span& span);
+  answer take_call(const delivery& message, outgoing& sent, const occasion& when);
+  answer run_call(request& asked);
+  void plan_retry(const request& asked, answer& out) const;
+  // Puts the call in the place of its offer. Returns false if it was cancelled.
+  [[nodiscard]] bool find_dying_call(dead_letter& dead) const;
+  void erase_dead_call(outgoing& sent);
+  static void end_call(running_call* call, raw_turn& turn, turn_span& span);
   void cancel_call(const request& asked, raw_turn& turn);
   void after_call(const request& asked, answer& out);
   [[nodiscard]] bool has_lease();

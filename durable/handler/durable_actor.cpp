@@ -95,12 +95,12 @@ message_handler::answer actor_handler::take(const delivery& message, outgoing& s
   entries_.discard_turn();
   if (remote_) [[unlikely]]
     return take_remote(message, sent, when);
+  if (calls_) [[unlikely]]
+    return take_call(message, sent, when);
   if (const auto order = order_text::in(*message.message)) return take_order(*order, message, sent, when);
   was_asked_ = true;
   request asked{message, sent, when};
-  auto out = take_numbered(asked);
-  if (calls_) after_call(asked, out);
-  return out;
+  return take_numbered(asked);
 }
 
 message_handler::answer actor_handler::run_turn(request& asked, const actor_kind::handler& handle) {
@@ -113,6 +113,7 @@ message_handler::answer actor_handler::run_turn(request& asked, const actor_kind
   auto parts = parts_for(*where, message, asked.sent, asked.when);
   parts.trace = trace ? &*trace : nullptr;
   parts.key = asked.options.key;
+  parts.call = asked.call;
   node_turn turn{parts};
   const auto named = kind_->type_names.find(asked.type);
   const auto* type_name = named != kind_->type_names.end() ? &named->second : nullptr;
@@ -169,7 +170,7 @@ bool actor_handler::run_handler(const request& asked, const actor_kind::handler&
   if (calls_ && asked.type == requests::cancel_type) {
     cancel_call(asked, turn);
   } else if (calls_ && calls_->has_threads()) {
-    end_call(asked.message.at, turn, span);
+    end_call(asked.call, turn, span);
   } else {
     handle(turn, asked.message.message->body(), turn.format());
   }

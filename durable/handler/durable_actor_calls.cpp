@@ -1,7 +1,6 @@
-// The part of a durable actor that starts, ends and cancels the calls of an activity.
+// The part of a durable actor that ends and cancels the calls of an activity.
 #include "broker/node_context.hpp"
 #include "durable/handler/actor_handler.hpp"
-#include "durable/kinds/crash_log.hpp"
 #include "durable/turns/key_epochs.hpp"
 #include "durable/turns/turn_span.hpp"
 #include "mailbox/message/with_header.hpp"
@@ -22,35 +21,67 @@ bool has_other_calls(const occasion& when) {
 }  // namespace
 
 bool actor_handler::prepare(const delivery& message) {
-  if (const auto* const call = calls_->find(message.at)) return call->has_ended;
+  if (auto* const call = calls_->find(message.at)) return advance_call(*call);
   const auto& envelope = *message.message;
   const auto type = text_property(envelope.properties(), property::type).value_or("");
   if (type == requests::cancel_type) {
     if (calls_->cancel(envelope)) port_.post(arrived{});
     return true;
   }
-  if (!has_lease()) return false;
-  if (!calls_->has_threads()) return true;
-  const auto options = requests::options::of(envelope.properties());
-  auto name = name_of_type(type);
-  // The turn rejects, drops or keeps such a message, and needs no call for that.
-  if (kind_->find_handler(type) == nullptr || calls_->is_cancelled(envelope) ||
-      (!options.key.empty() && options.key.size() <= requests::key_size_max && replies_.find(options.key)) ||
-      crashes_->find_poison(
-          {nullptr, port_.described, name, envelope, message.at, crashes_->find_key(node_.store.keys())},
-          message.attempts))
-    return true;
-  expects(epochs_ != nullptr, "an activity has idempotency keys");
-  auto call = std::make_shared<running_call>();
-  call->queue = port_.weak_from_this();
-  call->request = message;
-  call->type = std::move(name);
-  call->idempotency_key = epochs_->key_of(state_.path, state_.mailbox, message);
-  call->format = body_format_of(envelope);
-  call->deadline = options.deadline;
-  calls_->start(std::move(call));
-  has_given_key_ = true;
-  return false;
+  return has_lease() && advance_call(calls_->add(message.at, make_call(message)));
+}
+
+message_handler::answer actor_handler::take_call(const delivery& message, outgoing& sent,
+                                                 const occasion& when) {
+  const auto call = calls_->take(message.at);
+  request asked{call ? call->request : message, sent, when};
+  asked.call = call.get();
+  const auto order = order_text::in(*message.message);
+  was_asked_ = was_asked_ || !order;
+  auto out = order ? take_order(*order, message, sent, when) : run_call(asked);
+  entries_.discard_turn();
+  if (out.what == verdict::failed) plan_retry(asked, out);
+  if (!order) after_call(asked, out);
+  return out;
+}
+
+message_handler::answer actor_handler::run_call(request& asked) {
+  using stage = running_call::stage;
+  if (asked.call == nullptr) return take_numbered(asked);
+  auto& is = asked.call->is;
+  if (is == stage::waiting && is_abandoned(asked)) is = stage::dropped;
+  switch (is) {
+    case stage::waiting: return wait_for_permit(asked);
+    case stage::invalid: return of(verdict::rejected, asked.call->options.problem());
+    case stage::exhausted: return {.what = verdict::rejected, .why = {}, .is_last_attempt = true};
+    case stage::dropped: return without_effect();
+    default: return take_numbered(asked);
+  }
+}
+
+void actor_handler::plan_retry(const request& asked, answer& out) const {
+  const auto options = asked.call != nullptr ? asked.call->options : call_options{};
+  out.is_last_attempt = asked.message.attempts >= retries_of(options);
+  // The mailbox knows neither a call's own delays, nor its failures before its last offer.
+  if (options.retry_min == 0 && options.retry_max == 0 &&
+      (asked.call == nullptr || asked.call->ticket.empty()))
+    return;
+  const auto& usual = kind_->supervision.back_off;
+  out.retry_delay = options.retry_delay(asked.message.attempts, usual.minimum.count(), usual.maximum.count());
+}
+
+bool actor_handler::find_dying_call(dead_letter& dead) const {
+  const auto& call = calls_->dying =
+      call_in({.at = dead.at, .message = dead.message, .attempts = dead.failures});
+  if (!call) return false;
+  dead.message = call->request.message;
+  dead.failures = call->request.attempts;
+  return true;
+}
+
+void actor_handler::erase_dead_call(outgoing& sent) {
+  const auto call = std::exchange(calls_->dying, std::nullopt);
+  if (call && calls_->stored.erase(call->ticket, call->idempotency_key)) entries_.commit_turn(sent.writes);
 }
 
 // A node that was paused or cut off may not know that another leader has cancelled its calls.
@@ -70,9 +101,9 @@ bool actor_handler::is_abandoned(const request& asked) const {
          calls_->is_cancelled(*asked.message.message);
 }
 
-void actor_handler::end_call(sequence at, raw_turn& turn, turn_span& span) {
-  auto* const call = calls_->find(at);
-  if (call == nullptr) throw turn_error{"the call was not started, because it had crashed a node before"};
+void actor_handler::end_call(running_call* call, raw_turn& turn, turn_span& span) {
+  if (call == nullptr || call->is != running_call::stage::started)
+    throw turn_error{"the call was not started, because it had crashed a node before"};
   span.began_earlier(call->took);
   if (call->failure) std::rethrow_exception(std::exchange(call->failure, nullptr));
   call->reply(turn);
@@ -83,6 +114,7 @@ void actor_handler::cancel_call(const request& asked, raw_turn& turn) {
   const auto& order = asked.message.message;
   if (has_other_calls(asked.when) && turn.supports_maps() && node_.faults.in_workflows != "cancel_forgotten")
     calls_->record_cancellation(asked.message, *asked.when.box);
+  leave_limits(*order, turn);
   const auto& times = asked.options;
   if (times.cancelled_at == 0) return;
 
@@ -105,10 +137,19 @@ void actor_handler::cancel_call(const request& asked, raw_turn& turn) {
 }
 
 void actor_handler::after_call(const request& asked, answer& out) {
-  out.prepared_for = calls_->erase(asked.message.at);
+  auto* const call = asked.call;
+  if (call != nullptr && call->has_ended) out.prepared_for = call->took;
+  if (call != nullptr && (out.what != verdict::done || call->is == running_call::stage::waiting))
+    return calls_->keep_progress(call->shared_from_this());
   if (out.what == verdict::failed) return;
   if (asked.type == requests::cancel_type) calls_->on_cancel_taken(*asked.message.message);
-  if (out.what != verdict::done || has_other_calls(asked.when) || !calls_->erase_cancellations()) return;
+  if (out.what != verdict::done) return;
+  bool has_erased = call != nullptr && calls_->stored.erase(call->ticket, call->idempotency_key);
+  if (!has_other_calls(asked.when)) {
+    has_erased = calls_->erase_cancellations() || has_erased;
+    has_erased = calls_->stored.erase_unused_progress() || has_erased;
+  }
+  if (!has_erased) return;
   entries_.commit_turn(asked.sent.writes);
   out.changed = true;
 }

@@ -225,6 +225,7 @@ message_handler::answer actor_handler::without_handler(request& asked) {
 }
 
 message_handler::letter_fate actor_handler::mark_letter(dead_letter& dead) const {
+  if (calls_ && !find_dying_call(dead)) return letter_fate::dropped;
   const auto properties = dead.message->properties();
   const auto run = reply_to_of(properties).value_or("");
   // An actor that cannot start tells no run, and an older member would not list a failed compensation.
@@ -243,6 +244,7 @@ message_handler::answer actor_handler::take_death(const dead_letter& dead, outgo
   request asked{message, sent, when};
   if (!asked.options.replies_always && !kind_->activity.reports_failures) return without_effect();
   entries_.discard_turn();
+  if (calls_) erase_dead_call(sent);
   auto key = key_of_record(asked.options, replies_);
   if (key.size() > requests::key_size_max || !supports_orders(node_) || replies_.find(key)) key.clear();
   const auto why =

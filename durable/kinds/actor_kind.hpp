@@ -36,6 +36,7 @@ namespace posthorn {
 class raw_turn;
 class remote_turns;
 struct remote_context;
+struct running_call;
 struct served_kind;
 namespace workflows {
 struct workflow_definition;
@@ -77,13 +78,12 @@ struct activity_work {
   using reply = std::function<void(raw_turn&)>;
 
   // Runs one call, and may block. Throws to fail it.
-  std::function<reply(std::string idempotency_key, std::uint32_t attempts, std::stop_token stop,
-                      std::span<const std::byte> body, body_format format)>
-      run{};
+  std::function<reply(running_call& call, std::span<const std::byte> body, body_format format)> run{};
   unsigned threads = 0;
-  std::chrono::milliseconds time_limit{0};  // a longer call is a problem
-  std::chrono::milliseconds timeout{0};     // a longer call fails; 0: never
-  bool reports_failures = false;            // the caller hears when a call is dead-lettered
+  std::chrono::milliseconds time_limit{0};         // a longer call is a problem
+  std::chrono::milliseconds timeout{0};            // a longer call fails; 0: never
+  bool reports_failures = false;                   // the caller hears when a call is dead-lettered
+  std::chrono::milliseconds heartbeat_timeout{0};  // 0: none
 };
 
 // Where each new state of a kind's actors is sent.

@@ -15,6 +15,7 @@ class field_table;
 // A field that is 0 or empty leaves the activity's setting in force.
 struct call_options {
   static constexpr std::size_t text_size_max = 200;
+  static constexpr std::uint32_t attempts_max = 65535;
 
   std::uint32_t attempts = 0;
   std::int64_t retry_min = 0, retry_max = 0;
@@ -26,6 +27,15 @@ struct call_options {
 
   [[nodiscard]] static call_options of(std::span<const std::byte> properties);
   void add_headers(field_table& to) const;
+  // Returns why the options are invalid, or an empty text.
+  [[nodiscard]] std::string problem() const;
+  // Returns the delay after a failure that follows `earlier` ones. The two times are those of the activity.
+  [[nodiscard]] std::int64_t retry_delay(std::uint32_t earlier, std::int64_t first,
+                                         std::int64_t longest) const;
+  // Returns the name of the limit, given that of the activity or the step.
+  [[nodiscard]] const std::string& limit_or(const std::string& name) const {
+    return limit.empty() ? name : limit;
+  }
 };
 
 }  // namespace posthorn

@@ -1,7 +1,9 @@
 #include "durable/served/function_attempts.hpp"
 
 #include "broker/node_context.hpp"
+#include "durable/activities/activity_calls.hpp"
 #include "durable/turns/key_epochs.hpp"
+#include "durable/workflows/step_heartbeats.hpp"
 #include "durable/workflows/step_states.hpp"
 #include "mailbox/message/outbox_ids.hpp"
 
@@ -12,6 +14,8 @@ namespace posthorn::workers {
 using workflows::attempt_result;
 
 namespace {
+
+using permit_state = permits::permit::state;
 
 // A worker aborts its steps when its connection has been silent for 10 s. A lost attempt counts as ended after twice that.
 constexpr std::int64_t lost_attempt_time = 20'000;
@@ -84,6 +88,65 @@ history_pages function_attempts::pages_for(const request& what) {
   return {entries, 0, static_cast<std::size_t>(end - entries->begin())};
 }
 
+permit_state function_attempts::claim_permit(const std::string& id, const envelope& message) {
+  auto& own = functions_.at(id);
+  if (own.permit && own.permit->status() > permit_state::held) own.permit.reset();
+  const auto offer = own.permit ? std::nullopt : permits::offer_in(message);
+  if (offer && offer->number != 0 && std::exchange(own.claimed_offer, offer->number) != offer->number) {
+    if (!has_permit_news_) has_permit_news_ = std::make_shared<std::atomic<bool>>(false);
+    own.permit = permits::claim(channel_.actor.node, *offer,
+                                [has_news = has_permit_news_, run = channel_.actor.port.weak_from_this()] {
+                                  if (!has_news->exchange(true)) wake_queue(run);
+                                });
+  }
+  return own.permit ? own.permit->status() : permit_state::denied;
+}
+
+void function_attempts::check_permits() {
+  if (!has_permit_news_ || !has_permit_news_->exchange(false)) return;
+  for (auto& [id, own] : functions_) {
+    const auto state = own.permit ? own.permit->status() : permit_state::claiming;
+    if (own.current == 0 && state != permit_state::claiming) unpark(own);
+    if (own.current != 0 && state == permit_state::lost) channel_.router->abort(own.current);
+  }
+}
+
+void function_attempts::drop_permits() {
+  for (auto& [grant, one] : attempts_) {
+    if (one.permit) std::exchange(one.permit, nullptr)->abandon();
+  }
+  for (auto& [id, own] : functions_) own.permit.reset();
+}
+
+// A task without the field "heartbeatTimeout" sends no progress, which an older member would take for its result.
+void function_attempts::add_heartbeats(function& own, const request& what, attempt& next, item& task) const {
+  if (!channel_.actor.node.members_support_controls()) return;
+  task.head["heartbeatTimeout"] = own.heartbeat_timeout = what.spec.options.heartbeat_timeout;
+  next.last.attempt = what.earlier + 1;
+  if (what.earlier == 0 && !own.status.may_have_started && !permits::offer_in(what.turn.message())) return;
+  next.last.progress = workflows::heartbeat_of(what.turn, next.id).value_or(call_heartbeat{}).progress;
+  if (!next.last.progress.empty())
+    task.head["progress"] = task.add_body(std::as_bytes(std::span{next.last.progress}));
+}
+
+void function_attempts::on_progress(function& own, attempt& current, const fields& given) {
+  try {
+    if (given.has("body")) {
+      const auto body = given.body("body");
+      const std::string_view progress{reinterpret_cast<const char*>(body.data()), body.size()};
+      if (const auto why = problem_of_progress(progress); !why.empty()) throw invalid_item{why};
+      current.last.progress = progress;
+    }
+    current.last.at = given.number("at");
+  } catch (const invalid_item& invalid) {
+    current.failure = invalid.what();
+    return channel_.router->abort(own.current);
+  }
+  own.status.heartbeat = current.last;
+  count_heartbeat(channel_.actor.node, channel_.actor.kind->name);
+  unpark(own);
+}
+
 void function_attempts::start(const std::string& id, const request& what) {
   auto& own = functions_.at(id);
   expects(own.current == 0, "a function has one current attempt");
@@ -93,7 +156,8 @@ void function_attempts::start(const std::string& id, const request& what) {
   task.head["key"] = key_of_function(run, what.spec);
   task.head["attempts"] = what.earlier;
   if (const auto* const trace = what.turn.context().trace) task.head["traceparent"] = trace->traceparent();
-  attempt next{id, what.place.grant};
+  attempt next{id, what.place.grant, {}, own.permit};
+  add_heartbeats(own, what, next, task);
   if (std::exchange(own.needs_history, false) || what.place.grant == 0) {
     next.pages = pages_for(what);
     next.pages.add_page(task);
@@ -106,6 +170,12 @@ void function_attempts::start(const std::string& id, const request& what) {
   spec.preferred = what.place.worker;
   spec.timeout = std::chrono::milliseconds{own.timeout = what.spec.policy.timeout};
   spec.lead = channel_.actor.port.lead;
+  // A limit that is set later also holds for the tasks that wait for a worker.
+  if (!own.permit) {
+    spec.may_start = [&node = channel_.actor.node, limit = what.spec.options.limit_or(what.spec.name)] {
+      return !permits::is_limited(node, limit);
+    };
+  }
   own.current = channel_.submit(std::move(spec), std::move(task));
   attempts_.emplace(own.current, std::move(next));
 }
@@ -128,9 +198,16 @@ bool function_attempts::on_event(task_event& event) {
     return true;
   }
   auto& own = functions_.at(found->second.id);
-  if (event.what == type::lost || event.what == type::interrupted)
+  if (is_item(event, "progress")) {
+    if (event.grant == own.current) on_progress(own, found->second, fields{event.content});
+    return true;
+  }
+  if (event.grant == own.current) end_current(own, event, found->second);
+  if (event.what == type::lost || event.what == type::interrupted) {
     own.status.unsure_until = channel_.actor.node.now() + lost_attempt_time;
-  if (event.grant == own.current) end_current(own, event, found->second.pages.entries != nullptr);
+  } else if (event.what != type::timed_out) {
+    found->second.permit.reset();
+  }
   if (event.what == type::timed_out) {
     own.overdue.insert(event.grant);
   } else {
@@ -141,20 +218,28 @@ bool function_attempts::on_event(task_event& event) {
   return true;
 }
 
-void function_attempts::end_current(function& own, const task_event& event, bool had_history) {
+void function_attempts::end_current(function& own, const task_event& event, const attempt& ended) {
   using type = attempt_result::type;
   own.current = 0;
-  own.needs_history = is_item(event, "miss") && !had_history;
+  own.needs_history = is_item(event, "miss") && ended.pages.entries == nullptr;
   if (own.needs_history || event.what == task_event::type::unstarted) return;
+  own.permit.reset();
   auto& result = own.status.result;
   if (event.what == task_event::type::item) {
     result = attempt_result_in(fields{event.content});
   } else if (event.what == task_event::type::timed_out) {
     own.has_timed_out = true;
-    result = {type::failed, nullptr, "the attempt timed out after " + std::to_string(own.timeout) + " ms"};
+    result = {
+        type::failed, nullptr,
+        event.content.head.contains("silent")
+            ? report_missed_heartbeat(channel_.actor.node, channel_.actor.kind->name, own.heartbeat_timeout)
+            : "the attempt timed out after " + std::to_string(own.timeout) + " ms"};
   } else {
     result = {type::lost, nullptr, "its worker was lost"};
   }
+  if (result->what == type::failed && ended.permit && ended.permit->status() == permit_state::lost)
+    result = {type::lost, nullptr, "its permit was lost"};
+  if (result->what != type::done && !ended.failure.empty()) result = {type::failed, nullptr, ended.failure};
   if (result->what != type::stopped || event.content.head.contains("started"))
     own.status.may_have_started = true;
 }
@@ -163,6 +248,9 @@ void function_attempts::drop_stopped() {
   for (auto& [id, own] : functions_) {
     if (own.status.result && own.status.result->what == attempt_result::type::stopped)
       own.status.result.reset();
+    if (own.current != 0 || !own.permit) continue;
+    own.permit.reset();
+    unpark(own);
   }
 }
 
@@ -184,7 +272,8 @@ void function_attempts::unpark(function& own) {
 }
 
 void function_attempts::finish(grant_id grant) {
-  attempts_.erase(grant);
+  // An attempt that still has its permit may be running.
+  if (const auto one = attempts_.extract(grant); one && one.mapped().permit) one.mapped().permit->abandon();
   channel_.finish(grant);
 }
 

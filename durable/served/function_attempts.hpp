@@ -9,6 +9,8 @@
 #include "durable/workflows/run_history.hpp"
 #include "durable/workflows/run_host.hpp"
 
+#include <atomic>
+
 namespace posthorn::workers {
 
 class function_attempts {
@@ -23,9 +25,18 @@ public:
 
   // The messages whose attempts have news go into `unparked`.
   function_attempts(task_channel& channel, std::vector<sequence_range>& unparked);
+  ~function_attempts() { drop_permits(); }
+  function_attempts(const function_attempts&) = delete;
+  function_attempts& operator=(const function_attempts&) = delete;
 
   // `at` is the message that asks.
   [[nodiscard]] workflows::attempt_status status_of(const std::string& id, sequence at, bool had_overdue);
+  // See `run_host::claim_permit`.
+  [[nodiscard]] permits::permit::state claim_permit(const std::string& id, const envelope& message);
+  // Resumes the functions whose claims have ended, and aborts those that have lost their permits.
+  void check_permits();
+  // The actor ends. The permits of attempts that may still be running expire with their leases.
+  void drop_permits();
   void start(const std::string& id, const request& what);
   void abort(const std::string& id);
   void park(const std::string& id, sequence at) { functions_.at(id).parked.push_back({at, at}); }
@@ -44,18 +55,25 @@ private:
     workflows::attempt_status status{};
     grant_id current = 0;
     std::set<grant_id> overdue{};
-    std::int64_t timeout = 0;
+    std::int64_t timeout = 0, heartbeat_timeout = 0;
     bool needs_history = false, has_timed_out = false;
     std::vector<sequence_range> parked{};
+    std::shared_ptr<permits::permit> permit{};  // of the next or the current attempt
+    std::uint64_t claimed_offer = 0;
   };
   struct attempt {
     std::string id;
     grant_id previous = 0;
     history_pages pages{};
+    std::shared_ptr<permits::permit> permit{};
+    call_heartbeat last{};
+    std::string failure{};  // is set if the attempt was aborted for an invalid heartbeat
   };
 
   [[nodiscard]] history_pages pages_for(const request& what);
-  void end_current(function& own, const task_event& event, bool had_history);
+  void add_heartbeats(function& own, const request& what, attempt& next, item& task) const;
+  void on_progress(function& own, attempt& current, const fields& given);
+  void end_current(function& own, const task_event& event, const attempt& ended);
   void unpark(function& own);
   void finish(grant_id grant);
 
@@ -66,6 +84,7 @@ private:
   const std::int64_t woke_at_;
   std::map<std::string, function> functions_;
   std::map<grant_id, attempt> attempts_;
+  std::shared_ptr<std::atomic<bool>> has_permit_news_;  // null before the first claim
   // Parallel steps share one copy of the history.
   history_ptr::weak_type shared_history_;
   std::uint64_t shared_nonce_ = 0;

@@ -31,6 +31,7 @@ public:
   explicit served_run(const remote_context& context) : channel_{context} {}
 
   news poll() override {
+    attempts_.check_permits();
     for (auto& event : channel_.take_events()) {
       // One replay then serves all parallel steps. Each would otherwise replay the history for itself.
       if (attempts_.misses_execution(event, last_grant_) && !questions_.is_open()) actor_.memory.reset();
@@ -93,7 +94,10 @@ public:
 
   // An answer counts only for the same question, so its task can go on.
   void interrupt() override { is_pending_ = false; }
-  void close() override { channel_.close(); }
+  void close() override {
+    attempts_.drop_permits();
+    channel_.close();
+  }
   void on_new_release() override {
     if (watch_ != 0 || is_poison_) retry_stopped();
   }
@@ -175,6 +179,9 @@ private:
     auto place = code != nullptr ? static_cast<const remote_execution*>(code)->place()
                                  : execution_place{.release = own_release()};
     attempts_.start(id, {spec, earlier, std::move(place), *now_.history, *now_.turn});
+  }
+  permits::permit::state claim_permit(const std::string& id) override {
+    return attempts_.claim_permit(id, now_.turn->message());
   }
   void abort_attempt(const std::string& id) override { attempts_.abort(id); }
   void await_attempts(const std::string& id) override {

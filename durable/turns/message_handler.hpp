@@ -61,6 +61,9 @@ public:
     bool is_forgotten = false;                          // its timers end, and its stashed messages come again
     problem_kind problem = problem_kind::unknown_type;  // is listed if the verdict is `unknown`
     bool retries_unknown = false;                       // the messages with that verdict come again
+    // A handler that `prepares` applies the delivery limit itself, by these two.
+    bool is_last_attempt = false;
+    std::int64_t retry_delay = 0;  // milliseconds; 0: the mailbox's rules decide
   };
 
   virtual ~message_handler() = default;
@@ -72,6 +75,9 @@ public:
   [[nodiscard]] virtual bool has_independent_messages() const { return false; }
   // Starts the work that precedes the message's turn, unless it has started already. Returns true if it has ended.
   virtual bool prepare(const delivery&) { return true; }
+  // Like a turn without a message, for a handler that `prepares`. It cannot fail. Returns nullopt if nothing is due.
+  virtual std::optional<answer> take_due_work(outgoing&, const occasion&) { return std::nullopt; }
+  [[nodiscard]] virtual std::optional<std::int64_t> next_work_due() const { return std::nullopt; }
   // Returns null unless workers run the code.
   [[nodiscard]] virtual remote_turns* remote() const { return nullptr; }
   // Takes over a new release of the kind. Returns false if there is none.

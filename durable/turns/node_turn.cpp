@@ -152,8 +152,13 @@ void node_turn::post_raw(std::string_view to, const typed_message& m, const extr
   deliver(message, must_exist, to);
 }
 
-void node_turn::start_raw(std::string_view activity, const typed_message& m, std::string_view correlation) {
+void node_turn::start_raw(std::string_view activity, const typed_message& m, std::string_view correlation,
+                          const call_options& options) {
+  if (const auto why = options.problem(); !why.empty()) throw turn_error{why};
+  if (options != call_options{} && !p_.node.members_support_controls())
+    throw turn_error{node_context::needs_upgrade("a call with options").text};
   field_table headers;
+  options.add_headers(headers);
   if (supports_sagas())
     headers.add(std::string{requests::call_id_header},
                 field_value::of_string(p_.name + '#' + std::to_string(random_id(p_.node))));

@@ -20,7 +20,8 @@ public:
                      std::string_view correlation) override;
   void post_raw(std::string_view to, const typed_message& m, const extras& with,
                 bool must_exist = true) override;
-  void start_raw(std::string_view activity, const typed_message& m, std::string_view correlation) override;
+  void start_raw(std::string_view activity, const typed_message& m, std::string_view correlation,
+                 const call_options& options) override;
   void publish_raw(std::string_view exchange, std::string_view key, const typed_message& m) override;
 
   [[nodiscard]] bool wants_reply() const override;

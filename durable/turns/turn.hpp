@@ -17,6 +17,7 @@
 #include "broker/interfaces/timer_change.hpp"
 #include "broker/telemetry/trace_context.hpp"
 #include "durable/kinds/actor_kind.hpp"
+#include "durable/kinds/call_options.hpp"
 #include "mailbox/message/reply_address.hpp"
 #include "mailbox/queue/delivery.hpp"
 
@@ -113,6 +114,7 @@ public:
     std::shared_ptr<void>* memory = nullptr;  // see `raw_turn::memory`
     const key_epochs* epochs = nullptr;
     std::span<const std::string> open_questions{};  // their correlation ids
+    running_call* call = nullptr;
   };
   struct event {
     std::string type;
@@ -164,7 +166,10 @@ public:
   // Sends one of the types in broker/interfaces/requests.hpp, with an empty object as its body. The receiver need not exist.
   void post_status(std::string_view to, std::string_view type, const extras& with);
   // Starts a call of an activity.
-  virtual void start_raw(std::string_view activity, const typed_message& m, std::string_view correlation) = 0;
+  virtual void start_raw(std::string_view activity, const typed_message& m, std::string_view correlation,
+                         const call_options& options = {}) = 0;
+  // Returns null unless this is the turn of an activity's call.
+  [[nodiscard]] running_call* call() const noexcept { return context_ != nullptr ? context_->call : nullptr; }
   // Returns the address to which this actor sends the calls of an activity.
   [[nodiscard]] std::string address_of_activity(std::string_view activity) const;
   // Returns true if a message to this name reaches a durable actor, and not a queue or a router.

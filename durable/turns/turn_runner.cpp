@@ -60,6 +60,7 @@ turn_runner::turn_runner(node_context& node, queue_port& port, mailbox& box, con
   spec.credit = plenty;
   spec.may_end_node = remote_ == nullptr;
   box_.add_consumer(spec);
+  if (handler_->prepares()) box_.leave_limit_to_consumer();
 }
 
 void turn_runner::begin(worker_actor::pointer self, effects& fx) {
@@ -173,12 +174,22 @@ bool turn_runner::take(effects& fx, outgoing& to, std::int64_t now) {
     ++count_;
     port_.has_worked.store(true, std::memory_order_relaxed);
   }
+  if (handler_->prepares()) take_due_work(fx, to, now);
   tell_of_failures();
   box_.set_credit(own_, plenty);
   save(to);
   node_.reached("turn.finished");
   arm_timers(now);
   return true;
+}
+
+void turn_runner::take_due_work(effects& fx, outgoing& to, std::int64_t now) {
+  for (;;) {
+    outgoing sent;
+    auto answer = handler_->take_due_work(sent, {now, stashed_, &timers_});
+    if (!answer) return;
+    carry_out(std::move(sent), *answer, to, fx);
+  }
 }
 
 void turn_runner::save(outgoing& to) {
@@ -278,7 +289,7 @@ turn_runner::turn_end turn_runner::take_message(effects& fx, outgoing& to, turn_
       ++stashed_;
       return turn_end::taken;
     case message_handler::verdict::rejected:
-      box_.reject(own_, which, fx);
+      answer.is_last_attempt ? box_.give_up(own_, which, fx, blame::no) : box_.reject(own_, which, fx);
       note_death(fx, message.at, answer.why);
       return turn_end::taken;
     case message_handler::verdict::unknown:
@@ -296,7 +307,13 @@ turn_runner::turn_end turn_runner::take_message(effects& fx, outgoing& to, turn_
   }
   // The messages behind it keep their order, and are not to blame.
   give_back_untaken(fx);
-  box_.give_back(own_, which, fx, blame::yes, now);
+  if (answer.is_last_attempt) {
+    box_.give_up(own_, which, fx, blame::yes);
+  } else if (answer.retry_delay != 0) {
+    box_.retry_at(own_, which, now + answer.retry_delay);
+  } else {
+    box_.give_back(own_, which, fx, blame::yes, now);
+  }
   note_death(fx, message.at, answer.why);
   failed_ = std::move(answer.why);
   wait_after_failure(now, message.attempts);
@@ -440,7 +457,8 @@ void turn_runner::tell_of_failures() {
 }
 
 void turn_runner::arm_timers(std::int64_t now) {
-  const auto due = timers_.next_due();
+  // The queue of an activity has no timers.
+  const auto due = handler_->prepares() ? handler_->next_work_due() : timers_.next_due();
   if (!due || (armed_ != 0 && armed_ <= *due)) return;
   const auto wait = std::clamp<std::int64_t>(*due - now, 0, tick_delay_max);
   armed_ = std::max<std::int64_t>(now + wait, 1);

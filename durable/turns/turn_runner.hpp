@@ -115,6 +115,7 @@ private:
   message_handler::answer run_traced(const delivery& message, outgoing& sent, const occasion& when);
   void carry_out(outgoing&& sent, message_handler::answer& answer, outgoing& to, effects& fx);
   void save(outgoing& to);
+  void take_due_work(effects& fx, outgoing& to, std::int64_t now);
   void keep_prepared(effects& from);
   void give_back_untaken(effects& fx);
   void wait_after_failure(std::int64_t now, std::uint32_t attempts);

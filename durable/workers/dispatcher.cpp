@@ -91,7 +91,8 @@ void dispatcher::on_answer(task& which, claim& about, hub_message message) {
       if (message.content.head.empty()) return conclude(which, event::lost);
       return out_.notify(which.owner, {event::item, which.grant, std::move(message.content), message.worker,
                                        about.on->at->offer.release});
-    case hub_verb::timed_out: return out_.notify(which.owner, {event::timed_out, which.grant});
+    case hub_verb::timed_out:
+      return out_.notify(which.owner, {event::timed_out, which.grant, std::move(message.content)});
     case hub_verb::ended: set_phase(which, about, spent); return conclude(which, event::ended);
     case hub_verb::lost: return conclude(which, event::lost);
     default: return conclude(which, event::interrupted);
@@ -102,6 +103,7 @@ void dispatcher::on_permit(task& which, claim& about) {
   if (!suits(*about.on, releases_.choose(which.spec.service, which.spec.release), which.spec.version_min))
     return release_claim(which, about.ticket);
   if (!check_lease(which)) return;
+  if (which.spec.may_start && !which.spec.may_start()) return conclude(which, task_event::type::unstarted);
   set_phase(which, about, running);
   enter(which, task::phase::started);
   release_claims(which, about.ticket);

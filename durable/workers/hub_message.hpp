@@ -17,15 +17,15 @@ namespace posthorn::workers {
 
 // Nodes exchange the values, so new ones go last.
 enum class hub_verb : std::uint8_t {
-  claim,    // asks for credit
-  start,    // has the task
-  value,    // has the answer to a read
-  abort,    // the leader still wants the outcome
-  release,  // ends a claim in any phase
-  busy,     // the claim has to wait
-  permit,   // the claim has its credit
-  output,   // has a result, a read or a miss
-  timed_out,
+  claim,      // asks for credit
+  start,      // has the task
+  value,      // has the answer to a read
+  abort,      // the leader still wants the outcome
+  release,    // ends a claim in any phase
+  busy,       // the claim has to wait
+  permit,     // the claim has its credit
+  output,     // has a result, a read, a miss or a progress
+  timed_out,  // has the field "silent" if a heartbeat was missed
   ended,
   lost,
   interrupted,

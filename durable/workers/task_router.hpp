@@ -4,6 +4,7 @@
 #pragma once
 
 #include <chrono>
+#include <functional>
 #include <memory>
 
 #include "durable/workers/item.hpp"
@@ -38,13 +39,15 @@ struct task_spec {
   std::chrono::milliseconds patience{0};  // see `task_event::slow`; 0: no such event
   bool needs_worker_now = false;          // `slow` comes at once if no worker could take the task
   std::shared_ptr<journal> lead{};        // if set, the task starts only while this has its lease
+  // If it is set, it is asked just before the start, under the router's lock. False makes the task `unstarted`.
+  std::function<bool()> may_start{};
 };
 
 struct task_event {
   enum class type : std::uint8_t {
-    item,       // a result, a read or a miss
+    item,       // a result, a read, a miss or a progress
     slow,       // `patience` has passed since `submit`; the task goes on
-    timed_out,  // the worker gets `abort`, and the task goes on until it ends
+    timed_out,  // the worker gets `abort`, and the task goes on until it ends; see `hub_verb::timed_out`
     // One of the next four is the last event of a task.
     ended,        // the worker's code has ended
     lost,         // its worker died, fell silent or violated the protocol

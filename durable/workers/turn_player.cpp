@@ -59,11 +59,19 @@ private:
     if (is_cpp_) {
       if (what == "replyNow") return turn_.reply_raw(message_of(effect));
       if (what == "sendOrReply") return send_or_reply(effect);
-      if (what == "start")
-        return turn_.start_raw(effect.text("to"), message_of(effect), effect.text("correlation"));
+      if (what == "start") return start(effect);
       if (what == "event") return turn_.record_raw(message_of(effect), [] {});
     }
     throw invalid_item{"this node does not know it"};
+  }
+
+  void start(const fields& effect) {
+    turn_.start_raw(
+        effect.text("to"), message_of(effect), effect.text("correlation"),
+        {static_cast<std::uint32_t>(std::min<std::int64_t>(effect.number_or("attempts"), UINT32_MAX)),
+         effect.number_or("retryMin"), effect.number_or("retryMax"), effect.number_or("timeout"),
+         effect.number_or("heartbeatTimeout"), std::string{effect.text_or("limit")},
+         std::string{effect.text_or("limitKey")}});
   }
 
   void send(const fields& effect) {

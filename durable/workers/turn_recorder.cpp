@@ -60,9 +60,20 @@ void turn_recorder::post_raw(std::string_view to, const typed_message& m, const 
                    m));
 }
 
-void turn_recorder::start_raw(std::string_view activity, const typed_message& m,
-                              std::string_view correlation) {
-  add(with_message({{"do", "start"}, {"to", activity}, {"correlation", correlation}}, m));
+void turn_recorder::start_raw(std::string_view activity, const typed_message& m, std::string_view correlation,
+                              const call_options& options) {
+  if (const auto why = options.problem(); !why.empty()) throw turn_error{why};
+  add(with_message({{"do", "start"},
+                    {"to", activity},
+                    {"correlation", correlation},
+                    {"attempts", options.attempts},
+                    {"retryMin", options.retry_min},
+                    {"retryMax", options.retry_max},
+                    {"timeout", options.timeout},
+                    {"heartbeatTimeout", options.heartbeat_timeout},
+                    {"limit", options.limit},
+                    {"limitKey", options.limit_key}},
+                   m));
 }
 
 void turn_recorder::publish_raw(std::string_view exchange, std::string_view key, const typed_message& m) {

@@ -4,6 +4,8 @@
 #include <utility>
 
 #include "access/service_manifest.hpp"
+#include "base/time_span.hpp"
+#include "durable/activities/call_heartbeat.hpp"
 
 namespace posthorn::workers {
 
@@ -73,6 +75,7 @@ void worker_pool::detach(worker_id id, bool is_to_blame) {
   if (is_lost) ++counters_of(gone).losses;
   for (auto& [grant, open] : gone.tasks) {
     check_at(gone, open, never_due);
+    report_progress(gone, open);
     if (open.is == task::phase::started) report(gone, open, is_lost ? hub_verb::lost : hub_verb::interrupted);
   }
   broadcast({.verb = hub_verb::gone, .worker = id});
@@ -92,14 +95,17 @@ void worker_pool::on_item(worker& from, item next) {
     return from.gate.set_credit(from.report.info.credit);
   }
   const bool is_result = type == "result" || type == "miss";
-  if (!is_result && type != "read" && type != "end")
-    throw invalid_item{"a worker that serves may send only result, miss, end, read, credit and drain"};
+  if (!is_result && type != "read" && type != "end" && type != "progress")
+    throw invalid_item{
+        "a worker that serves may send only result, miss, end, read, progress, credit and drain"};
   const auto grant = parse_grant(all.text("grant"));
   if (grant == 0) throw invalid_item{"the field 'grant' must be the 16 hexadecimal digits of a task"};
   // A worker that has reconnected may still report the tasks of its previous connection.
   const auto found = from.tasks.find(grant);
   if (found == from.tasks.end() || found->second.is != task::phase::started) return;
   if (type == "read") return on_read(from, found->second, std::move(next));
+  if (type == "progress") return on_progress(from, found->second, all);
+  report_progress(from, found->second);
   const bool ends = !is_result || all.flag("end");
   if (is_result) on_result(from, found->second, std::move(next));
   if (ends) end(from, found->second);
@@ -113,12 +119,36 @@ void worker_pool::on_read(worker& from, task& which, item read) {
   report(from, which, hub_verb::output, std::move(read));
 }
 
+void worker_pool::on_progress(worker& from, task& which, const fields& given) {
+  if (!which.heartbeat_timeout) throw invalid_item{"only a task with 'heartbeatTimeout' may send progress"};
+  if (given.has("body")) {
+    const auto body = given.body("body");
+    if (body.size() > call_heartbeat::progress_size_max)
+      throw invalid_item{"a progress may have at most " + std::to_string(call_heartbeat::progress_size_max) +
+                         " bytes"};
+    which.progress.bodies.clear();
+    which.progress.head["body"] = which.progress.add_body(body);
+  }
+  which.progress.head["t"] = "progress";
+  which.progress.head["at"] = out_.date;
+  if (which.silent_at != never_due) which.silent_at = out_.now + *which.heartbeat_timeout;
+  if (which.progress_at <= out_.now) return report_progress(from, which);
+  if (which.progress_at < which.check_at) check_at(from, which, which.progress_at);
+}
+
+void worker_pool::report_progress(const worker& at, task& which) {
+  if (which.progress.head.empty()) return;
+  which.progress_at = out_.now + call_heartbeat::interval;
+  report(at, which, hub_verb::output, std::exchange(which.progress, {}));
+}
+
 void worker_pool::on_result(worker& from, task& which, item outcome) {
   const auto& terms = which.claim.terms;
   if (++which.results > terms.results_max)
     throw invalid_item{"a task has too many results: its limit is " + std::to_string(terms.results_max)};
   // The turn no longer waits for its reads.
   which.reads = 0;
+  which.silent_at = never_due;
   from.gate.set_reading(which.claim, false);
   if (which.timeout_at != never_due) which.timeout_at = out_.now + terms.timeout;
   report(from, which, hub_verb::output, std::move(outcome));
@@ -173,10 +203,13 @@ void worker_pool::on_start(worker& at, task& which, item content) {
   which.is = task::phase::started;
   ++at.report.open[index_of(terms.in)];
   ++counters_of(at).tasks;
-  if (terms.timeout > 0 && (has_timeouts_ || terms.in == lane::steps)) {
+  if (terms.timeout > 0 && (has_timeouts_ || terms.in == lane::steps))
     which.timeout_at = out_.now + terms.timeout;
-    check_at(at, which, which.timeout_at);
-  }
+  if (const auto* const limit = content.head.if_contains("heartbeatTimeout");
+      limit != nullptr && limit->is_int64())
+    which.heartbeat_timeout = std::min<std::int64_t>(limit->get_int64(), time_span::longest.count());
+  if (which.heartbeat_timeout > 0) which.silent_at = out_.now + *which.heartbeat_timeout;
+  check_at(at, which, which.next_due());
   content.head["grant"] = grant_text(which.claim.grant);
   out_.write(at.connection, std::move(content));
 }
@@ -192,6 +225,7 @@ void worker_pool::on_value(worker& at, task& which, item content) {
 void worker_pool::abort(worker& at, task& which) {
   if (which.is != task::phase::started || std::exchange(which.is_aborted, true)) return;
   at.gate.set_reading(which.claim, false);
+  which.silent_at = never_due;
   out_.write(at.connection, {.head = {{"t", "abort"}, {"grant", grant_text(which.claim.grant)}}});
   expect_end(at, which);
 }
@@ -242,6 +276,10 @@ void worker_pool::broadcast(const hub_message& message) {
 
 // --- time ---
 
+std::int64_t worker_pool::task::next_due() const {
+  return std::min({timeout_at, silent_at, stuck_at, progress.head.empty() ? never_due : progress_at});
+}
+
 void worker_pool::expect_end(const worker& at, task& which) {
   if (which.stuck_at != never_due || which.claim.is == credit_claim::phase::removed) return;
   which.stuck_at = out_.now + stuck_after;
@@ -268,10 +306,14 @@ void worker_pool::on_time() {
 }
 
 void worker_pool::on_check(worker& at, task& which) {
-  if (which.timeout_at <= out_.now) {
-    which.timeout_at = never_due;
+  const bool has_timed_out = std::min(which.timeout_at, which.silent_at) <= out_.now;
+  if (has_timed_out || which.progress_at <= out_.now) report_progress(at, which);
+  if (has_timed_out) {
+    item why;
+    if (which.silent_at < which.timeout_at) why.head = {{"t", "timeout"}, {"silent", true}};
+    which.timeout_at = which.silent_at = never_due;
     ++counters_of(at).timeouts;
-    report(at, which, hub_verb::timed_out);
+    report(at, which, hub_verb::timed_out, std::move(why));
     abort(at, which);
     at.gate.stop_running(which.claim);
   }
@@ -280,7 +322,7 @@ void worker_pool::on_check(worker& at, task& which) {
     at.gate.remove(which.claim);
     if (at.stuck++ == 0) at.stuck_since = out_.date;
   }
-  check_at(at, which, std::min(which.timeout_at, which.stuck_at));
+  check_at(at, which, which.next_due());
 }
 
 // --- reports ---

@@ -3,6 +3,7 @@
 // Threads   a plain value. Times are in milliseconds.
 #pragma once
 
+#include <optional>
 #include <unordered_map>
 
 #include "durable/workers/admission.hpp"
@@ -51,7 +52,14 @@ private:
     bool is_aborted = false, is_released = false;
     std::uint64_t results = 0, reads = 0;
     std::int64_t timeout_at = never_due, stuck_at = never_due;
-    std::int64_t check_at = never_due;  // its entry in `checks_`, which is not after the other two
+    std::int64_t check_at = never_due;                // its entry in `checks_`, which is not after `next_due`
+    std::optional<std::int64_t> heartbeat_timeout{};  // nullopt if it may send no heartbeats; 0: none
+    std::int64_t silent_at = never_due;
+    // The leader gets the last heartbeat at `progress_at`. The item is empty if none waits.
+    item progress{};
+    std::int64_t progress_at = 0;
+
+    [[nodiscard]] std::int64_t next_due() const;
   };
   struct worker {
     worker_report report;
@@ -68,6 +76,8 @@ private:
   void on_item(worker& from, item next);
   void on_read(worker& from, task& which, item read);
   void on_result(worker& from, task& which, item outcome);
+  void on_progress(worker& from, task& which, const fields& given);
+  void report_progress(const worker& at, task& which);
   void on_check(worker& at, task& which);
   void abort(worker& at, task& which);
   // These three may erase the task.

@@ -2,10 +2,16 @@
 //
 // The run sends itself a message for each attempt, which arrives when the step is durable. That message is parked while
 // the attempt runs, and its turn then takes the result. After a crash it is still there, and starts the next attempt.
+// Under a limit, its turn only asks for a permit, and the offer takes its place.
 #include "base/backoff.hpp"
 #include "broker/node_context.hpp"
+#include "durable/encoding/flat_records.hpp"
+#include "durable/encoding/known_types.hpp"
+#include "durable/workflow.capnp.h"
 #include "durable/workflows/run_turn.hpp"
+#include "durable/workflows/step_heartbeats.hpp"
 #include "durable/workflows/step_states.hpp"
+#include "persist/tables/actor_records.hpp"
 
 #include <algorithm>
 
@@ -35,12 +41,43 @@ void add_status(attempt_record& to, const attempt_status& status) {
   to.has_overdue = status.has_overdue;
 }
 
+// It names the limit of each function that waits for an offer. The keys are the correlation ids of the offers.
+constexpr std::string_view awaited_limits = "limits";
+
+std::string ticket_of(const std::string& id) { return id + std::string{run_steps::attempt_suffix}; }
+
+void wait_at_limit(raw_turn& turn, const std::string& id, const step_spec& spec) {
+  const auto& limit = spec.options.limit_or(spec.name);
+  const auto flat = flat_record<stored_workflow::Value>(
+      limit.size(), [&limit](auto out) { out.setBody(data_reader(std::as_bytes(std::span{limit}))); });
+  turn.map_put(awaited_limits, ticket_of(id), {type_text(capnp::typeId<stored_workflow::Value>()), flat});
+  permits::wait(turn, limit, spec.options.limit_key, ticket_of(id));
+}
+
+void leave_awaited_limit(raw_turn& turn, const std::string& id) {
+  const auto ticket = ticket_of(id);
+  if (const auto offer = permits::offer_in(turn.message())) return permits::leave(turn, offer->limit, ticket);
+  const auto found = turn.map_get(awaited_limits, ticket);
+  if (!found) return;
+  auto reader = record_reader(*found);
+  const auto limit = reader.getRoot<stored_workflow::Value>().getBody().asChars();
+  permits::leave(turn, {limit.begin(), limit.size()}, ticket);
+  turn.map_erase(awaited_limits, ticket);
+}
+
 }  // namespace
 
 void run_turn::on_attempt(std::uint32_t step, const std::string& id) {
+  if (ticket_of(id).size() > actor_entry::key_size_max) return;
+  if (permits::offer_in(turn_.message())) turn_.map_erase(awaited_limits, ticket_of(id));
   const auto is_current = [&] { return id == steps_.correlation_of(step); };
   // The host has to learn of a message from before a restart, even if this turn waits for the code.
-  (void)host_->attempts_of(id, /*had_overdue=*/false);
+  const auto status = host_->attempts_of(id, /*had_overdue=*/false);
+  if (status.heartbeat && is_current() && status.heartbeat != heartbeat_of(turn_, id)) {
+    store_heartbeat(turn_, id, *status.heartbeat);
+    // A turn that is parked stores nothing, so another message waits for the attempt.
+    if (status.is_running) return steps_.ask_for_attempt(step);
+  }
   if (is_current() && run_.state == run_state::running && !history_.closing.find(step)) {
     bool was_open = false;
     with_execution([&, entry_count = run_.entry_count](run_code& code) {
@@ -66,6 +103,7 @@ void run_turn::on_attempt(std::uint32_t step, const std::string& id) {
       return outcome ? end_compensation(std::move(*outcome)) : void();
     }
   }
+  leave_awaited_limit(turn_, id);
   host_->forget_attempts(id);
 }
 
@@ -75,10 +113,21 @@ std::optional<step_outcome> run_turn::next_attempt(std::uint32_t step, const ste
   const auto id = steps_.correlation_of(step);
   auto so_far = history_.attempts_of(step).value_or(attempt_record{});
   const auto status = host_->attempts_of(id, so_far.has_overdue);
-  if (!status.result) {
-    if (!status.is_running) host_->start_attempt(id, spec, so_far.failed + so_far.lost, code);
-    host_->await_attempts(id);
+  if (!status.result && !status.is_running) {
+    using permit_state = permits::permit::state;
+    const auto permit = host_->claim_permit(id);
+    if (permit == permit_state::claiming) host_->await_attempts(id);
+    if (permit != permit_state::held &&
+        permits::is_limited(turn_.context().node, spec.options.limit_or(spec.name))) {
+      // The run may sleep now, and must not forget an attempt from before a restart.
+      add_status(so_far, status);
+      if (status.may_have_started) history_.set_attempts(step, so_far);
+      wait_at_limit(turn_, id, spec);
+      return std::nullopt;
+    }
+    host_->start_attempt(id, spec, so_far.failed + so_far.lost, code);
   }
+  if (!status.result) host_->await_attempts(id);
   const auto& last = status.result.value();
   if (last.what == type::stopped) stop_without_code(last.reason);
   add_status(so_far, status);
@@ -113,6 +162,7 @@ void run_turn::close_function(const history_entry& closing) {
   if (last != type::done && !has_defect("cancel_forgotten")) {
     if (status.is_running) host_->abort_attempt(id);
     if (status.is_running || status.has_overdue) host_->await_attempts(id);
+    leave_awaited_limit(turn_, id);
     if (const auto left = so_far.unsure_until - turn_.context().node.now(); left > 0) {
       history_.set_attempts(closing.step, so_far);
       return steps_.ask_for_attempt(closing.step, std::chrono::milliseconds{left});

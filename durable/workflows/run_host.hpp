@@ -3,6 +3,8 @@
 // Threads   the handler's. Times are in milliseconds.
 #pragma once
 
+#include "durable/activities/call_heartbeat.hpp"
+#include "durable/limits/permits.hpp"
 #include "durable/workflows/run_code.hpp"
 
 namespace posthorn::workflows {
@@ -23,6 +25,7 @@ struct attempt_status {
   bool may_have_started = false;
   std::int64_t unsure_until = 0;  // a lost attempt may be running until then, by the clock for durations
   std::optional<attempt_result> result{};
+  std::optional<call_heartbeat> heartbeat{};  // the last one
 };
 
 class run_host {
@@ -44,6 +47,8 @@ public:
 
   // In the rest, `id` is the correlation id of the step. `had_overdue` is what the store knows.
   [[nodiscard]] virtual attempt_status attempts_of(const std::string& id, bool had_overdue) = 0;
+  // Returns the state of the permit for the next attempt. Without one, it claims the offer that this turn has got, if any.
+  [[nodiscard]] virtual permits::permit::state claim_permit(const std::string& id) = 0;
   // Without `code`, the worker gets the history.
   virtual void start_attempt(const std::string& id, const step_spec& spec, std::uint32_t earlier,
                              const run_code* code) = 0;

@@ -7,6 +7,7 @@
 #include "durable/encoding/known_types.hpp"
 #include "durable/turns/json_bodies.hpp"
 #include "durable/workflows/run_turn.hpp"
+#include "durable/workflows/step_heartbeats.hpp"
 #include "durable/workflows/step_states.hpp"
 
 #include <algorithm>
@@ -212,6 +213,7 @@ std::string report_of_run(raw_turn& turn, std::span<const std::byte> query) {
   out["failure"] = text_or_null(run.failure);
   out["progress"] = shown_value(run.progress);
   out["steps"] = std::move(steps);
+  add_heartbeats(turn, run, out);
   out["next"] = last < run.step_count ? json::value(last) : json::value(nullptr);
   return json_text(out);
 }

@@ -11,6 +11,7 @@
 #include "durable/turns/json_bodies.hpp"
 #include "durable/turns/key_epochs.hpp"
 #include "durable/turns/remote_turns.hpp"
+#include "durable/workflows/step_heartbeats.hpp"
 #include "mailbox/message/properties.hpp"
 
 #include <algorithm>
@@ -120,6 +121,7 @@ void run_turn::begin_history(value_ptr input) {
 
 void run_turn::on_reply() {
   if (run_.state == run_state::none) return stop_reason(turn_).empty() ? turn_.forget() : void();
+  if (take_heartbeat(turn_, run_)) return;
   auto correlation = turn_.correlation_id().value_or("");
   const bool is_overdue = correlation.ends_with(run_steps::overdue_suffix);
   if (is_overdue) correlation.remove_suffix(run_steps::overdue_suffix.size());

@@ -1,7 +1,37 @@
 #include "posthorn/slim/activity.hpp"
 
 #include "broker/interfaces/requests.hpp"
+#include "durable/activities/activity_calls.hpp"
 #include "durable/activities/worker_calls.hpp"
+
+namespace posthorn {
+
+activity_call::activity_call(const raw_turn& of)
+    : activity_call{of.call() != nullptr ? activity_call{*of.call()}
+                                         : activity_call{of.idempotency_key(), of.attempts()}} {}
+
+activity_call::activity_call(running_call& of)
+    : key_{of.idempotency_key},
+      attempts_{of.request.attempts},
+      stop_{of.stop.get_token()},
+      last_progress_{of.earlier_progress},
+      running_{of.weak_from_this()} {}
+
+bool activity_call::heartbeat() {
+  if (const auto running = running_.lock()) running->on_heartbeat(std::nullopt);
+  return !stop_.stop_requested();
+}
+
+bool activity_call::heartbeat(std::string_view progress) {
+  if (progress.size() > call_heartbeat::progress_size_max) {
+    throw permanent_failure{"the progress of a heartbeat has " + std::to_string(progress.size()) +
+                            " bytes: use at most " + std::to_string(call_heartbeat::progress_size_max)};
+  }
+  if (const auto running = running_.lock()) running->on_heartbeat(progress);
+  return !stop_.stop_requested();
+}
+
+}  // namespace posthorn
 
 namespace posthorn::detail {
 

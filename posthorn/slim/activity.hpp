@@ -42,7 +42,9 @@ namespace posthorn {
 class activity_call {
 public:
   // Called by the code that runs the activity.
-  explicit activity_call(const raw_turn& of) : activity_call{of.idempotency_key(), of.attempts()} {}
+  explicit activity_call(const raw_turn& of);
+  // The same.
+  explicit activity_call(running_call& of);
   // The same.
   activity_call(std::string key, std::uint32_t failures, std::stop_token stop = {})
       : key_{std::move(key)}, attempts_{failures}, stop_{std::move(stop)} {}
@@ -54,11 +56,20 @@ public:
   // A stop is requested when the attempt times out, its workflow cancels it, another node takes over, or this node
   // stops. The activity should then return soon, and its result is ignored.
   [[nodiscard]] const std::stop_token& stop_token() const noexcept { return stop_; }
+  // Says that the attempt is alive. It does not block, and any thread may call it as often as it likes. Returns false
+  // if a stop is requested.
+  bool heartbeat();
+  // The same with the progress for operators and for the next attempt. Throws `permanent_failure` beyond 4,096 bytes.
+  bool heartbeat(std::string_view progress);
+  // The last progress that earlier attempts have stored, or an empty string. See docs/long-calls.md.
+  [[nodiscard]] const std::string& last_progress() const noexcept { return last_progress_; }
 
 private:
   std::string key_;
   std::uint32_t attempts_;
   std::stop_token stop_;
+  std::string last_progress_;
+  std::weak_ptr<running_call> running_;
 };
 
 namespace detail {
@@ -118,6 +129,11 @@ public:
     timeout_ = time.value();
     return std::move(*this);
   }
+  // An attempt fails, and is asked to stop, if it sends no heartbeat for this long. Default: none.
+  activity&& heartbeat_timeout(time_span time) {
+    heartbeat_timeout_ = time.value();
+    return std::move(*this);
+  }
   // Sets the number of attempts and the delays between them. Default: 101 attempts, which take 14 hours.
   activity&& retry(const retry_policy& policy) {
     policy_ = policy;
@@ -139,7 +155,7 @@ public:
     return std::move(*this);
   }
 
-  // An actor kind that runs the calls in its turns, without timeouts or stop requests.
+  // An actor kind that runs the calls in its turns, without timeouts, stop requests, heartbeats or limits.
   [[nodiscard]] const durable<Request>& kind() const noexcept { return kind_; }
   // The router that distributes the calls outside of a service. `node::add` registers it.
   [[nodiscard]] router shares() const {
@@ -156,11 +172,11 @@ public:
       from.supervision.back_off.minimum = policy_->first_delay;
       from.supervision.back_off.maximum = policy_->delay_max;
     }
-    activity_work work{.threads = count_, .timeout = timeout_};
+    activity_work work{.threads = count_, .timeout = timeout_, .heartbeat_timeout = heartbeat_timeout_};
     if (!has_workers_) {
-      work.run = [run = run_](std::string key, std::uint32_t attempts, std::stop_token stop,
-                              std::span<const std::byte> body, body_format format) -> activity_work::reply {
-        activity_call call{std::move(key), attempts, std::move(stop)};
+      work.run = [run = run_](running_call& running, std::span<const std::byte> body,
+                              body_format format) -> activity_work::reply {
+        activity_call call{running};
         const auto made = std::make_shared<capnp::MallocMessageBuilder>();
         detail::with_body<Request>(body, format, [&](typename Request::Reader wanted) {
           run(call, wanted, made->initRoot<Result>());
@@ -177,7 +193,7 @@ public:
   [[nodiscard]] result<void> check() const {
     const auto wrong = [this](const char* what) { return refused("the activity '" + name_ + "' " + what); };
     if (!run_ && !has_workers_) return wrong("has no callback: give it one, or add by_workers()");
-    if (timeout_.count() < 0) return wrong("has a negative timeout");
+    if (timeout_.count() < 0 || heartbeat_timeout_.count() < 0) return wrong("has a negative timeout");
     if (policy_ && (policy_->attempts_max == 0 || policy_->first_delay.count() <= 0 ||
                     policy_->delay_max < policy_->first_delay))
       return wrong("needs at least one attempt, and a first delay between 1 ms and delay_max");
@@ -189,7 +205,7 @@ private:
   std::function<void(activity_call&, typename Request::Reader&, typename Result::Builder)> run_;
   durable<Request> kind_;
   unsigned count_ = 8;
-  std::chrono::milliseconds timeout_{0};
+  std::chrono::milliseconds timeout_{0}, heartbeat_timeout_{0};
   std::optional<retry_policy> policy_;
   bool has_workers_ = false;
 };

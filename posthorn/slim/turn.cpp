@@ -83,6 +83,20 @@ typed_message run_order(std::string_view type) {
   return {std::string{type}, std::as_bytes(std::span{body}), body_format::json};
 }
 
+call_options call_options_of(const start_options& given) {
+  call_options out{.timeout = given.timeout.value().count(),
+                   .heartbeat_timeout = given.heartbeat_timeout.value().count(),
+                   .limit = given.limit,
+                   .limit_key = given.limit_key};
+  if (!given.retry) return out;
+  out.attempts = given.retry->attempts_max;
+  out.retry_min = time_span{given.retry->first_delay}.value().count();
+  out.retry_max = time_span{given.retry->delay_max}.value().count();
+  if (out.attempts == 0 || out.retry_min <= 0 || out.retry_max < out.retry_min)
+    throw turn_error{"a call needs at least one attempt, and a first delay between 1 ms and delay_max"};
+  return out;
+}
+
 void set_state(raw_turn& turn, capnp::MessageBuilder& state, bool handed_out) {
   turn.set_state_bytes(flat_bytes(state), handed_out);
 }

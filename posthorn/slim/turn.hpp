@@ -16,8 +16,10 @@
 #include "posthorn/standard.hpp"
 
 #include "base/result.hpp"
+#include "base/time_span.hpp"
 #include "durable/encoding/known_types.hpp"
 #include "durable/turns/turn.hpp"
+#include "posthorn/slim/retry_policy.hpp"
 
 #include <capnp/common.h>
 #include <capnp/message.h>
@@ -41,7 +43,19 @@ namespace posthorn {
 template <class Value>
 class actor_map;
 
+// The options of one call from `turn.start`. Those that are not set are the activity's. See docs/long-calls.md.
+struct start_options {
+  std::optional<retry_policy> retry{};  // the attempts, and the delays between them
+  time_span timeout{};                  // a longer attempt fails
+  time_span heartbeat_timeout{};        // an attempt fails if it sends no heartbeat for this long
+  std::string limit{};                  // the name of its limit, if that is not the activity's name
+  std::string limit_key{};              // such as a tenant
+};
+
 namespace detail {
+
+// Throws `turn_error` for an invalid retry policy.
+[[nodiscard]] call_options call_options_of(const start_options& given);
 
 // Using this variable makes the struct's name known at run time.
 template <class Message>
@@ -224,9 +238,11 @@ public:
   // Starts an activity, which runs outside of this turn (posthorn/activity.hpp). Its result arrives as a
   // message to this actor. If the call is given up, the kind's `on_error` gets the reason instead.
   template <class Request, class Fill = detail::no_fields>
-  void start(std::string_view activity, Fill&& fill = {}, std::string_view correlation = {}) {
-    detail::with_message<Request>(fill,
-                                  [&](const typed_message& m) { raw_.start_raw(activity, m, correlation); });
+  void start(std::string_view activity, Fill&& fill = {}, std::string_view correlation = {},
+             const start_options& options = {}) {
+    detail::with_message<Request>(fill, [&](const typed_message& m) {
+      raw_.start_raw(activity, m, correlation, detail::call_options_of(options));
+    });
   }
   // Publishes to an exchange. An unroutable message is not an error. Throws if the exchange does not exist.
   template <class Message, class Fill = detail::no_fields>

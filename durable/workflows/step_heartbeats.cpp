@@ -1,0 +1,83 @@
+#include "durable/workflows/step_heartbeats.hpp"
+
+#include "base/json_parse.hpp"
+#include "broker/node_context.hpp"
+#include "durable/encoding/flat_records.hpp"
+#include "durable/encoding/known_types.hpp"
+#include "durable/workflow.capnp.h"
+#include "durable/workflows/run_history.hpp"
+#include "mailbox/message/properties.hpp"
+
+#include <boost/json/array.hpp>
+
+#include <charconv>
+
+namespace posthorn::workflows {
+
+namespace {
+
+// Its keys are NONCE.STEP, and all have the same nonce.
+constexpr std::string_view heartbeat_map = "heartbeats";
+
+std::string_view heartbeat_key(const raw_turn& turn, std::string_view id) {
+  return requests::rest_of(id, turn.self(), requests::step_prefix);
+}
+
+std::string id_of_step(const raw_turn& turn, const run_record& run, std::uint32_t step) {
+  return requests::correlation_for(turn.self(), requests::step_prefix,
+                                   std::to_string(run.nonce) + '.' + std::to_string(step));
+}
+
+}  // namespace
+
+std::optional<call_heartbeat> heartbeat_of(const raw_turn& turn, std::string_view id) {
+  const auto found = turn.map_get(heartbeat_map, heartbeat_key(turn, id));
+  if (!found) return std::nullopt;
+  auto reader = record_reader(*found);
+  const auto in = reader.getRoot<stored_workflow::Heartbeat>();
+  return call_heartbeat{in.getAt(), in.getAttempt(), text_string(in.getProgress())};
+}
+
+void store_heartbeat(raw_turn& turn, std::string_view id, const call_heartbeat& last) {
+  const auto key = heartbeat_key(turn, id);
+  const auto first = turn.map_page(heartbeat_map, {}, 1);
+  if (!first.empty() && !first.front().key.starts_with(key.substr(0, key.find('.') + 1)))
+    turn.map_clear(heartbeat_map);
+  const auto flat = flat_record<stored_workflow::Heartbeat>(last.progress.size(), [&last](auto out) {
+    out.setAt(last.at);
+    out.setAttempt(last.attempt);
+    out.setProgress(last.progress);
+  });
+  turn.map_put(heartbeat_map, key, {type_text(capnp::typeId<stored_workflow::Heartbeat>()), flat});
+}
+
+bool take_heartbeat(raw_turn& turn, const run_record& run) {
+  const auto properties = turn.message().properties();
+  if (text_property(properties, property::type) != requests::heartbeat_type) return false;
+  const auto id = turn.correlation_id().value_or("");
+  const auto digits = id.substr(id.rfind('.') + 1);
+  std::uint32_t step = 0;
+  std::from_chars(digits.data(), digits.data() + digits.size(), step);
+  if (step > run.step_count || id != id_of_step(turn, run, step)) return true;
+  const auto last = call_heartbeat::in(turn.message().body());
+  if (!last || requests::options::of(properties).is_reply_only ||
+      !turn.context().node.members_support_controls())
+    throw unreadable_message{"only the calls of activities have heartbeats"};
+  store_heartbeat(turn, id, *last);
+  return true;
+}
+
+void add_heartbeats(const raw_turn& turn, const run_record& run, boost::json::object& report) {
+  if (turn.map_page(heartbeat_map, {}, 1).empty()) return;
+  for (const auto* const list : {"steps", "waits_for"}) {
+    for (auto& step : report.at(list).as_array()) {
+      const auto last =
+          heartbeat_of(turn, id_of_step(turn, run, step.at("number").to_number<std::uint32_t>()));
+      if (!last) continue;
+      step.as_object()["heartbeat"] = boost::json::object{
+          {"at", last->at}, {"attempt", last->attempt}, {"progress", parse_json(last->progress).value}};
+    }
+  }
+}
+
+}  // namespace posthorn::workflows
