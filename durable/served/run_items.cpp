@@ -61,9 +61,6 @@ call_options options_in(const fields& policy, bool is_function) {
   call_options out{.heartbeat_timeout = time_in(policy, "heartbeatTimeout"),
                    .limit = short_text(policy, "limit"),
                    .limit_key = short_text(policy, "limitKey")};
-  if (std::max(out.limit.size(), out.limit_key.size()) > call_options::text_size_max)
-    throw invalid_item{"the name and the key of a limit may have " +
-                       std::to_string(call_options::text_size_max) + " bytes"};
   if (is_function) return out;
   const auto given = policy_in(policy);
   if (policy.has("attempts")) out.attempts = given.attempts;
@@ -78,6 +75,7 @@ void add_options(const fields& entry, workflows::step_spec& to) {
     if (!to.is_function() && to.kind != step_kind::call)
       throw invalid_item{"only a function or a call of an activity has a policy"};
     to.options = options_in(entry.object("policy"), to.is_function());
+    if (const auto why = to.options.problem(); !why.empty()) throw invalid_item{why};
   }
   if (to.kind == step_kind::sleep && entry.has("until"))
     to.until = std::clamp<std::int64_t>(entry.number("until"), 1, workflows::until_max);

@@ -32,6 +32,7 @@ void set_retry(workflows::step_spec& spec, const retry_policy& policy) {
   options.attempts = policy.attempts_max;
   options.retry_min = time_span{policy.first_delay}.value().count();
   options.retry_max = time_span{policy.delay_max}.value().count();
+  if (const auto why = options.problem(); !why.empty()) throw std::invalid_argument{why};
 }
 
 void set_reuse(workflows::step_spec& spec, id_reuse policy) {
