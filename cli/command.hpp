@@ -47,6 +47,7 @@ void add_durable(CLI::App& app, command_context& context);
 void add_actor_lifecycle(CLI::App& app, command_context& context);
 void add_shards(CLI::App& app, command_context& context);
 void add_workflows(CLI::App& app, command_context& context);
+void add_call_limits(CLI::App& app, command_context& context);
 void add_services(CLI::App& app, command_context& context);
 void add_streams(CLI::App& app, command_context& context);
 void add_links(CLI::App& app, command_context& context);

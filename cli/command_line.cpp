@@ -84,6 +84,7 @@ constexpr auto cluster_wide = std::to_array<std::string_view>({"users",
                                                                "workers",
                                                                "topics",
                                                                "consumer-groups",
+                                                               "call-limits",
                                                                "shovel_status",
                                                                "restart_shovel",
                                                                "delete_shovel",
@@ -304,6 +305,7 @@ void add_commands(CLI::App& app, command_context& context) {
   add_actor_lifecycle(app, context);
   add_shards(app, context);
   add_workflows(app, context);
+  add_call_limits(app, context);
   add_services(app, context);
   add_streams(app, context);
   add_links(app, context);

@@ -14,6 +14,7 @@
 #include "durable/kinds/kind_hook.hpp"
 #include "durable/kinds/kind_sweeps.hpp"
 #include "durable/kinds/served_kind.hpp"
+#include "durable/limits/permit_keeper.hpp"
 #include "durable/state/history.hpp"
 #include "durable/timers/reminders.hpp"
 #include "durable/turns/actor_port.hpp"
@@ -98,6 +99,7 @@ actor_registry::actor_registry(node_context& node, std::map<mailbox_id, std::str
       sweeps_{std::make_unique<kind_sweeps>(node)},
       workers_{posthorn::workers::make_worker_hub(node)},
       controls_{std::make_unique<control::control_hub>(node)},
+      permits_{permits::make_permit_keeper(node)},
       with_messages_{std::move(with_messages)},
       mailboxes_{std::move(mailboxes)} {
   if (node.simulated == nullptr) watch_fatal_signals();

@@ -39,6 +39,9 @@ struct reminder_port;
 namespace control {
 class control_hub;
 }
+namespace permits {
+class permit_keeper;
+}
 namespace workers {
 class worker_hub;
 }
@@ -88,6 +91,7 @@ public:
     return workers_;
   }
   [[nodiscard]] control::control_hub& controls() const noexcept { return *controls_; }
+  [[nodiscard]] permits::permit_keeper& held_permits() const noexcept { return *permits_; }
   // Grows when a stored kind changes. Its awake actors then get an empty `arrived`, and call `find_kind`.
   [[nodiscard]] std::uint64_t kinds_version() const noexcept { return kinds_version_; }
   [[nodiscard]] router_table& routers() noexcept { return routers_; }
@@ -222,6 +226,7 @@ private:
   std::unique_ptr<kind_sweeps> sweeps_;
   std::shared_ptr<posthorn::workers::worker_hub> workers_;
   std::unique_ptr<control::control_hub> controls_;
+  std::shared_ptr<permits::permit_keeper> permits_;
   std::atomic<std::uint64_t> kinds_version_{0};
   std::unique_ptr<actor_owners> homes_;  // null: the node is alone
 

@@ -6,6 +6,7 @@
 #include "broker/interfaces/catalog_port.hpp"
 #include "durable/control/control_hub.hpp"
 #include "durable/kinds/kind_sweeps.hpp"
+#include "durable/limits/permit_keeper.hpp"
 #include "durable/served/stored_kinds.hpp"
 #include "durable/timers/reminders.hpp"
 #include "durable/workers/worker_hub.hpp"
@@ -41,6 +42,7 @@ void actor_registry::start() {
 void actor_registry::stop_services() {
   if (const auto catalog = catalog_.lock()) catalog->listen(this, nullptr);
   workers_->stop();
+  permits_->stop();
   controls_->stop();
 }
 

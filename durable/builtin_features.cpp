@@ -1,11 +1,12 @@
 // The list of the features that the node implements with durable actors of its own.
 #include "broker/interfaces/actor_directory.hpp"
 #include "durable/control/builtin_feature.hpp"
+#include "durable/limits/limit_feature.hpp"
 
 namespace posthorn {
 
 const std::vector<control::builtin_feature>& control::builtin_features() {
-  static const std::vector<builtin_feature> all{};
+  static const std::vector<builtin_feature> all{permits::limit_feature()};
   return all;
 }
 

@@ -48,6 +48,8 @@ durable_workers = static_library('durable_workers',
   'workers/calls.cpp', 'workers/frame.cpp', 'workers/item.cpp',
   override_options: hot_code, cpp_pch: small_pch['broker'], kwargs: durable_settings)
 durable_controls = static_library('durable_controls',
+  'limits/held_leases.cpp', 'limits/limit_actor.cpp', 'limits/limit_feature.cpp', 'limits/limit_queue.cpp', 'limits/limit_reports.cpp',
+  'limits/limit_messages.cpp', 'limits/limit_rule.cpp', 'limits/limit_state.cpp', 'limits/permit_keeper.cpp', 'limits/permits.cpp',
   'builtin_features.cpp', 'control/builtin_feature.cpp', 'control/control_call.cpp', 'control/control_hub.cpp',
   'control/definition_follower.cpp', 'control/open_requests.cpp',
   workflow_capnp[1],

@@ -55,6 +55,7 @@ std::string_view to_string(problem_kind what) noexcept {
     case problem_kind::topic_setting: return "topic_setting";
     case problem_kind::auth_backend: return "auth_backend";
     case problem_kind::encryption: return "encryption";
+    case problem_kind::limit_paused: return "limit_paused";
     case problem_kind::no_worker: return "no_worker";
     case problem_kind::release_fallback: return "release_fallback";
     case problem_kind::worker_stuck: return "worker_stuck";
@@ -127,6 +128,8 @@ std::string remedy_of(const problem& which) {
     case problem_kind::stuck: return "posthorn list_consumers" + vhost;
     case problem_kind::filling: return "start more consumers, or raise the limit";
     case problem_kind::growing: return "start more consumers, make them faster, or publish less";
+    case problem_kind::limit_paused:
+      return "posthorn call-limits resume " + remedy_word(which.path.substr(which.path.rfind('/') + 1));
     case problem_kind::release_fallback:
       return "deploy a working release, or choose one with `posthorn services use`";
     case problem_kind::worker_stuck:

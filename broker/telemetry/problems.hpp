@@ -57,6 +57,7 @@ enum class problem_kind : std::uint8_t {
   no_worker,             // messages wait for a worker of their service
   release_fallback,      // a service has left its current release, because that had no worker
   worker_stuck,          // a worker does not end its aborted tasks
+  limit_paused,          // calls wait for a call limit that is paused
 };
 inline constexpr std::array all_problem_kinds{problem_kind::journal,
                                               problem_kind::memory,
@@ -91,7 +92,8 @@ inline constexpr std::array all_problem_kinds{problem_kind::journal,
                                               problem_kind::not_durable,
                                               problem_kind::no_worker,
                                               problem_kind::release_fallback,
-                                              problem_kind::worker_stuck};
+                                              problem_kind::worker_stuck,
+                                              problem_kind::limit_paused};
 // Returns the enumerator's name, such as "given_up".
 [[nodiscard]] std::string_view to_string(problem_kind) noexcept;
 

@@ -103,6 +103,7 @@ envelope_ptr envelope_of(const builtin_request& request, std::string_view reply_
   properties.content_type = "application/json";
   properties.delivery_mode = std::uint8_t{2};
   properties.type = request.type;
+  if (request.is_urgent) properties.priority = requests::urgent_priority;
   if (!reply_to.empty()) properties.reply_to = reply_to;
   if (!correlation.empty()) properties.correlation_id = correlation;
   if (!request.key.empty()) {

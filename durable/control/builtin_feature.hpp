@@ -65,6 +65,7 @@ struct builtin_request {
   std::string to{}, type{};
   boost::json::object body{};
   std::string key{};  // an idempotency key, or empty
+  bool is_urgent = false;
 };
 [[nodiscard]] envelope_ptr envelope_of(const builtin_request& request, std::string_view reply_to = {},
                                        std::string_view correlation = {});

@@ -5,6 +5,7 @@
 #include "management/api/cluster/merged.hpp"
 #include "management/api/core/handlers.hpp"
 #include "management/api/definitions/links.hpp"
+#include "management/api/durable/call_limits.hpp"
 #include "management/api/durable/durable_overview.hpp"
 #include "management/api/durable/park_actors.hpp"
 #include "management/api/durable/services.hpp"
@@ -223,6 +224,13 @@ constexpr route table[] = {
   {"GET",    "/actors/openapi.json",               applications,         show_openapi,       answered::described},
   {"POST",   "/actors/{kind}/{id}/{message}",      applications,         call_actor,         answered::actor_leader},
   {"GET",    "/actors/{kind}/{id}/replies/{key}",  applications,         show_actor_reply,   answered::actor_leader},
+
+  {"GET",    "/api/call-limits",                   applications,         list_call_limits},
+  {"GET",    "/api/call-limits/{name}",            applications,         show_call_limit},
+  {"PUT",    "/api/call-limits/{name}",            applications,         put_call_limit},
+  {"DELETE", "/api/call-limits/{name}",            applications,         delete_call_limit},
+  {"POST",   "/api/call-limits/{name}/pause",      applications,         pause_call_limit},
+  {"POST",   "/api/call-limits/{name}/resume",     applications,         resume_call_limit},
 
   {"GET",    "/api/keys",                          administrators,       list_keys},
   {"POST",   "/api/keys/rewrap",                   administrators,       rewrap_keys,        body_rule::none},

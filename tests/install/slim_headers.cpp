@@ -3,6 +3,7 @@
 #include <durable/lease.capnp.h>
 #include <posthorn/slim/activity.hpp>
 #include <posthorn/slim/answer.hpp>
+#include <posthorn/slim/call_limits.hpp>
 #include <posthorn/slim/durable.hpp>
 #include <posthorn/slim/http.hpp>
 #include <posthorn/slim/node.hpp>

@@ -3,6 +3,7 @@ export { type ActorMap, type MapOf, map, type PageOptions, type ReadonlyActorMap
 export type { Answer, Deferred, Envelope, ReminderTime, TimerTime, Turn, View } from './actors/turn.js';
 export type { CallOptions, WaitOptions } from './client/calls.js';
 export type { Client, ClientOptions, FindOptions } from './client/client.js';
+export type { LimitBounds, LimitDefinition, LimitOptions, LimitStatus, LimitSummary, Limits } from './client/limits.js';
 export type { ResetPlan, ResetStep, Run, RunDescription, RunState, StartedRun, StepDescription } from './client/run.js';
 export type { StartOptions } from './client/starts.js';
 export { type ConnectOptions, connect } from './connect.js';

@@ -21,6 +21,7 @@ import type { Update } from '../workflows/update.js';
 import type { Workflow } from '../workflows/workflow.js';
 import { WorkflowKind } from '../workflows/workflow-kind.js';
 import { type CallOptions, Calls, type ClientOptions, type Nature, type WaitOptions } from './calls.js';
+import { Limits } from './limits.js';
 import { Requests } from './requests.js';
 import { Run, type StartedRun } from './run.js';
 import { requestStart, type Start, type StartOptions } from './starts.js';
@@ -43,12 +44,14 @@ export type FindOptions<Index = string> = WaitOptions &
 
 /** Calls actors and workflows. After a reconnect it repeats its open calls, and an actor handles each of them once. */
 export class Client {
+  readonly limits: Limits;
   protected readonly calls: Calls;
   readonly #requests: Requests;
 
   constructor(via: Transport | Calls, options: ClientOptions = {}, environment = realEnvironment) {
     this.calls = via instanceof Calls ? via : new Calls(via, options, environment);
     this.#requests = new Requests(this.calls);
+    this.limits = new Limits(this.#requests);
   }
 
   /** Sends a message, and resolves with the reply once its turn is durable: `call(stock, 'lamp').add({ count: 5 })`. */
