@@ -23,7 +23,7 @@ persist = static_library('persist',
   'store/unread_mailbox.cpp', 'tables/actor_encryption.cpp', 'tables/actor_records.cpp', 'tables/actor_tables.cpp',
   'tables/definitions.cpp', 'tables/entry_tables.cpp', 'tables/kept_clock.cpp', 'tables/message_outlines.cpp',
   'tables/message_record.cpp', 'tables/past_deliveries_table.cpp', 'tables/pending_erasures.cpp', 'tables/receipt_table.cpp',
-  'tables/replica_tables.cpp', 'tables/seen_table.cpp', 'tables/shared_bodies.cpp', 'tables/store_tables.cpp',
+  'tables/replica_tables.cpp', 'tables/run_index.cpp', 'tables/seen_table.cpp', 'tables/shared_bodies.cpp', 'tables/store_tables.cpp',
   'tables/stored_keys.cpp', 'tables/stream_spans.cpp', 'tables/trash_table.cpp', 'tables/tree_events.cpp',
   override_options: hot_code, cpp_pch: small_pch['core'], kwargs: persist_settings)
 persist_cold = static_library('persist_cold',

@@ -42,6 +42,8 @@
 
 namespace posthorn {
 
+struct run_scan;
+struct run_scan_end;
 struct recovery_remains;
 class commit_writer;
 class read_ahead;
@@ -181,6 +183,7 @@ public:
                                                              std::size_t count_max) const;
   // Like `actor_paths`, but leaves out forgotten actors, and can use an index.
   [[nodiscard]] result<std::vector<std::string>> select_actors(const actor_selection& which) const;
+  [[nodiscard]] result<run_scan_end> scan_runs(const run_scan& scan) const;
   // Returns entries of one actor, in the order of their keys.
   [[nodiscard]] result<std::vector<actor_entry>> read_entries(const entry_range& which) const;
   [[nodiscard]] result<bool> has_timer(std::string_view path, std::string_view name) const;

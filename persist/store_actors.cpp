@@ -5,6 +5,7 @@
 #include "persist/replicas/replica_writer.hpp"
 #include "persist/replicas/replicas.hpp"
 #include "persist/tables/actor_encryption.hpp"
+#include "persist/tables/run_index.hpp"
 
 #include <algorithm>
 #include <string>
@@ -67,6 +68,12 @@ result<std::vector<std::string>> store::select_actors(const actor_selection& whi
   std::sort(found->begin(), found->end());
   found->resize(std::min(found->size(), which.count_max));
   return found;
+}
+
+result<run_scan_end> store::scan_runs(const run_scan& scan) const {
+  const auto txn = read_transaction::begin(environment_.get());
+  if (!txn) return txn.error();
+  return scan_run_index(txn->handle(), tables_.actors.entries().indexes(), scan);
 }
 
 result<std::vector<actor_entry>> store::read_entries(const entry_range& which) const {

@@ -2,6 +2,7 @@
 
 #include "persist/lmdb/keys.hpp"
 #include "persist/lmdb/record.hpp"
+#include "persist/tables/run_index.hpp"
 
 #include <algorithm>
 
@@ -42,6 +43,13 @@ std::string index_row_key(std::string_view path, const actor_entry& entry) {
   return key;
 }
 
+std::vector<std::string> index_row_keys(std::string_view path, const actor_entry& entry) {
+  if (entry.key == run_index_key) return run_row_keys(path, entry.value);
+  std::vector<std::string> out;
+  out.push_back(index_row_key(path, entry));
+  return out;
+}
+
 result<void> entry_tables::open(const write_transaction& txn) {
   for (const auto& [name, id] : {std::pair{"entries", &entries_}, std::pair{"indexes", &indexes_}}) {
     if (auto r = check_lmdb(mdb_dbi_open(txn.handle(), name, MDB_CREATE, id), "opening a table"); !r)
@@ -59,6 +67,20 @@ result<std::optional<actor_entry>> entry_tables::index_entry(MDB_txn* txn, const
   return std::optional{std::move(stored->entry)};
 }
 
+result<void> entry_tables::replace_rows(write_transaction& txn, std::string_view path,
+                                        const actor_entry* before, const actor_entry* after) const {
+  using keys = std::vector<std::string>;
+  auto added = after != nullptr ? index_row_keys(path, *after) : keys{};
+  for (const auto& row : before != nullptr ? index_row_keys(path, *before) : keys{}) {
+    const bool stays = std::erase(added, row) != 0;
+    if (auto r = stays ? result<void>{} : txn.erase(indexes_, as_key(row)); !r) return r;
+  }
+  for (const auto& row : added) {
+    if (auto r = put_entry_record(txn, indexes_, row, {}); !r) return r;
+  }
+  return {};
+}
+
 result<void> entry_tables::write(write_transaction& txn, const entry_write& change) const {
   const auto& [path, entry, what] = change;
   expects(!path.empty(), "an entry belongs to an actor");
@@ -69,9 +91,7 @@ result<void> entry_tables::write(write_transaction& txn, const entry_write& chan
     const auto before = index_entry(txn.handle(), key);
     if (!before) return before.error();
     if (puts && *before == entry) return {};
-    if (auto r = *before ? txn.erase(indexes_, as_key(index_row_key(path, **before))) : result<void>{}; !r)
-      return r;
-    if (auto r = puts ? put_entry_record(txn, indexes_, index_row_key(path, entry), {}) : result<void>{}; !r)
+    if (auto r = replace_rows(txn, path, *before ? &**before : nullptr, puts ? &entry : nullptr); !r)
       return r;
   }
   return puts ? put_entry_record(txn, entries_, key, entry.value) : txn.erase(entries_, as_key(key));
@@ -86,9 +106,7 @@ result<void> entry_tables::erase(write_transaction& txn, const entry_range& whic
     if (is_index_entry(as_text((*item)->key).substr(which.path.size() + 1))) {
       // A damaged replica has to be erasable. The row that a damaged value leaves is reported by `verify`.
       const auto stored = read_entry_record(**item);
-      if (auto r =
-              stored ? txn.erase(indexes_, as_key(index_row_key(which.path, stored->entry))) : result<void>{};
-          !r)
+      if (auto r = stored ? replace_rows(txn, which.path, &stored->entry, nullptr) : result<void>{}; !r)
         return r;
     }
     if (auto r = rows->erase(); !r) return r;

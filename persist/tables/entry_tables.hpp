@@ -25,6 +25,8 @@ struct entry_range {
 [[nodiscard]] result<entry_write> read_entry_record(const cursor::item& item);
 // Returns the key in `indexes` for an index value.
 [[nodiscard]] std::string index_row_key(std::string_view path, const actor_entry& entry);
+// Returns that key, or the several keys that the entry of a run has.
+[[nodiscard]] std::vector<std::string> index_row_keys(std::string_view path, const actor_entry& entry);
 
 class entry_tables {
 public:
@@ -36,8 +38,12 @@ public:
   [[nodiscard]] result<std::vector<actor_entry>> read(MDB_txn* txn, const entry_range& which) const;
   [[nodiscard]] result<std::vector<std::string>> paths_in_index(MDB_txn* txn,
                                                                 const actor_selection& which) const;
+  [[nodiscard]] table_id indexes() const noexcept { return indexes_; }
 
 private:
+  // Either entry may be null.
+  result<void> replace_rows(write_transaction& txn, std::string_view path, const actor_entry* before,
+                            const actor_entry* after) const;
   [[nodiscard]] result<std::optional<actor_entry>> index_entry(MDB_txn* txn, const std::string& key) const;
 
   table_id entries_ = 0, indexes_ = 0;

@@ -339,8 +339,9 @@ private:
       if (!stored) return problem(stored.error().text);
       check_tag("actor " + stored->path + ": ", stored->entry);
       if (!stored->entry.key.starts_with(actor_entry::index_tag)) return;
-      ++indexed;
-      if (!look_up(indexes, as_key(index_row_key(stored->path, stored->entry))))
+      const auto keys = index_row_keys(stored->path, stored->entry);
+      indexed += keys.size();
+      if (!std::ranges::all_of(keys, [&](const auto& key) { return bool{look_up(indexes, as_key(key))}; }))
         problem("actor " + stored->path + " is missing from the index " + stored->entry.key.substr(1));
     });
     each("indexes", [&](const cursor::item& item) {
