@@ -142,6 +142,21 @@ bool vhost_permissions::allows(permission which, std::string_view name) const {
   return false;
 }
 
+std::vector<std::string> vhost_permissions::patterns(permission which) const {
+  if (resources_) {
+    const auto& all = *resources_;
+    return {(which == permission::read    ? all.read
+             : which == permission::write ? all.write
+                                          : all.configure)
+                .text()};
+  }
+  std::vector<std::string> out;
+  for (const auto& one : grants_) {
+    if (one.which == which) out.push_back(one.name.text());
+  }
+  return out;
+}
+
 bool vhost_permissions::allows_topic(permission which, std::string_view exchange,
                                      std::string_view routing_key) const {
   if (grants_limit_keys_) {

@@ -107,6 +107,8 @@ public:
   }
 
   [[nodiscard]] bool allows(permission which, std::string_view name) const;
+  // A name is allowed if it matches one of these patterns. Their variables are already replaced.
+  [[nodiscard]] std::vector<std::string> patterns(permission which) const;
   [[nodiscard]] bool allows_topic(permission which, std::string_view exchange,
                                   std::string_view routing_key) const;
   // Whether there is something to ask for the routing keys of that exchange: else nobody has to decode CC and

@@ -49,6 +49,8 @@ void add_shards(CLI::App& app, command_context& context);
 void add_workflows(CLI::App& app, command_context& context);
 void add_call_limits(CLI::App& app, command_context& context);
 void add_services(CLI::App& app, command_context& context);
+void add_run_search(CLI::App& app, command_context& context);
+void add_jobs(CLI::App& app, command_context& context);
 void add_streams(CLI::App& app, command_context& context);
 void add_links(CLI::App& app, command_context& context);
 void add_topics(CLI::App& app, command_context& context);

@@ -306,6 +306,8 @@ void add_commands(CLI::App& app, command_context& context) {
   add_shards(app, context);
   add_workflows(app, context);
   add_call_limits(app, context);
+  add_run_search(app, context);
+  add_jobs(app, context);
   add_services(app, context);
   add_streams(app, context);
   add_links(app, context);

@@ -155,6 +155,10 @@ public:
   [[nodiscard]] result<std::vector<std::string>> select_actors(const actor_selection& which) override {
     return has_actors_ ? actors_->select(which) : other_nodes::select_actors(which);
   }
+  void search_runs(node_number at, const std::string& query,
+                   const std::function<void(result<std::string>)>& done) override {
+    has_actors_ ? actors_->search_runs(name_of(at), query, done) : other_nodes::search_runs(at, query, done);
+  }
   [[nodiscard]] std::optional<std::chrono::milliseconds> clock_skew_of(node_number member) const override {
     return clocks_->skew_of(member);
   }

@@ -94,6 +94,7 @@ public:
   [[nodiscard]] permits::permit_keeper& held_permits() const noexcept { return *permits_; }
   // Grows when a stored kind changes. Its awake actors then get an empty `arrived`, and call `find_kind`.
   [[nodiscard]] std::uint64_t kinds_version() const noexcept { return kinds_version_; }
+  [[nodiscard]] const kind_sweeps& sweeps() const noexcept { return *sweeps_; }
   [[nodiscard]] router_table& routers() noexcept { return routers_; }
   [[nodiscard]] const std::shared_ptr<crash_log>& crashes() const noexcept { return crashes_; }
   [[nodiscard]] failed_attempts& step_failures() const noexcept { return *step_failures_; }

@@ -7,6 +7,7 @@ management_api_settings = {'include_directories': root_inc, 'cpp_args': version_
 management_api = static_library('management_api',
   'api/access/login.cpp', 'api/core/call.cpp', 'api/core/json_answer.cpp', 'api/core/route.cpp',
   'api/durable/run_controls.cpp', 'api/durable/run_request.cpp',
+  'api/durable/run_searches.cpp',
   'api/durable/actor_request.cpp', 'api/durable/applications.cpp', 'api/durable/durable.cpp', 'api/durable/workflows.cpp',
   'api/management.cpp', 'api/messaging/publish_get.cpp', 'api/routes.cpp', 'views/field_check.cpp', 'views/json_body.cpp',
   override_options: hot_code, cpp_pch: small_pch['json'], kwargs: management_api_settings)

@@ -1,6 +1,6 @@
 # The public API. A program includes <posthorn/slim/node.hpp>, or <posthorn/node.hpp> if it also uses CAF.
 posthorn_api = static_library('posthorn_api',
-  'slim/activity.cpp', 'slim/workflow_kind.cpp', 'slim/deploy_check.cpp', 'slim/run_calls.cpp',
+  'slim/activity.cpp', 'slim/workflow_kind.cpp', 'slim/deploy_check.cpp', 'slim/run_calls.cpp', 'slim/run_search.cpp',
   'slim/actor_search.cpp', 'slim/answer.cpp', 'slim/durable.cpp', 'slim/node.cpp', 'slim/service.cpp', 'slim/turn.cpp',
   'slim/call_limits.cpp',
   include_directories: root_inc, dependencies: [management_dep, capnp_dep, capnp_json_dep, caf_dep, boost_dep],

@@ -11,6 +11,7 @@
 #include "broker/messages.hpp"
 
 #include <cstdint>
+#include <functional>
 #include <memory>
 #include <string>
 #include <string_view>
@@ -69,6 +70,12 @@ public:
   // Lists durable actors at the leaders of their shards. It blocks, so it needs a thread of the caller's own.
   [[nodiscard]] virtual result<std::vector<std::string>> select_actors(const actor_selection&) {
     return error{errc::unreachable, "this node cannot reach the actors of other nodes yet"};
+  }
+  // Has another node search the runs that it leads (durable/search/run_search.hpp). It does not block, and calls
+  // `done` on any thread.
+  virtual void search_runs(node_number, const std::string& /*query*/,
+                           const std::function<void(result<std::string>)>& done) {
+    done(error{errc::unreachable, "this node cannot reach the runs of other nodes yet"});
   }
 };
 

@@ -49,6 +49,7 @@ options options::of(std::span<const std::byte> properties) {
     if (name == call_id_header) out.call_id = as_string(value).value_or("");
     if (name == refused_header) out.is_refused = as_bool(value).value_or(false);
     if (name == retried_header) out.is_retried = as_bool(value).value_or(false);
+    if (name == only_run_header) out.only_run = time_in(value);
     if (name == started_header) out.started_at = time_in(value);
     if (name == cancelled_header) out.cancelled_at = time_in(value);
     if (name == key_retention_header) out.key_ttl = time_in(value);

@@ -66,6 +66,8 @@ inline constexpr std::string_view undone_header = "x-undone-at", retried_header 
 inline constexpr std::string_view reuse_header = "x-id-reuse";
 // The start of a child says how often its parent has continued as new.
 inline constexpr std::string_view continuations_header = "x-continuations";
+// A run rejects a message with this header, unless the header is the time at which that run started.
+inline constexpr std::string_view only_run_header = "x-only-run";
 // Cancellations have this priority, and so overtake the calls of an activity.
 inline constexpr std::uint8_t urgent_priority = 255;
 
@@ -142,6 +144,7 @@ struct options {
   bool is_reply_only = false, has_shared_key = false, is_not_found = false;
   std::int64_t key_ttl = 0;     // 0: `key_retention`
   std::int64_t first_open = 0;  // 0: none
+  std::int64_t only_run = 0;    // 0: any
 
   [[nodiscard]] static options of(std::span<const std::byte> properties);
 };

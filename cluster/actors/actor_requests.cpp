@@ -2,6 +2,7 @@
 
 #include "durable/actor_registry.hpp"
 #include "durable/kinds/forgetting.hpp"
+#include "durable/search/run_search.hpp"
 #include "durable/state/history.hpp"
 
 #include <boost/asio/post.hpp>
@@ -52,17 +53,23 @@ result<std::vector<history_event>> led_history(const node_context& node, std::st
 
 // --- the node that asks -------------------------------------------------------------------------------------------
 
-result<actor_requests::answer> actor_requests::ask(const std::string& node, actor_session::filler question) {
+std::uint64_t actor_requests::send(const open_question& asked, actor_session::filler question) {
   const auto id = network_->next_id();
-  const open_question asked{node, std::make_shared<std::promise<result<answer>>>()};
-  auto answered = asked.asker->get_future();
   const bool is_posted = network_->post([this, id, asked, fill = std::move(question)] {
     auto* to = network_->session_with(asked.node);
-    if (to == nullptr) return asked.asker->set_value(node_is_down(asked.node));
+    if (to == nullptr) return asked.done(node_is_down(asked.node));
     open_.emplace(id, asked);
     to->send(id, fill);
   });
-  if (!is_posted) return overloaded("the node is stopping");
+  if (!is_posted) asked.done(overloaded("the node is stopping"));
+  return id;
+}
+
+result<actor_requests::answer> actor_requests::ask(const std::string& node, actor_session::filler question) {
+  const auto promise = std::make_shared<std::promise<result<answer>>>();
+  auto answered = promise->get_future();
+  const auto id = send({node, [promise](result<answer> given) { promise->set_value(std::move(given)); }},
+                       std::move(question));
   if (answered.wait_for(wait_max) == std::future_status::ready) return answered.get();
   network_->post([this, id] { open_.erase(id); });
   return overloaded("node '" + node + "' did not reply in time: try again later");
@@ -131,6 +138,15 @@ result<std::vector<std::string>> actor_requests::forget(const std::string& node,
   return std::move(given->names);
 }
 
+void actor_requests::search_runs(const std::string& node, const std::string& query,
+                                 const std::function<void(result<std::string>)>& done) {
+  const auto take = [done](const result<answer>& given) {
+    if (!given) return done(given.error());
+    done(std::string{reinterpret_cast<const char*>(given->state.state.data()), given->state.state.size()});
+  };
+  send({node, take}, [query](auto out) { out.setAskRuns(as_data(query)); });
+}
+
 void actor_requests::on_answer(std::uint64_t id, wire::PlainFrame::Answer::Reader given) {
   result<answer> read = answer{.found = given.getFound()};
   const auto octets = std::as_bytes(std::span{given.getState().begin(), given.getState().size()});
@@ -144,14 +160,14 @@ void actor_requests::on_answer(std::uint64_t id, wire::PlainFrame::Answer::Reade
   if (given.getErrorCode() != 0)
     read = error{std::min(static_cast<errc>(given.getErrorCode()), errc::corrupted),
                  text_of(given.getErrorText())};
-  if (const auto asked = open_.extract(id)) asked.mapped().asker->set_value(std::move(read));
+  if (const auto asked = open_.extract(id)) asked.mapped().done(std::move(read));
 }
 
 void actor_requests::on_down(const actor_session& with) {
   for (auto next = open_.begin(); next != open_.end();) {
     const auto one = next++;
     if (one->second.node != with.name()) continue;
-    one->second.asker->set_value(node_is_down(with.name()));
+    one->second.done(node_is_down(with.name()));
     open_.erase(one);
   }
 }
@@ -241,6 +257,21 @@ void actor_requests::on_ask_history(actor_session& from, std::uint64_t id,
                return refused("an event of '" + name + "' is too large for another node to read");
              return out;
            });
+}
+
+void actor_requests::on_ask_runs(actor_session& from, std::uint64_t id, const std::string& query) {
+  const auto take = [network = network_, to = from.weak_from_this(), id](const result<std::string>& page) {
+    network->post([to, id, page] {
+      const auto session = to.lock();
+      if (!session) return;
+      if (!page) return reply(*session, id, page.error());
+      const auto bytes = std::as_bytes(std::span{*page});
+      answer out;
+      out.state.state.assign(bytes.begin(), bytes.end());
+      reply(*session, id, out);
+    });
+  };
+  search::search_for_peer(network_->node, query, take);
 }
 
 void actor_requests::on_ask_forget(actor_session& from, std::uint64_t id,

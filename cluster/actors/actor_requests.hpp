@@ -38,12 +38,16 @@ public:
   // Returns the names of those that existed.
   [[nodiscard]] result<std::vector<std::string>> forget(const std::string& node,
                                                         const std::vector<std::string>& names);
+  // It does not block, and `done` may be called on the cluster thread.
+  void search_runs(const std::string& node, const std::string& query,
+                   const std::function<void(result<std::string>)>& done);
 
   void on_ask_path(actor_session& from, std::uint64_t id, const std::string& path);
   void on_ask_state(actor_session& from, std::uint64_t id, const std::string& name);
   void on_ask_names(actor_session& from, std::uint64_t id, wire::PlainFrame::AskNames::Reader question);
   void on_ask_history(actor_session& from, std::uint64_t id, wire::PlainFrame::AskHistory::Reader question);
   void on_ask_forget(actor_session& from, std::uint64_t id, capnp::List<capnp::Data>::Reader names);
+  void on_ask_runs(actor_session& from, std::uint64_t id, const std::string& query);
   void on_answer(std::uint64_t id, wire::PlainFrame::Answer::Reader given);
   void on_down(const actor_session& with);
   // Joins the reader thread. Call it once the cluster thread no longer calls this object.
@@ -62,9 +66,11 @@ private:
   };
   struct open_question {
     std::string node;
-    std::shared_ptr<std::promise<result<answer>>> asker;
+    std::function<void(result<answer>)> done;
   };
 
+  // Returns the id of the question.
+  std::uint64_t send(const open_question& asked, actor_session::filler question);
   result<answer> ask(const std::string& node, actor_session::filler question);
   void read_for(actor_session& from, std::uint64_t id, std::function<result<answer>()> read);
   static void reply(actor_session& to, std::uint64_t id, const result<answer>& with);

@@ -151,6 +151,11 @@ public:
     return std::optional{std::move(*found)};
   }
 
+  void search_runs(const std::string& node, const std::string& query,
+                   const std::function<void(result<std::string>)>& done) override {
+    questions_.search_runs(node, query, done);
+  }
+
   result<std::vector<std::string>> select(const actor_selection& which) override {
     if (!which.index.empty() && !supports_orders(network_->node))
       return refused("a search by index" + std::string{orders_need_upgrade});
@@ -288,6 +293,7 @@ private:
       case kind::ASK_NAMES: return questions_.on_ask_names(from, id, in.getAskNames());
       case kind::ASK_HISTORY: return questions_.on_ask_history(from, id, in.getAskHistory());
       case kind::ASK_FORGET: return questions_.on_ask_forget(from, id, in.getAskForget());
+      case kind::ASK_RUNS: return questions_.on_ask_runs(from, id, text_of(in.getAskRuns()));
       case kind::ANSWER: return questions_.on_answer(id, in.getAnswer());
       case kind::WANT_SINGLETON: return singletons_.on_want({&from, id}, text_of(in.getWantSingleton()));
       case kind::SINGLETON_RUNS:

@@ -59,6 +59,9 @@ public:
                                                                    std::size_t count_max) = 0;
   // Returns the names of those that existed: see durable/kinds/forgetting.hpp.
   [[nodiscard]] virtual result<std::vector<std::string>> forget(const std::vector<std::string>& names) = 0;
+  // It does not block: see `other_nodes::search_runs`.
+  virtual void search_runs(const std::string& node, const std::string& query,
+                           const std::function<void(result<std::string>)>& done) = 0;
 };
 
 }  // namespace cluster

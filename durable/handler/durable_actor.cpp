@@ -11,6 +11,7 @@
 #include "durable/state/history.hpp"
 #include "durable/state/state_loading.hpp"
 #include "durable/turns/derived_data.hpp"
+#include "durable/turns/run_indexing.hpp"
 #include "durable/turns/turn_span.hpp"
 #include "mailbox/message/properties.hpp"
 
@@ -367,6 +368,10 @@ void actor_handler::derive(raw_turn& turn) {
   const bool has_changed = next && !kind_->journal.same_state(*next, state_.state);
   if ((has_changed || !is_indexed_) && supports_orders(node_))
     update_indexes(*kind_, next ? *next : state_.state, entries_, state_owner());
+  if (kind_->is_workflow && (has_changed || !is_indexed_) && node_.members_support_controls()) {
+    const auto run = facts_of_run(next ? *next : state_.state);
+    if (!is_indexed_ || run != facts_of_run(state_.state)) update_run_index(run, entries_);
+  }
   if (has_changed) publish_change(*kind_, *next, turn);
 }
 

@@ -4,6 +4,7 @@
 #include "durable/handler/actor_handler.hpp"
 #include "durable/state/history.hpp"
 #include "durable/turns/derived_data.hpp"
+#include "durable/turns/run_indexing.hpp"
 
 #include <algorithm>
 #include <exception>
@@ -137,6 +138,8 @@ message_handler::answer actor_handler::refresh(outgoing& sent, const occasion& w
   try {
     erase_former_indexes(*kind_, entries_);
     if (needs_values) update_indexes(*kind_, state_.state, entries_, state_owner());
+    if (kind_->is_workflow && node_.members_support_controls())
+      update_run_index(facts_of_run(state_.state), entries_);
   } catch (const std::exception& e) {
     return of(verdict::failed, port_.described + ": " + e.what());
   }

@@ -6,6 +6,7 @@
 #include "durable/encoding/known_types.hpp"
 #include "durable/handler/actor_handler.hpp"
 #include "durable/kinds/served_kind.hpp"
+#include "durable/turns/run_indexing.hpp"
 #include "mailbox/message/properties.hpp"
 #include "mailbox/message/with_header.hpp"
 
@@ -185,6 +186,10 @@ message_handler::answer actor_handler::take_new(request& asked) {
       (has_come_indirectly(message) || message.routing_key().starts_with("routers/")))
     return of(verdict::rejected,
               "the steps of a run must be requested by its name, through the default exchange");
+  if (asked.options.only_run != 0 && kind_->is_workflow &&
+      facts_of_run(state_.state).started_at != asked.options.only_run) {
+    return only_send(asked, [](raw_turn& turn) { turn.reply_error("the run was forgotten or replaced"); });
+  }
   const auto* handle = kind_->find_handler(asked.type);
   if (!asked.correlation.empty()) {
     if (!requests::rest_of(asked.correlation, name_, requests::step_prefix).empty())

@@ -6,6 +6,7 @@
 #include "durable/kinds/actor_command.hpp"
 #include "mailbox/message/outbox_ids.hpp"
 #include "persist/replicas/replicas.hpp"
+#include "persist/tables/run_index.hpp"
 
 #include <algorithm>
 #include <sstream>
@@ -23,12 +24,14 @@ std::string sweep_key(const actor_kind& kind) { return 'x' + std::to_string(last
 
 // A new schema version may change what an index function returns.
 std::string sweep_item(const actor_kind& kind, const std::string& index) {
+  if (index == run_index_name) return index;
   return index + '@' + std::to_string(kind.schema_version);
 }
 
-std::set<std::string> wanted_items(const actor_kind& kind) {
+std::set<std::string> wanted_items(const node_context& node, const actor_kind& kind) {
   std::set<std::string> out;
   for (const auto& [name, indexer] : kind.indexes) out.insert(sweep_item(kind, name));
+  if (kind.is_workflow && node.members_support_controls()) out.emplace(run_index_name);
   if (kind.forget_after.count() != 0) out.insert("forget_after");
   return out;
 }
@@ -47,12 +50,23 @@ struct kind_sweeps::sweep {
   group_id group{};
 
   std::mutex mutex;  // guards what follows
-  std::set<std::string> complete;
+  std::set<std::string> wanted, complete;
   bool is_done = false, is_paused = false;
   std::string after, next_after;  // paths; the orders under way are for those in between
   std::size_t open_count = 0;
   std::string failure;
   std::int64_t retry_at = 0;
+
+  // A sweep that began before all members were upgraded has left out the index of runs.
+  [[nodiscard]] bool lacks_run_index() const {
+    return kind->is_workflow && !wanted.contains(std::string{run_index_name});
+  }
+  void repeat() {
+    wanted.emplace(run_index_name);
+    after.clear();
+    open_count = 0;
+    is_done = false;
+  }
 };
 
 void kind_sweeps::begin(const std::shared_ptr<const actor_kind>& kind, const std::shared_ptr<journal>& lead) {
@@ -66,7 +80,7 @@ void kind_sweeps::begin(const std::shared_ptr<const actor_kind>& kind, const std
   one->group = group;
   const auto stored = node_.store.replicas().record(receipts_of(group), sweep_key(*kind));
   if (!stored) node_.on_store_failure("cannot read from the store: " + stored.error().text);
-  const auto wanted = wanted_items(*kind);
+  const auto& wanted = one->wanted = wanted_items(node_, *kind);
   one->is_done = *stored == lines_of(wanted);
   std::istringstream lines{*stored};
   for (std::string item; std::getline(lines, item);) {
@@ -77,19 +91,20 @@ void kind_sweeps::begin(const std::shared_ptr<const actor_kind>& kind, const std
 
 // The store may lag behind the former sweep's writes, so its record is replaced without reading it.
 void kind_sweeps::replace(const std::shared_ptr<const actor_kind>& kind, bool is_paused) {
-  const auto wanted = wanted_items(*kind);
+  const auto wanted = wanted_items(node_, *kind);
   const std::lock_guard guard{mutex_};
   for (auto& [key, one] : sweeps_) {
     if (key.second != kind->name) continue;
     const auto former = one;
     std::unique_lock held{former->mutex};
     former->is_paused = is_paused;
-    if (wanted == wanted_items(*former->kind)) continue;
+    if (wanted == former->wanted) continue;
     one = std::make_shared<sweep>();
     one->kind = kind;
     one->lead = former->lead;
     one->group = former->group;
     one->is_paused = is_paused;
+    one->wanted = wanted;
     one->complete = former->complete;
     held.unlock();
     std::erase_if(one->complete, [&wanted](const auto& item) { return !wanted.contains(item); });
@@ -116,6 +131,8 @@ bool kind_sweeps::go_on() {
     const std::lock_guard guard{mutex_};
     for (const auto& [key, one] : sweeps_) {
       const std::lock_guard own{one->mutex};
+      if (one->is_done && one->lacks_run_index() && node_.members_support_controls()) one->repeat();
+      some_wait = some_wait || one->lacks_run_index();
       if (one->is_done || one->is_paused || one->open_count != 0) continue;
       const bool waits = node_.now() < one->retry_at || !supports_orders(node_);
       if (!waits) due.push_back(one);
@@ -142,11 +159,11 @@ void kind_sweeps::step(const std::shared_ptr<sweep>& one) {
     const auto current = sweeps_.find({one->group, one->kind->name});
     if (current == sweeps_.end() || current->second != one) return;
     // The journal keeps this function, so it must not own the journal.
-    return write(*one, lines_of(wanted_items(*one->kind)), [weak = std::weak_ptr{one}] {
+    return write(*one, lines_of(one->wanted), [weak = std::weak_ptr{one}] {
       const auto done = weak.lock();
       if (!done) return;
       const std::lock_guard guard{done->mutex};
-      done->complete = wanted_items(*done->kind);
+      done->complete = done->wanted;
       done->is_done = true;
     });
   }
@@ -172,7 +189,8 @@ void kind_sweeps::step(const std::shared_ptr<sweep>& one) {
 
 result<void> kind_sweeps::check_complete(const actor_kind& kind, group_id group,
                                          const std::string& index) const {
-  const auto which = "the index '" + index + "' of the kind '" + kind.name + "'";
+  const auto which = (index == run_index_name ? "the search index" : "the index '" + index + "'") +
+                     " of the kind '" + kind.name + "'";
   if (!supports_orders(node_)) return error{errc::unreachable, which + std::string{orders_need_upgrade}};
   const std::lock_guard guard{mutex_};
   std::string failure;

@@ -2,6 +2,7 @@
 
 #include "base/exception_text.hpp"
 #include "durable/turns/remote_turns.hpp"
+#include "persist/tables/run_index.hpp"
 
 #include <capnp/message.h>
 #include <capnp/serialize.h>
@@ -44,6 +45,7 @@ void update_indexes(const actor_kind& kind, std::span<const std::byte> state, ac
 
 void erase_former_indexes(const actor_kind& kind, actor_entries& entries) {
   for (auto& one : entries.page({actor_entry::index_tag}, {}, SIZE_MAX)) {
+    if (kind.is_workflow && one.key == run_index_key) continue;
     if (!kind.indexes.contains(one.key.substr(1))) entries.set(std::move(one.key), std::nullopt);
   }
 }

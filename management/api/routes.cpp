@@ -8,6 +8,7 @@
 #include "management/api/durable/call_limits.hpp"
 #include "management/api/durable/durable_overview.hpp"
 #include "management/api/durable/park_actors.hpp"
+#include "management/api/durable/run_searches.hpp"
 #include "management/api/durable/services.hpp"
 #include "management/api/monitoring/flow.hpp"
 #include "management/api/monitoring/history.hpp"
@@ -220,6 +221,13 @@ constexpr route table[] = {
   {"DELETE", "/api/services/{service}",            known_operators,      delete_stored_service, body_rule::none},
   {"POST",   "/api/services/{service}/use",        known_operators,      use_service_release},
   {"GET",    "/api/workers",                       known_operators,      list_workers},
+
+  {"GET",    "/api/runs",                          applications,         search_workflow_runs},
+  {"GET",    "/api/runs/count",                    applications,         count_workflow_runs},
+  {"GET",    "/api/jobs",                          applications,         list_run_jobs},
+  {"POST",   "/api/jobs",                          applications,         create_run_job},
+  {"GET",    "/api/jobs/{id}",                     applications,         show_run_job},
+  {"POST",   "/api/jobs/{id}/stop",                applications,         stop_run_job},
 
   {"GET",    "/actors/openapi.json",               applications,         show_openapi,       answered::described},
   {"POST",   "/actors/{kind}/{id}/{message}",      applications,         call_actor,         answered::actor_leader},

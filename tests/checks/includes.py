@@ -23,7 +23,7 @@ LAYERS = {
                "restore"],
     "durable": ["encoding", "kinds", "state", "timers", "turns", "control", "limits",
                 "activities", "handler", "workflows", "workers", "served",
-                "client", "testing"],
+                "search", "client", "testing"],
     "cluster": ["links", "consensus", "groups", "store", "schema", "actors", "queues", "leads", "failover", "adoption",
                 "recovery", "succession", "standby", "discovery", "clock", "simulator"],
     "dashboard": [],

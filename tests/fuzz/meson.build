@@ -81,6 +81,7 @@ fuzz_libraries = {
   },
   'worker': {'sources': ['durable/workers/frame.cpp', 'durable/workers/hub_message.cpp', 'durable/workers/item.cpp']},
   'export': {'sources': ['durable/workflows/export_format.cpp']},
+  'search': {'sources': ['durable/control/control_call.cpp', 'durable/search/run_query.cpp'], 'libraries': ['access']},
   'page': {'sources': ['persist/lmdb/page_layout.cpp']},
   'proxy': {'sources': ['net/network.cpp', 'net/proxy_protocol.cpp']},
   'websocket': {'sources': ['net/http/websocket_upgrade.cpp', 'net/network.cpp', 'net/websocket.cpp'], 'packages': ['openssl']},
@@ -93,7 +94,7 @@ fuzz_library_of = {'archive_fuzz': 'persist', 'cluster_frame_fuzz': 'consensus',
   'amqp10_address_fuzz': 'amqp10', 'amqp10_flow_fuzz': 'amqp10',
   'amqp10_frame_fuzz': 'amqp10', 'amqp10_message_fuzz': 'amqp10',
   'manifest_fuzz': 'metadata', 'metadata_fuzz': 'metadata', 'raft_log_fuzz': 'consensus',
-  'worker_frame_fuzz': 'worker', 'worker_relay_fuzz': 'worker',
+  'worker_frame_fuzz': 'worker', 'worker_relay_fuzz': 'worker', 'run_query_fuzz': 'search',
   'stomp_fuzz': 'stomp', 'token_fuzz': 'oauth', 'store_record_fuzz': 'persist', 'websocket_fuzz': 'websocket'}
 
 fuzz_deps = {'amqp10': amqp10_codec_dep, 'mqtt': mqtt_codec_dep, 'stomp': stomp_codec_dep, 'zmtp': zmtp_codec_dep, 'kafka_codec': kafka_codec_dep}

@@ -4,6 +4,7 @@
 #include "base/json_text.hpp"
 #include "base/version.hpp"
 #include "broker/interfaces/requests.hpp"
+#include "management/api/durable/run_searches.hpp"
 #include "management/views/json_schema.hpp"
 #include "net/http/query.hpp"
 
@@ -298,6 +299,8 @@ json::object openapi_of(const std::vector<kind_description>& kinds, const std::s
   document["servers"].emplace_array().push_back(
       json::object{{"url", path_prefix.empty() ? "/" : path_prefix}});
   for (const auto& kind : kinds) add_openapi_kind(document, kind);
+  if (std::ranges::any_of(kinds, &kind_description::is_workflow))
+    merge_openapi(document, json_value(run_search_openapi).value());
   return document;
 }
 

@@ -1,0 +1,31 @@
+#include "durable/turns/run_indexing.hpp"
+
+#include "durable/encoding/flat_records.hpp"
+#include "durable/workflow.capnp.h"
+#include "persist/lmdb/keys.hpp"
+#include "persist/tables/run_index.hpp"
+
+namespace posthorn {
+
+run_facts facts_of_run(std::span<const std::byte> record) {
+  if (record.empty()) return {};
+  auto reader = workflows::record_reader(record);
+  const auto run = reader.getRoot<stored_workflow::Run>();
+  run_facts out{static_cast<std::uint8_t>(run.getState()), run.getStartedAt()};
+  if (run.getState() >= stored_workflow::Run::State::COMPLETED) out.ended_at = run.getEndedAt();
+  if (run.getHasFailedCompensation()) out.state = indexed_run_states.size() - 1;
+  for (const auto one : run.getAttributes())
+    out.attributes.emplace(workflows::text_string(one.getName()), workflows::text_string(one.getValue()));
+  return out;
+}
+
+void update_run_index(const run_facts& run, actor_entries& entries) {
+  indexed_run indexed{run.state, run.started_at, run.ended_at};
+  for (const auto& [name, text] : run.attributes)
+    indexed.terms.push_back(run_term(name, as_text(entries.index_value(name, text))));
+  auto value = run.state == 0 ? std::nullopt : std::optional{indexed.entry_value()};
+  std::string key{run_index_key};
+  if (entries.get(key) != value) entries.set(std::move(key), std::move(value));
+}
+
+}  // namespace posthorn
