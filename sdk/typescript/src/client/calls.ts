@@ -73,7 +73,7 @@ export class Calls {
   constructor(
     private readonly transport: Transport,
     options: ClientOptions,
-    private readonly environment: Environment,
+    readonly environment: Environment,
   ) {
     this.#deduplication = new Deduplication(environment.uuid().replaceAll('-', ''));
     this.#timeout = timeoutOf(options.timeout ?? '60s');
@@ -117,6 +117,11 @@ export class Calls {
       };
       this.#start(signal ? this.#abortable(call, signal) : call);
     });
+  }
+
+  /** Waits between two polls. */
+  pause(time: number): Promise<void> {
+    return new Promise(resolve => setTimeout(resolve, time));
   }
 
   close(): Promise<void> {

@@ -22,8 +22,10 @@ import type { Workflow } from '../workflows/workflow.js';
 import { WorkflowKind } from '../workflows/workflow-kind.js';
 import { type CallOptions, Calls, type ClientOptions, type Nature, type WaitOptions } from './calls.js';
 import { Limits } from './limits.js';
+import { Jobs } from './jobs.js';
 import { Requests } from './requests.js';
 import { Run, type StartedRun } from './run.js';
+import { type PagingOptions, type RunCount, type RunFilter, type RunPage, splitFilter, withIds } from './search.js';
 import { requestStart, type Start, type StartOptions } from './starts.js';
 
 export type { ClientOptions };
@@ -45,6 +47,8 @@ export type FindOptions<Index = string> = WaitOptions &
 /** Calls actors and workflows. After a reconnect it repeats its open calls, and an actor handles each of them once. */
 export class Client {
   readonly limits: Limits;
+  /** Cancels, terminates, retries or signals all runs that match a search. */
+  readonly jobs: Jobs;
   protected readonly calls: Calls;
   readonly #requests: Requests;
 
@@ -52,6 +56,7 @@ export class Client {
     this.calls = via instanceof Calls ? via : new Calls(via, options, environment);
     this.#requests = new Requests(this.calls);
     this.limits = new Limits(this.#requests);
+    this.jobs = new Jobs(this.#requests, this.calls);
   }
 
   /** Sends a message, and resolves with the reply once its turn is durable: `call(stock, 'lamp').add({ count: 5 })`. */
@@ -154,6 +159,20 @@ export class Client {
   /** Returns the handle of a run that was started earlier. */
   run<R, P>(workflow: Workflow<never, R, P>, id: string): Run<Stored<R>, Stored<P>> {
     return new Run(this.#requests, addressOf(workflow, id), id);
+  }
+
+  /** Returns a page of matching runs. The newest start is first, or the newest end if the filter limits the end. */
+  search(workflow: Workflow, options: RunFilter & PagingOptions = {}): Promise<RunPage> {
+    const { filter, others } = splitFilter(workflow, options);
+    const { count, after, ...wait } = others;
+    return this.#requests.control<RunPage>('runs.search', { filter, count, after }, 'query', wait).then(withIds);
+  }
+
+  /** Counts the runs that `search` would find. */
+  count(workflow: Workflow, options: RunFilter & WaitOptions = {}): Promise<RunCount> {
+    const { filter, others } = splitFilter(workflow, options);
+    const reply = this.#requests.control<RunCount>('runs.count', { filter }, 'query', others);
+    return reply.then(({ count, exact }) => ({ count, exact }));
   }
 
   /** Resolves when the client has connected for the first time. Calls need not wait for this. */

@@ -47,6 +47,11 @@ export class TestCalls extends Calls {
     return handled(reply.catch(error => this.#explain(error)));
   }
 
+  override pause(time: number): Promise<void> {
+    const { simulation } = this.network;
+    return simulation.wait(simulation.clock.sleep(time), true);
+  }
+
   async #explain(error: unknown): Promise<never> {
     if (!(error instanceof PosthornError) || error.code !== 'timeout') throw error;
     const { problems } = await this.network.report();
