@@ -9,8 +9,10 @@
 
 #include <chrono>
 #include <cstdlib>
+#include <fstream>
 #include <stdexcept>
 #include <string>
+#include <thread>
 
 namespace theatre {
 namespace {
@@ -65,6 +67,22 @@ posthorn::flow<> sell(posthorn::workflow& w, Book::Reader wish) {
   if (!paid) throw w.fail(paid.reason());
 }
 
+// The request names a file. The call obeys the word in it, and logs its attempts beside it.
+void rehearse(posthorn::activity_call& call, Confirm::Reader wish, Confirm::Builder out) {
+  const std::string path = wish.getBy();
+  std::ofstream log{path + ".log", std::ios::app};
+  log << "start " << call.attempts() << ' ' << call.last_progress() << std::endl;
+  out.setBy(call.last_progress());
+  for (; !call.stop_token().stop_requested(); std::this_thread::sleep_for(std::chrono::milliseconds{5})) {
+    std::string word;
+    std::ifstream{path} >> word;
+    if (word == "done") return;
+    if (word == "fail") throw std::runtime_error{"the rehearsal failed"};
+    if (!word.empty()) call.heartbeat(word);
+  }
+  log << "stopped" << std::endl;
+}
+
 // Its actors never get past an Add, so their mailboxes fill up.
 posthorn::durable<Counter> narrow() {
   return posthorn::durable<Counter>("narrow").mailbox_max(1).strict_order().on<Add>(
@@ -79,6 +97,11 @@ posthorn::result<void> add_kinds(posthorn::broker& node) {
     all = posthorn::detail::collect(
         posthorn::workflow_kind<Book>("sale", sell),
         posthorn::activity<Confirm, Count>("till").by_workers().time_limit(std::chrono::hours{1}));
+  }
+  if (std::getenv("THEATRE_REHEARSALS") != nullptr) {
+    all = posthorn::detail::collect(
+        posthorn::activity<Confirm, Confirm>("rehearsal", rehearse).at_once(2).retry({.attempts_max = 2}),
+        posthorn::activity<Confirm, Count>("till").by_workers());
   }
   all.kinds.push_back(counter().kind());
   all.kinds.push_back(narrow().kind());
