@@ -43,7 +43,7 @@ list_packages() {
   local purpose=$1
   packages=(g++ clang lld meson ninja-build pkg-config cmake ca-certificates libcapnp-dev capnproto liblmdb-dev libxxhash-dev
     libssl-dev libsodium-dev libre2-dev libcli11-dev libtomlplusplus-dev libspdlog-dev esbuild
-    zlib1g-dev libsnappy-dev liblz4-dev libzstd-dev libcjose-dev libjansson-dev libldap-dev)
+    zlib1g-dev libsnappy-dev liblz4-dev libzstd-dev libcjose-dev libjansson-dev libldap-dev libcctz-dev tzdata)
   backports=()
   case $codename in
     bookworm) packages+=(libboost1.81-dev libboost-url1.81-dev) ;;
@@ -127,6 +127,9 @@ check_foreign_system() {
   fi
   if command -v c++ >/dev/null && ! c++ -x c++ -fsyntax-only - <<<"$boost_is_new_enough" 2>/dev/null; then
     missing+=("Boost 1.81 with Boost.URL (library)")
+  fi
+  if command -v c++ >/dev/null && ! c++ -x c++ -E - <<<'#include <cctz/time_zone.h>' &>/dev/null; then
+    missing+=("cctz (library)")
   fi
   if [[ $purpose == test ]]; then
     local -a tools=(git python3) modules=()

@@ -1,6 +1,7 @@
 // The part of the access registry that stores the definitions of schedules and call limits.
 #include "access/access_record.hpp"
 #include "access/access_registry.hpp"
+#include "access/definitions/definitions_entry.hpp"
 #include "base/json_parse.hpp"
 #include "base/json_text.hpp"
 #include "base/readable_text.hpp"

@@ -24,9 +24,12 @@ constexpr std::array<std::string_view, 12> month_names{"jan", "feb", "mar", "apr
                                                        "jul", "aug", "sep", "oct", "nov", "dec"};
 constexpr std::array<std::string_view, 7> day_names{"sun", "mon", "tue", "wed", "thu", "fri", "sat"};
 // 7 is a Sunday, too.
-const std::array<field, 5> fields{field{"minute", 0, 59, {}}, field{"hour", 0, 23, {}},
-                                  field{"day of the month", 1, 31, {}}, field{"month", 1, 12, month_names},
-                                  field{"day of the week", 0, 7, day_names}};
+const std::array<field, 6> fields{field{"minute", 0, 59, {}},
+                                  field{"hour", 0, 23, {}},
+                                  field{"day of the month", 1, 31, {}},
+                                  field{"month", 1, 12, month_names},
+                                  field{"day of the week", 0, 7, day_names},
+                                  field{"second", 0, 59, {}}};
 
 constexpr std::array<std::pair<std::string_view, std::string_view>, 7> nicknames{{{"@yearly", "0 0 1 1 *"},
                                                                                   {"@annually", "0 0 1 1 *"},
@@ -59,9 +62,13 @@ std::optional<int> number_in(std::string_view text, const field& of) {
 }
 
 // The values that a field names, or nothing if it names none.
-std::optional<std::vector<int>> values_in(std::string_view text, const field& of) {
+std::optional<std::vector<int>> values_in(std::string_view text, const field& of, bool allows_last) {
   std::vector<int> out;
   for (const auto part : parts_of(text, ",")) {
+    if (allows_last && (part == "L" || part == "l")) {
+      out.push_back(0);
+      continue;
+    }
     const auto halves = parts_of(part, "/");
     if (halves.size() > 2) return std::nullopt;
     int first = of.least, last = of.most, step = 1;
@@ -78,7 +85,7 @@ std::optional<std::vector<int>> values_in(std::string_view text, const field& of
       first = *begin;
       if (ends.size() == 2 || halves.size() == 1) last = *end;
     }
-    for (int value = first; value <= last; value += step) out.push_back(value);
+    for (int value = first; value <= last; value += std::min(step, of.most + 1)) out.push_back(value);
   }
   return out;
 }
@@ -86,20 +93,32 @@ std::optional<std::vector<int>> values_in(std::string_view text, const field& of
 }  // namespace
 
 result<cron_schedule> cron_schedule::parse(std::string_view text) {
+  return parse(text, /*is_extended=*/false);
+}
+
+result<cron_schedule> cron_schedule::parse_extended(std::string_view text) {
+  return parse(text, /*is_extended=*/true);
+}
+
+result<cron_schedule> cron_schedule::parse(std::string_view text, bool is_extended) {
   const std::string whole{text};
   for (const auto& [name, meaning] : nicknames) {
     if (text == name) text = meaning;
   }
   auto words = parts_of(text, " \t");
   std::erase(words, std::string_view{});
-  if (words.size() != fields.size()) {
+  cron_schedule out;
+  if (is_extended && words.size() == fields.size()) {
+    // The seconds come first in the text, and last in `fields`.
+    std::rotate(words.begin(), words.begin() + 1, words.end());
+    out.seconds_.reset();
+  } else if (words.size() != fields.size() - 1) {
     return refused(
         "'" + whole + "' is not a valid schedule: it has " + std::to_string(words.size()) +
         " fields, not 5 (minute, hour, day of the month, month, day of the week), as in \"30 3 * * 1-5\"");
   }
-  cron_schedule out;
-  for (std::size_t n = 0; n < fields.size(); ++n) {
-    const auto values = values_in(words[n], fields[n]);
+  for (std::size_t n = 0; n < words.size(); ++n) {
+    const auto values = values_in(words[n], fields[n], is_extended && n == 2);
     if (!values) {
       return refused("'" + whole + "' is not a valid schedule: '" + std::string{words[n]} +
                      "' is not a valid " + fields[n].name + " (" + std::to_string(fields[n].least) + " to " +
@@ -112,7 +131,8 @@ result<cron_schedule> cron_schedule::parse(std::string_view text) {
         case 1: out.hours_.set(at); break;
         case 2: out.days_.set(at); break;
         case 3: out.months_.set(at); break;
-        default: out.weekdays_.set(at % 7);
+        case 4: out.weekdays_.set(at % 7); break;
+        default: out.seconds_.set(at);
       }
     }
   }
@@ -122,6 +142,17 @@ result<cron_schedule> cron_schedule::parse(std::string_view text) {
 }
 
 std::optional<std::int64_t> cron_schedule::next(std::int64_t after) const {
+  // The search begins with the minute in which `after` lies.
+  for (auto minute = next_minute(after - 60'000); minute; minute = next_minute(*minute)) {
+    for (std::size_t second = 0; second < seconds_.size(); ++second) {
+      const auto time = *minute + 1000 * static_cast<std::int64_t>(second);
+      if (time > after && seconds_.test(second)) return time;
+    }
+  }
+  return std::nullopt;
+}
+
+std::optional<std::int64_t> cron_schedule::next_minute(std::int64_t after) const {
   using namespace std::chrono;
   constexpr int days_looked_at = 366 * 8 + 1;  // from one 29 February to the next, past a century
   const sys_time<milliseconds> from{milliseconds{after}};
@@ -129,7 +160,8 @@ std::optional<std::int64_t> cron_schedule::next(std::int64_t after) const {
   auto day = floor<days>(first);
   for (int n = 0; n < days_looked_at; ++n, day += days{1}) {
     const year_month_day date{day};
-    const bool by_day = days_.test(static_cast<unsigned>(date.day()));
+    const bool by_day = days_.test(static_cast<unsigned>(date.day())) ||
+                        (days_.test(0) && date.day() == (date.year() / date.month() / last).day());
     const bool by_weekday = weekdays_.test(weekday{day}.c_encoding());
     const bool either = !any_day_ && !any_weekday_;
     if (!months_.test(static_cast<unsigned>(date.month())) ||

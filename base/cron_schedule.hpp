@@ -25,18 +25,25 @@ class cron_schedule {
 public:
   // Returns `refused`, naming the invalid field, if the expression is malformed.
   [[nodiscard]] static result<cron_schedule> parse(std::string_view text);
+  // Also accepts a field of seconds before the other five, and `L` for the last day of the month.
+  [[nodiscard]] static result<cron_schedule> parse_extended(std::string_view text);
 
   // Returns the first occurrence after `after`, in milliseconds since 1970; nullopt if there is none, as for
   // 30 February.
   [[nodiscard]] std::optional<std::int64_t> next(std::int64_t after) const;
+  [[nodiscard]] bool matches_every_hour() const noexcept { return hours_.all(); }
 
 private:
+  [[nodiscard]] static result<cron_schedule> parse(std::string_view text, bool is_extended);
+  [[nodiscard]] std::optional<std::int64_t> next_minute(std::int64_t after) const;
+
   std::bitset<60> minutes_;
   std::bitset<24> hours_;
-  std::bitset<32> days_;     // from 1
+  std::bitset<32> days_;     // from 1; 0 stands for the last day
   std::bitset<13> months_;   // from 1
   std::bitset<7> weekdays_;  // from Sunday
   bool any_day_ = true, any_weekday_ = true;
+  std::bitset<60> seconds_{1};
 };
 
 }  // namespace posthorn

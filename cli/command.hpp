@@ -51,6 +51,7 @@ void add_call_limits(CLI::App& app, command_context& context);
 void add_services(CLI::App& app, command_context& context);
 void add_run_search(CLI::App& app, command_context& context);
 void add_jobs(CLI::App& app, command_context& context);
+void add_schedules(CLI::App& app, command_context& context);
 void add_streams(CLI::App& app, command_context& context);
 void add_links(CLI::App& app, command_context& context);
 void add_topics(CLI::App& app, command_context& context);

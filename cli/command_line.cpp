@@ -80,6 +80,7 @@ constexpr auto cluster_wide = std::to_array<std::string_view>({"users",
                                                                "rebalance",
                                                                "post_upgrade",
                                                                "links",
+                                                               "schedules",
                                                                "services",
                                                                "workers",
                                                                "topics",
@@ -107,6 +108,7 @@ constexpr std::pair<std::string_view, std::string_view> shared_lines[] = {
     {"restore,verify,compact", "Restore, check or shrink a stopped node's store"},
     {"exchanges,bindings", "Manage exchanges and bindings"},
     {"services,workers", "Manage services and releases; list their workers"},
+    {"workflows,schedules", "Manage the runs of workflows, and schedules"},
     {"links,connections", "Manage shovels and federation; close connections"},
     {"topics,consumer-groups", "Manage Kafka topics, feeds and consumer groups"},
     {"queues,delayed", "Manage queues; list and cancel delayed messages"},
@@ -309,6 +311,7 @@ void add_commands(CLI::App& app, command_context& context) {
   add_run_search(app, context);
   add_jobs(app, context);
   add_services(app, context);
+  add_schedules(app, context);
   add_streams(app, context);
   add_links(app, context);
   add_topics(app, context);

@@ -44,7 +44,7 @@ endif
 # libposthorn: the runtime for programs of one's own, whose actors then have durable mailboxes and supervisors. CAF is
 # whole inside of it, so that such a program uses the very CAF that the runtime uses, and needs no other.
 if is_variable('actors_dep')
-  posthorn_parts = [hot_libraries, amqp_client, client, posthorn_api, cluster_simulator,
+  posthorn_parts = [hot_libraries, amqp_client, client, posthorn_api, cluster_simulator, durable_controls,
     access_cold, persist_cold, broker_cold, durable_cold, cluster_core_cold, cluster_cold, gateway_cold, management_api_cold, management_cold,
     mailbox_schema, persist_schema, lease_schema, cluster_messages, link_actor_schema, mqtt_schema, management_schema]
   header_folders = ['base', 'mailbox', 'access', 'persist', 'actors', 'net', 'broker', 'durable', 'cluster', 'gateway', 'client', 'management',
@@ -76,7 +76,7 @@ if is_variable('actors_dep')
   posthorn_library = shared_library('posthorn',
     link_whole: posthorn_parts,
     dependencies: [resolver_dep, capnp_dep, capnp_json_dep, lmdb_dep, openssl_dep, sodium_dep, re2_dep, compression_deps, threads_dep,
-      cjose_dep, ldap_deps, caf_dep.partial_dependency(compile_args: true)],
+      cctz_dep, cjose_dep, ldap_deps, caf_dep.partial_dependency(compile_args: true)],
     version: meson.project_version(),
     soversion: '0',
     install: true)

@@ -2,12 +2,14 @@
 #include "broker/interfaces/actor_directory.hpp"
 #include "durable/control/builtin_feature.hpp"
 #include "durable/limits/limit_feature.hpp"
+#include "durable/schedules/schedule_feature.hpp"
 #include "durable/search/search_feature.hpp"
 
 namespace posthorn {
 
 const std::vector<control::builtin_feature>& control::builtin_features() {
-  static const std::vector<builtin_feature> all{permits::limit_feature(), search::search_feature()};
+  static const std::vector<builtin_feature> all{scheduling::schedule_feature(), permits::limit_feature(),
+                                                search::search_feature()};
   return all;
 }
 

@@ -5,7 +5,8 @@ workflow_capnp = custom_target('workflow.capnp', input: 'workflow.capnp',
   output: ['workflow.capnp.c++', 'workflow.capnp.h'], command: capnp_cpp)
 lease_schema = static_library('lease_schema', lease_capnp, workflow_capnp, include_directories: root_inc, dependencies: capnp_dep,
   override_options: warnings_off, cpp_args: '-w')
-durable_settings = {'include_directories': root_inc, 'dependencies': broker_dep}
+cctz_dep = cpp.find_library('cctz', has_headers: 'cctz/time_zone.h')
+durable_settings = {'include_directories': root_inc, 'dependencies': [broker_dep, cctz_dep]}
 durable = static_library('durable',
   'actor_directory.cpp', 'actor_registry.cpp', 'actor_registry_leadership.cpp', 'activities/activity_calls.cpp',
   'activities/worker_calls.cpp', 'client/blocked_publishes.cpp', 'client/client.cpp', 'client/queue_consumer.cpp',
@@ -52,6 +53,8 @@ durable_controls = static_library('durable_controls',
   'limits/limit_messages.cpp', 'limits/limit_rule.cpp', 'limits/limit_state.cpp', 'limits/permit_keeper.cpp', 'limits/permits.cpp',
   'search/job_actor.cpp', 'search/job_record.cpp', 'search/job_turn.cpp', 'search/led_runs.cpp', 'search/run_query.cpp',
   'search/run_search.cpp', 'search/search_feature.cpp',
+  'schedules/schedule_actor.cpp', 'schedules/schedule_feature.cpp', 'schedules/schedule_spec.cpp', 'schedules/schedule_state.cpp',
+  'schedules/zoned_cron.cpp',
   'builtin_features.cpp', 'control/builtin_feature.cpp', 'control/control_call.cpp', 'control/control_hub.cpp',
   'control/definition_follower.cpp', 'control/open_requests.cpp',
   workflow_capnp[1],

@@ -58,6 +58,7 @@ std::string_view to_string(problem_kind what) noexcept {
     case problem_kind::limit_paused: return "limit_paused";
     case problem_kind::no_worker: return "no_worker";
     case problem_kind::release_fallback: return "release_fallback";
+    case problem_kind::schedule_failing: return "schedule_failing";
     case problem_kind::worker_stuck: return "worker_stuck";
   }
   return "unknown";
@@ -132,6 +133,8 @@ std::string remedy_of(const problem& which) {
       return "posthorn call-limits resume " + remedy_word(which.path.substr(which.path.rfind('/') + 1));
     case problem_kind::release_fallback:
       return "deploy a working release, or choose one with `posthorn services use`";
+    case problem_kind::schedule_failing:
+      return "start the program of its target, or correct, pause or delete it with `posthorn schedules`";
     case problem_kind::worker_stuck:
       return "restart the worker, and give a timeout to everything that its code awaits";
     case problem_kind::no_worker:

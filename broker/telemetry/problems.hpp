@@ -58,6 +58,7 @@ enum class problem_kind : std::uint8_t {
   release_fallback,      // a service has left its current release, because that had no worker
   worker_stuck,          // a worker does not end its aborted tasks
   limit_paused,          // calls wait for a call limit that is paused
+  schedule_failing,      // a schedule cannot send, or its receiver has refused the last message
 };
 inline constexpr std::array all_problem_kinds{problem_kind::journal,
                                               problem_kind::memory,
@@ -93,7 +94,8 @@ inline constexpr std::array all_problem_kinds{problem_kind::journal,
                                               problem_kind::no_worker,
                                               problem_kind::release_fallback,
                                               problem_kind::worker_stuck,
-                                              problem_kind::limit_paused};
+                                              problem_kind::limit_paused,
+                                              problem_kind::schedule_failing};
 // Returns the enumerator's name, such as "given_up".
 [[nodiscard]] std::string_view to_string(problem_kind) noexcept;
 

@@ -1,5 +1,6 @@
 #include "durable/control/control_call.hpp"
 
+#include "access/definitions/definitions_entry.hpp"
 #include "base/json_parse.hpp"
 #include "base/readable_text.hpp"
 

@@ -1,5 +1,6 @@
 #include "durable/control/control_hub.hpp"
 
+#include "access/definitions/definitions_entry.hpp"
 #include "base/readable_text.hpp"
 #include "broker/interfaces/catalog_port.hpp"
 #include "durable/control/definition_follower.hpp"

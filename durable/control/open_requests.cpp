@@ -1,7 +1,9 @@
 #include "durable/control/open_requests.hpp"
 
+#include "access/definitions/definitions_entry.hpp"
 #include "base/answer_field.hpp"
 #include "base/readable_text.hpp"
+#include "broker/queues/queue_port.hpp"
 #include "durable/actor_registry.hpp"
 #include "durable/turns/actor_port.hpp"
 #include "durable/turns/key_epochs.hpp"

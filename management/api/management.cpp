@@ -64,7 +64,7 @@ bool is_for_applications(const request& asked) {
 bool sends_to_actor(const route& line) {
   const auto last = line.pattern.substr(line.pattern.rfind('/') + 1);
   return line.method == "POST" &&
-         (line.who == who_may::applications || last == "send" || last == "ask" || last == "signal" ||
+         (line.pattern.starts_with("/actors/") || last == "send" || last == "ask" || last == "signal" ||
           (line.where == answered::actor_leader && (last == "start" || last == "update")));
 }
 
@@ -133,7 +133,7 @@ std::optional<response> refusal_of_body(const route& line, const request& asked)
 // Plans change nothing, and the messages that programs send and fetch are traffic. Only the routes named here are believed
 // to be plans, so that `?plan` hides no other order.
 bool is_action(const route_match& found, const request& asked) {
-  if (asked.is_read() || found.line == nullptr || found.who == who_may::applications) return false;
+  if (asked.is_read() || found.line == nullptr || is_for_applications(asked)) return false;
   const auto last = found.line->pattern.substr(found.line->pattern.rfind('/') + 1);
   const bool is_of_program = !asked.authorization.empty() || asked.origin.empty();
   if (is_of_program && (last == "publish" || last == "get" || sends_to_actor(*found.line))) return false;
@@ -257,7 +257,7 @@ void serve(const std::shared_ptr<const management>& m, const request& asked, res
     answer = renewing(access.get(), *pass, asked, std::move(answer), &m->node.administration);
   auto on_login = [m, found = std::move(found), asked = asked, answer = std::move(answer)](
                       const caller& known, std::optional<response> refused) mutable {
-    if (found.who != who_may::applications)
+    if (found.who != who_may::applications || asked.path.starts_with("/api/"))
       answer = audited(m->node.administration, known.label(), asked, std::move(answer));
     if (refused) return answer(std::move(*refused));
     m->later(

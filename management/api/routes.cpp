@@ -9,6 +9,7 @@
 #include "management/api/durable/durable_overview.hpp"
 #include "management/api/durable/park_actors.hpp"
 #include "management/api/durable/run_searches.hpp"
+#include "management/api/durable/schedules.hpp"
 #include "management/api/durable/services.hpp"
 #include "management/api/monitoring/flow.hpp"
 #include "management/api/monitoring/history.hpp"
@@ -216,6 +217,13 @@ constexpr route table[] = {
   {"POST",   "/api/workflows/{kind}/{id}/terminate",  any_tag,              terminate_workflow_run, answered::actor_leader},
   {"POST",   "/api/workflows/{kind}/{id}/retry",   any_tag,              retry_workflow_run,  answered::actor_leader},
 
+  {"GET",    "/api/schedules",                     applications,         list_schedules},
+  {"GET",    "/api/schedules/{name}",              applications,         show_schedule},
+  {"PUT",    "/api/schedules/{name}",              applications,         put_schedule},
+  {"DELETE", "/api/schedules/{name}",              applications,         delete_schedule},
+  {"POST",   "/api/schedules/{name}/pause",        applications,         pause_schedule},
+  {"POST",   "/api/schedules/{name}/resume",       applications,         resume_schedule},
+  {"POST",   "/api/schedules/{name}/run",          applications,         run_schedule},
   {"GET",    "/api/services",                      known_operators,      list_services},
   {"GET",    "/api/services/{service}",            known_operators,      show_service},
   {"DELETE", "/api/services/{service}",            known_operators,      delete_stored_service, body_rule::none},

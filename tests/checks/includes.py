@@ -21,7 +21,7 @@ LAYERS = {
     "net": ["http"],
     "broker": ["interfaces", "telemetry", "limits", "auth", "otlp", "queues", "journal", "kafka", "publishing", "catalog", "monitoring",
                "restore"],
-    "durable": ["encoding", "kinds", "state", "timers", "turns", "control", "limits",
+    "durable": ["encoding", "kinds", "state", "timers", "turns", "control", "schedules", "limits",
                 "activities", "handler", "workflows", "workers", "served",
                 "search", "client", "testing"],
     "cluster": ["links", "consensus", "groups", "store", "schema", "actors", "queues", "leads", "failover", "adoption",

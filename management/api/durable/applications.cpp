@@ -15,6 +15,7 @@
 #include "management/api/core/json_answer.hpp"
 #include "management/api/durable/openapi.hpp"
 #include "management/api/durable/run_request.hpp"
+#include "management/api/durable/schedules.hpp"
 #include "management/views/field_check.hpp"
 #include "net/http/query.hpp"
 
@@ -176,7 +177,7 @@ response show_openapi(const call& asked) {
       if (auto kind = asked.node.durable->describe_kind(one.name)) kinds.push_back(std::move(*kind));
     }
   }
-  return json_response(openapi_of(kinds, asked.request.path_prefix));
+  return json_response(with_schedule_routes(openapi_of(kinds, asked.request.path_prefix)));
 }
 
 }  // namespace posthorn::http

@@ -1,5 +1,6 @@
 #include "management/api/durable/control_calls.hpp"
 
+#include "access/definitions/definitions_entry.hpp"
 #include "base/json_text.hpp"
 #include "base/readable_text.hpp"
 #include "durable/control/control_call.hpp"

@@ -3,9 +3,16 @@ export { type ActorMap, type MapOf, map, type PageOptions, type ReadonlyActorMap
 export type { Answer, Deferred, Envelope, ReminderTime, TimerTime, Turn, View } from './actors/turn.js';
 export type { CallOptions, WaitOptions } from './client/calls.js';
 export type { Client, ClientOptions, FindOptions } from './client/client.js';
-export type { LimitBounds, LimitDefinition, LimitOptions, LimitStatus, LimitSummary, Limits } from './client/limits.js';
 export type { Job, JobOptions, Jobs } from './client/jobs.js';
+export type { LimitBounds, LimitDefinition, LimitOptions, LimitStatus, LimitSummary, Limits } from './client/limits.js';
 export type { ResetPlan, ResetStep, Run, RunDescription, RunState, StartedRun, StepDescription } from './client/run.js';
+export type {
+  ScheduleDefinition,
+  ScheduleFiring,
+  ScheduleOptions,
+  ScheduleStatus,
+  Schedules,
+} from './client/schedules.js';
 export type { PagingOptions, RunCount, RunFilter, RunPage, RunSummary, SearchState } from './client/search.js';
 export type { StartOptions } from './client/starts.js';
 export { type ConnectOptions, connect } from './connect.js';

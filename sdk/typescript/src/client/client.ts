@@ -21,10 +21,11 @@ import type { Update } from '../workflows/update.js';
 import type { Workflow } from '../workflows/workflow.js';
 import { WorkflowKind } from '../workflows/workflow-kind.js';
 import { type CallOptions, Calls, type ClientOptions, type Nature, type WaitOptions } from './calls.js';
-import { Limits } from './limits.js';
 import { Jobs } from './jobs.js';
+import { Limits } from './limits.js';
 import { Requests } from './requests.js';
 import { Run, type StartedRun } from './run.js';
+import { Schedules } from './schedules.js';
 import { type PagingOptions, type RunCount, type RunFilter, type RunPage, splitFilter, withIds } from './search.js';
 import { requestStart, type Start, type StartOptions } from './starts.js';
 
@@ -49,6 +50,7 @@ export class Client {
   readonly limits: Limits;
   /** Cancels, terminates, retries or signals all runs that match a search. */
   readonly jobs: Jobs;
+  readonly schedules: Schedules;
   protected readonly calls: Calls;
   readonly #requests: Requests;
 
@@ -57,6 +59,7 @@ export class Client {
     this.#requests = new Requests(this.calls);
     this.limits = new Limits(this.#requests);
     this.jobs = new Jobs(this.#requests, this.calls);
+    this.schedules = new Schedules(this.#requests, environment.uuid);
   }
 
   /** Sends a message, and resolves with the reply once its turn is durable: `call(stock, 'lamp').add({ count: 5 })`. */
