@@ -1,3 +1,4 @@
+import { checkInsteadOfServing, checkVariable } from './check/checked-program.js';
 import { Client, type ClientOptions } from './client/client.js';
 import type { ConnectOptions } from './connect.js';
 import type { Kind } from './kind.js';
@@ -55,6 +56,7 @@ export async function serve(service: string, kinds: readonly Kind[], options: Se
   const { release, shards, replicas, concurrency, cache, checkReplay, drainTimeout, ...client } = options;
   const { handleSignals = true, timeout, openCallsMax, openBytesMax, ...connection } = client;
   const worker = new Worker(service, kinds, new SocketTransport(connection), options);
+  if (process.env[checkVariable]) return checkInsteadOfServing(service, kinds, { ...connection, timeout });
   // Results must not wait behind calls during an alarm. So the first call opens a second connection.
   const app = new App(worker, new SocketTransport({ ...connection, connectTimeout: undefined }), client, handleSignals);
   try {

@@ -1,5 +1,5 @@
 #!/usr/bin/env node
-// The command of this package. It runs `dev` itself, and passes all other commands to the native `posthorn`.
+// The command of this package. It runs `dev` and `check` itself, and passes all other commands to the native `posthorn`.
 
 import { spawn } from 'node:child_process';
 import { once } from 'node:events';
@@ -17,6 +17,7 @@ async function runNative(words: string[]): Promise<number> {
 }
 
 async function run(words: string[]): Promise<number> {
+  if (words[0] === 'check') return (await import('./check.js')).check(words.slice(1));
   if (words[0] === 'dev') {
     const options = devOptions(words.slice(1));
     if (options) return dev(options);
@@ -25,7 +26,10 @@ async function run(words: string[]): Promise<number> {
   }
   const code = await runNative(words);
   if (words[0] === '--help' || words[0] === '-h')
-    console.log('\nFrom the npm package:\n  dev                      Run a node and a worker, and reload on changes');
+    console.log(
+      '\nFrom the npm package:\n  dev                      Run a node and a worker, and reload on changes' +
+        '\n  check                    List the runs that a deploy would stop',
+    );
   return code;
 }
 

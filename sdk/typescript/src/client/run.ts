@@ -4,6 +4,7 @@ import { type Arguments, outgoing } from '../kind.js';
 import type { Signal } from '../workflows/signal.js';
 import type { Update } from '../workflows/update.js';
 import type { CallOptions, Nature, WaitOptions } from './calls.js';
+import { exportHistory } from './history-export.js';
 import { type Requests, refuseInvalid } from './requests.js';
 
 export type RunState = 'running' | 'compensating' | 'completed' | 'failed' | 'cancelled' | 'terminated';
@@ -163,6 +164,11 @@ export class Run<Result = unknown, Progress = unknown> {
     ...options
   }: { after?: number; count?: number } & WaitOptions = {}): Promise<RunDescription> {
     return this.#request('posthorn.steps', { after, count }, 'query', options);
+  }
+
+  /** Returns the whole history, as `posthorn workflows export` does. `checkRuns` replays it. */
+  export(options?: WaitOptions): Promise<string> {
+    return exportHistory(fields => this.#request('posthorn.history', fields, 'query', options));
   }
 
   /** Returns the value of the last `w.report`, if there was one. */

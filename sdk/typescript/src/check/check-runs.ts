@@ -1,0 +1,79 @@
+import { createReadStream } from 'node:fs';
+import { Client } from '../client/client.js';
+import type { Kind } from '../kind.js';
+import { WorkflowKind } from '../workflows/workflow-kind.js';
+import { type ExportedRun, isOpen, readExport } from './exported-runs.js';
+import { openRuns } from './open-runs.js';
+import { checkReplay } from './replay.js';
+import { DeployReport, type VersionUse } from './report.js';
+
+/** A client or a test node stands for its open runs. The file `-` is the standard input. */
+export type RunSource = Client | { file: string } | { text: string };
+
+/**
+ * Replays runs against the workflows among `kinds`, and lists those that would stop. It runs no step, and registers no release.
+ *
+ * @example
+ * const report = await checkRuns([order], { file: 'runs.jsonl' });
+ * assert.ok(report.passed, report.text);
+ */
+export async function checkRuns(kinds: readonly Kind[], source: RunSource): Promise<DeployReport> {
+  const checker = new Checker(kinds);
+  try {
+    if (checker.workflows.size === 0) throw new Error('the code has no workflow to check');
+    const runs = source instanceof Client ? openRuns(source, checker.workflows.keys()) : readExport(linesOf(source));
+    for await (const run of runs) await checker.add(run);
+  } catch (error) {
+    return checker.finish((error as Error).message);
+  }
+  return checker.finish();
+}
+
+async function* linesOf(source: Exclude<RunSource, Client>): AsyncGenerator<string> {
+  if ('text' in source) return yield* source.text.split('\n');
+  const input = source.file === '-' ? process.stdin : createReadStream(source.file);
+  // `readline` would read far ahead of the replays.
+  let rest = '';
+  for await (const piece of input.setEncoding('utf8') as AsyncIterable<string>) {
+    const lines = piece.split('\n');
+    lines[0] = rest + lines[0];
+    rest = lines.pop()!;
+    yield* lines;
+  }
+  yield rest;
+}
+
+class Checker {
+  readonly workflows = new Map<string, WorkflowKind>();
+  readonly #report = new DeployReport();
+  readonly #versions = new Map<string, VersionUse>();
+
+  constructor(kinds: readonly Kind[]) {
+    for (const kind of kinds) if (kind instanceof WorkflowKind) this.workflows.set(kind.name, kind);
+  }
+
+  async add(run: ExportedRun): Promise<void> {
+    const skip = (reason: string) => void this.#report.unchecked.push({ run: run.name, reason });
+    const kind = run.name.slice(0, run.name.indexOf('/'));
+    const workflow = this.workflows.get(kind);
+    if ('error' in run) return skip(`it could not be read: ${run.error}`);
+    if (!workflow) return skip(`the code has no workflow '${kind}'`);
+    if (typeof run.entries[0]?.json !== 'string')
+      return skip('it is a run of a C++ program: check it with that program');
+    const { stopReason, versions } = await checkReplay(workflow, run);
+    if (isOpen(run)) for (const [change, version] of versions) this.#count(kind, change, version);
+    if (stopReason === undefined) this.#report.passedCount++;
+    else this.#report.stopping.push({ run: run.name, reason: stopReason });
+  }
+
+  finish(failure?: string): DeployReport {
+    this.#report.failure = failure;
+    this.#report.versions = [...this.#versions.keys()].sort().map(key => this.#versions.get(key)!);
+    return this.#report;
+  }
+
+  #count(workflow: string, change: string, version: number): void {
+    const key = [workflow, change, String(version).padStart(16)].join('\0');
+    this.#versions.set(key, { workflow, change, version, runs: (this.#versions.get(key)?.runs ?? 0) + 1 });
+  }
+}

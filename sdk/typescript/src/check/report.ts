@@ -1,0 +1,46 @@
+export interface Finding {
+  /** `kind/id`. */
+  run: string;
+  reason: string;
+}
+
+export interface VersionUse {
+  workflow: string;
+  /** The name of a `w.version` guard. */
+  change: string;
+  version: number;
+  /** The number of open runs that have this version. */
+  runs: number;
+}
+
+/** The outcome of `checkRuns`. */
+export class DeployReport {
+  passedCount = 0;
+  /** The runs that would stop, at once or when they compensate. */
+  readonly stopping: Finding[] = [];
+  /** The runs that could not be read, or whose workflow the code lacks. */
+  readonly unchecked: Finding[] = [];
+  versions: VersionUse[] = [];
+  /** The reason if the check could not be completed. */
+  failure: string | undefined;
+
+  /** True if all runs were read, and none would stop. */
+  get passed(): boolean {
+    return this.stopping.length === 0 && this.unchecked.length === 0 && this.failure === undefined;
+  }
+
+  /** A line for each finding and each guard, and a summary. */
+  get text(): string {
+    const lines = [
+      ...this.stopping.map(({ run, reason }) => `${run} would stop: ${reason}`),
+      ...this.unchecked.map(({ run, reason }) => `${run} was not checked: ${reason}`),
+      ...this.versions.map(
+        ({ workflow, change, version, runs }) =>
+          `${workflow}: version ${version} of '${change}' is used by ${runs} open ${runs === 1 ? 'run' : 'runs'}`,
+      ),
+      `${this.passedCount} passed, ${this.stopping.length} would stop, ${this.unchecked.length} not checked`,
+      ...(this.failure === undefined ? [] : [`the check has failed: ${this.failure}`]),
+    ];
+    return lines.map(line => `${line.replace(/\p{Cc}\s*/gu, ' ')}\n`).join('');
+  }
+}
