@@ -2,6 +2,7 @@
 #include "booking.capnp.h"
 
 #include <posthorn/amqp.hpp>
+#include <posthorn/slim/deploy_check.hpp>
 #include <posthorn/slim/http.hpp>
 #include <posthorn/slim/workflow_kind.hpp>
 
@@ -57,8 +58,14 @@ int fail(const posthorn::error& why) {
 }  // namespace
 
 int main(int argc, char** argv) {
+  const auto bookings = posthorn::workflow_kind<Book, Ticket>("booking", book);
+  if (argc == 3 && std::string_view{argv[1]} == "--check") {
+    const auto report = posthorn::check_runs(argv[2], bookings);
+    std::cout << report.text();
+    return report.passed() ? EXIT_SUCCESS : EXIT_FAILURE;
+  }
   if (argc > 1 && argv[1][0] == '-') {
-    std::cout << "usage: booking [DIRECTORY [AMQP-PORT [HTTP-PORT]]]\n";
+    std::cout << "usage: booking [DIRECTORY [AMQP-PORT [HTTP-PORT]]]\n       booking --check URL-OR-FILE\n";
     return std::string_view{argv[1]} == "--help" ? 0 : 2;
   }
   const auto port = [&](int at, int usual) {
@@ -74,7 +81,7 @@ int main(int argc, char** argv) {
       posthorn::node::start({.data_directory = argc > 1 ? argv[1] : "booking-data", .strict_sends = true});
   if (!node) return fail(node.error());
   const auto added = (*node)->add(
-      posthorn::service("tickets").with(posthorn::workflow_kind<Book, Ticket>("booking", book), seats(),
+      posthorn::service("tickets").with(bookings, seats(),
                                         posthorn::activity<Charge, Charged>("card").by_workers().retry(
                                             {.attempts_max = 5, .first_delay = 1s})));
   if (!added) return fail(added.error());

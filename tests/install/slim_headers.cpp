@@ -4,6 +4,7 @@
 #include <posthorn/slim/activity.hpp>
 #include <posthorn/slim/answer.hpp>
 #include <posthorn/slim/call_limits.hpp>
+#include <posthorn/slim/deploy_check.hpp>
 #include <posthorn/slim/durable.hpp>
 #include <posthorn/slim/http.hpp>
 #include <posthorn/slim/node.hpp>
@@ -63,6 +64,8 @@ void use_node() {
   (void)node.consume<note>("queue", 1, [](note::Reader, posthorn::held_message& held) { held.reject(); });
   (void)node.state_of<note>("kind/1");
   (void)node.problems().size();
+  (void)node.update_with_start<note, note, note>("run/1", fill, fill);
+  (void)posthorn::check_runs("runs.jsonl", kind());
   (void)posthorn::listen_for_http(node, {.port = 0});
 }
 

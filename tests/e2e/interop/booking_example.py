@@ -66,3 +66,17 @@ def test_the_saga_and_its_clients_are_short(t):
     sizes = [len(text.splitlines()) for text in (saga, *((FOLDER / name).read_text(encoding="utf-8") for name in ("pay.py", "book.js")))]
     t.note(f"lines of the saga, the worker and the caller: {sizes}")
     require(sizes[0] <= 30 and max(sizes) < 40, f"they have {sizes} lines")
+
+
+def test_the_example_checks_the_open_runs_of_a_node_or_an_export(t):
+    http = free_port()
+    running(t, program(t, "booking"), f"{t.directory}/data", free_port(), http).wait_for("bookings are open")
+    url = f"http://127.0.0.1:{http}"
+    equal(t.posthorn("--url", url, "workflows", "start", "booking/1", '{"seat": "a1", "cents": 5}').returncode, 0)
+    export = t.posthorn("--url", url, "workflows", "export", "--open", "--workflow", "booking").stdout
+    for source, text, code, words in ((url, "", 0, "1 passed"), ("-", export, 0, "1 passed"), ("-", "", 1, "incomplete"),
+                                      ("-", export.replace("seat/a1", "seat/b2"), 1, "booking/1 would stop"),
+                                      (url + "/elsewhere", "", 1, "has failed"), (url.replace("//", "//guest:wrong@"), "", 1, "401"),
+                                      (f"{t.directory}/missing", "", 1, "No such file")):
+        done = subprocess.run([program(t, "booking"), "--check", source], input=text, capture_output=True, text=True, timeout=60, check=False)
+        equal((done.returncode, words in done.stdout), (code, True), done.stdout)

@@ -46,7 +46,7 @@ def test_a_run_needs_the_rights_that_it_needs_over_http(t):
     add_user(node, "clerk", DEFAULT, "^(mail|booking/open)$", "management")
     for name in ("open", "secret"):
         start_booking(node, name, 1)
-    for command in ("steps", "cancel", "retry", "skip", "terminate"):
+    for command in ("steps", "cancel", "retry", "skip", "terminate", "history", "reset"):
         with denied("management", "actor 'booking/secret'"):
             send(channel_of(node, "mailer"), "booking/secret", "posthorn." + command)
     clerk = channel_of(node, "clerk")
@@ -55,8 +55,9 @@ def test_a_run_needs_the_rights_that_it_needs_over_http(t):
 
     detour = {"x-message-ttl": 0, "x-dead-letter-exchange": "", "x-dead-letter-routing-key": "booking/secret"}
     node.api("PUT", "queues/%2F/detour", {"durable": True, "arguments": detour}, 201)
-    send(clerk, "detour", "posthorn.steps", reply_to="mail", headers={"x-reply-always": True})
-    equal(take(clerk).properties["type"], "posthorn.error")
+    for query in ("steps", "history", "reset"):
+        send(clerk, "detour", "posthorn." + query, b'{"step": 1}', reply_to="mail", headers={"x-reply-always": True})
+        equal(take(clerk).properties["type"], "posthorn.error")
 
     send(clerk, "booking/secret", "posthorn.cancel")
     wait_for_run(node, "booking/secret", "cancelled")

@@ -40,7 +40,7 @@ def test_every_node_takes_calls_and_describes_all_kinds(t):
     for path, reply in (("booking/{id}/Book", "booking.Ticket"), ("counter/{id}/Look", "counter.Count")):
         equal(document["paths"]["/actors/" + path]["post"]["responses"]["200"]["content"]["application/json"]["schema"],
               {"$ref": "#/components/schemas/" + reply})
-    require(not any("posthorn." in path for path in document["paths"]), "a built-in message is described")
+    equal([path for path in document["paths"] if "posthorn." in path], ["/actors/booking/{id}/posthorn.start"])
     check_runs_are_managed(broker)
 
 
