@@ -207,6 +207,8 @@ private:
       if (tries == 10) throw std::runtime_error{outcome.error().text + '\n' + log_};
       recover();
       node_.advance(500ms);
+      // A signal waits while its run is stopped.
+      if (const auto run = describe(0); run && state_of(*run) == "stopped") retry();
     }
   }
 
@@ -288,10 +290,11 @@ private:
     std::map<request, unsigned> effects;
     for (const auto& one : plan->repeated) {
       if (one.number > steps.size()) return;
-      auto what = request_in(steps[one.number - 1].at("input").at("body"));
+      if (one.has_same_key) continue;
+      const auto what = request_in(steps[one.number - 1].at("input").at("body"));
       if (one.kind == "child") {
         ledger_.on_repeat({what.id - 1, what.round});
-      } else if (!one.has_same_key) {
+      } else {
         ledger_.on_repeat(what);
         effects[what] = ledger_.effects_of(what);
       }

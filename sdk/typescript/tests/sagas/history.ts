@@ -183,9 +183,20 @@ export class History implements World {
   /** Returns "started", "joined" or the refusal. The run's own input has the variant 0. */
   async #startWithSignal(variant: number, reuse: IdReuse): Promise<string> {
     const number = this.#messages.nextNumber();
-    const outcome = await this.#node
-      .signalWithStart(this.#saga, '0', { id: 0, round: variant }, nudge, { number }, { reuse })
-      .then(run => (run.started ? 'started' : 'joined'), refusal);
+    const send = (timeout?: number) =>
+      this.#node
+        .signalWithStart(
+          this.#saga,
+          '0',
+          { id: 0, round: variant },
+          nudge,
+          { number },
+          { reuse, key: `${number}`, timeout },
+        )
+        .then(run => (run.started ? 'started' : 'joined'), refusal);
+    let outcome = await send(100_000).catch(ignoring('timeout'));
+    // A signal waits while its run is stopped.
+    outcome ??= await this.#retry().then(() => send());
     const isAccepted = outcome === 'started' || outcome === 'joined';
     this.#messages.onSignal(number, isAccepted);
     this.#note(`signal ${number}: ${outcome}`);
@@ -253,7 +264,7 @@ export class History implements World {
     const { steps } = (await this.#describe(0))!;
     const effects = new Map<string, number>();
     for (const { number, kind, name, same_key } of plan.repeated) {
-      if ((kind === 'function' && same_key) || name === 'clean-up') continue;
+      if (same_key || name === 'clean-up') continue;
       const request = requestOf(steps[number - 1]!);
       this.#ledger.onRepeat(request);
       if (kind === 'function') effects.set(name, this.#ledger.call(request).effects);
