@@ -11,10 +11,13 @@
 
 namespace posthorn::permits {
 
+bool is_defined(const node_context& node, std::string_view limit) {
+  return static_cast<bool>(node.access->snapshot()->find_definition(limit_kind, name_of_limit(limit)));
+}
+
 bool is_limited(const node_context& node, std::string_view limit) {
   // The registry adds the kind a moment after the catalog has its first definition.
-  return node.access->snapshot()->find_definition(limit_kind, name_of_limit(limit)) &&
-         node.actors->has_kind(limit_kind);
+  return is_defined(node, limit) && node.actors->has_kind(limit_kind);
 }
 
 void wait(raw_turn& turn, std::string_view limit, std::string_view key, std::string_view correlation,

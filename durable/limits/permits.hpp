@@ -27,7 +27,9 @@ namespace posthorn::permits {
 // The limit answers each `wait` with one message of this type, which has the call's correlation id.
 inline constexpr std::string_view offer_type = "posthorn.permit";
 
-// Returns true if a limit has this name. It only reads the catalog's snapshot.
+// Returns true if a limit has this name. It only reads the catalog's snapshot, and takes no lock.
+[[nodiscard]] bool is_defined(const node_context& node, std::string_view limit);
+// Returns true if calls can also wait at that limit.
 [[nodiscard]] bool is_limited(const node_context& node, std::string_view limit);
 
 enum class tenure : std::uint8_t {

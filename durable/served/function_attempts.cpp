@@ -171,11 +171,10 @@ void function_attempts::start(const std::string& id, const request& what) {
   spec.timeout = std::chrono::milliseconds{own.timeout = what.spec.policy.timeout};
   spec.lead = channel_.actor.port.lead;
   // A limit that is set later also holds for the tasks that wait for a worker.
-  if (!own.permit) {
-    spec.may_start = [&node = channel_.actor.node, limit = what.spec.options.limit_or(what.spec.name)] {
-      return !permits::is_limited(node, limit);
-    };
-  }
+  auto is_free = [&node = channel_.actor.node, limit = what.spec.options.limit_or(what.spec.name)] {
+    return !permits::is_defined(node, limit);
+  };
+  if (!own.permit && is_free()) spec.may_start = std::move(is_free);
   own.current = channel_.submit(std::move(spec), std::move(task));
   attempts_.emplace(own.current, std::move(next));
 }
