@@ -88,7 +88,10 @@ export class Limits {
   }
 
   /** Returns a limit with its running and waiting calls, in total and for `count` keys (default: 100). */
-  get(name: string, { after, count, ...options }: WaitOptions & { after?: string; count?: number } = {}): Promise<LimitStatus> {
+  get(
+    name: string,
+    { after, count, ...options }: WaitOptions & { after?: string; count?: number } = {},
+  ): Promise<LimitStatus> {
     return this.#run('get', name, options, { after, count }, 'query');
   }
 
