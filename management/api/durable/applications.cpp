@@ -13,6 +13,7 @@
 #include "management/api/core/given_values.hpp"
 #include "management/api/core/handlers.hpp"
 #include "management/api/core/json_answer.hpp"
+#include "management/api/durable/call_limits.hpp"
 #include "management/api/durable/openapi.hpp"
 #include "management/api/durable/run_request.hpp"
 #include "management/api/durable/schedules.hpp"
@@ -177,7 +178,8 @@ response show_openapi(const call& asked) {
       if (auto kind = asked.node.durable->describe_kind(one.name)) kinds.push_back(std::move(*kind));
     }
   }
-  return json_response(with_schedule_routes(openapi_of(kinds, asked.request.path_prefix)));
+  return json_response(
+      with_schedule_routes(with_call_limit_routes(openapi_of(kinds, asked.request.path_prefix))));
 }
 
 }  // namespace posthorn::http

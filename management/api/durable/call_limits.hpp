@@ -5,23 +5,14 @@
 
 namespace posthorn::http {
 
-inline void list_call_limits(const call& asked, const responder& answer) {
-  answer_by_control(asked, "limits.list", answer);
-}
-inline void show_call_limit(const call& asked, const responder& answer) {
-  answer_by_control(asked, "limits.get", answer);
-}
-inline void put_call_limit(const call& asked, const responder& answer) {
-  answer_by_control(asked, "limits.put", answer);
-}
-inline void delete_call_limit(const call& asked, const responder& answer) {
-  answer_by_control(asked, "limits.delete", answer);
-}
-inline void pause_call_limit(const call& asked, const responder& answer) {
-  answer_by_control(asked, "limits.pause", answer);
-}
-inline void resume_call_limit(const call& asked, const responder& answer) {
-  answer_by_control(asked, "limits.resume", answer);
-}
+void list_call_limits(const call& asked, const responder& answer);
+void show_call_limit(const call& asked, const responder& answer);
+void put_call_limit(const call& asked, const responder& answer);
+void delete_call_limit(const call& asked, const responder& answer);
+void pause_call_limit(const call& asked, const responder& answer);
+void resume_call_limit(const call& asked, const responder& answer);
+
+// Adds these routes to an OpenAPI document.
+[[nodiscard]] boost::json::object with_call_limit_routes(boost::json::object document);
 
 }  // namespace posthorn::http

@@ -291,6 +291,29 @@ void add_missing_members(json::value& to, const json::value& from) {
   for (const auto& member : from.get_object()) to.get_object().emplace(member.key(), member.value());
 }
 
+void complete_named_operation(boost::json::object& operation, const char* tag, bool has_name) {
+  operation["tags"].emplace_array().emplace_back(tag);
+  if (has_name) {
+    operation.emplace("parameters", boost::json::array{})
+        .first->value()
+        .as_array()
+        .push_back(
+            json_value(R"({"name": "name", "in": "path", "required": true, "schema": {"type": "string"}})")
+                .value());
+  }
+  boost::json::object success{{"description", "The call has succeeded."}};
+  if (const auto* const schema = operation.if_contains("returns")) {
+    success["content"]
+        .emplace_object()["application/json"]
+        .emplace_object()["schema"]
+        .emplace_object()["$ref"] = "#/components/schemas/" + std::string{schema->as_string()};
+  }
+  operation.erase("returns");
+  auto& responses = operation["responses"].emplace_object();
+  responses["2XX"] = std::move(success);
+  responses["default"].emplace_object()["$ref"] = "#/components/responses/error";
+}
+
 }  // namespace
 
 json::object openapi_of(const std::vector<kind_description>& kinds, const std::string& path_prefix) {
@@ -308,6 +331,18 @@ void merge_openapi(json::object& document, const json::value& other) {
   add_missing_members(document["paths"], part(other, "paths"));
   if (auto* const components = document["components"].if_object())
     add_missing_members((*components)["schemas"], part(part(other, "components"), "schemas"));
+}
+
+boost::json::object with_named_routes(boost::json::object document, std::string_view routes,
+                                      const char* tag) {
+  auto own = json_value(routes).value();
+  for (auto& path : own.at("paths").as_object()) {
+    for (auto& method : path.value().as_object())
+      complete_named_operation(method.value().as_object(), tag,
+                               path.key().find("{name}") != std::string_view::npos);
+  }
+  merge_openapi(document, own);
+  return document;
 }
 
 }  // namespace posthorn::http

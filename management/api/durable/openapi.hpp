@@ -19,5 +19,8 @@ namespace posthorn::http {
 
 // Adds the paths and schemas that `document` lacks from the document of another node.
 void merge_openapi(boost::json::object& document, const boost::json::value& other);
+// Merges `routes`, whose operations get the tag, the parameter {name}, and responses with the schema in their "returns".
+[[nodiscard]] boost::json::object with_named_routes(boost::json::object document, std::string_view routes,
+                                                    const char* tag);
 
 }  // namespace posthorn::http

@@ -1,12 +1,11 @@
 #include "management/api/durable/schedules.hpp"
 
-#include "base/json_text.hpp"
 #include "management/api/durable/openapi.hpp"
 
 namespace posthorn::http {
 namespace {
 
-// `with_schedule_routes` adds what all operations have in common.
+// `with_named_routes` adds what all operations have in common.
 constexpr std::string_view schedule_openapi = R"({
 "paths": {
   "/api/schedules": {"get": {"operationId": "listSchedules", "summary": "List schedules", "returns": "SchedulePage",
@@ -41,29 +40,6 @@ constexpr std::string_view schedule_openapi = R"({
   "SchedulePage": {"type": "object", "properties": {"next": {"type": ["string", "null"]},
     "schedules": {"type": "array", "items": {"$ref": "#/components/schemas/Schedule"}}}}}}})";
 
-void complete_schedule_operation(boost::json::object& operation, bool has_name) {
-  operation["tags"].emplace_array().emplace_back("schedules");
-  if (has_name) {
-    operation.emplace("parameters", boost::json::array{})
-        .first->value()
-        .as_array()
-        .push_back(
-            json_value(R"({"name": "name", "in": "path", "required": true, "schema": {"type": "string"}})")
-                .value());
-  }
-  boost::json::object success{{"description", "The call has succeeded."}};
-  if (const auto* const schema = operation.if_contains("returns")) {
-    success["content"]
-        .emplace_object()["application/json"]
-        .emplace_object()["schema"]
-        .emplace_object()["$ref"] = "#/components/schemas/" + std::string{schema->as_string()};
-  }
-  operation.erase("returns");
-  auto& responses = operation["responses"].emplace_object();
-  responses["2XX"] = std::move(success);
-  responses["default"].emplace_object()["$ref"] = "#/components/responses/error";
-}
-
 }  // namespace
 
 void list_schedules(const call& asked, const responder& answer) {
@@ -89,13 +65,7 @@ void run_schedule(const call& asked, const responder& answer) {
 }
 
 boost::json::object with_schedule_routes(boost::json::object document) {
-  auto own = json_value(schedule_openapi).value();
-  for (auto& path : own.at("paths").as_object()) {
-    for (auto& method : path.value().as_object())
-      complete_schedule_operation(method.value().as_object(), path.key() != "/api/schedules");
-  }
-  merge_openapi(document, own);
-  return document;
+  return with_named_routes(std::move(document), schedule_openapi, "schedules");
 }
 
 }  // namespace posthorn::http

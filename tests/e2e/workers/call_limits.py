@@ -39,6 +39,7 @@ def test_an_operator_sets_pauses_and_exports_a_limit(t):
     refused(api(node, "PUT", "call-limits/" + "x" * 201, {}), 400, "cannot be a name")
     equal([api(node, "PUT", "call-limits/x", {}).status for _ in range(2)], [201, 200])
     equal([api(node, "GET", "call-limits?count=1&after=" + after).body["next"] for after in ("", "send_mail")], ["send_mail", None])
+    equal(list(request(node, "GET", "/actors/openapi.json", user=GUEST).body["paths"]["/api/call-limits/{name}"]), ["get", "put", "delete"])
 
     api(node, "PUT", "users/app", {"password": "secret", "tags": ""})
     api(node, "PUT", "permissions/%2F/app", {"configure": "", "write": ".*", "read": r"^posthorn\.limit/x$"})
