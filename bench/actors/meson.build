@@ -17,6 +17,10 @@ executable('bench_workflows', 'workflows.cpp', build_by_default: false,
   dependencies: [posthorn_api_dep, cli11_dep,
     declare_dependency(link_with: bench_actors_schema, sources: bench_actors_capnp[1],
       include_directories: include_directories('.', is_system: true))])
+executable('bench_search', 'search.cpp', build_by_default: false,
+  dependencies: [bench_allocator, posthorn_api_dep, cli11_dep,
+    declare_dependency(link_with: bench_actors_schema, sources: bench_actors_capnp[1],
+      include_directories: include_directories('.', is_system: true))])
 executable('counter_node', 'counter_node.cpp', build_by_default: false,
   dependencies: [posthorn_api_dep, node_dep, caf_dep, boost_dep,
     declare_dependency(link_with: bench_actors_schema, sources: bench_actors_capnp[1],

@@ -41,6 +41,8 @@ def fill(node: Any) -> None:
 
 def check(t: Any, node: Any) -> None:
     equal(caller(t, node).call("find", kind="stock", index="level", value="low", count=9)["names"], ["stock/lamp"])
+    client, search = caller(t, node), b'{"filter":{"workflow":"order","states":["running"]}}'
+    poll("the run is indexed", lambda: b'"order/7"' in client.call("control", op="runs.search", body=search).get("body", b""))
     worker(t, node, {**SHOP, "release": "1"})
     served = worker(t, node, SHOP)
     replay, turn = sorted((served.expect("task") for _ in range(2)), key=lambda task: task["do"])
