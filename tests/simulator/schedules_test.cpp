@@ -1,0 +1,67 @@
+#include "posthorn/slim/schedules.hpp"
+#include "bank.capnp.h"
+#include "posthorn/slim/test_cluster.hpp"
+#include "posthorn/slim/workflow_kind.hpp"
+
+#include <catch2/catch_test_macros.hpp>
+
+namespace schedules_test {
+
+using namespace std::chrono_literals;
+using posthorn::schedule;
+
+auto account() {
+  return posthorn::durable<bank::Account>("account").on<bank::Deposit>(
+      [](posthorn::turn<bank::Account>& turn, bank::Deposit::Reader paid) {
+        turn.state().setBalance(turn.state().getBalance() + paid.getAmount());
+      });
+}
+
+void one_cent(bank::Deposit::Builder deposit) { deposit.setAmount(1); }
+
+posthorn::flow<bank::Account> pay(posthorn::workflow& w, bank::Deposit::Reader) {
+  w.send<bank::Deposit>("account/anna", one_cent);
+  co_await w.sleep(1h);
+  co_return [](auto) {};
+}
+
+TEST_CASE("a schedule starts a C++ workflow, and catches up after a crash", "[schedules]") {
+  posthorn::test_node node;
+  node.add(account(), posthorn::workflow_kind<bank::Deposit, bank::Account>("pay", pay));
+  const posthorn::schedules all{node};
+  CHECK(all.get("rent").error().detail == posthorn::error_detail::not_found);
+  CHECK_FALSE(
+      all.put("rent", schedule{"@daily"}.start<bank::Deposit>("pay").time_field("unknown")).has_value());
+  const auto daily = schedule{"0 9 * * *", "Asia/Tokyo"}
+                         .start<bank::Deposit>("pay", one_cent)
+                         .missed(posthorn::missed_policy::all);
+  CHECK(all.put("rent", daily).value().next_times.size() == 5);
+  node.crash_and_restart(73h);
+  node.advance(4h);
+  const auto last = all.list().value().at(0).recent.at(0);
+  CHECK(last.to == "pay/rent-20300104T000000Z");
+  CHECK(last.outcome == "completed");
+  CHECK(all.run_now("rent", "key").value().to == all.run_now("rent", "key").value().to);
+  CHECK(all.remove("rent").has_value());
+  node.advance(48h);
+  CHECK(node.state<bank::Account>("account/anna")->getBalance() == 4);
+}
+
+TEST_CASE("a schedule fires once for each time through a storm", "[schedules]") {
+  posthorn::test_cluster c;
+  c.add(account());
+  const posthorn::schedules all{c};
+  const auto each_second = schedule{"* * * * * *"}
+                               .send<bank::Deposit>("account/anna", one_cent)
+                               .missed(posthorn::missed_policy::all);
+  const auto begun = all.put("interest", each_second).value();
+  c.storm(40s);
+  const auto ended = all.pause("interest").value();
+  c.run();
+  const auto count =
+      (ended.recent.at(0).time - begun.next_times.at(0)) / 1s + 1 + static_cast<std::int64_t>(begun.fired);
+  CHECK(count >= 38);
+  CHECK(c.state<bank::Account>("account/anna")->getBalance() == count);
+}
+
+}  // namespace schedules_test
