@@ -108,7 +108,7 @@ constexpr std::pair<std::string_view, std::string_view> shared_lines[] = {
     {"restore,verify,compact", "Restore, check or shrink a stopped node's store"},
     {"exchanges,bindings", "Manage exchanges and bindings"},
     {"services,workers", "Manage services and releases; list their workers"},
-    {"workflows,schedules", "Manage the runs of workflows, and schedules"},
+    {"workflows,schedules,jobs", "Manage runs, schedules, and jobs on many runs"},
     {"links,connections", "Manage shovels and federation; close connections"},
     {"topics,consumer-groups", "Manage Kafka topics, feeds and consumer groups"},
     {"queues,delayed", "Manage queues; list and cancel delayed messages"},
