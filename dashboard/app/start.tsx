@@ -7,7 +7,6 @@ import '../style/repair.css';
 import '../style/supervision.css';
 import '../style/following.css';
 import '../style/cluster.css';
-import 'uplot/dist/uPlot.min.css';
 import { effect, signal } from '@preact/signals';
 import { type ComponentType, render } from 'preact';
 import { followHealth, leaveHealth } from '../live/health';

@@ -104,7 +104,7 @@ test('[25] the bundle is within its budget, and a node that was built without it
   t.after(() => Promise.all([full.end(), bare.end()]));
   const { page } = await look(full, '/', { provokes: new RegExp(`:${bare.httpPort}/`) });
   await loaded(page);
-  await page.locator('.uplot').first().waitFor();
+  await page.locator('.plot svg').first().waitFor();
   const fetched = await page.evaluate(() =>
     performance.getEntriesByType('resource').map(one => new URL(one.name).pathname),
   );

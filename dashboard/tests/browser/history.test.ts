@@ -24,6 +24,7 @@ const historyOf = (query: string) => mq1.ask<History>('GET', `history?${query}`)
 const sum = (points: (number | null)[]) => points.reduce<number>((all, one) => all + (one ?? 0), 0);
 const received = async (query: string) => Math.round(sum((await historyOf(query)).series[0]!.in) * 10);
 const chart = (page: Page, title: string) => page.locator('.timeline', { hasText: title });
+const figures = (page: Page, title: string) => chart(page, title).locator('.figures');
 
 /** Publishes with this leader until it has recorded a message: after an election, it has to lead again first. */
 async function recordOn(leader: string): Promise<void> {
@@ -103,7 +104,7 @@ longTest('the Cluster page shows the load of each node, and what each group cont
   const asked = page.waitForRequest(/history\?of=node&range=15m&name=mq3/);
   await page.getByLabel('Node of the charts').selectOption('mq3');
   await asked;
-  await chart(page, 'CPU')
+  await figures(page, 'CPU')
     .getByText(/^[\d.]+ %$/)
     .waitFor();
 
@@ -127,12 +128,16 @@ longTest('a queue has a sparkline and charts for three ranges, which say when a 
     .waitFor();
   await visit(page, `/queues/%2F/${encoded}`);
   const { messages } = await mq1.ask<{ messages: number }>('GET', `queues/%2F/${encoded}`);
-  await chart(page, 'Queued messages').getByText(String(messages), { exact: true }).waitFor();
+  await figures(page, 'Queued messages').getByText(String(messages), { exact: true }).waitFor();
+  await chart(page, 'Queued messages').locator('.plot').hover();
+  await chart(page, 'Latency').locator('header time').waitFor();
+  await page.mouse.move(0, 0);
+  await chart(page, 'Latency').locator('header time').waitFor({ state: 'detached' });
   for (const [label, range] of Object.entries({ '1 hour': '1h', '1 day': '1d' })) {
     const answered = page.waitForResponse(new RegExp(`history.*range=${range}`));
     await page.getByRole('button', { name: label }).click();
     assert.ok((await answered).ok());
-    await chart(page, 'Latency').locator('canvas').waitFor();
+    await chart(page, 'Latency').locator('path[d^=M]').first().waitFor({ state: 'attached' });
   }
   await checkFitness(page);
 

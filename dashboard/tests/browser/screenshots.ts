@@ -51,7 +51,7 @@ await until(
 );
 
 const overview = await look(mq1, '/');
-await overview.page.locator('.uplot').first().waitFor();
+await overview.page.locator('.plot svg').first().waitFor();
 await until(async () => (await overview.page.locator('.figures b').first().textContent()) !== '–');
 await overview.page.screenshot({ path: `${folder}/overview.png` });
 await overview.context.close();
