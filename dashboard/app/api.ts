@@ -19,12 +19,17 @@ export function onSignedOut(tell: typeof signedOut): void {
 
 type Method = 'GET' | 'PUT' | 'POST' | 'DELETE';
 
-export async function ask<T>(
+export async function ask<T>(...request: Parameters<typeof askForText>): Promise<T> {
+  const text = await askForText(...request);
+  return (text ? JSON.parse(text) : undefined) as T;
+}
+
+export async function askForText(
   method: Method,
   path: string,
   body?: unknown,
   options: { signal?: AbortSignal; headers?: Record<string, string>; onWarnings?: (texts: string[]) => void } = {},
-): Promise<T> {
+): Promise<string> {
   // Other sites cannot send this header, so an order that has it comes from this page.
   const headers: Record<string, string> = { 'X-Posthorn': '1', ...options.headers };
   if (body !== undefined) headers['Content-Type'] = 'application/json';
@@ -52,7 +57,7 @@ export async function ask<T>(
   }
   const warnings = (answer.headers.get('Warning') ?? '').matchAll(/299 - "((?:[^"\\]|\\.)*)"/g);
   options.onWarnings?.([...warnings].map(one => one[1]!));
-  return (text ? JSON.parse(text) : undefined) as T;
+  return text;
 }
 
 // 401 also says that this user may not do this one thing.

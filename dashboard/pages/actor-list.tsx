@@ -7,7 +7,13 @@ import { count } from '../parts/words';
 /** "12", or "10,000+" */
 export const atLeast = (counted: Count): string => count(counted.count) + (counted.exact ? '' : '+');
 
-export function Paging({ of }: { of: ActorPage | undefined }) {
+export function Paging({
+  of,
+  label = `Next ${pageSize}`,
+}: {
+  of: { next: string | null } | undefined;
+  label?: string;
+}) {
   return (
     <>
       {address.value.query.has('after') && (
@@ -17,7 +23,7 @@ export function Paging({ of }: { of: ActorPage | undefined }) {
       )}
       {of?.next && (
         <button type="button" onClick={() => setQuery({ after: of.next }, 'push')}>
-          Next {pageSize}
+          {label}
         </button>
       )}
     </>

@@ -10,6 +10,7 @@ import { useWhole } from '../live/lists';
 import { usePath } from '../live/polled';
 import { hello } from '../live/socket';
 import { Open } from '../parts/act';
+import { saveFile } from '../parts/download';
 import { Filter, filterOf } from '../parts/filter';
 import { Incomplete, nodeFirst, onNode, withNode } from '../parts/node';
 import { actorName, supervisionOf } from '../parts/problem';
@@ -182,12 +183,7 @@ function inShort(events: Event[]): string {
 
 function save(events: Event[]): void {
   const lines = events.map(one => `${JSON.stringify(one)}\n`);
-  const address = URL.createObjectURL(new Blob(lines, { type: 'application/octet-stream' }));
-  const anchor = document.createElement('a');
-  anchor.href = address;
-  anchor.download = 'events.jsonl';
-  anchor.click();
-  URL.revokeObjectURL(address);
+  saveFile('events.jsonl', lines);
 }
 
 function Drill() {

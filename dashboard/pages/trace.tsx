@@ -10,6 +10,7 @@ import { refresh, usePath, usePoll } from '../live/polled';
 import { hello, isOnline } from '../live/socket';
 import { type Station, type TraceAnswer, type Traced, traceIdOf, tracerLink } from '../live/trace';
 import { Act } from '../parts/act';
+import { saveFile } from '../parts/download';
 import { Filter, filterOf } from '../parts/filter';
 import { Incomplete, onNode, withNode } from '../parts/node';
 import { Shape } from '../parts/shapes';
@@ -139,11 +140,7 @@ async function stop(): Promise<string> {
 
 async function save(): Promise<string> {
   const trace = await ask<TraceAnswer>('GET', `/api/trace?${nodeQuery.value}`);
-  const anchor = document.createElement('a');
-  anchor.href = URL.createObjectURL(new Blob([JSON.stringify(trace)], { type: 'application/octet-stream' }));
-  anchor.download = 'trace.json';
-  anchor.click();
-  URL.revokeObjectURL(anchor.href);
+  saveFile('trace.json', [JSON.stringify(trace)]);
   return `trace.json has ${counted(trace.messages.length, 'message')}`;
 }
 

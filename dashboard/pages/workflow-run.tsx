@@ -4,15 +4,19 @@ import { apiPath, ask } from '../app/api';
 import { link } from '../app/link';
 import { address, setQuery } from '../app/router';
 import { isAdministrator, may } from '../app/session';
+import { isUtc } from '../app/settings';
 import { usePath } from '../live/polled';
+import { attributesText, searchLink } from '../live/run-filter';
 import { Act, Open } from '../parts/act';
 import { Strip } from '../parts/figures';
-import { type Kind, Shape } from '../parts/shapes';
 import { openSheet, Sheet } from '../parts/sheet';
 import { Answer, Empty, When } from '../parts/states';
-import { count, counted, duration, micros, printable, shortened } from '../parts/words';
-import { ActorMessage } from './actor-message';
+import { count, counted, duration, printable, shortened, time } from '../parts/words';
 import { lineOf, maySend } from './actor-panel';
+import { useKinds } from './message-form';
+import { saveHistories } from './workflow-export';
+import { elapsed, RunState, shapes } from './workflow-parts';
+import { ResetRun, RunMessage } from './workflow-sheets';
 
 type Value = { type: string; body: unknown } | null;
 
@@ -31,6 +35,10 @@ interface Step extends Part {
   name: string;
   due_at?: number | null;
   late_outcome?: string | null;
+  until?: number;
+  answers?: number;
+  options?: Record<string, string | number>;
+  heartbeat?: { at: number; attempt: number; progress: unknown };
 }
 
 /** A leader of an older version leaves out the optional fields. */
@@ -46,6 +54,10 @@ interface Run extends Part {
   waits_for?: Step[];
   failed_compensations?: Step[];
   unread_signals?: Value[];
+  open_updates?: number;
+  resets?: number;
+  cleaning_up?: boolean;
+  attributes?: Record<string, string>;
 }
 
 interface Attempts {
@@ -56,17 +68,6 @@ interface Attempts {
   reason: string;
 }
 
-const shapes: Record<string, Kind> = {
-  stopped: 'bad',
-  failed: 'bad',
-  timed_out: 'bad',
-  compensation_failed: 'bad',
-  compensating: 'trying',
-  retrying: 'trying',
-  completed: 'calm',
-  done: 'calm',
-};
-
 const lateOutcomes: Record<string, string> = {
   pending: 'It is being cancelled, and may still be running.',
   done: 'It still succeeded.',
@@ -75,19 +76,57 @@ const lateOutcomes: Record<string, string> = {
   retried: 'A later step has retried it.',
 };
 
-export function RunState({ state }: { state: string }) {
+function titleOf({ kind, name, until, answers }: Step): string {
+  if (kind === 'on_cancel') return 'clean-up';
+  if (kind === 'sleep')
+    return `sleep ${until ? `until ${time(until, isUtc.value)}` : elapsed(0, Number.parseInt(name, 10))}`;
+  return `${kind.replace('_', ' ')} ${shortened(name)}${answers ? ` of step ${answers}` : ''}`;
+}
+
+/** The step of a clean-up waits for a cancellation, and ends when the clean-up begins. */
+const cleanUpStates: Record<string, string> = { waiting: 'registered', done: 'triggered', withdrawn: 'not run' };
+
+function stateOf(step: Step): string {
+  if (step.kind === 'answer' && step.failure) return 'refused';
+  return (step.kind === 'on_cancel' && cleanUpStates[step.state]) || step.state;
+}
+
+/** All numbers but that of the attempts are milliseconds. */
+const optionText = ([name, value]: [string, string | number]): string =>
+  `${name.replace('_', ' ')} ${typeof value === 'number' && name !== 'attempts' ? elapsed(0, value) : value}`;
+
+function Heartbeat({ of: { heartbeat, ended_at } }: { of: Step }) {
+  if (!heartbeat) return null;
   return (
-    <span class="run-state">
-      <Shape kind={shapes[state] ?? 'waiting'} word="" /> {state.replace('_', ' ')}
+    <span class="heartbeat">
+      <span class="muted">
+        Heartbeat of attempt {heartbeat.attempt},{' '}
+        {ended_at ? <When at={heartbeat.at} /> : `${duration(Date.now() - heartbeat.at)} ago`}
+      </span>{' '}
+      {heartbeat.progress !== null && <code>{printable(lineOf(heartbeat.progress))}</code>}
     </span>
   );
 }
 
-export const elapsed = (from: number, to?: number | null): string =>
-  micros(Math.max(0, (to ?? Date.now()) - from) * 1000).replace('µ', 'm');
+function Attributes({ workflow, of = {} }: { workflow: string; of: Run['attributes'] }) {
+  return (
+    <p class="acts attributes">
+      {Object.entries(of).map(([name, value]) => (
+        <a
+          key={name}
+          href={searchLink({ workflow, attributes: { [name]: value } })}
+          title="Find the runs with this attribute"
+        >
+          {attributesText({ [name]: value })}
+        </a>
+      ))}
+    </p>
+  );
+}
 
-const titleOf = ({ kind, name }: Step): string =>
-  `${kind.replace('_', ' ')} ${kind === 'sleep' ? elapsed(0, Number.parseInt(name, 10)) : shortened(name)}`;
+/** After compensations or a clean-up, only step 1 is possible. */
+const suggestedReset = (run: Run): number =>
+  run.steps.some(step => step.kind === 'compensate' || stateOf(step) === 'triggered') ? 1 : run.step_count || 1;
 
 /** Leaves out the values that are null. */
 function Values({ of }: { of: Record<string, Value> }) {
@@ -112,7 +151,9 @@ function Values({ of }: { of: Record<string, Value> }) {
 }
 
 function Actions({ name, path, run }: { name: string; path: string; run: Run }) {
-  const signal = run.waits_for?.find(step => step.kind === 'signal')?.name ?? '';
+  const hasUpdates = useKinds().value?.some(kind => name.startsWith(`${kind.name}/`) && kind.updates?.length);
+  const askToSend = (what: 'signal' | 'update') =>
+    openSheet(<RunMessage name={name} what={what} awaited={run.waits_for?.find(step => step.kind === what)?.name} />);
   const skippable = (run.state === 'compensating' ? run.waits_for : run.failed_compensations)?.[0];
   const retry = async () => {
     await ask('POST', `${path}/retry`, {});
@@ -129,6 +170,16 @@ function Actions({ name, path, run }: { name: string; path: string; run: Run }) 
       </Sheet>,
     );
   };
+  const askToSkipCleanUp = () => {
+    const skip = () => ask('POST', `${path}/skip`, {}).then(() => 'The clean-up is skipped');
+    openSheet(
+      <Sheet title={`Skip the clean-up of ${shortened(name)}`} verb="Skip the clean-up" isDangerous run={skip}>
+        <p>The rest of the clean-up code does not run. The compensations still do.</p>
+      </Sheet>,
+    );
+  };
+  const cancellation =
+    run.state === 'stopped' ? 'its compensations run, but no clean-up code' : 'its clean-up code and compensations run';
   const askToEnd = (verb: string, done: string, effect: string) => {
     const end = async (fields: FormData) => {
       await ask('POST', `${path}/${verb.toLowerCase()}`, { reason: fields.get('reason') || null });
@@ -145,23 +196,30 @@ function Actions({ name, path, run }: { name: string; path: string; run: Run }) 
     );
   };
   return (
-    <div class="acts">
+    <>
       {/failed|stopped/.test(run.state) && <Act run={retry}>Retry</Act>}
-      {/running|stopped/.test(run.state) && (
+      {/running|stopped/.test(run.state) && <Open run={() => askToSend('signal')}>Signal…</Open>}
+      {/running|stopped/.test(run.state) && !run.cleaning_up && (
         <>
-          <Open run={() => openSheet(<ActorMessage to={name} signal={{ path, type: signal }} />)}>Signal…</Open>
-          <Open kind="no" run={() => askToEnd('Cancel', 'being cancelled', 'its compensations run')}>
+          {hasUpdates && <Open run={() => askToSend('update')}>Update…</Open>}
+          <Open kind="no" run={() => askToEnd('Cancel', 'being cancelled', cancellation)}>
             Cancel…
           </Open>
         </>
       )}
+      {run.cleaning_up && <Open run={askToSkipCleanUp}>Skip…</Open>}
       {skippable && run.state !== 'terminated' && <Open run={() => askToSkip(skippable)}>Skip…</Open>}
       {/running|stopped|compensat/.test(run.state) && (
-        <Open kind="no" run={() => askToEnd('Terminate', 'terminated', 'no further compensation runs')}>
+        <Open kind="no" run={() => askToEnd('Terminate', 'terminated', 'no further clean-up or compensation runs')}>
           Terminate…
         </Open>
       )}
-    </div>
+      {run.started_at && !/compensat/.test(run.state) && !run.cleaning_up && (
+        <Open kind="no" run={() => openSheet(<ResetRun name={name} suggested={suggestedReset(run)} />)}>
+          Reset…
+        </Open>
+      )}
+    </>
   );
 }
 
@@ -174,7 +232,7 @@ function Steps({ run, attempts }: { run: Run; attempts: Attempts[] }) {
     <ol class="steps" aria-label="Steps">
       {run.steps.map(step => {
         const tried = attempts.find(one => one.step === step.number && one.execution === run.execution);
-        const state = tried && !step.ended_at ? 'retrying' : step.state;
+        const state = tried && !step.ended_at ? 'retrying' : stateOf(step);
         return (
           <li key={step.number} class={shapes[state]}>
             <b class="name">
@@ -189,6 +247,10 @@ function Steps({ run, attempts }: { run: Run; attempts: Attempts[] }) {
             </span>
             <div>
               <Values of={{ input: step.input, result: step.result }} />
+              {step.options && (
+                <p class="muted">Options: {printable(Object.entries(step.options).map(optionText).join(', '))}</p>
+              )}
+              <Heartbeat of={step} />
               {tried && (tried.failed > 1 || step.state !== 'failed') && (
                 <p class="attempts">
                   {counted(tried.failed, 'failed attempt')}, the last at <When at={tried.at} />:{' '}
@@ -226,7 +288,11 @@ export function WorkflowRun({ kind, id }: { kind: string; id: string }) {
           </h1>
           {answer.value && (
             <p>
-              <RunState state={answer.value.state} />
+              <RunState
+                state={
+                  answer.value.cleaning_up && answer.value.state === 'running' ? 'cleaning_up' : answer.value.state
+                }
+              />
               {answer.value.started_at && (
                 <span class="muted">
                   , started at <When at={answer.value.started_at} />
@@ -235,7 +301,12 @@ export function WorkflowRun({ kind, id }: { kind: string; id: string }) {
             </p>
           )}
         </div>
-        {answer.value && maySend() && <Actions name={name} path={path} run={answer.value} />}
+        {answer.value && (
+          <div class="acts">
+            {maySend() && <Actions name={name} path={path} run={answer.value} />}
+            <Act run={() => saveHistories(name, [name])}>Download</Act>
+          </div>
+        )}
       </div>
       {mayRead ? (
         <Answer of={answer}>
@@ -250,6 +321,7 @@ export function WorkflowRun({ kind, id }: { kind: string; id: string }) {
                   {step.due_at &&
                     !step.ended_at &&
                     `, ${step.kind === 'sleep' ? 'ends' : 'times out'} in ${duration(step.due_at - Date.now())}`}
+                  <Heartbeat of={step} />
                 </p>
               ))}
               <Strip
@@ -258,8 +330,11 @@ export function WorkflowRun({ kind, id }: { kind: string; id: string }) {
                   steps: count(run.step_count ?? run.steps.length),
                   'retries of the run': count(run.retries),
                   'queued signals': count(run.queued_signals ?? 0),
+                  ...(run.open_updates && { 'open updates': count(run.open_updates) }),
+                  ...(run.resets && { resets: count(run.resets) }),
                 }}
               />
+              <Attributes workflow={kind} of={run.attributes} />
               <Values of={{ input: run.input, progress: run.progress, result: run.result }} />
               {run.unread_signals?.map((unread, n) => (
                 <Values key={n} of={{ unread }} />

@@ -1,18 +1,27 @@
-// The runs of each workflow, by state.
+// Selects the view of the page Workflows, and lists the runs of each workflow by state.
 
 import '../style/workflows.css';
 import { address, go, link, names, setQuery } from '../app/router';
 import { type Count, inScope, type RunSummary, useActors } from '../live/durable';
 import { useWhole } from '../live/lists';
 import { type Polled, usePath } from '../live/polled';
+import { Open } from '../parts/act';
 import { Filter, filterOf } from '../parts/filter';
 import { Sparkline } from '../parts/history';
 import { withNode } from '../parts/node';
+import { openSheet } from '../parts/sheet';
 import { Answer, Empty, When } from '../parts/states';
 import { Table } from '../parts/table';
 import { printable, shortened } from '../parts/words';
 import { atLeast, Gaps, Paging } from './actor-list';
-import { elapsed, RunState, WorkflowRun } from './workflow-run';
+import { maySend } from './actor-panel';
+import { JobPage, Jobs } from './workflow-jobs';
+import { LimitPage, Limits } from './workflow-limits';
+import { elapsed, RunState, runLink, ViewBar } from './workflow-parts';
+import { WorkflowRun } from './workflow-run';
+import { SchedulePage, Schedules } from './workflow-schedules';
+import { Search } from './workflow-search';
+import { StartRun } from './workflow-sheets';
 
 interface Workflow {
   name: string;
@@ -28,7 +37,21 @@ const rareStates = ['compensation_failed', 'terminated'];
 
 export function Workflows() {
   const [, kind, id] = names.value;
-  return kind && id ? <WorkflowRun key={address.value.path} kind={kind} id={id} /> : <Kinds wanted={kind} />;
+  const { path, query } = address.value;
+  if (kind && id) return <WorkflowRun key={path} kind={kind} id={id} />;
+  const item = query.get('item');
+  switch (query.get('view')) {
+    case 'search':
+      return <Search />;
+    case 'jobs':
+      return item ? <JobPage name={item} /> : <Jobs />;
+    case 'schedules':
+      return item ? <SchedulePage name={item} /> : <Schedules />;
+    case 'limits':
+      return item ? <LimitPage name={item} /> : <Limits />;
+    default:
+      return <Kinds wanted={kind} />;
+  }
 }
 
 function Kinds({ wanted }: { wanted: string | undefined }) {
@@ -37,10 +60,10 @@ function Kinds({ wanted }: { wanted: string | undefined }) {
   const chosen = all?.find(one => !wanted || one.name === wanted);
   return (
     <>
-      <div class="bar">
-        <h1>Workflows</h1>
+      <ViewBar view="runs">
         {chosen && <Filter label="Run id prefix" />}
-      </div>
+        {chosen && maySend() && <Open run={() => openSheet(<StartRun kind={chosen.name} />)}>Start a run…</Open>}
+      </ViewBar>
       <div class="kinds">
         {all?.map(({ name, runs }) => (
           <button
@@ -98,7 +121,7 @@ function Runs({ workflow, summary }: { workflow: Workflow; summary: Polled<unkno
       : { ...page, value: listed },
     { sort, name: prefix, textOf: row => row.name },
   );
-  const hrefOf = (row: Row) => link('workflows', ...row.name.split('/'));
+  const hrefOf = (row: Row) => runLink(row.name);
   const took = (row: Row) => row.started_at && elapsed(row.started_at, row.ended_at);
   return (
     <>

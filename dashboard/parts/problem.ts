@@ -150,6 +150,18 @@ function tellOfNode(problem: Problem): ToldProblem {
         detail,
       };
     }
+    case 'limit_paused':
+    case 'schedule_failing': {
+      const [noun, what] = problem.code === 'limit_paused' ? ['limit', 'paused'] : ['schedule', 'failing'];
+      const item = namesIn(path).slice(2).join('/');
+      return {
+        ...seen,
+        href: `/workflows?${new URLSearchParams({ view: `${noun}s`, ...(!many && { item }) })}`,
+        look: `See the ${noun}${many ? 's' : ''}`,
+        title: many ? `${count(problem.count!)} ${noun}s are ${what}` : `The ${noun} ${shortened(item)} is ${what}`,
+        detail,
+      };
+    }
     case 'no_worker':
     case 'release_fallback':
     case 'worker_stuck': {

@@ -27,7 +27,7 @@ export interface PhoneRow {
   detail?: ComponentChildren;
 }
 
-interface Props<Row> {
+export interface TableProps<Row> {
   /** Screen readers call the table so. */
   label: string;
   columns: Column<Row>[];
@@ -47,13 +47,13 @@ interface Props<Row> {
   onClear?(): void;
 }
 
-export function Table<Row>(props: Props<Row>) {
+export function Table<Row>(props: TableProps<Row>) {
   return <Answer of={props.list.answer.value}>{slice => <Rows {...props} slice={slice} />}</Answer>;
 }
 
 type Slice<Row> = NonNullable<List<Row>['answer']['value']['value']>;
 
-function Rows<Row>(props: Props<Row> & { slice: Slice<Row> }) {
+function Rows<Row>(props: TableProps<Row> & { slice: Slice<Row> }) {
   const { slice, list, keyOf, hrefOf, open, sort, onSort } = props;
   const rowHeight = isNarrow.value ? 56 : 28;
   const box = useRef<HTMLDivElement>(null);

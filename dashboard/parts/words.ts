@@ -49,11 +49,13 @@ export function duration(ms: number): string {
   return `${Math.floor(seconds / size)} ${name}${next && more ? ` ${more} ${next[1]}` : ''}`;
 }
 
-/** "03:12:06", with the day when it is another one. */
+/** "03:12:06", with the day when it is another one, and with the year when it is half a year away. */
 export function time(at: number, utc: boolean, now = Date.now()): string {
   const zone = utc ? { timeZone: 'UTC' } : {};
   const clock = new Date(at).toLocaleTimeString(locale, { ...zone, hour12: false });
-  const day = (when: number) => new Date(when).toLocaleDateString(locale, { ...zone, day: 'numeric', month: 'short' });
+  const year = Math.abs(at - now) > 183 * 86_400_000 ? 'numeric' : undefined;
+  const day = (when: number) =>
+    new Date(when).toLocaleDateString(locale, { ...zone, day: 'numeric', month: 'short', year });
   return (day(at) === day(now) ? clock : `${day(at)}, ${clock}`) + (utc ? ' UTC' : '');
 }
 

@@ -54,7 +54,7 @@ stage_system() {
     node_modules
     options+=(--node-modules "$build_dir/suites/node_modules")
   fi
-  if wants e2e cluster && ! has_run sdk; then build_sdk; fi
+  if wants e2e cluster dashboard && ! has_run sdk; then build_sdk; fi
   if wants suites; then options+=(--pika "subprojects/packagecache/$pika_archive"); fi
   if wants dashboard; then
     if has_node_20; then
