@@ -156,9 +156,9 @@ function tellOfNode(problem: Problem): ToldProblem {
       const item = namesIn(path).slice(2).join('/');
       return {
         ...seen,
-        href: `/workflows?${new URLSearchParams({ view: `${noun}s`, ...(!many && { item }) })}`,
-        look: `See the ${noun}${many ? 's' : ''}`,
-        title: many ? `${count(problem.count!)} ${noun}s are ${what}` : `The ${noun} ${shortened(item)} is ${what}`,
+        href: `/workflows?${new URLSearchParams({ view: `${noun}s`, item })}`,
+        look: `See the ${noun}`,
+        title: `The ${noun} ${shortened(item)} is ${what}`,
         detail,
       };
     }
