@@ -25,6 +25,8 @@ export interface StepDescription {
   result: Shown;
   failure: string | null;
   late_outcome: string | null;
+  /** The last heartbeat of a call or a function. Attempts count from 1. */
+  heartbeat?: { at: number; attempt: number; progress: unknown };
 }
 
 /** A run, with the fields of the HTTP API. */

@@ -36,6 +36,10 @@ export interface StepContext {
   readonly attempts: number;
   /** Aborts at a timeout, when the run is cancelled, and when the connection is lost. */
   readonly signal: AbortSignal;
+  /** Says that the attempt is alive, with up to 4 KiB of JSON for the next one. Throws once `signal` has aborted. */
+  readonly heartbeat: (progress?: unknown) => void;
+  /** The last progress that earlier attempts have stored. */
+  readonly progress: unknown;
   readonly traceparent: string | undefined;
 }
 

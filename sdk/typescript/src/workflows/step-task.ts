@@ -8,6 +8,7 @@ import type { UndoContext } from './context.js';
 import { deliver } from './deliveries.js';
 import { Execution, type Program } from './execution.js';
 import type { ExecutionCache } from './execution-cache.js';
+import { Heartbeats } from './heartbeats.js';
 import { readHistory } from './history.js';
 
 /** Runs a task of the sort `step`: one attempt of a step's function or of a compensation. */
@@ -32,12 +33,15 @@ async function attempt(task: Task, execution: Execution, code: UserFunction): Pr
   await deliver(undefined, () => {});
   if (task.isAborted) return;
   execution.attemptCount++;
+  const heartbeats = new Heartbeats(task);
   try {
-    const result = await (code as (context: UndoContext) => unknown)(contextOf(task));
+    const result = await (code as (context: UndoContext) => unknown)(contextOf(task, heartbeats));
+    heartbeats.close();
     const bodies = new Bodies(task.bodyMax);
     const body = bodies.add(resultJson(result, 'the result'), 'the result');
     task.result({ verdict: 'done', body, b: bodies.all });
   } catch (error) {
+    heartbeats.close();
     if (execution.misuse && error === execution.misuse)
       return task.result({ verdict: 'stopped', reason: execution.misuse.message, started: true });
     if (error instanceof Rejection) return task.result({ verdict: 'rejected', reason: error.message });
@@ -49,12 +53,14 @@ async function attempt(task: Task, execution: Execution, code: UserFunction): Pr
   }
 }
 
-function contextOf(task: Task): UndoContext {
+function contextOf(task: Task, heartbeats: Heartbeats): UndoContext {
   const { item } = task;
   return {
     key: item.key as string,
     attempts: (item.attempts ?? 0) as number,
     traceparent: item.traceparent as string | undefined,
+    heartbeat: progress => heartbeats.add(progress),
+    progress: fromJson(textAt(item, item.progress)),
     stepKey: item.stepKey as string,
     result: fromJson(textAt(item, item.stepResult)),
     get signal() {
