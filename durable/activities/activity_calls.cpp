@@ -280,6 +280,11 @@ std::optional<std::int64_t> queue_calls::next_save_at() const {
   return first;
 }
 
+std::size_t queue_calls::long_call_count() const {
+  return static_cast<std::size_t>(std::ranges::count_if(
+      calls_, [](const auto& one) { return one.second->next_save_at != 0 && !one.second->has_ended; }));
+}
+
 bool queue_calls::cancel(const envelope& order) {
   auto name = name_of_call(order);
   bool was_running = false;

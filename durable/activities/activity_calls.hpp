@@ -175,6 +175,7 @@ public:
   // Returns a call whose heartbeat has to be stored now, or null.
   [[nodiscard]] std::shared_ptr<running_call> next_unsaved(std::int64_t now);
   [[nodiscard]] std::optional<std::int64_t> next_save_at() const;
+  [[nodiscard]] std::size_t long_call_count() const;
   // Abandons the call with the sender and correlation id of this message. Returns true if it was running.
   bool cancel(const envelope& order);
   // Keeps the cancellation beyond `on_cancel_taken`, as part of its turn.

@@ -41,6 +41,7 @@ public:
   bool prepare(const delivery& message) override;
   std::optional<answer> take_due_work(outgoing& sent, const occasion& when) override;
   [[nodiscard]] std::optional<std::int64_t> next_work_due() const override { return calls_->next_save_at(); }
+  [[nodiscard]] std::size_t long_call_count() const override { return calls_->long_call_count(); }
   answer take(const delivery& message, outgoing& sent, const occasion& when) override;
   answer take_death(const dead_letter& dead, outgoing& sent, const occasion& when) override;
   void save(outgoing& to, sequence used) override;

@@ -78,6 +78,8 @@ public:
   // Like a turn without a message, for a handler that `prepares`. It cannot fail. Returns nullopt if nothing is due.
   virtual std::optional<answer> take_due_work(outgoing&, const occasion&) { return std::nullopt; }
   [[nodiscard]] virtual std::optional<std::int64_t> next_work_due() const { return std::nullopt; }
+  // Returns the number of running calls that have stored a heartbeat.
+  [[nodiscard]] virtual std::size_t long_call_count() const { return 0; }
   // Returns null unless workers run the code.
   [[nodiscard]] virtual remote_turns* remote() const { return nullptr; }
   // Takes over a new release of the kind. Returns false if there is none.

@@ -96,7 +96,11 @@ void turn_runner::keep(effects& from) {
 
 bool turn_runner::fetch_urgent(effects& fx, std::int64_t now) {
   constexpr std::size_t urgent_max = 256;
-  return handler_->prepares() && box_.has_urgent() &&
+  if (!handler_->prepares() || box_.ready_count() == 0) return false;
+  // After a crash, the prefetch is 1 until each message was tried. A long call must not hold up the others for hours.
+  const bool holds_only_long_calls =
+      box_.held_count() != 0 && box_.held_count() == handler_->long_call_count();
+  return (box_.has_urgent() || holds_only_long_calls) &&
          fx.deliveries.size() + to_take_.size() + preparing_.size() <
              handler_->turns_at_once() + urgent_max &&
          box_.fetch(own_, /*acknowledges=*/true, fx, now);

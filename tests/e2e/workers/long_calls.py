@@ -110,9 +110,13 @@ def test_progress_reaches_the_next_attempt(t):
     cancel(node, "cancelled")
     wait_for_run(node, "job/cancelled", "cancelled")
     equal(cancelled.log(), ["start 0", "stopped"])
+    second = rehearsal(t, node, "second", "before")
+    wait_for_progress(node, "second", "before")
     node.kill()
-    kept.say("done")
+    second.say("after")
     node.start(WITHIN)
+    wait_for_progress(node, "second", "after")
+    kept.say("done")
     equal(wait_for_run(node, "job/kept", "completed")["result"]["body"], {"by": "row-2"})
 
 
