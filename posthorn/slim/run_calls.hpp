@@ -37,9 +37,12 @@ struct run_call_options {
 struct reset_plan {
   // A step that the reset removes from the history.
   struct removed_step {
-    std::uint32_t number = 0;                     // from 1
-    std::string kind{}, name{}, type{}, state{};  // as `posthorn workflows show` prints them
-    bool has_same_key = false;                    // it is repeated with its idempotency key
+    std::uint32_t number = 0;   // from 1
+    std::string kind{};         // such as "call"
+    std::string name{};         // the receiver
+    std::string type{};         // the type of its message
+    std::string state{};        // such as "done"
+    bool has_same_key = false;  // it is repeated with its idempotency key
   };
 
   std::string run{};                                  // "kind/id"
