@@ -194,9 +194,9 @@ export class History implements World {
           { reuse, key: `${number}`, timeout },
         )
         .then(run => (run.started ? 'started' : 'joined'), refusal);
-    let outcome = await send(100_000).catch(ignoring('timeout'));
+    const early = await send(100_000).catch(ignoring('timeout'));
     // A signal waits while its run is stopped.
-    outcome ??= await this.#retry().then(() => send());
+    const outcome = early ?? (await this.#retry().then(() => send()));
     const isAccepted = outcome === 'started' || outcome === 'joined';
     this.#messages.onSignal(number, isAccepted);
     this.#note(`signal ${number}: ${outcome}`);
