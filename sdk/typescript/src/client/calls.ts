@@ -119,6 +119,11 @@ export class Calls {
     });
   }
 
+  /** The default timeout of a wait that polls. */
+  get pollTimeout(): number {
+    return Number.POSITIVE_INFINITY;
+  }
+
   /** Waits between two polls. */
   pause(time: number): Promise<void> {
     return new Promise(resolve => setTimeout(resolve, time));

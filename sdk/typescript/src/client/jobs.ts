@@ -87,8 +87,8 @@ export class Jobs {
     return this.requests.control('jobs.get', { id }, 'query', options);
   }
 
-  /** Resolves when the job has ended, also if it was stopped or has failed. By default, there is no timeout. */
-  async wait(id: string, { timeout = Number.POSITIVE_INFINITY, ...options }: WaitOptions = {}): Promise<Job> {
+  /** Resolves when the job has ended, also if it was stopped or has failed. Only a test node has a default timeout. */
+  async wait(id: string, { timeout = this.calls.pollTimeout, ...options }: WaitOptions = {}): Promise<Job> {
     const { now } = this.calls.environment;
     const deadline = timeout === Number.POSITIVE_INFINITY ? timeout : now() + (timeLimit(timeout) ?? 0);
     for (let pause = pauseMin; now() < deadline; pause = Math.min(2 * pause, pauseMax)) {

@@ -47,7 +47,7 @@ export class Simulation {
   #end: Error | undefined;
 
   constructor(
-    private readonly limits: Limits,
+    readonly limits: Limits,
     private readonly receive: (item: Item) => void,
   ) {}
 

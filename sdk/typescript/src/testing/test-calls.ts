@@ -47,6 +47,10 @@ export class TestCalls extends Calls {
     return handled(reply.catch(error => this.#explain(error)));
   }
 
+  override get pollTimeout(): number {
+    return this.network.simulation.limits.waitMax;
+  }
+
   override pause(time: number): Promise<void> {
     const { simulation } = this.network;
     return simulation.wait(simulation.clock.sleep(time), true);
