@@ -30,14 +30,16 @@ struct run_filter {
   std::string workflow{};                           // The name of the kind is required.
   std::map<std::string, std::string> attributes{};  // The run has all of these values.
   std::vector<std::string> states{};  // The run has one of these, such as "failed". Empty allows all.
-  // A range includes its `from`, and excludes its `before`.
-  std::optional<std::chrono::system_clock::time_point> started_from{}, started_before{}, ended_from{},
-      ended_before{};
+  std::optional<std::chrono::system_clock::time_point> started_from{};    // The run started then or later.
+  std::optional<std::chrono::system_clock::time_point> started_before{};  // The run started earlier.
+  std::optional<std::chrono::system_clock::time_point> ended_from{};      // The run ended then or later.
+  std::optional<std::chrono::system_clock::time_point> ended_before{};    // The run ended earlier.
 };
 
 // A search returns this for each run.
 struct run_summary {
-  std::string name, state;                                        // The name is "kind/id".
+  std::string name;                                               // It is "kind/id".
+  std::string state;                                              // A stopped run is "running".
   std::chrono::system_clock::time_point started_at;               // A retry does not change it.
   std::optional<std::chrono::system_clock::time_point> ended_at;  // It is nullopt for an open run.
   std::map<std::string, std::string> attributes;                  // These are all attributes of the run.
@@ -72,13 +74,18 @@ struct job_report {
     std::vector<std::string> runs;  // These are the first five.
   };
 
-  std::string id, action, workflow;  // These never change.
-  std::string state;                 // It is counting, running, done, stopped or failed.
-  std::string problem;               // It says why the job waits or has failed.
-  std::uint64_t matched = 0, done = 0, refused = 0, unanswered = 0;  // These are numbers of runs.
-  std::vector<refusal_group> refusals;                               // A list of jobs leaves them out.
-  std::chrono::system_clock::time_point created_at;                  // Runs that start later are not matched.
-  std::optional<std::chrono::system_clock::time_point> ended_at;     // The numbers are final once it is set.
+  std::string id;                                    // It names the job in later calls.
+  std::string action;                                // It is cancel, terminate, retry or signal.
+  std::string workflow;                              // All runs belong to this kind.
+  std::string state;                                 // It is counting, running, done, stopped or failed.
+  std::string problem;                               // It says why the job waits or has failed.
+  std::uint64_t matched = 0;                         // The job has listed this many runs.
+  std::uint64_t done = 0;                            // These have accepted the request.
+  std::uint64_t refused = 0;                         // These have refused it.
+  std::uint64_t unanswered = 0;                      // These have not replied in time, and keep it.
+  std::vector<refusal_group> refusals;               // A list of jobs leaves them out.
+  std::chrono::system_clock::time_point created_at;  // Runs that start later are not matched.
+  std::optional<std::chrono::system_clock::time_point> ended_at;  // The numbers are final once it is set.
 };
 
 // A list of jobs has pages.
