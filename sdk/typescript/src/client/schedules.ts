@@ -1,4 +1,4 @@
-import { checkNoOthers } from '../arguments.js';
+import { checkNoOthers, checkString } from '../arguments.js';
 import { type Duration, milliseconds } from '../duration.js';
 import { PosthornError } from '../errors.js';
 import type { Signal } from '../workflows/signal.js';
@@ -67,10 +67,13 @@ const nameOf = (given?: string | { name: string }) => (typeof given === 'object'
 
 /** Starts workflows and sends messages at the times of cron expressions. */
 export class Schedules {
-  constructor(
-    private readonly requests: Requests,
-    private readonly newKey: () => string,
-  ) {}
+  readonly #requests: Requests;
+  readonly #newKey: () => string;
+
+  constructor(requests: Requests, newKey: () => string) {
+    this.#requests = requests;
+    this.#newKey = newKey;
+  }
 
   /** Creates or replaces a schedule. An equal definition changes nothing, so a program may call this at each start. */
   put<Input, Field extends string = never>(
@@ -82,13 +85,14 @@ export class Schedules {
     const { cron, timeZone, workflow, to, type, input, timeField, overlap, missed, grace, paused, ...others } =
       definition;
     checkNoOthers(others, 'a schedule');
+    checkString(name, 'the name of a schedule');
     const target = { workflow: nameOf(workflow), to, type: nameOf(type), input, time_field: timeField };
     const times = { cron, time_zone: timeZone, overlap, missed, grace: milliseconds(grace), paused };
-    return this.requests.control('schedules.put', { name, ...times, ...target }, 'idempotent', options);
+    return this.#requests.control('schedules.put', { name, ...times, ...target }, 'idempotent', options);
   }
 
   get(name: string, options?: WaitOptions): Promise<ScheduleStatus> {
-    return this.requests.control('schedules.get', { name }, 'query', options);
+    return this.#requests.control('schedules.get', { name }, 'query', options);
   }
 
   /** Returns all schedules that the user may see, each with only its last firing. */
@@ -96,7 +100,7 @@ export class Schedules {
     const all: ScheduleStatus[] = [];
     let page: { schedules: ScheduleStatus[]; next: string | null } = { schedules: [], next: '' };
     while (page.next !== null) {
-      page = await this.requests.control('schedules.list', { after: page.next }, 'query', options);
+      page = await this.#requests.control('schedules.list', { after: page.next }, 'query', options);
       all.push(...page.schedules);
     }
     return all;
@@ -104,22 +108,22 @@ export class Schedules {
 
   /** The times during a pause never fire. */
   pause(name: string, options?: WaitOptions): Promise<ScheduleStatus> {
-    return this.requests.control('schedules.pause', { name }, 'idempotent', options);
+    return this.#requests.control('schedules.pause', { name }, 'idempotent', options);
   }
 
   resume(name: string, options?: WaitOptions): Promise<ScheduleStatus> {
-    return this.requests.control('schedules.resume', { name }, 'idempotent', options);
+    return this.#requests.control('schedules.resume', { name }, 'idempotent', options);
   }
 
   /** Fires at once, also during a pause or an earlier run. */
-  runNow(name: string, { key = this.newKey(), ...options }: CallOptions = {}): Promise<ScheduleFiring> {
-    return this.requests.control('schedules.run', { name, key }, 'idempotent', options);
+  runNow(name: string, { key = this.#newKey(), ...options }: CallOptions = {}): Promise<ScheduleFiring> {
+    return this.#requests.control('schedules.run', { name, key }, 'idempotent', options);
   }
 
   /** Its runs go on. A missing schedule is not an error, because the call is repeated after a reconnect. */
   async delete(name: string, options?: WaitOptions): Promise<void> {
     try {
-      await this.requests.control('schedules.delete', { name }, 'idempotent', options);
+      await this.#requests.control('schedules.delete', { name }, 'idempotent', options);
     } catch (error) {
       if (!(error instanceof PosthornError && error.code === 'not_found')) throw error;
     }
