@@ -172,9 +172,11 @@ void edit_and_describe(node_context& node, const control::caller& by, const std:
         if (edited.failure) return done(edited);
         const auto stored = node.access->snapshot()->find_definition(schedule_kind, name);
         if (!stored) return done({{}, no_schedule(name)});
-        auto value = stored->value;
-        if (edited.value.at("created") == true) value["created"] = true;
-        describe(node, by, name, std::move(value), schedule_state::recent_max, done);
+        describe(node, by, name, stored->value, schedule_state::recent_max,
+                 [done, is_new = edited.value.at("created") == true](call_outcome shown) {
+                   if (is_new) shown.value["created"] = true;
+                   done(std::move(shown));
+                 });
       });
 }
 
