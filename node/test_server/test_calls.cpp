@@ -120,6 +120,8 @@ result<std::vector<std::string>> names_at_leaders(simulated_nodes& nodes, const 
 
 open_call start_search(simulated_nodes& nodes, const node_context& via, std::int64_t id, const item& call) {
   return [&nodes, &via, id, which = workers::selection_of_call(call)]() -> std::optional<item> {
+    if (const auto any = which.prefix + '0'; !via.actors->knows(any))
+      return reply_item(id, call_error::not_found, "there is no kind " + in_quotes(kind_in_name(any)));
     const auto names = names_at_leaders(nodes, via, which);
     if (!names && names.error().code == errc::unreachable) return std::nullopt;
     return reply_item(id, names);

@@ -6,6 +6,7 @@ import subprocess
 
 import worker_client
 from applications import GUEST, add_user, call, refused, request, wait_for_run
+from cluster_harness import cluster
 from harness import equal, poll, require
 from service_api import command, contains
 from services import require_refused
@@ -30,8 +31,15 @@ await serve('shop', [cart]);
 """
 
 
+def quick_node(t):
+    node = cluster(t, 1, ("--password-hash", "sha256"), start=False)[0]
+    node.is_clustered = False
+    node.start()
+    return node
+
+
 def shop(t):
-    node = t.node()
+    node = quick_node(t)
     add_user(node, "app", "^cart/")
     return node, worker(t, node, CART)
 
@@ -81,7 +89,7 @@ def test_the_command_line_starts_updates_and_resets_a_run(t):
 
     def reset(stdin):
         return subprocess.run([t.suite.posthorn, "--url", f"http://127.0.0.1:{node.http_port}", "workflows", "reset", "cart/1", "--step", "1"],
-                              stdin=stdin, capture_output=True, timeout=60, check=False).returncode
+                              stdin=stdin, timeout=60, check=False).returncode
 
     equal([workflows("start", "cart/1", '{"sum": 1}') for _ in range(2)], ["cart/1 has started", "cart/1 exists already"])
     contains(workflows("start", "cart/1", code=1), "another input")
@@ -134,7 +142,7 @@ def test_a_check_reads_a_cluster_or_an_export_and_deploys_nothing(t):
 
 
 def test_manifests_and_permissions(t):
-    node = t.node()
+    node = quick_node(t)
     manifest, workflow = worker_client.manifest, worker_client.workflow
     for kind, reason in ((workflow("cart", "add", updates={"add": {}}), "both a signal and an update"), (workflow("cart", updates={"progress": {}}), "reserved"),
                          (workflow("cart", options={"reuse": "no"}), "'join', 'refuse' or 'new'"),
