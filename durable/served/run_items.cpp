@@ -115,7 +115,7 @@ workflows::step_spec spec_in(const fields& entry, std::uint32_t step) {
     out.answers = step_in(entry, "answers");
     out.input = result_value_in(entry, "body");
     if (entry.has("reason")) out.refusal = reason_in(entry);
-  } else if (has_effect(kind)) {
+  } else if (has_effect(kind) || kind == step_kind::on_failure) {
     const auto type = short_text(entry, "type");
     if (type.empty() || type.starts_with("posthorn."))
       throw invalid_item{"a step cannot send a message of the type '" + type + "'"};
