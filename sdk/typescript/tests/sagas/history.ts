@@ -196,7 +196,8 @@ export class History implements World {
         .then(run => (run.started ? 'started' : 'joined'), refusal);
     const early = await send(100_000).catch(ignoring('timeout'));
     // A signal waits while its run is stopped.
-    const outcome = early ?? (await this.#retry().then(() => send()));
+    if (early === undefined) await this.#retry();
+    const outcome = early ?? (await send());
     const isAccepted = outcome === 'started' || outcome === 'joined';
     this.#messages.onSignal(number, isAccepted);
     this.#note(`signal ${number}: ${outcome}`);
