@@ -348,14 +348,19 @@ bool run_turn::restart() {
     rewrite_history(std::move(entries));
   }
   run_.state = run_state::running;
-  run_.restart = run_restart::none;
+  const bool is_reset = std::exchange(run_.restart, run_restart::none) == run_restart::reset;
   run_.next_input = nullptr;
   run_.is_cancelled = false;
   run_.cleanup = run_cleanup::none;
   run_.failure.clear();
   run_.warning.clear();
   turn_.memory().reset();
-  with_execution(nullptr, /*is_new=*/true);
+  // A turn that asks a worker runs again for the answer, which the `leave_code` of a reset would then drop.
+  if (is_reset && host_ != nullptr) {
+    wake_later();
+  } else {
+    with_execution(nullptr, /*is_new=*/true);
+  }
   return true;
 }
 
