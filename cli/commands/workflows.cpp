@@ -39,11 +39,10 @@ std::string message_of_run(const boost::json::value& from, std::string_view key)
 }
 
 std::string result_of_step(const boost::json::value& step) {
-  const auto kind = text_at(step, "kind");
-  if (!part(step, "result").is_null()) return message_of_run(step, "result");
-  if (kind == "sleep" && text_at(step, "state") == "waiting" && number_at(step, "due_at") != 0)
+  if (text_at(step, "kind") == "sleep" && text_at(step, "state") == "waiting" &&
+      number_at(step, "due_at") != 0)
     return "due " + moment_of_run(step, "due_at");
-  return kind == "answer" ? message_of_run(step, "input") : "";
+  return message_of_run(step, "result");
 }
 
 exit_code list_runs(const command_context& c, const run_options& o) {

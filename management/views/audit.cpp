@@ -37,8 +37,9 @@ std::string audited_fields(const request& asked) {
     if (given->contains(name)) out[name] = "(not shown)";
   }
   for (const auto* name :
-       {"name", "tags", "users", "configure", "write", "read", "exchange", "pattern", "apply-to", "priority",
-        "definition", "type", "durable", "routing_key", "ackmode", "count", "tracing", "node", "release"}) {
+       {"name",     "tags",     "users",      "configure", "write",   "read",        "exchange", "pattern",
+        "apply-to", "priority", "definition", "type",      "durable", "routing_key", "ackmode",  "count",
+        "tracing",  "node",     "release",    "step",      "confirm", "reuse"}) {
     const auto* const value = given->if_contains(name);
     if (value == nullptr) continue;
     // A list of objects, as the users in a file of definitions, may hold passwords.

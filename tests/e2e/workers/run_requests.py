@@ -113,6 +113,7 @@ def test_the_command_line_starts_updates_and_resets_a_run(t):
     equal((workflows("update", "cart/1", "add", '{"cents": 1}'), served.output().count("opened 1")), ("9", 2))
     workflows("cancel", "cart/1")
     contains(workflows("show", "cart/1"), "cleaning up", "resets 2")
+    contains(node.log(), 'cart/1/reset: 200 {"step":2,"confirm":')
 
 
 def test_a_check_reads_a_cluster_or_an_export_and_deploys_nothing(t):
