@@ -73,7 +73,6 @@ def test_a_schedule_moves_from_one_node_to_a_cluster_and_through_a_backup(t):
     one.kill()
     one.is_clustered = True
     group.start()
-    wait_whole(group)
     wait_fired(two)
     backup = back_up(t, two)["path"]
     group.stop()

@@ -3,7 +3,7 @@ import json
 
 from cluster_harness import cluster
 from harness import equal, poll, require
-from service_api import command, contains
+from service_api import command, contains, request
 from typescript_sdk import worker
 from worker_client import actor, body, caller, manifest, workflow
 from worker_client import worker as bare_worker
@@ -42,7 +42,7 @@ def test_wrong_definitions_are_refused_and_leave_nothing(t):
                           ({"time_zone": "Europe/Nowhere"}, "time zone"), ({"timezone": "UTC"}, "no field 'timezone'"),
                           ({"workflow": "none"}, "no kind"), ({"workflow": "diary"}, "not a workflow"), ({"to": "diary/a"}, "either"),
                           ({"workflow": "posthorn.limit"}, "cannot send"), ({"overlap": "never"}, "skip, allow"), ({"grace": 1}, "1000"),
-                          ({"input": 1, "time_field": "at"}, "object"), ({"input": "x" * 70_000}, "65536"), ({"name": "b"}, "two values")):
+                          ({"input": 1, "time_field": "at"}, "object"), ({"input": "x" * 65_450}, "65536"), ({"name": "b"}, "two values")):
         contains(node.api("PUT", "schedules/a", {**RARE, **wrong}, 400)["reason"], reason)
     for wrong, reason in (({"type": "none"}, "no handler"), ({"type": "times"}, "query"), ({"type": "posthorn.cancel"}, "reserved"),
                           ({"overlap": "cancel"}, "needs a workflow"), ({"to": "a-queue"}, "KIND/ID")):
@@ -68,7 +68,7 @@ def test_the_command_line_controls_a_schedule(t):
     equal([node.api("GET", "schedules?count=1" + more)["next"] for more in ("", "&after=a")], ["a", None])
     contains(schedules("list"), "job paused running")
     contains(node.http_get("/metrics")[1], 'posthorn_schedules{state="paused"} 1', 'posthorn_schedule_events_total{event="fired"} 1')
-    contains(node.http_get("/actors/openapi.json")[1], "putSchedule")
+    contains(str(request(node.http_port, "/actors/openapi.json")), "putSchedule")
     contains(schedules("resume", "a"), "fires next")
     schedules("delete", "a")
     contains(schedules("show", "a", code=1), "there is no schedule 'a'")
