@@ -471,6 +471,10 @@ void actor_registry::remove(const queue_port& port) {
 
 void actor_registry::order(std::string_view name, order_text::verb what, actor_command::outcome done) {
   if (!supports_orders(node_)) return done(refused("forgetting an actor" + std::string{orders_need_upgrade}));
+  // A schedule would keep its definition, and never fire again.
+  if (what == order_text::verb::forget && is_builtin_actor(name))
+    return done(refused("actor '" + std::string{name} +
+                        "' belongs to the node: delete its schedule or limit, or stop its job"));
   const auto port = homes_ ? find_led(name) : knows(name) ? find(name) : nullptr;
   if (port) return port->post(order_actor{std::make_shared<actor_command>(what, std::move(done))});
   if (!find_kind(kind_in_name(name)))

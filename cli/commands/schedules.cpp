@@ -7,6 +7,7 @@
 #include "cli/terminal/text_table.hpp"
 #include "cli/verb.hpp"
 
+#include <ctime>
 #include <map>
 #include <string>
 
@@ -29,7 +30,11 @@ result<boost::json::value> call_schedules(const command_context& c, const http_o
 }
 
 std::string schedule_time_cell(const boost::json::value& time) {
-  return time.is_int64() ? human_time(time.get_int64()) : "";
+  if (!time.is_int64()) return {};
+  // The zone of this machine may differ from that of the schedule.
+  const std::time_t seconds = time.get_int64() / 1000;
+  std::tm local{};
+  return human_time(time.get_int64()) + ' ' + (localtime_r(&seconds, &local) != nullptr ? local.tm_zone : "");
 }
 
 std::string next_time_cell(const boost::json::value& schedule) {

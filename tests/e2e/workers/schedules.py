@@ -69,6 +69,7 @@ def test_the_command_line_controls_a_schedule(t):
     contains(schedules("list"), "job paused running")
     contains(node.http_get("/metrics")[1], 'posthorn_schedules{state="paused"} 1', 'posthorn_schedule_events_total{event="fired"} 1')
     contains(str(request(node.http_port, "/actors/openapi.json")), "putSchedule")
+    contains(command(t, node, "actors", "forget", "posthorn.schedule/a", code=1), "belongs to the node")
     contains(schedules("resume", "a"), "fires next")
     schedules("delete", "a")
     contains(schedules("show", "a", code=1), "there is no schedule 'a'")
