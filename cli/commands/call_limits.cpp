@@ -121,8 +121,12 @@ exit_code run_call_limits_set(const command_context& c, const call_limit_options
 }
 
 exit_code run_call_limits_pause(const command_context& c, const call_limit_options& o) {
-  return order(c, "POST", path_of_call_limit(o) + "/pause", boost::json::object{},
-               "the call limit " + o.name + " is paused");
+  const auto before = http_get(c.access, path_of_call_limit(o) + "?count=1");
+  const bool is_new = before && before->status == 404;
+  return order(
+      c, "POST", path_of_call_limit(o) + "/pause", boost::json::object{},
+      "the call limit " + o.name +
+          (is_new ? " was created, and is paused: it holds back only the calls of this name" : " is paused"));
 }
 
 exit_code run_call_limits_resume(const command_context& c, const call_limit_options& o) {

@@ -24,8 +24,9 @@ namespace posthorn {
 
 // The bounds for each key of a limit. The fields mean the same as in `call_limit`.
 struct key_limit {
-  std::optional<std::uint32_t> at_once{}, rate{};  // nullopt: no bound
-  std::chrono::milliseconds period{1000};          // that of `rate`
+  std::optional<std::uint32_t> at_once{};  // nullopt: no bound
+  std::optional<std::uint32_t> rate{};     // nullopt: no bound
+  std::chrono::milliseconds period{1000};  // that of `rate`
 };
 
 // The definition of a limit.
@@ -42,16 +43,19 @@ struct call_limit {
 struct call_limit_status {
   // The calls with one `limit_key`.
   struct key_status {
-    std::string key{};                       // empty for the calls without a key
-    std::uint64_t running = 0, waiting = 0;  // They hold a permit, or wait for one.
+    std::string key{};          // empty for the calls without a key
+    std::uint64_t running = 0;  // attempts that hold a permit
+    std::uint64_t waiting = 0;  // calls that wait for one
   };
 
-  std::string name{};                      // that of an activity or a step, unless calls choose it
-  call_limit limit{};                      // its definition
-  std::uint64_t running = 0, waiting = 0;  // the sums of all keys
-  std::uint64_t started = 0, expired = 0;  // permits so far, and those whose lease was not renewed
-  std::vector<key_status> keys{};          // at most 100, in order
-  std::optional<std::string> next_key{};   // Pass it to `get` for further keys.
+  std::string name{};                     // that of an activity or a step, unless calls choose it
+  call_limit limit{};                     // its definition
+  std::uint64_t running = 0;              // attempts that hold a permit
+  std::uint64_t waiting = 0;              // calls that wait for one
+  std::uint64_t started = 0;              // permits so far
+  std::uint64_t expired = 0;              // permits whose lease was not renewed
+  std::vector<key_status> keys{};         // at most 100, in order
+  std::optional<std::string> next_key{};  // Pass it to `get` for further keys.
 };
 
 // Sets and reads the call limits of a node's cluster.

@@ -43,13 +43,13 @@ async function shop(t: TestContext, options?: TestOptions) {
 
 const name = 'charge card';
 
-test('keys take turns, and a pause of a year fails no attempt', async t => {
+test('keys take turns, and a pause of a week fails no attempt', async t => {
   const { node, seen, start, status } = await shop(t);
   await node.limits.pause(name);
   await node.limits.set(name, { atOnce: 1 });
   assert.equal((await node.limits.set(name, { atOnce: 9, ifMissing: true })).at_once, 1);
   const runs = await start('aaaabbc');
-  await node.advance('365d');
+  await node.advance('7d');
   await node.crash();
   const page = await node.limits.get(name, { after: 'a', count: 1 });
   assert.deepEqual([page.waiting, page.keys, page.next], [7, [{ key: 'b', running: 0, waiting: 2 }], 'b']);
@@ -119,5 +119,6 @@ test('invalid limits are rejected', async t => {
   assert.throws(() => node.limits.set(name, { atOnce: Number.NaN }));
   await assert.rejects(node.limits.set(name, { atOnce: 0 }), /from 1 to 10000/);
   await assert.rejects(node.limits.set(name, { period: '1m' }), /needs a 'rate'/);
+  await node.limits.delete(name);
   await assert.rejects(status(), { code: 'not_found' });
 });

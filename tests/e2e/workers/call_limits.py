@@ -18,7 +18,7 @@ def test_an_operator_sets_pauses_and_exports_a_limit(t):
     def limits(*words, code=0):
         return command(t, node, "call-limits", *words, code=code)
     equal(limits("list"), "there are no call limits")
-    limits("pause", "send mail")
+    equal(["was created" in limits("pause", "send mail") for _ in range(2)], [True, False])
     limits("set", "send mail", "--at-once", "5", "--rate", "10/s", "--key-rate", "3/15min", "--lease", "20s")
     limits("set", "send_mail", "--at-once", "9", "--if-missing")
     contains(limits("list"), "send_mail paused 5 at once, 10 in 1 s 3 in 15 min 0 0")

@@ -82,9 +82,11 @@ export class Limits {
     return this.#run('resume', name, options);
   }
 
-  /** Removes a limit. Its waiting calls start. */
-  delete(name: string, options?: WaitOptions): Promise<void> {
-    return this.#run('delete', name, options).then(() => undefined);
+  /** Removes a limit. Its waiting calls start. A missing limit is not an error, because a reconnect repeats the call. */
+  async delete(name: string, options?: WaitOptions): Promise<void> {
+    await this.#run('delete', name, options).catch(error => {
+      if (!(error instanceof PosthornError && error.code === 'not_found')) throw error;
+    });
   }
 
   /** Returns a limit with its running and waiting calls, in total and for `count` keys (default: 100). */
