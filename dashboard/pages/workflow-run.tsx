@@ -225,7 +225,7 @@ function Actions({ name, path, run }: { name: string; path: string; run: Run }) 
 
 function Steps({ run, attempts }: { run: Run; attempts: Attempts[] }) {
   const begin = run.steps[0]?.started_at ?? 0;
-  const endOf = (step: Step) => step.ended_at ?? Math.max(step.started_at, Date.now());
+  const endOf = (step: Step) => Math.max(step.started_at, step.ended_at ?? Date.now());
   const span = Math.max(1, ...run.steps.map(step => endOf(step) - begin));
   const share = (ms: number) => `${(ms * 99) / span}%`;
   return (

@@ -173,7 +173,7 @@ function Matches({ filter }: { filter: RunFilter }) {
         columns={[
           {
             title: 'Run',
-            width: 'minmax(120px, 1.5fr)',
+            width: 'minmax(120px, 3fr)',
             cell: row => <a href={runLink(row.name)}>{shortened(row.name)}</a>,
           },
           { title: 'State', width: '160px', cell: row => <RunState state={row.state} /> },

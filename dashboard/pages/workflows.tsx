@@ -156,7 +156,7 @@ function Runs({ workflow, summary }: { workflow: Workflow; summary: Polled<unkno
           {
             title: 'Run',
             sort: 'name',
-            width: 'minmax(120px, 1.5fr)',
+            width: 'minmax(120px, 4fr)',
             cell: row => <a href={hrefOf(row)}>{shortened(row.name)}</a>,
           },
           {

@@ -135,7 +135,7 @@ longTest('a schedule is created, run, paused, changed and deleted', async () => 
   await fill(page, { Name: 'leap', Cron: 'daily', 'Time zone': 'Asia/Tokyo', Workflow: 'subscription', Input: input });
   await page.getByLabel('If the last one').selectOption('allow');
   await press(page, 'Save the schedule');
-  await page.getByRole('alert').getByText(/cron/).waitFor();
+  await page.getByRole('alert').getByText('not 5 (minute').waitFor();
   await fill(page, { Cron: '0 9 29 2 *' });
   await press(page, 'Save the schedule');
   await sees(page, /Feb 29, \d+, 09:00:00 GMT\+9/);
