@@ -116,7 +116,8 @@ json::object shown_step(const step_state& step) {
     const bool is_late = entry == step.late && step.end != nullptr;
     out[is_late ? "late_outcome" : "state"] =
         is_late && entry->outcome.end == step_end::withdrawn ? "ended" : to_string(entry->outcome.end);
-    if (!is_late) out["ended_at"] = entry->at;
+    // A turn that waits for a worker fixes the time of its events before that of its starts.
+    if (!is_late) out["ended_at"] = std::max(entry->at, step.start->at);
     if (entry->outcome.result) out["result"] = shown_value(entry->outcome.result);
     if (entry->outcome.reason.empty()) continue;
     const auto* const earlier = out["failure"].if_string();
@@ -168,6 +169,8 @@ std::string report_of_run(raw_turn& turn, std::span<const std::byte> query) {
   json::array steps, unread;
   for (auto at = after; at < last && at < all.size(); ++at) {
     auto step = shown_step(all[at]);
+    if (run.is_cleaning_up() && all[at].end != nullptr && all[at].end->is_hidden())
+      step["failure"] = run.failure;
     if (history.unsent.find(all[at].start->step)) {
       step["state"] = "waiting";
       step["ended_at"] = nullptr;
