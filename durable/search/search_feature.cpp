@@ -21,7 +21,7 @@ namespace {
 using control::argument_reader, control::call_failure, control::caller, control::completion,
     control::control_call, control::failure_kind, control::throw_invalid;
 
-constexpr std::size_t job_id_size_max = 64, made_job_id_size = 16, job_reason_size_max = 1000,
+constexpr std::size_t job_id_size_max = 128, made_job_id_size = 16, job_reason_size_max = 1000,
                       job_signal_size_max = std::size_t{64} << 10U;
 constexpr std::int64_t usual_page_size = 100;
 
@@ -87,11 +87,13 @@ bool has_had_jobs(const node_context& node) { return node.access->snapshot()->re
 std::string read_job_id(const argument_reader& given) {
   auto id = given.text("id");
   const auto is_allowed = [](char c) {
-    return (c >= 'a' && c <= 'z') || (c >= 'A' && c <= 'Z') || (c >= '0' && c <= '9') || c == '-' || c == '_';
+    return (c >= 'a' && c <= 'z') || (c >= 'A' && c <= 'Z') || (c >= '0' && c <= '9') || c == '-' ||
+           c == '_' || c == '.';
   };
-  if (id.size() > job_id_size_max || !std::ranges::all_of(id, is_allowed))
+  // A URL could not name the job "..".
+  if (id.size() > job_id_size_max || id.front() == '.' || !std::ranges::all_of(id, is_allowed))
     throw_invalid("the id of a job must have 1 to " + std::to_string(job_id_size_max) +
-                  " letters, digits, '-' and '_'");
+                  " letters, digits, '-', '_' and '.', and must not begin with '.'");
   return id;
 }
 

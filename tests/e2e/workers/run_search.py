@@ -93,10 +93,11 @@ def test_bad_requests_are_explained(t):
         equal(request(node.http_port, "/api/runs?workflow=order&" + query)[0], 400, query)
     equal([request(node.http_port, "/api/" + path)[0] for path in ("runs", "runs?workflow=stock", "runs?workflow=none", "jobs/x")], [400, 400, 404, 404])
     for wrong in ({"action": "cancel"}, {"action": "skip"}, {"signal": {"type": "start"}}, {"signal": {"type": "posthorn.cancel"}}, {"id": "a/b"},
-                  {"reason": "why"}, {"filter": None}, {"filter": {**ALL, "state": "failed"}}, {"filter": {**ALL, "attributes": {"a": None}}}):
+                  {"id": ".."}, {"reason": "why"}, {"filter": None}, {"filter": {**ALL, "state": "failed"}}, {"filter": {**ALL, "attributes": {"a": None}}}):
         equal(request(node.http_port, "/api/jobs", {**NOTE, **wrong})[0], 400, str(wrong))
     schemas = request(node.http_port, "/actors/openapi.json")[1]["components"]["schemas"]
-    equal({*request(node.http_port, "/api/jobs", NOTE)[1], "reason"}, set(schemas["Job"]["properties"]))
+    equal({*request(node.http_port, "/api/jobs", {**NOTE, "id": "a." * 64})[1], "reason"}, set(schemas["Job"]["properties"]))
+    equal(outcome_of(node, "a." * 64), ["done", 1, 1, 0, 0])
 
 
 def test_a_job_has_the_permissions_of_its_user(t):
