@@ -40,7 +40,7 @@ test('the input gets the local time, and the run id has UTC', async t => {
 for (const [overlap, missed, expected, outcomes] of [
   ['skip', 'latest', [1, 4], 'skipped running skipped completed'],
   ['allow', 'latest', [1, 2, 3, 4, 5], 'running running completed completed completed'],
-  ['queue', 'latest', [1, 3], 'running missed completed'],
+  ['queue', 'latest', [1, 3], 'missed running missed completed'],
   ['queue', 'all', [1, 2], 'running completed'],
   ['cancel', 'latest', [1, 2, 3, 4, 5], 'running failed failed failed failed'],
 ] as const) {
