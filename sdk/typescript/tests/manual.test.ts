@@ -26,12 +26,13 @@ test('the examples of the README and the manual compile and run', async t => {
   const setup = `
     import { serve } from 'posthorn';
     const cards = { charge: async (cents: number, _: string) => ({ id: cents }), refundIfCharged(..._: string[]) {} };
-    const app = await serve('shop', [stock, cart, order]);
+    const app = await serve('shop', [stock, cart, order, auction]);
     await app.call(cart, 'anna').put({ sku: 'lamp', count: 2 });
     console.log(await app.query(cart, 'anna').lines());`;
+  const workflows = examplesOf('../../../docs/typescript-workflows.md').toSpliced(-1, 0, setup);
   const pages = {
     readme: examplesOf('../README.md'),
-    manual: examplesOf('../../../docs/typescript.md').toSpliced(-1, 0, setup),
+    manual: examplesOf('../../../docs/typescript.md').toSpliced(-1, 0, ...workflows),
   };
   mkdirSync(folder, { recursive: true });
   for (const [name, parts] of Object.entries(pages))
@@ -44,5 +45,5 @@ test('the examples of the README and the manual compile and run', async t => {
   await node.start();
   const env = { POSTHORN_URL: node.url, POSTHORN_DEV: '1' };
   assert.equal(run(['readme.js'], env), 'approved by ben\n');
-  assert.equal(run(['manual.js'], env), "[ [ 'lamp', 2 ] ]\n{ receipt: 995, by: 'anna' } 4\n");
+  assert.equal(run(['manual.js'], env), "[ [ 'lamp', 2 ] ]\n{ best: 600 }\n{ receipt: 995, by: 'anna' } 4\n");
 });

@@ -40,7 +40,7 @@ export interface RunDescription {
   retries: number;
   resets: number;
   /** The run was cancelled, and its `onCancel` handlers have not ended. */
-  cleaning_up?: boolean;
+  cleaning_up: boolean;
   attributes: Record<string, string>;
   execution: string;
   input: Shown;

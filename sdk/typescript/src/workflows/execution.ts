@@ -168,10 +168,9 @@ export class Execution implements Scope {
     this.#versions ??= new Map();
     const known = this.#versions.get(change);
     if (known !== undefined) return known;
-    this.#passed ??= new PassedSteps();
-    const recorded = this.#passed.versions.get(change) ?? this.#recordVersion(change, newest);
+    const recorded = this.#passed?.versions.get(change) ?? this.#recordVersion(change, newest);
     const version = Math.min(recorded, newest);
-    this.#passed.isFromOtherCode ||= recorded > newest;
+    if (recorded > newest) this.#passedSteps().isFromOtherCode = true;
     this.#versions.set(change, version);
     return version;
   }
@@ -261,6 +260,11 @@ export class Execution implements Scope {
     this.guard(() => checkSize(spec.body ?? '', this.host.bodyMax, 'the value'));
   }
 
+  #passedSteps(): PassedSteps {
+    this.#passed ??= new PassedSteps(this.history, entry => this.#isCancellation(entry));
+    return this.#passed;
+  }
+
   #seekStart(spec: StepSpec): Entry | undefined {
     return this.#seek(entry => isStartOf(entry, spec));
   }
@@ -268,12 +272,11 @@ export class Execution implements Scope {
   /** Passes the entries before one that `matches`, if `PassedSteps` allows that. Returns the next entry in any case. */
   #seek(matches: (entry: Entry) => boolean, isIdle = false): Entry | undefined {
     if (!this.expected || matches(this.expected)) return this.expected;
-    this.#passed ??= new PassedSteps();
-    const found = this.#passed.find(this.history, this.matched, matches, isIdle);
+    const found = this.#passedSteps().find(this.matched, matches, isIdle);
     for (const entry of this.history.slice(this.matched, found)) {
       if (this.#pass(entry).e !== 'started') continue;
       this.#stepCount++;
-      this.#passed.add(entry);
+      this.#passedSteps().add(entry);
     }
     return this.expected;
   }

@@ -11,16 +11,21 @@ export class PassedSteps {
   isFromOtherCode = false;
   readonly #effects = new Map<string, Entry>();
 
+  constructor(
+    private readonly history: readonly Entry[],
+    private readonly isCancellation: (entry: Entry) => boolean,
+  ) {}
+
   /**
    * Returns the index of the first entry from `from` on that `matches`, or `from` if none can be reached.
-   * The end of the history is a match if the code `isIdle`, or if only guards precede it.
+   * The end of the history or a cancellation is a match if the code `isIdle`, or if only guards precede it.
    */
-  find(history: readonly Entry[], from: number, matches: (entry: Entry) => boolean, isIdle: boolean): number {
+  find(from: number, matches: (entry: Entry) => boolean, isIdle: boolean): number {
     const open = new Set<number>();
     let mayPassSteps = this.isFromOtherCode;
     let hasPassedSteps = false;
-    for (let index = from; index < history.length; index++) {
-      const entry = history[index]!;
+    let index = from;
+    for (let entry = this.history[index]; entry && !this.isCancellation(entry); entry = this.history[++index]) {
       if (matches(entry)) return open.size === 0 ? index : from;
       if (entry.e !== 'started') {
         if (entry.e !== 'ended' || !open.delete(entry.step)) return from;
@@ -32,7 +37,7 @@ export class PassedSteps {
         if (waitingKinds.has(entry.kind)) open.add(entry.step);
       }
     }
-    return open.size === 0 && (isIdle || !hasPassedSteps) ? history.length : from;
+    return open.size === 0 && (isIdle || !hasPassedSteps) ? index : from;
   }
 
   add(start: Entry): void {
