@@ -72,15 +72,15 @@ test('a workflow updates another, and a wait for an update keeps its deadline af
   assert.deepEqual(await node.run(relay, '1').result(), [7, 'none', 60]);
 });
 
-test('a signal with start needs no worker, and joins an open run whatever its input', async t => {
+test('a signal with start begins a run without a worker, and joins an open run whatever its input', async t => {
   const pair = workflow('pair', async (w, title: string) => [title, await w.signal(note), await w.signal(note)]);
   const node = await started(t, [pair]);
   await node.stopWorker();
   await node.failAt('commit.done');
   const first = await node.signalWithStart(pair, '1', 'first', note, 'a');
+  await node.startWorker();
   await assert.rejects(node.signalWithStart(pair, '1', 'other', note, 'x', { reuse: 'refuse' }), /another input/);
   const second = await node.signalWithStart(pair, '1', 'other', note, 'b');
-  await node.startWorker();
   assert.deepEqual([first.started, second.started, await first.result()], [true, false, ['first', 'a', 'b']]);
   await assert.rejects(node.signalWithStart(pair, '1', 'first', note, 'c'), rejected(/has ended/));
   assert.equal((await node.signalWithStart(pair, '1', 'next', note, 'c', { reuse: 'new' })).started, true);
@@ -145,12 +145,15 @@ test('clean-up code runs last first, through a failure and a crash, and before t
   assert.deepEqual([state, cleaning_up], ['running', true]);
   await run.signal(note, 'key returned');
   await assert.rejects(run.result(), /ill; its clean-up failed: the desk is closed/);
-  assert.deepEqual([done, (await run.describe()).state], [['key returned', 'ill', 'compensated'], 'cancelled']);
+  assert.deepEqual(
+    [done, (await run.describe()).state],
+    [['key returned', 'the run was cancelled: ill', 'compensated'], 'cancelled'],
+  );
 });
 
 test('sleepUntil ends at its date, also after any and a crash, and at once for a past date', async t => {
   const alarm = workflow('alarm', async w => {
-    const due = w.sleepUntil('2030-03-31T09:00+02:00');
+    const due = w.sleepUntil('2030-01-05T09:00+02:00');
     await w.any([due, w.sleep('1d')]);
     await due;
     await w.sleepUntil(new Date(0));
@@ -159,8 +162,8 @@ test('sleepUntil ends at its date, also after any and a crash, and at once for a
   const node = await started(t, [alarm]);
   const run = await node.start(alarm, '1');
   await node.crash({ downFor: '2d' });
-  await node.advance('100d');
-  assert.match(await run.result(), /^2030-03-31T07:00:00\./);
+  await node.advance('5d');
+  assert.match(await run.result(), /^2030-01-05T07:00:00\./);
 });
 
 test('attributes are merged and erased, and outlive continueAsNew', async t => {

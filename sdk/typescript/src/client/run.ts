@@ -64,7 +64,7 @@ export interface ResetStep {
   number: number;
   kind: string;
   name: string;
-  type: string;
+  type: string | null;
   state: string;
   /** The repetition has the same idempotency key, so the other system can recognise it. */
   same_key: boolean;
