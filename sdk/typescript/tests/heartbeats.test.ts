@@ -75,3 +75,18 @@ test('a heartbeat throws after a cancellation, and for a progress that is too la
   const { state, steps } = await run.describe();
   assert.deepEqual([state, steps[0]?.heartbeat?.progress], ['cancelled', 3]);
 });
+
+test('a new limit also holds the calls that already wait for a busy worker', async t => {
+  const starts: unknown[] = [];
+  const job = workflow('job', async w => w.step('import', step => importRows(10, starts)(step, node)));
+  const node: TestNode = await testNode([job], { concurrency: { steps: 1 } });
+  t.after(() => node.close());
+  await node.start(job, '1');
+  const second = await node.start(job, '2');
+  await node.advance('1s');
+  await node.limits.pause('import');
+  await node.advance('5m');
+  assert.equal(starts.length, 1);
+  await node.limits.resume('import');
+  await second.result();
+});

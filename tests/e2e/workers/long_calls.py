@@ -122,7 +122,7 @@ def test_progress_reaches_the_next_attempt(t):
 
 def test_the_backlog_of_one_key_occupies_no_thread(t):
     node = served(t)
-    node.api("PUT", "call-limits/rehearsal", {"per_key": {"at_once": 1}})
+    node.api("PUT", "call-limits/rehearsal", {"per_key": {"at_once": 1}}, 201)
     backlog = [rehearsal(t, node, "a0", "busy", limitKey="a")]
     wait_for_progress(node, "a0", "busy")
     backlog += [rehearsal(t, node, f"a{n}", "done", limitKey="a") for n in range(1, 10)]
@@ -167,7 +167,7 @@ def test_an_amqp_worker_sends_heartbeats(t):
     worker = till(t, node)
     start(node, "silent", "till", attempts=2, heartbeatTimeout=50)
     first = worker.next()
-    equal(first.properties["headers"]["x-heartbeat-timeout"], 50)
+    equal(first.properties["headers"]["x-heartbeat-timeout"].value, 50)
     equal(worker.heartbeat(first, b'{"row": 7}'), ("posthorn.continue", {"row": 7}))
     second = worker.next()
     equal(worker.heartbeat(first, b'{"row": 8}')[0], "posthorn.stop")
@@ -193,7 +193,7 @@ def test_an_amqp_worker_sends_heartbeats(t):
 def test_an_amqp_worker_gets_only_the_calls_that_have_permits(t):
     node = served(t)
     worker = till(t, node)
-    node.api("PUT", "call-limits/bank", {"at_once": 1})
+    node.api("PUT", "call-limits/bank", {"at_once": 1}, 201)
     for waiting, name in enumerate("abc"):
         start(node, name, "till", limit="bank")
         wait_for_limit(node, "bank", 1, waiting)
@@ -210,3 +210,17 @@ def test_an_amqp_worker_gets_only_the_calls_that_have_permits(t):
         worker.reply(held, "Count")
         wait_for_run(node, f"job/{name}", "completed")
     wait_for_limit(node, "bank", 0, 0)
+
+
+def test_heartbeats_extend_an_attempt(t):
+    node = served(t)
+    worker = till(t, node)
+    rehearsal(t, node, "thread", "busy", attempts=1, heartbeatTimeout=3000)
+    start(node, "consumer", "till", attempts=1, heartbeatTimeout=3000)
+    held = worker.next()
+
+    def last_times():
+        equal(worker.heartbeat(held, b'"busy"')[0], "posthorn.continue")
+        return [wait_for_progress(node, name, "busy")["at"] for name in ("thread", "consumer")]
+    first = max(last_times())
+    poll("both attempts outlive their heartbeat timeout", lambda: min(last_times()) > first + 3200, WITHIN, 0.2)
