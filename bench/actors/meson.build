@@ -17,7 +17,7 @@ executable('bench_workflows', 'workflows.cpp', build_by_default: false,
   dependencies: [posthorn_api_dep, cli11_dep,
     declare_dependency(link_with: bench_actors_schema, sources: bench_actors_capnp[1],
       include_directories: include_directories('.', is_system: true))])
-executable('bench_search', 'search.cpp', build_by_default: false,
+executable('bench_search', 'search.cpp', workflow_capnp[1], build_by_default: false,
   dependencies: [bench_allocator, posthorn_api_dep, cli11_dep,
     declare_dependency(link_with: bench_actors_schema, sources: bench_actors_capnp[1],
       include_directories: include_directories('.', is_system: true))])
