@@ -63,7 +63,7 @@ class Checker {
     const { stopReason, versions } = await checkReplay(workflow, run);
     if (isOpen(run)) for (const [change, version] of versions) this.#count(kind, change, version);
     if (stopReason === undefined) this.#report.passedCount++;
-    else this.#report.stopping.push({ run: run.name, reason: stopReason });
+    else this.#report.stopping.push({ run: run.name, reason: stopReason.replace(/\n\s*/g, ' ') });
   }
 
   finish(failure?: string): DeployReport {
