@@ -9,7 +9,8 @@ whose node was killed, so that the log has what the tables do not have yet. turn
 protocols-N.tar.gz has what protocols_content.py describes, and links-N.tar.gz what links_content.py does.
 topics_content.py describes topics-N.tar.gz, and amqp10_content.py amqp10-N.tar.gz.
 encrypted-N.tar.gz is like format-N.tar.gz, but encrypted, and both kinds of keys were rotated afterwards. encrypted_topics-N.tar.gz has the topics.
-runs-N.tar.gz has the workflows of runs.cpp, whose program must be beside ACTORS. workers_content.py describes workers-N.tar.gz.
+runs-N.tar.gz has the workflows of runs.cpp, whose program must be beside ACTORS. workers_content.py describes workers-N.tar.gz,
+and controls_content.py controls-N.tar.gz.
 """
 import json
 import os
@@ -21,6 +22,7 @@ import tempfile
 
 import amqp10_content
 import content
+import controls_content
 import links_content
 import protocols_content
 import sample_keys
@@ -95,7 +97,7 @@ def main():
         subprocess.run([os.path.join(os.path.dirname(actors), "stored_runs"), "make", os.path.join(directory, "runs")], check=True)
         pack(os.path.join(directory, "runs"), target.replace("format-", "runs-"))
         for kind, fill in (("protocols", protocols_content.fill), ("links", links_content.fill), ("amqp10", amqp10_content.fill),
-                           ("workers", workers_content.fill)):
+                           ("workers", workers_content.fill), ("controls", controls_content.fill)):
             make_filled(prefix, os.path.join(directory, kind), target.replace("format-", f"{kind}-"), fill)
         os.environ.update(sample_keys.credential(directory, sample_keys.OLD))
         make_whole(prefix, actors, os.path.join(directory, "encrypted"), target.replace("format-", "encrypted-"), is_encrypted=True)

@@ -15,6 +15,7 @@ STORES = os.path.join(ROOT, "tests", "stores")
 sys.path.append(STORES)
 import amqp10_content  # noqa: E402
 import content  # noqa: E402
+import controls_content  # noqa: E402
 import links_content  # noqa: E402
 import protocols_content  # noqa: E402
 import sample_keys  # noqa: E402
@@ -101,6 +102,13 @@ def test_stored_services_go_on_with_a_new_worker(t):
         verified = t.posthorn("verify", directory)
         equal(verified.returncode, 0, verified.stdout + verified.stderr)
         workers_content.check(t, t.node(name))
+
+
+def test_stored_updates_schedules_and_limits_go_on(t):
+    for name, directory in each_store(t, "controls"):
+        verified = t.posthorn("verify", directory)
+        equal(verified.returncode, 0, verified.stdout + verified.stderr)
+        controls_content.check(t, t.node(name))
 
 
 def test_encrypted_stores_open_with_their_last_master_key(t):
