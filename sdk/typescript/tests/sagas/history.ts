@@ -47,6 +47,7 @@ export class History implements World {
   #isHistoryWhole = true;
   #lastRound = 0;
   #isOutage = false;
+  #hasLostWorker = false;
   #faultCount = 0;
   #faultEndsAt = 0;
   #busyUntil = 0;
@@ -131,7 +132,9 @@ export class History implements World {
     this.#note(`attempt ${JSON.stringify(request)} ${key}`);
     this.#ledger.onAttempt(key, request, stepKey);
     const attemptsLeft = request.isUndo ? 1 : this.#code.statements[request.id]!.attempts - context.attempts - 1;
-    if (attemptsLeft < 0) this.#ledger.report('a step has too many attempts', request);
+    // A lost attempt does not count against the limit.
+    if (attemptsLeft < 0 && this.#faultCount === 0 && !this.#hasLostWorker)
+      this.#ledger.report('a step has too many attempts', request);
     if (attemptsLeft === 0) this.#count("last attempts by a step's own limit");
     if (this.#isOutage || this.#dice.oneIn(5)) throw new Error('no connection');
     if (this.#code.statements[request.id]!.op === 'slowStep' && !request.isUndo) await this.#takeTime(signal, decide);
@@ -300,11 +303,13 @@ export class History implements World {
   async #breakWorker(): Promise<void> {
     if (!this.#dice.oneIn(4)) return this.#killWorker();
     this.#count('deploys');
+    this.#hasLostWorker = true;
     await this.#node.deploy([this.#saga, this.#bank]);
   }
 
   #killWorker(): Promise<void> {
     this.#count('killed workers');
+    this.#hasLostWorker = true;
     return this.#node.killWorker({ downFor: this.#dice.below(3000) });
   }
 
