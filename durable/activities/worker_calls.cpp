@@ -90,7 +90,9 @@ public:
     key_ = rest.substr(0, std::min(rest.find('.'), key_size_max));
     const bool is_open = !key_.empty() && load();
     const auto& reply = turn_.message();
-    const auto type = text_property(reply.properties(), property::type).value_or("");
+    const auto type = is_dropped_request(reply)
+                          ? dropped_type
+                          : text_property(reply.properties(), property::type).value_or("");
     const bool is_current = turn_.correlation_id() == correlation();
     if (type == requests::heartbeat_type)
       return on_heartbeat(is_open && is_current && !call_.waits_for_retry && !call_.is_cancelled);
@@ -121,6 +123,13 @@ private:
   }
   static std::string key_of_step(const reply_address& sender) {
     return 's' + std::to_string(lasting_hash(sender.correlation));
+  }
+  // The queue dead-letters its requests to the actor 0. In a service, that actor has calls of its own.
+  [[nodiscard]] bool is_dropped_request(const envelope& message) const {
+    if (!has_headers(message.properties())) return false;
+    const auto headers = decode_table(headers_of(message.properties()));
+    const auto* const queue = headers ? headers->find("x-last-death-queue") : nullptr;
+    return queue != nullptr && as_string(*queue) == policy_.queue;
   }
   [[nodiscard]] std::string correlation() const {
     return requests::correlation_for(turn_.self(), requests::step_prefix,
