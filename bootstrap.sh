@@ -310,7 +310,7 @@ npm_registry() {
     sed -n "/('registry', {/ { n; s/^ *default: '\(https:.*\)',$/\1/p }" | grep .
 }
 
-# The libraries of the dashboard are four small archives. dashboard/package-lock.json says which ones are accepted.
+# The libraries of the dashboard are three small archives. dashboard/package-lock.json says which ones are accepted.
 fetch_dashboard() {
   local -a missing
   read -r -a missing < <(dashboard/bundle.py --missing)
