@@ -5,6 +5,7 @@
 #include "tests/persist/scratch.hpp"
 
 #include <caf/event_based_actor.hpp>
+#include <caf/stateful_actor.hpp>
 
 #include <catch2/catch_test_macros.hpp>
 
@@ -52,12 +53,23 @@ struct diary {
 };
 using diary_ptr = std::shared_ptr<diary>;
 
+// CAF calls attached functors last first, so the supervisor's may run before one of the child's own.
+// The child's state is destroyed before all of them.
+struct end_note {
+  diary_ptr to;
+  std::string line;
+  ~end_note() {
+    if (to) to->note(line);
+  }
+};
+
 // A child that does what it is told.
 child obedient(const std::string& name, const diary_ptr& d) {
   return child(name, [name, d](caf::actor_system& system) {
     d->note("+" + name);
-    return system.spawn([name, d](caf::event_based_actor* self) -> caf::behavior {
-      self->attach_functor([name, d](const caf::error&) { d->note("-" + name); });
+    return system.spawn([name, d](caf::stateful_actor<end_note>* self) -> caf::behavior {
+      self->state.to = d;
+      self->state.line = "-" + name;
       return {[self, d](const std::string& order) {
         if (order == "throw") throw std::runtime_error{"it was told to throw"};
         if (order == "end") self->quit();
