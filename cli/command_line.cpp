@@ -105,6 +105,7 @@ constexpr std::array<std::string_view, 11> most_used{"status", "top",   "list", 
 constexpr std::pair<std::string_view, std::string_view> shared_lines[] = {
     {"moves,bin", "Control message moves; undo actions from the trash"},
     {"vhosts,limits,keys", "Manage virtual hosts, quotas and encryption keys"},
+    {"policies,call-limits", "Configure queues by pattern; limit or pause calls"},
     {"restore,verify,compact", "Restore, check or shrink a stopped node's store"},
     {"exchanges,bindings", "Manage exchanges and bindings"},
     {"services,workers", "Manage services and releases; list their workers"},

@@ -81,12 +81,13 @@ TEST_CASE("a struct that contains itself refers to its own component", "[openapi
 
 TEST_CASE("a merged document has the kinds of all nodes", "[openapi]") {
   auto document = http::openapi_of({}, "/mq");
+  const auto shared_count = follow_references(document);
   for (const auto& other :
        {document_of("one"), document_of("two"), document_of("one"), boost::json::value(7)})
     http::merge_openapi(document, other);
   CHECK(document["paths"].as_object().size() == 6);
   CHECK(at(document, "/servers/0/url") == R"("/mq")");
-  CHECK(follow_references(document) == 2 * follow_references(document_of("one")) - 1);
+  CHECK(follow_references(document) == 2 * follow_references(document_of("one")) - shared_count);
 }
 
 }  // namespace openapi_test
