@@ -55,7 +55,7 @@ export async function setUp(client: Client, timeZones: Record<string, string>) {
   await app.limits.set('charge', { atOnce: 5, perKey: { atOnce: 2 }, ifMissing: true });
   for (const [tenant, timeZone] of Object.entries(timeZones)) {
     const target = { workflow: monthEnd, input: { tenant }, timeField: 'at' } as const;
-    await app.schedules.put(tenant, { cron: '0 9 L * *', timeZone, missed: 'all', overlap: 'queue', ...target });
+    await app.schedules.set(tenant, { cron: '0 9 L * *', timeZone, missed: 'all', overlap: 'queue', ...target });
   }
 }
 

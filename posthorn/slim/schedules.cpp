@@ -67,7 +67,7 @@ schedule& schedule::with_text(const char* field, std::string_view text) {
   return *this;
 }
 
-result<schedule_status> schedules::put(std::string_view name, schedule definition) const {
+result<schedule_status> schedules::set(std::string_view name, schedule definition) const {
   std::string arguments;
   for (const auto& [field, value] : definition.with_text("name", name).fields_)
     arguments.append(arguments.empty() ? "{\"" : ",\"").append(field).append("\":").append(value);

@@ -1,7 +1,7 @@
 // Schedules that start workflows or send messages at the times of a cron expression. See docs/schedules.md.
 //
 //   posthorn::schedules all{node};
-//   auto made = all.put("invoices", posthorn::schedule{"0 9 L * *", "Europe/Berlin"}.start<shop::Bill>("bill"));
+//   auto made = all.set("invoices", posthorn::schedule{"0 9 L * *", "Europe/Berlin"}.start<shop::Bill>("bill"));
 //
 // Ownership   `schedules` refers to its node, test node or test cluster.
 // Threads     its functions wait, so do not call them in a handler.
@@ -75,7 +75,7 @@ struct schedule_firing {
 
 // The present state of a schedule.
 struct schedule_status {
-  std::string name{};                                               // as given to `put`
+  std::string name{};                                               // as given to `set`
   std::string cron{};                                               // the expression
   std::string time_zone{};                                          // the name of its zone
   bool is_paused = false;                                           // only `run_now` fires it
@@ -97,7 +97,7 @@ public:
         }} {}
 
   // Creates or replaces a schedule. An equal definition changes nothing, so a program may call this at each start.
-  [[nodiscard]] result<schedule_status> put(std::string_view name, schedule definition) const;
+  [[nodiscard]] result<schedule_status> set(std::string_view name, schedule definition) const;
   // Returns one schedule.
   [[nodiscard]] result<schedule_status> get(std::string_view name) const;
   // Returns all schedules by name, each with only its last firing.

@@ -9,6 +9,8 @@
 #include <posthorn/slim/http.hpp>
 #include <posthorn/slim/node.hpp>
 #include <posthorn/slim/router.hpp>
+#include <posthorn/slim/run_search.hpp>
+#include <posthorn/slim/schedules.hpp>
 #include <posthorn/slim/service.hpp>
 #include <posthorn/slim/test_cluster.hpp>
 #include <posthorn/slim/testing.hpp>

@@ -31,11 +31,11 @@ TEST_CASE("a schedule starts a C++ workflow, and catches up after a crash", "[sc
   const posthorn::schedules all{node};
   CHECK(all.get("rent").error().detail == posthorn::error_detail::not_found);
   CHECK_FALSE(
-      all.put("rent", schedule{"@daily"}.start<bank::Deposit>("pay").time_field("unknown")).has_value());
+      all.set("rent", schedule{"@daily"}.start<bank::Deposit>("pay").time_field("unknown")).has_value());
   const auto daily = schedule{"0 9 * * *", "Asia/Tokyo"}
                          .start<bank::Deposit>("pay", one_cent)
                          .missed(posthorn::missed_policy::all);
-  CHECK(all.put("rent", daily).value().next_times.size() == 5);
+  CHECK(all.set("rent", daily).value().next_times.size() == 5);
   node.crash_and_restart(73h);
   node.advance(4h);
   const auto last = all.list().value().at(0).recent.at(0);
@@ -54,7 +54,7 @@ TEST_CASE("a schedule fires once for each time through a storm", "[schedules]") 
   const auto each_second = schedule{"* * * * * *"}
                                .send<bank::Deposit>("account/anna", one_cent)
                                .missed(posthorn::missed_policy::all);
-  const auto begun = all.put("interest", each_second).value();
+  const auto begun = all.set("interest", each_second).value();
   c.storm(40s);
   const auto ended = all.pause("interest").value();
   c.run();

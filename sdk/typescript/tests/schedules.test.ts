@@ -27,14 +27,14 @@ async function started(t: TestContext) {
 
 test('the input gets the local time, and the run id has UTC', async t => {
   const { node, schedules, times } = await started(t);
-  await schedules.put('s', { ...hourly(1), cron: '0 9 L * *', timeZone: 'Asia/Kolkata' });
+  await schedules.set('s', { ...hourly(1), cron: '0 9 L * *', timeZone: 'Asia/Kolkata' });
   await node.advance('60d');
   assert.deepEqual(await times(), ['2030-01-31T09:00:00+05:30', '2030-02-28T09:00:00+05:30']);
   const { recent, next_times } = await schedules.get('s');
   assert.deepEqual([recent[0]?.to, recent[0]?.outcome], ['job/s-20300228T033000Z', 'completed']);
   assert.equal(next_times[0], Date.parse('2030-03-31T03:30Z'));
   // @ts-expect-error The input lacks a field.
-  void (() => schedules.put('s', { cron: '@daily', workflow: job, input: { minutes: 1 } }));
+  void (() => schedules.set('s', { cron: '@daily', workflow: job, input: { minutes: 1 } }));
 });
 
 for (const [overlap, missed, expected, outcomes] of [
@@ -46,7 +46,7 @@ for (const [overlap, missed, expected, outcomes] of [
 ] as const) {
   test(`slow runs with the policies ${overlap} and ${missed}`, async t => {
     const { node, schedules, hours } = await started(t);
-    await schedules.put('s', { ...hourly(140), overlap, missed });
+    await schedules.set('s', { ...hourly(140), overlap, missed });
     await node.advance('330m');
     assert.deepEqual(await hours(), expected);
     assert.equal((await schedules.get('s')).recent.map(one => one.outcome).join(' '), outcomes);
@@ -61,7 +61,7 @@ for (const [missed, grace, expected] of [
 ] as const) {
   test(`an outage with the policy ${missed} and a grace of ${grace}`, async t => {
     const { node, schedules, hours } = await started(t);
-    await schedules.put('s', { ...hourly(1), missed, grace });
+    await schedules.set('s', { ...hourly(1), missed, grace });
     const end = node.now + 270 * 60_000;
     await node.crash({ downFor: '210m' });
     await node.advance(end - node.now);
@@ -73,22 +73,22 @@ for (const [missed, grace, expected] of [
 test('a schedule is paused, run, changed, deleted and created again', async t => {
   const { node, schedules, hours } = await started(t);
   const definition = { ...hourly(1), missed: 'all' } as const;
-  await schedules.put('s', definition);
+  await schedules.set('s', definition);
   await schedules.pause('s');
-  assert.equal((await schedules.put('s', definition)).paused, true);
+  assert.equal((await schedules.set('s', definition)).paused, true);
   assert.deepEqual(await schedules.runNow('s', { key: 'k' }), await schedules.runNow('s', { key: 'k' }));
   await schedules.runNow('s');
   await node.advance('150m');
   await schedules.resume('s');
   await node.advance('1h');
-  await schedules.put('s', { ...definition, cron: '15 3,5,6 * * *' });
+  await schedules.set('s', { ...definition, cron: '15 3,5,6 * * *' });
   await node.advance('2h');
   await schedules.delete('s');
   await schedules.delete('s');
   await assert.rejects(schedules.runNow('s'), { code: 'not_found' });
   assert.deepEqual(await schedules.list(), []);
   await node.advance('2h');
-  assert.equal((await schedules.put('s', definition)).fired, 0);
+  assert.equal((await schedules.set('s', definition)).fired, 0);
   await schedules.runNow('s', { key: 'k' });
   await node.advance('1h');
   assert.deepEqual(await hours(), [0, 0, 3, 5, 7, 8]);
@@ -98,7 +98,7 @@ test('a signal reaches its run, and is a problem once the run has ended', async 
   const { node, schedules } = await started(t);
   const problems = async () => (await node.problems()).map(one => one.kind);
   const run = await node.start(sleeper, 'a');
-  await schedules.put('s', { cron: '@hourly', to: 'sleeper/a', type: ring, timeField: 'at' });
+  await schedules.set('s', { cron: '@hourly', to: 'sleeper/a', type: ring, timeField: 'at' });
   await node.advance('90m');
   assert.deepEqual([await run.result(), await problems()], ['2030-01-01T01:00:00+00:00', []]);
   await node.advance('1h');
@@ -111,7 +111,7 @@ test('a signal reaches its run, and is a problem once the run has ended', async 
 test('the numbers of an input arrive unchanged', async t => {
   const { node, schedules, times } = await started(t);
   const at = [0.1, 19.99, 0.30000000000000004, 1e21, 5e-324, -(2 ** 53)];
-  await schedules.put('s', { cron: '@hourly', workflow: 'job', input: { at, minutes: 1 } });
+  await schedules.set('s', { cron: '@hourly', workflow: 'job', input: { at, minutes: 1 } });
   await node.crash();
   await node.advance('90m');
   assert.deepEqual(await times(), [at]);

@@ -4,6 +4,7 @@
 #include "broker/node_context.hpp"
 #include "durable/turns/run_indexing.hpp"
 #include "tests/durable/workflows/outage.hpp"
+#include "tests/mailbox/printed_result.hpp"
 
 namespace search_test {
 

@@ -76,12 +76,12 @@ export class Schedules {
   }
 
   /** Creates or replaces a schedule. An equal definition changes nothing, so a program may call this at each start. */
-  put<Input, Field extends string = never>(
+  set<Input, Field extends string = never>(
     name: string,
     definition: ScheduleDefinition<Input, Field>,
     options?: WaitOptions,
   ): Promise<ScheduleStatus>;
-  put(name: string, definition: ScheduleDefinition, options?: WaitOptions): Promise<ScheduleStatus> {
+  set(name: string, definition: ScheduleDefinition, options?: WaitOptions): Promise<ScheduleStatus> {
     const { cron, timeZone, workflow, to, type, input, timeField, overlap, missed, grace, paused, ...others } =
       definition;
     checkNoOthers(others, 'a schedule');
