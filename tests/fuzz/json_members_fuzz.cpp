@@ -23,6 +23,7 @@ extern "C" int LLVMFuzzerTestOneInput(const std::uint8_t* data, std::size_t size
   }
   const auto whole = parse_json(text).value, again = parse_json(joined + '}').value;
   require(whole.as_object().size() == again.as_object().size(), "no member is lost or added");
-  for (const auto& member : whole.as_object()) require(again.as_object().contains(member.key()), "each member keeps its name");
+  for (const auto& member : whole.as_object())
+    require(again.as_object().contains(member.key()), "each member keeps its name");
   return 0;
 }
