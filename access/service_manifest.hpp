@@ -46,6 +46,8 @@ struct kind_manifest {
   std::optional<std::string> dead_letter_exchange{};
   message_map updates{};
   id_reuse reuse = id_reuse::join;
+  bool is_activity = false;
+  bool is_capnp = false;  // its states and messages are Cap'n Proto, as those of a kind in the node's program
   friend bool operator==(const kind_manifest&, const kind_manifest&) = default;
 };
 

@@ -1,5 +1,6 @@
 #include "durable/kinds/actor_kind.hpp"
 
+#include "durable/kinds/served_kind.hpp"
 #include <algorithm>
 #include <utility>
 
@@ -33,6 +34,8 @@ const actor_kind::handler* actor_kind::find_handler(std::string_view type) const
   const auto found = handlers.find(alias == aliases.end() ? type : std::string_view{alias->second});
   return found == handlers.end() ? nullptr : &found->second;
 }
+
+bool actor_kind::reads_only_json() const noexcept { return served && !served->manifest.is_capnp; }
 
 bool actor_kind::is_query(std::string_view type) const {
   if (queries.empty()) return false;

@@ -169,6 +169,8 @@ struct actor_kind {
   std::shared_ptr<const workflows::workflow_definition> workflow{};  // null unless `is_workflow`
 
   [[nodiscard]] bool is_activity() const noexcept { return activity.run || worker_queue; }
+  // Returns true for a kind of the TypeScript or Python SDK, whose handlers cannot read Cap'n Proto.
+  [[nodiscard]] bool reads_only_json() const noexcept;
   [[nodiscard]] bool is_query(std::string_view type) const;
   // The rules of its actors' mailboxes: those above, with the retries and the dead letters that follow from the rest.
   [[nodiscard]] mailbox_rules mailbox() const;

@@ -22,7 +22,7 @@ LAYERS = {
     "broker": ["interfaces", "telemetry", "limits", "auth", "otlp", "queues", "journal", "kafka", "publishing", "catalog", "monitoring",
                "restore"],
     "durable": ["encoding", "kinds", "state", "timers", "turns", "control", "schedules", "limits",
-                "activities", "handler", "workflows", "workers", "served",
+                "activities", "handler", "workflows", "workers", "served", "runners",
                 "search", "client", "testing"],
     "cluster": ["links", "consensus", "groups", "store", "schema", "actors", "queues", "leads", "failover", "adoption",
                 "recovery", "succession", "standby", "discovery", "clock", "simulator"],
