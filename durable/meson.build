@@ -59,4 +59,8 @@ durable_controls = static_library('durable_controls',
   'control/definition_follower.cpp', 'control/open_requests.cpp',
   workflow_capnp[1],
   override_options: cold_code, cpp_pch: small_pch['broker'], kwargs: durable_settings)
-durable_dep = declare_dependency(link_with: [durable, durable_controls, durable_served, durable_workers, durable_cold, lease_schema], sources: lease_capnp[1], dependencies: broker_dep)
+durable_runners = static_library('durable_runners',
+  'runners/actor_tasks.cpp', 'runners/task_runner.cpp',
+  workflow_capnp[1],
+  override_options: hot_code, cpp_pch: small_pch['broker'], kwargs: durable_settings)
+durable_dep = declare_dependency(link_with: [durable_runners, durable, durable_controls, durable_served, durable_workers, durable_cold, lease_schema], sources: lease_capnp[1], dependencies: broker_dep)
