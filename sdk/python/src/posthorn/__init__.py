@@ -1,0 +1,26 @@
+"""Durable actors and workflows for Posthorn."""
+
+from ._codec import JsonName as JsonName
+from ._duration import Duration as Duration
+from ._kind import Message as Message
+from ._kind import message as message
+from ._kind import named as named
+from .errors import AbortedError as AbortedError
+from .errors import CallTimeoutError as CallTimeoutError
+from .errors import ClosedError as ClosedError
+from .errors import ConflictError as ConflictError
+from .errors import DecodeError as DecodeError
+from .errors import EncodeError as EncodeError
+from .errors import ForbiddenError as ForbiddenError
+from .errors import InvalidError as InvalidError
+from .errors import NotFoundError as NotFoundError
+from .errors import OverloadedError as OverloadedError
+from .errors import PosthornError as PosthornError
+from .errors import RefusedError as RefusedError
+from .errors import Reject as Reject
+from .errors import RejectedError as RejectedError
+from .errors import StepError as StepError
+from .errors import StepRejectedError as StepRejectedError
+from .errors import StepTimeoutError as StepTimeoutError
+from .errors import TooLargeError as TooLargeError
+from .errors import UnavailableError as UnavailableError

@@ -1,0 +1,162 @@
+"""One grant: its reads, its results, its abort and its end."""
+
+import asyncio
+import contextvars
+import inspect
+import itertools
+import logging
+from collections import deque
+from collections.abc import Awaitable, Callable
+from typing import Any, Protocol, TypeVar
+
+from .._environment import Environment
+from .._wire.items import Item
+from ..errors import AbortedError, PosthornError
+from .options import WorkerSettings
+from .threads import Threads
+
+T = TypeVar("T")
+
+REASON_SIZE_MAX = 4000
+# The node allows 256 unanswered reads, and buffers their values.
+_OPEN_READS_MAX = 64
+_LANES = {"query": "queries", "step": "steps", "call": "steps"}
+
+logger = logging.getLogger("posthorn.worker")
+
+
+class TaskHost(Protocol):
+    """What a task needs from the connection that delivered it."""
+
+    body_max: int
+    environment: Environment
+    settings: WorkerSettings
+    threads: Threads
+
+    def shared(self, factory: Callable[[WorkerSettings], T]) -> T:
+        """Returns the worker's one object from this factory. It outlives connections."""
+
+    def send(self, item: Item) -> None:
+        """Does nothing after the connection has ended."""
+
+    def ended(self, task: "Task") -> None: ...
+
+
+class Task:
+    """Other threads may read its attributes, and call `next_number` and `log`. All else belongs to the event loop."""
+
+    def __init__(self, item: Item, host: TaskHost) -> None:
+        self.item = item
+        self.host = host
+        self.body_max = host.body_max
+        self.has_ended = False
+        self.is_aborted = False
+        self.abort_reason = ""
+        self.next_number = itertools.count(1).__next__
+        self._on_abort: list[Callable[[], object]] = []
+        self._reads: dict[int, asyncio.Future[Item]] = {}
+        self._unsent_reads: deque[Item] = deque()
+
+    def log(self, text: str, error: BaseException | None = None) -> None:
+        logger.error("%s: %s", self.item["actor"], text, exc_info=error)
+
+    async def call(self, function: Callable[..., Any], /, *args: Any, **kwargs: Any) -> Any:
+        """Runs the user's function to its end: an `async def` on the event loop, and any other in a thread."""
+        if inspect.iscoroutinefunction(function):
+            result = function(*args, **kwargs)
+        else:
+            result = await self.in_thread(lambda: function(*args, **kwargs))
+        return await self.until_aborted(result) if inspect.isawaitable(result) else result
+
+    def in_thread(self, function: Callable[[], T]) -> asyncio.Future[T]:
+        """Runs a function in the pool of this task's lane, with the caller's context variables."""
+        return self.host.threads.run(_LANES.get(self.item["do"], "turns"), contextvars.copy_context(), function)
+
+    async def until_aborted(self, awaitable: Awaitable[T]) -> T:
+        """Awaits the user's code. An abort cancels that code, and its cancellation becomes an `AbortedError`."""
+        current = asyncio.current_task()
+        assert current is not None
+        self.on_abort(current.cancel)
+        try:
+            return await awaitable
+        except asyncio.CancelledError as error:
+            if self.is_aborted:
+                raise AbortedError(self.abort_reason) from None
+            if current.cancelling():
+                raise
+            raise RuntimeError("the handler has awaited something that was cancelled") from error
+        except SystemExit as error:
+            raise RuntimeError("the handler raised SystemExit") from error
+        finally:
+            if not self.is_aborted:
+                self._on_abort.remove(current.cancel)
+
+    def on_abort(self, callback: Callable[[], object]) -> None:
+        """Calls `callback` at the abort, or now if that has happened."""
+        if self.is_aborted:
+            callback()
+        else:
+            self._on_abort.append(callback)
+
+    def abort(self, reason: str) -> None:
+        if self.is_aborted:
+            return
+        self.abort_reason = reason
+        self.is_aborted = True
+        for callback in self._on_abort:
+            callback()
+        self._on_abort.clear()
+        self._drop_reads(reason)
+
+    async def read(self, fields: Item) -> Item:
+        """Returns the node's `value`. Raises `AbortedError` if none will come."""
+        if self.is_aborted or self.has_ended:
+            raise AbortedError(self.abort_reason or "the task has ended")
+        number = self.next_number()
+        future = self._reads[number] = asyncio.get_running_loop().create_future()
+        self._unsent_reads.append({"t": "read", "grant": self.item["grant"], "id": number, **fields})
+        self._send_next_read()
+        value = await future
+        if "error" in value:
+            raise PosthornError(value["error"])
+        return value
+
+    def on_value(self, value: Item) -> None:
+        future = self._reads.pop(value["id"], None)
+        self._send_next_read()
+        if future is not None and not future.done():
+            future.set_result(value)
+
+    def result(self, fields: Item, end: bool = True) -> None:
+        """Raises `TooLargeError`, and sends nothing, if the result fits no frame."""
+        item = {"t": "result", "grant": self.item["grant"], "end": end or None, **fields}
+        if item.get("reason"):
+            item["reason"] = item["reason"][:REASON_SIZE_MAX]
+        self._send(item, end)
+
+    def miss(self) -> None:
+        self._send({"t": "miss", "grant": self.item["grant"], "end": True}, True)
+
+    def end(self) -> None:
+        """Does nothing if a result has already ended the task."""
+        if not self.has_ended:
+            self._send({"t": "end", "grant": self.item["grant"]}, True)
+
+    def _send_next_read(self) -> None:
+        if self._unsent_reads and len(self._reads) - len(self._unsent_reads) < _OPEN_READS_MAX:
+            self.host.send(self._unsent_reads.popleft())
+
+    def _drop_reads(self, reason: str) -> None:
+        for future in self._reads.values():
+            if not future.done():
+                future.set_exception(AbortedError(reason))
+        self._reads.clear()
+        self._unsent_reads.clear()
+
+    def _send(self, item: Item, end: bool) -> None:
+        self.host.send(item)
+        if self._reads:
+            self._drop_reads("the turn has ended")
+        if end:
+            self.has_ended = True
+            self.host.ended(self)
