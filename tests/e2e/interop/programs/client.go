@@ -49,17 +49,16 @@ func publish(queue string, count int) error {
 	if err := channel.Confirm(false); err != nil {
 		return err
 	}
-	var confirms []*amqp.DeferredConfirmation
+	// Debian's version of the library registers a deferred confirmation after the publish, and so loses a quick one.
+	confirms := channel.NotifyPublish(make(chan amqp.Confirmation, count))
 	for number := 0; number < count; number++ {
 		message := amqp.Publishing{DeliveryMode: amqp.Persistent, Body: []byte(strconv.Itoa(number))}
-		confirm, err := channel.PublishWithDeferredConfirmWithContext(context.Background(), "", queue, false, false, message)
-		if err != nil {
+		if err := channel.PublishWithContext(context.Background(), "", queue, false, false, message); err != nil {
 			return err
 		}
-		confirms = append(confirms, confirm)
 	}
-	for number, confirm := range confirms {
-		if !confirm.Wait() {
+	for number := 0; number < count; number++ {
+		if !(<-confirms).Ack {
 			return fmt.Errorf("message %d was refused", number)
 		}
 	}
