@@ -65,15 +65,16 @@ void actor_registry::follow_services() {
     if (next && (next != present || access->service_of_kind(name) == nullptr))
       changed.emplace(name, std::move(next));
   }
-  if (!changed.empty()) {
-    for (const auto& port : put_stored_kinds(changed, *access)) {
-      port->post(change_rules{});
-      port->post(arrived{});
-    }
-    for (const auto& [name, kind] : changed) wake_queues_of(*kind);
-    reminders_->post(leads_changed{});
-  }
+  const auto awake = changed.empty() ? ports{} : put_stored_kinds(changed, *access);
+  // The hub must know the current release before the actors wake, or their tasks go to the previous one.
   workers_->on_services_changed();
+  if (changed.empty()) return;
+  for (const auto& port : awake) {
+    port->post(change_rules{});
+    port->post(arrived{});
+  }
+  for (const auto& [name, kind] : changed) wake_queues_of(*kind);
+  reminders_->post(leads_changed{});
 }
 
 void actor_registry::follow_builtins(const access_registry* before, const access_registry& access) {
