@@ -23,6 +23,15 @@ std::string websocket_header(websocket_opcode opcode, std::uint64_t payload_size
   return out;
 }
 
+void append_masked_frame(std::string& to, websocket_opcode opcode, std::string_view payload,
+                         std::array<unsigned char, mask_size> mask) {
+  auto header = websocket_header(opcode, payload.size());
+  header[1] = static_cast<char>(static_cast<unsigned char>(header[1]) | masked_bit);
+  to.append(header).append(mask.begin(), mask.end()).append(payload);
+  auto* const bytes = reinterpret_cast<unsigned char*>(to.data() + to.size() - payload.size());
+  for (std::size_t i = 0; i < payload.size(); ++i) bytes[i] ^= mask[i % mask_size];
+}
+
 std::size_t websocket_decoder::decode(std::span<std::byte> chunk) {
   std::size_t read = 0, written = 0;
   while (read < chunk.size() && state_ == state::open) {
@@ -32,7 +41,7 @@ std::size_t websocket_decoder::decode(std::span<std::byte> chunk) {
     }
     const auto size = std::min<std::size_t>(payload_left_, chunk.size() - read);
     std::array<std::byte, mask_size> mask{};
-    for (unsigned i = 0; i < mask_size; ++i)
+    for (unsigned i = 0; is_masked_ && i < mask_size; ++i)
       mask[i] = std::byte{header_[header_size_ - mask_size + (mask_index_ + i) % mask_size]};
     for (std::size_t i = 0; i < size; ++i) chunk[written + i] = chunk[read + i] ^ mask[i % mask_size];
     if (is_control()) {
@@ -49,7 +58,7 @@ std::size_t websocket_decoder::decode(std::span<std::byte> chunk) {
 }
 
 bool websocket_decoder::is_start_valid() const noexcept {
-  if ((header_[0] & reserved_bits) != 0 || (header_[1] & masked_bit) == 0) return false;
+  if ((header_[0] & reserved_bits) != 0 || ((header_[1] & masked_bit) != 0) != is_masked_) return false;
   switch (opcode()) {
     case websocket_opcode::continuation: return is_in_message_;
     case websocket_opcode::text: return !is_in_message_ && !is_binary_only_;
@@ -68,7 +77,7 @@ void websocket_decoder::on_header_byte(std::uint8_t next) {
   if (header_size_ == 2 && !is_start_valid()) state_ = state::malformed;
   const unsigned length = header_[1] & length_bits;
   const unsigned length_size = length == eight_byte_length ? 8 : length == two_byte_length ? 2 : 0;
-  if (header_size_ < 2 + length_size + mask_size) return;
+  if (header_size_ < 2 + length_size + (is_masked_ ? mask_size : 0)) return;
   payload_left_ = length_size == 0 ? length : 0;
   for (unsigned i = 0; i < length_size; ++i) payload_left_ = payload_left_ << 8U | header_[2 + i];
   if (payload_left_ > INT64_MAX) state_ = state::malformed;

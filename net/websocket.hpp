@@ -1,4 +1,4 @@
-// The server's side of WebSocket framing (RFC 6455), for protocols that treat the payload as a stream of bytes.
+// WebSocket framing (RFC 6455), for protocols that treat the payload as a stream of bytes.
 //
 // Beast's stream owns buffers and drives the socket itself. This decoder works in place on what the caller has read, so an
 // idle connection needs no buffer, and a frame of any size needs no memory. It does not check that text is UTF-8.
@@ -12,6 +12,7 @@
 #include <optional>
 #include <span>
 #include <string>
+#include <string_view>
 #include <utility>
 
 namespace posthorn::net {
@@ -28,12 +29,17 @@ enum class websocket_opcode : std::uint8_t {
 // Returns the header of an unmasked frame that is a whole message.
 [[nodiscard]] std::string websocket_header(websocket_opcode opcode, std::uint64_t payload_size);
 
+// Appends a client's frame that is a whole message. The mask must be random.
+void append_masked_frame(std::string& to, websocket_opcode opcode, std::string_view payload,
+                         std::array<unsigned char, 4> mask);
+
 class websocket_decoder {
 public:
   enum class state : std::uint8_t { open, closed, malformed };
 
-  // With `is_binary_only`, a text frame is malformed.
-  explicit websocket_decoder(bool is_binary_only = false) : is_binary_only_{is_binary_only} {}
+  // With `is_binary_only`, a text frame is malformed. Only the frames of a client are masked.
+  explicit websocket_decoder(bool is_binary_only = false, bool is_masked = true)
+      : is_binary_only_{is_binary_only}, is_masked_{is_masked} {}
 
   // Moves the unmasked payload of data frames to the start of `chunk`, and returns its size. A chunk may end anywhere. Input
   // after a close frame or an error is ignored.
@@ -56,7 +62,7 @@ private:
   std::array<std::uint8_t, 14> header_{};  // It ends with the mask.
   std::uint8_t header_size_ = 0, mask_index_ = 0;
   state state_ = state::open;
-  bool is_binary_only_;
+  bool is_binary_only_, is_masked_;
   bool is_in_message_ = false;      // The next data frame has to be a continuation.
   std::uint64_t payload_left_ = 0;  // 0 while a header is read
   std::string control_;

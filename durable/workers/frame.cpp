@@ -34,12 +34,18 @@ void frame_builder::add(const item& next) {
   heads_ += '}';
 }
 
-std::size_t frame_builder::size() const noexcept {
-  return frame_prefix_size + frame_brackets_size + heads_.size() + bodies_.size();
+void frame_builder::append(const frame_builder& other) {
+  if (!empty() && !other.empty()) heads_ += ',';
+  heads_ += other.heads_;
+  bodies_ += other.bodies_;
 }
 
+std::size_t frame_builder::json_size() const noexcept { return frame_brackets_size + heads_.size(); }
+
+std::size_t frame_builder::size() const noexcept { return frame_prefix_size + json_size() + bodies_.size(); }
+
 void frame_builder::move_to(std::string& out) {
-  big_endian::append(out, static_cast<std::uint32_t>(heads_.size() + frame_brackets_size));
+  big_endian::append(out, static_cast<std::uint32_t>(json_size()));
   out.append(1, '[').append(std::exchange(heads_, {})).append(1, ']').append(std::exchange(bodies_, {}));
 }
 

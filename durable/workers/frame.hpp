@@ -15,9 +15,12 @@ inline constexpr std::size_t frame_depth_max = 128;
 class frame_builder {
 public:
   void add(const item& next);
+  // Adds the items of another builder.
+  void append(const frame_builder& other);
   [[nodiscard]] bool empty() const noexcept { return heads_.empty(); }
   // The size of the frame in bytes.
   [[nodiscard]] std::size_t size() const noexcept;
+  [[nodiscard]] std::size_t json_size() const noexcept;
   // Both leave the builder empty.
   void move_to(std::string& out);
   [[nodiscard]] std::string take();

@@ -9,8 +9,8 @@
 
 namespace {
 
-auto decode_in_steps(std::span<const std::byte> input, std::size_t step) {
-  posthorn::net::websocket_decoder decoder;
+auto decode_in_steps(std::span<const std::byte> input, std::size_t step, bool is_masked = true) {
+  posthorn::net::websocket_decoder decoder{/*is_binary_only=*/false, is_masked};
   std::vector<std::byte> payload;
   while (!input.empty()) {
     // A chunk has its own allocation, so that the sanitizer sees an access behind it.
@@ -28,6 +28,7 @@ extern "C" int LLVMFuzzerTestOneInput(const std::uint8_t* data, std::size_t size
   const auto input = std::as_bytes(std::span{data, size});
   const auto whole = decode_in_steps(input, size);
   if (whole != decode_in_steps(input, 1 + size % 13)) std::abort();
+  if (decode_in_steps(input, size, false) != decode_in_steps(input, 1 + size % 13, false)) std::abort();
   if (std::get<2>(whole).value_or("").size() > 125) std::abort();
   if (const auto request =
           posthorn::http::parse_websocket_upgrade({reinterpret_cast<const char*>(data), size})) {

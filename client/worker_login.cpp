@@ -1,0 +1,117 @@
+#include "client/worker_login.hpp"
+
+#include "base/exception_text.hpp"
+#include "base/letter_case.hpp"
+#include "base/readable_text.hpp"
+#include "base/saved_text.hpp"
+#include "base/url.hpp"
+#include "client/client_tls.hpp"
+
+#include <boost/json/value.hpp>
+#include <cstdlib>
+#include <fstream>
+#include <sstream>
+
+namespace posthorn::workers {
+
+namespace {
+
+std::string text_or(const std::string& given, const std::string& otherwise) {
+  return given.empty() ? otherwise : given;
+}
+
+std::string environment_text(const std::string& name) {
+  const char* const value = std::getenv(name.c_str());  // NOLINT(concurrency-mt-unsafe)
+  return value == nullptr ? "" : value;
+}
+
+result<std::string> environment_secret(const std::string& name) {
+  constexpr std::streamsize size_max = 32 << 10;
+  const auto path = environment_text(name + "_FILE");
+  if (auto direct = environment_text(name); !direct.empty() || path.empty()) return direct;
+  const auto which = name + "_FILE " + in_quotes(path);
+  std::string bytes(size_max + 1, '\0');
+  std::ifstream file{path, std::ios::binary};
+  bytes.resize(static_cast<std::size_t>(file.read(bytes.data(), size_max + 1).gcount()));
+  if (!file.eof() || bytes.empty()) return refused(which + " cannot be read, is empty, or exceeds 32 KiB");
+  auto text = saved_text(bytes);
+  if (!text) return with_context(which + ": ", text.error());
+  text->erase(text->find_last_not_of("\r\n") + 1);
+  return text;
+}
+
+result<node_url> parse_node_url(std::string_view text) {
+  const auto scheme = url_scheme(text).value_or("ws");
+  const bool is_tls = scheme == "wss" || scheme == "https";
+  const auto url = parse_url(text);
+  const auto is_visible = [](unsigned char c) { return c > ' '; };
+  if (!url || (!is_tls && scheme != "ws" && scheme != "http") || url->host.empty() || url->port_or(1) == 0 ||
+      !std::ranges::all_of(url->host + url->path, is_visible)) {
+    // A comma in a password splits the URL, so no part of it is safe to show.
+    return refused(
+        "the URL of a node is invalid: use ws://HOST:PORT or wss://HOST:PORT, with commas between several");
+  }
+  return node_url{is_tls,
+                  url->host,
+                  url->port.value_or(is_tls ? "443" : "80"),
+                  url->path.size() > 1 ? url->path : "/ws",
+                  url->user.value_or(""),
+                  url->password};
+}
+
+result<boost::json::object> credentials_for(const worker_settings& settings, const node_url& url) {
+  try {
+    if (settings.token) return boost::json::object{{"token", settings.token()}};
+  } catch (...) {
+    return overloaded("cannot get a token: " + current_exception_text());
+  }
+  auto user = text_or(settings.user, url.user);
+  result<std::string> password = text_or(settings.password, url.password);
+  if (user.empty() && password->empty()) {
+    const auto token = environment_secret("POSTHORN_TOKEN");
+    if (!token) return token.error();
+    if (!token->empty()) return boost::json::object{{"token", *token}};
+  }
+  user = text_or(user, environment_text("POSTHORN_USER"));
+  if (password->empty()) password = environment_secret("POSTHORN_PASSWORD");
+  if (!password) return password.error();
+  if (user.empty() && password->empty()) return boost::json::object{};
+  return boost::json::object{{"user", text_or(user, "guest")}, {"password", text_or(*password, "guest")}};
+}
+
+}  // namespace
+
+std::string node_url::authority() const {
+  return (host.find(':') == std::string::npos ? host : '[' + host + ']') + ':' + port;
+}
+
+result<std::vector<node_url>> node_urls_of(const worker_settings& settings) {
+  const auto& tls = settings.tls;
+  std::istringstream list{
+      text_or(text_or(settings.url, environment_text("POSTHORN_URL")), "ws://127.0.0.1:5672")};
+  std::vector<node_url> out;
+  for (std::string text; std::getline(list, text, ',');) {
+    auto url = parse_node_url(trimmed(text));
+    if (!url) return url.error();
+    if (!url->is_tls && !(tls.ca.empty() && tls.certificate.empty() && tls.key.empty()))
+      return refused("the setting 'tls' needs wss:// URLs");
+    out.push_back(std::move(*url));
+  }
+  return out;
+}
+
+result<node_login> login_for(const worker_settings& settings, const node_url& url) {
+  auto credentials = credentials_for(settings, url);
+  if (!credentials) return credentials.error();
+  node_login out{{.host = url.host, .port = url.port, .answer_time = std::chrono::seconds{5}},
+                 std::move(*credentials)};
+  if (!url.is_tls) return out;
+  auto cover = load_client_tls({text_or(settings.tls.ca, environment_text("POSTHORN_CA")),
+                                text_or(settings.tls.certificate, environment_text("POSTHORN_CERTIFICATE")),
+                                text_or(settings.tls.key, environment_text("POSTHORN_KEY"))});
+  if (!cover) return cover.error();
+  out.address.cover = std::move(*cover);
+  return out;
+}
+
+}  // namespace posthorn::workers

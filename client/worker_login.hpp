@@ -1,0 +1,30 @@
+// Finds the nodes and the credentials of a C++ worker, in its settings and in the environment.
+//
+// Errors    `refused`. No text contains a secret.
+#pragma once
+
+#include "client/broker_connection.hpp"
+#include "client/worker_settings.hpp"
+
+#include <boost/json/object.hpp>
+
+namespace posthorn::workers {
+
+struct node_url {
+  bool is_tls = false;
+  std::string host, port, path, user, password;
+
+  [[nodiscard]] std::string authority() const;
+  [[nodiscard]] std::string origin() const { return (is_tls ? "wss://" : "ws://") + authority(); }
+};
+
+struct node_login {
+  amqp_address address;
+  boost::json::object credentials;  // fields of `hello`
+};
+
+[[nodiscard]] result<std::vector<node_url>> node_urls_of(const worker_settings& settings);
+// It reads the files anew for each connection, because secrets are rotated.
+[[nodiscard]] result<node_login> login_for(const worker_settings& settings, const node_url& url);
+
+}  // namespace posthorn::workers

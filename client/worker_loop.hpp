@@ -1,0 +1,22 @@
+// Keeps a C++ worker connected to one of its nodes, until it has to stop.
+//
+// Threads   blocks its thread, which must block SIGPIPE.
+// Errors    `refused` for a bad setting, and if a node refuses the login or the service.
+#pragma once
+
+#include "client/worker_settings.hpp"
+#include "client/worker_threads.hpp"
+
+namespace posthorn::workers {
+
+struct worker_program {
+  std::string title;  // names the service and its release in the log
+  std::string manifest;
+  worker_threads::rules handlers;
+  std::function<bool()> must_stop;
+};
+
+// No handler runs after it has returned. It ends the process if a handler cannot be stopped.
+[[nodiscard]] result<void> run_worker(const worker_settings& settings, const worker_program& program);
+
+}  // namespace posthorn::workers

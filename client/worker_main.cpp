@@ -1,0 +1,99 @@
+#include "client/worker_main.hpp"
+
+#include "base/processors.hpp"
+#include "base/readable_text.hpp"
+#include "client/worker_loop.hpp"
+#include "durable/encoding/known_types.hpp"
+#include "durable/kinds/actor_kind.hpp"
+#include "durable/runners/service_description.hpp"
+#include "durable/runners/task_runner.hpp"
+
+#include <atomic>
+#include <csignal>
+#include <fstream>
+#include <future>
+
+namespace posthorn::workers {
+
+namespace {
+
+// Catches SIGTERM and SIGINT while any worker of this process wants them.
+class stop_signals {
+public:
+  stop_signals() {
+    const std::lock_guard guard{mutex_};
+    if (user_count_++ != 0) return;
+    has_arrived = false;
+    struct sigaction action {};
+    action.sa_handler = [](int) { has_arrived = true; };
+    action.sa_flags = SA_RESTART;
+    for (auto& [number, previous] : actions_) ::sigaction(number, &action, &previous);
+  }
+  ~stop_signals() {
+    const std::lock_guard guard{mutex_};
+    if (--user_count_ != 0) return;
+    for (const auto& [number, previous] : actions_) ::sigaction(number, &previous, nullptr);
+  }
+  stop_signals(const stop_signals&) = delete;
+  stop_signals& operator=(const stop_signals&) = delete;
+
+  static inline std::atomic<bool> has_arrived = false;
+
+private:
+  static inline std::mutex mutex_;
+  static inline unsigned user_count_ = 0;
+  static inline std::array<std::pair<int, struct sigaction>, 2> actions_{{{SIGTERM, {}}, {SIGINT, {}}}};
+};
+
+// The manifest counts too, because a program may take the options of its kinds from its arguments.
+result<std::string> hash_of_program(const std::string& manifest) {
+  constexpr std::streamsize block_size = 1 << 16;
+  const std::hash<std::string_view> hash;
+  auto sum = hash(manifest);
+  std::string block(block_size, '\0');
+  std::ifstream program{"/proc/self/exe", std::ios::binary};
+  while (program.read(block.data(), block_size).gcount() != 0) sum = sum * 31 + hash(block);
+  if (!program.eof()) return refused("cannot read this program's file to name its release: set the release");
+  return type_text(sum).substr(6);
+}
+
+result<service_manifest> describe_release(const std::vector<std::shared_ptr<const actor_kind>>& kinds,
+                                          const std::string& name) {
+  auto out = describe_service(kinds, name.empty() ? std::to_string(kinds.front()->release) : name);
+  if (!out || !name.empty()) return out;
+  const auto hash = hash_of_program(manifest_text(*out));
+  if (!hash) return hash.error();
+  out->release += '-' + *hash;
+  return out;
+}
+
+}  // namespace
+
+result<void> serve_kinds(const worker_settings& settings,
+                         const std::vector<std::shared_ptr<const actor_kind>>& kinds) {
+  expects(!kinds.empty(), "a service has kinds");
+  std::optional<stop_signals> signals;
+  if (settings.handles_signals) signals.emplace();
+  const auto manifest = describe_release(kinds, settings.release);
+  if (!manifest) return manifest.error();
+  task_runner runner{kinds, settings.cached_runs_max};
+  worker_program program{
+      .title = "the release " + in_quotes(manifest->release) + " of " + in_quotes(manifest->service),
+      .manifest = manifest_text(*manifest),
+      .handlers = {.run = [&runner](worker_task& task) { runner.run(task); },
+                   .width = settings.threads != 0 ? settings.threads : processors_at_hand()},
+      .must_stop = [&] { return settings.stop.stop_requested() || (signals && stop_signals::has_arrived); }};
+  for (const auto& kind : kinds) {
+    if (kind->may_wait || kind->is_activity()) program.handlers.blocking_kinds.insert(kind->name);
+  }
+  // OpenSSL may raise SIGPIPE. A thread of its own leaves the caller's signal mask alone.
+  const auto without_sigpipe = [&] {
+    sigset_t blocked{};
+    ::sigaddset(&blocked, SIGPIPE);
+    ::pthread_sigmask(SIG_BLOCK, &blocked, nullptr);
+    return run_worker(settings, program);
+  };
+  return std::async(std::launch::async, without_sigpipe).get();
+}
+
+}  // namespace posthorn::workers

@@ -1,0 +1,37 @@
+// Collects the items that the handlers of a C++ worker send over one connection. The worker's credit bounds them.
+//
+// Threads   any adds. The connection's thread takes, and polls `wake_descriptor`.
+// Errors    the constructor throws `std::system_error`.
+#pragma once
+
+#include "durable/workers/frame.hpp"
+
+#include <mutex>
+
+namespace posthorn::workers {
+
+class worker_outbox {
+public:
+  worker_outbox();
+  ~worker_outbox();
+  worker_outbox(const worker_outbox&) = delete;
+  worker_outbox& operator=(const worker_outbox&) = delete;
+
+  // Throws `invalid_item` if the item fits no frame.
+  void add(const item& next);
+  // Wakes the connection's thread for the items that were added.
+  void flush();
+
+  [[nodiscard]] int wake_descriptor() const noexcept { return wake_; }
+  // If the caller `returns_soon`, only `flush` wakes it, so that many results share a frame.
+  [[nodiscard]] std::vector<std::string> take(bool returns_soon);
+
+private:
+  const int wake_;
+  std::mutex mutex_;
+  frame_builder open_;
+  std::vector<std::string> frames_;
+  bool is_woken_ = false, returns_soon_ = false;
+};
+
+}  // namespace posthorn::workers

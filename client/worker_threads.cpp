@@ -1,0 +1,185 @@
+#include "client/worker_threads.hpp"
+
+#include "durable/turns/turn.hpp"
+
+#include <atomic>
+#include <optional>
+#include <system_error>
+
+namespace posthorn::workers {
+
+class worker_threads::task final : public worker_task {
+public:
+  task(worker_threads& owner, item content, std::shared_ptr<worker_outbox> outbox)
+      : owner_{owner}, content_{std::move(content)}, outbox_{std::move(outbox)} {}
+
+  [[nodiscard]] const item& content() const override { return content_; }
+  [[nodiscard]] std::stop_token abort_token() const override { return abort_.get_token(); }
+
+  void send(item out, bool is_last) override {
+    if (has_ended_) return;
+    out.head["grant"] = grant;
+    if (is_last) out.head["end"] = true;
+    outbox_->add(out);
+    if (is_last) has_ended_ = true;
+  }
+
+  item read(boost::json::object request) override {
+    if (abort_.stop_requested()) throw task_aborted{};
+    request["t"] = "read";
+    request["id"] = ++read_count_;
+    send({std::move(request)}, /*is_last=*/false);
+    flush();
+    std::unique_lock held{owner_.mutex_};
+    owner_.leave_place(*this);
+    changed_.wait(held, [this] { return value_ || aborted_at; });
+    auto value = std::exchange(value_, std::nullopt);
+    if (!value) throw task_aborted{};
+    if (const fields answer{*value}; answer.has("error")) throw turn_error{std::string{answer.text("error")}};
+    return std::move(*value);
+  }
+
+  void run() {
+    if (!abort_.stop_requested()) owner_.rules_.run(*this);
+    if (!has_ended_) send({boost::json::object{{"t", "end"}}}, /*is_last=*/true);
+  }
+  void flush() { outbox_->flush(); }
+
+  void on_value(item value) {
+    const std::lock_guard guard{owner_.mutex_};
+    value_ = std::move(value);
+    changed_.notify_one();
+  }
+  void abort() {
+    if (!abort_.request_stop()) return;
+    const std::lock_guard guard{owner_.mutex_};
+    aborted_at = clock::now();
+    changed_.notify_one();
+  }
+
+private:
+  worker_threads& owner_;
+  const item content_;
+  const std::shared_ptr<worker_outbox> outbox_;
+  std::stop_source abort_;
+  std::condition_variable changed_;
+  std::optional<item> value_;
+  std::int64_t read_count_ = 0;
+  std::atomic<bool> has_ended_ = false;
+
+public:
+  const std::string_view grant = fields{content_}.text("grant"), actor = fields{content_}.text("actor");
+  const bool is_call = fields{content_}.text("do") == "call";
+  clock::time_point started_at{};
+  std::optional<clock::time_point> aborted_at;
+};
+
+worker_threads::worker_threads(rules given) : rules_{std::move(given)} {}
+
+worker_threads::~worker_threads() {
+  abort_all();
+  {
+    const std::lock_guard guard{mutex_};
+    is_ending_ = true;
+  }
+  has_work_.notify_all();
+  for (auto& one : threads_) one.join();
+}
+
+void worker_threads::on_item(item next, const std::shared_ptr<worker_outbox>& outbox) {
+  const std::string type{fields{next}.text("t")};
+  const auto grant = parse_grant(fields{next}.text_or("grant"));
+  if (type == "task") {
+    auto added = std::make_shared<task>(*this, std::move(next), outbox);
+    const std::lock_guard guard{mutex_};
+    granted_[grant] = added;
+    return queued_.push_back(std::move(added));
+  }
+  std::unique_lock held{mutex_};
+  const auto found = granted_.find(grant);
+  if (found == granted_.end()) return;
+  const auto which = found->second;
+  held.unlock();
+  if (type == "abort") which->abort();
+  if (type == "value") which->on_value(std::move(next));
+}
+
+worker_threads::status worker_threads::schedule() {
+  constexpr std::chrono::milliseconds computing_time_max{10};
+  const auto slow_since = clock::now() - computing_time_max;
+  const std::lock_guard guard{mutex_};
+  std::erase_if(computing_, [slow_since](const task* one) { return one->started_at < slow_since; });
+  wake_threads();
+  return {queued_.size(), running_.size()};
+}
+
+void worker_threads::abort_all() {
+  std::unique_lock held{mutex_};
+  const auto all = std::exchange(granted_, {});
+  queued_.clear();
+  held.unlock();
+  for (const auto& [grant, one] : all) one->abort();
+}
+
+std::vector<worker_threads::stuck_task> worker_threads::aborted_before(clock::time_point time) {
+  std::vector<stuck_task> out;
+  const std::lock_guard guard{mutex_};
+  for (const auto* const one : running_) {
+    if (one->aborted_at && std::max(*one->aborted_at, one->started_at) <= time)
+      out.push_back({std::string{one->actor}, one->is_call});
+  }
+  return out;
+}
+
+void worker_threads::work() {
+  std::unique_lock held{mutex_};
+  while (!is_ending_) {
+    auto next = take_next();
+    if (!next) {
+      has_work_.wait(held);
+      continue;
+    }
+    held.unlock();
+    next->run();
+    held.lock();
+    std::erase(running_, next.get());
+    std::erase(computing_, next.get());
+    if (const auto found = granted_.find(parse_grant(next->grant));
+        found != granted_.end() && found->second == next)
+      granted_.erase(found);
+    const bool is_idle = queued_.empty();
+    held.unlock();
+    if (is_idle) next->flush();
+    next.reset();
+    held.lock();
+  }
+}
+
+worker_threads::task_ptr worker_threads::take_next() {
+  if (queued_.empty() || computing_.size() >= rules_.width) return nullptr;
+  auto next = std::move(queued_.front());
+  queued_.pop_front();
+  next->started_at = clock::now();
+  running_.push_back(next.get());
+  computing_.push_back(next.get());
+  if (rules_.blocking_kinds.contains(next->actor.substr(0, next->actor.find('/')))) leave_place(*next);
+  return next;
+}
+
+void worker_threads::leave_place(task& which) {
+  if (std::erase(computing_, &which) != 0) wake_threads();
+}
+
+// One more thread starts with each call. So short tasks stay on one thread, and a backlog spreads to all.
+void worker_threads::wake_threads() {
+  if (is_ending_ || queued_.empty() || computing_.size() >= rules_.width) return;
+  if (threads_.size() > running_.size()) return has_work_.notify_one();
+  try {
+    threads_.emplace_back([this] { work(); });
+  } catch (const std::system_error&) {
+    // The tasks wait for the threads that exist.
+    if (threads_.empty()) throw;
+  }
+}
+
+}  // namespace posthorn::workers

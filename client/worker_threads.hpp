@@ -1,0 +1,73 @@
+// The open tasks of a C++ worker, and the threads that run them.
+//
+// Only `width` tasks compute at once. A task that waits for the node, that may block, or that has run for a while
+// leaves its place to the next. So no handler delays other actors, and the worker's credit bounds the threads.
+//
+// Threads   the connection's thread calls the public functions.
+#pragma once
+
+#include "client/worker_outbox.hpp"
+#include "durable/runners/worker_task.hpp"
+
+#include <chrono>
+#include <condition_variable>
+#include <deque>
+#include <functional>
+#include <memory>
+#include <set>
+#include <thread>
+#include <unordered_map>
+
+namespace posthorn::workers {
+
+class worker_threads {
+public:
+  using clock = std::chrono::steady_clock;
+  struct rules {
+    std::function<void(worker_task&)> run;                // must not throw
+    std::set<std::string, std::less<>> blocking_kinds{};  // their handlers may block
+    unsigned width = 1;
+  };
+  struct status {
+    std::size_t queued = 0, running = 0;
+  };
+  struct stuck_task {
+    std::string actor;
+    bool is_call = false;
+  };
+
+  explicit worker_threads(rules given);
+  // Waits for the running tasks.
+  ~worker_threads();
+  worker_threads(const worker_threads&) = delete;
+  worker_threads& operator=(const worker_threads&) = delete;
+
+  // Handles `task`, `value` and `abort`, and ignores all other items. Throws `invalid_item`.
+  void on_item(item next, const std::shared_ptr<worker_outbox>& outbox);
+  // Starts queued tasks. Call it again soon while some remain.
+  status schedule();
+  void abort_all();
+  // Returns the tasks that still run, although they were aborted before this time.
+  [[nodiscard]] std::vector<stuck_task> aborted_before(clock::time_point time);
+
+private:
+  class task;
+  using task_ptr = std::shared_ptr<task>;
+
+  void work();
+  // The caller of these three holds the lock.
+  [[nodiscard]] task_ptr take_next();
+  void leave_place(task& which);
+  void wake_threads();
+
+  const rules rules_;
+  std::mutex mutex_;
+  std::condition_variable has_work_;
+  std::unordered_map<grant_id, task_ptr> granted_;  // on the current connection
+  std::deque<task_ptr> queued_;
+  std::vector<task*> running_, computing_;
+  std::vector<std::thread> threads_;
+  bool is_ending_ = false;
+};
+
+}  // namespace posthorn::workers
