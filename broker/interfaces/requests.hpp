@@ -71,6 +71,8 @@ inline constexpr std::string_view only_run_header = "x-only-run";
 // Cancellations have this priority, and so overtake the calls of an activity.
 inline constexpr std::uint8_t urgent_priority = 255;
 
+// JSON from a turn has this `app_id`. Its receiver ignores unknown fields, because the sender may be newer.
+inline constexpr std::string_view turn_app_id = "posthorn.turn";
 // A worker's reply has this type.
 inline constexpr std::string_view result_type = "posthorn.result";
 inline constexpr std::string_view done_type = "posthorn.done";

@@ -61,7 +61,8 @@ public:
                             {sender.correlation}, /*must_exist=*/false);
     }
     take_options();
-    call_.request = json_body_of(policy_.request, flat_body(policy_.request, body, format));
+    call_.request = json_body_of(
+        policy_.request, flat_body(policy_.request, body, format, unknown_fields_of(turn_.message())));
     if (const auto& caller = turn_.defer(); !caller.to.empty()) call_.caller = caller.text();
     call_.idempotency_key = turn_.idempotency_key();
     call_.deadline = requests::options::of(turn_.message().properties()).deadline;

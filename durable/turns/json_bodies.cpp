@@ -2,6 +2,7 @@
 
 #include "durable/encoding/known_types.hpp"
 #include "durable/encoding/message_tree.hpp"
+#include "mailbox/message/properties.hpp"
 
 #include <capnp/any.h>
 #include <capnp/compat/json.h>
@@ -21,30 +22,55 @@ capnp::FlatArrayMessageReader checked_reader(const std::vector<std::byte>& flat)
       {std::numeric_limits<std::uint64_t>::max(), std::numeric_limits<int>::max()}};
 }
 
+// Other languages write null for a missing value, which the codec refuses. A field without a name counts as unknown.
+// `json_nesting_max` bounds the recursion.
+void hide_null_fields(capnp::JsonValue::Builder value, capnp::Type type) {  // NOLINT(misc-no-recursion)
+  if (value.isArray() && type.isList()) {
+    for (const auto element : value.getArray()) hide_null_fields(element, type.asList().getElementType());
+  }
+  if (!value.isObject() || !type.isStruct()) return;
+  for (auto member : value.getObject()) {
+    KJ_IF_MAYBE (field, type.asStruct().findFieldByName(member.getName().asReader())) {
+      if (member.getValue().isNull() && !field->getType().isVoid()) member.setName("");
+      hide_null_fields(member.getValue(), field->getType());
+    }
+  }
+}
+
 }  // namespace
 
-void decode_json_body(capnp::StructSchema schema, std::span<const std::byte> body,
-                      capnp::MessageBuilder& to) {
+unknown_fields unknown_fields_of(const envelope& message) {
+  const auto properties = message.properties();
+  const bool is_from_turn = text_property(properties, property::app_id) == requests::turn_app_id ||
+                            text_property(properties, property::type) == requests::result_type;
+  return is_from_turn ? unknown_fields::ignore : unknown_fields::refuse;
+}
+
+void decode_json_body(capnp::StructSchema schema, std::span<const std::byte> body, capnp::MessageBuilder& to,
+                      unknown_fields unknown) {
   const std::string_view text{reinterpret_cast<const char*>(body.data()), body.size()};
   if (const auto checked = check_json_depth(text); !checked) {
     throw unreadable_message{"the body, JSON for '" + struct_name(schema) + "', " + checked.error().text};
   }
   try {
     capnp::JsonCodec json;
-    json.setRejectUnknownFields(true);
+    json.setRejectUnknownFields(unknown == unknown_fields::refuse);
     json.setMaxNestingDepth(json_nesting_max + 1);
-    json.decode(kj::ArrayPtr<const char>{text.data(), text.size()},
-                to.initRoot<capnp::DynamicStruct>(schema));
+    capnp::MallocMessageBuilder parsed;
+    auto value = parsed.initRoot<capnp::JsonValue>();
+    json.decodeRaw(kj::ArrayPtr<const char>{text.data(), text.size()}, value);
+    if (unknown == unknown_fields::ignore) hide_null_fields(value, schema);
+    json.decode(value.asReader(), to.initRoot<capnp::DynamicStruct>(schema));
   } catch (const std::exception& e) {
     throw unreadable_message{"the body is not valid JSON for '" + struct_name(schema) + "': " + e.what()};
   }
 }
 
 std::vector<std::byte> flat_body(capnp::StructSchema schema, std::span<const std::byte> body,
-                                 body_format format) {
+                                 body_format format, unknown_fields unknown) {
   if (format == body_format::json) {
     capnp::MallocMessageBuilder builder;
-    decode_json_body(schema, body, builder);
+    decode_json_body(schema, body, builder, unknown);
     const auto words = capnp::messageToFlatArray(builder);
     const auto bytes = std::as_bytes(std::span{words.begin(), words.size()});
     return {bytes.begin(), bytes.end()};

@@ -16,10 +16,12 @@
 namespace posthorn {
 
 // Throws `unreadable_message` if the body is not JSON for this schema.
-void decode_json_body(capnp::StructSchema schema, std::span<const std::byte> body, capnp::MessageBuilder& to);
+void decode_json_body(capnp::StructSchema schema, std::span<const std::byte> body, capnp::MessageBuilder& to,
+                      unknown_fields unknown = unknown_fields::refuse);
 // Returns a body in either format as a flat message that is safe to read. Throws `unreadable_message`.
 [[nodiscard]] std::vector<std::byte> flat_body(capnp::StructSchema schema, std::span<const std::byte> body,
-                                               body_format format);
+                                               body_format format,
+                                               unknown_fields unknown = unknown_fields::refuse);
 // Throws `turn_error` if the message is nested too deeply for the codec's stack.
 [[nodiscard]] std::string json_body_of(capnp::StructSchema schema, std::span<const std::byte> flat);
 

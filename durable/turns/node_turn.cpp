@@ -7,8 +7,10 @@
 #include "broker/queues/outgoing.hpp"
 #include "broker/queues/vhost.hpp"
 #include "durable/actor_registry.hpp"
+#include "durable/kinds/actor_owners.hpp"
 #include "durable/turns/key_epochs.hpp"
 #include "durable/turns/message_handler.hpp"
+#include "durable/turns/translation.hpp"
 #include "mailbox/message/field_table.hpp"
 #include "mailbox/message/properties.hpp"
 
@@ -104,6 +106,8 @@ envelope_ptr node_turn::make(std::string_view exchange, std::string_view key, co
   properties.delivery_mode = persistent_mode;
   // A worker may publish without a type.
   if (!m.type.empty() || !p_.kind.served) properties.type = m.type;
+  if (m.format == body_format::json && p_.kind.reads_only_json() && !m.type.starts_with("posthorn."))
+    properties.app_id = std::string{requests::turn_app_id};
   if (!with.correlation.empty()) properties.correlation_id = std::string{with.correlation};
   if (with.with_reply_to) properties.reply_to = p_.name;
   if (with.is_urgent) properties.priority = requests::urgent_priority;
@@ -147,9 +151,15 @@ void node_turn::deliver(envelope_ptr message, bool must_exist, std::string_view 
 
 void node_turn::post_raw(std::string_view to, const typed_message& m, const extras& with, bool must_exist) {
   const auto message = make("", to, m, with);
-  if (const auto known = must_exist ? p_.node.actors->check_type(to, m.type) : result<void>{}; !known)
-    throw turn_error{known.error().text};
-  deliver(message, must_exist, to);
+  const auto known = must_exist ? p_.node.actors->check_type(to, m.type) : result<void>{};
+  if (known) return deliver(message, must_exist, to);
+  const auto receiver = p_.node.actors->find_kind(kind_in_name(to));
+  const bool is_reply = with.correlation.starts_with(requests::question_start) &&
+                        !with.correlation.starts_with(question_prefix(p_.mailbox));
+  auto other = translate(p_.kind, receiver.get(), m, message_role::by_name);
+  if (!other && is_reply) other = translate(p_.kind, receiver.get(), m, message_role::reply);
+  if (!other) throw turn_error{known.error().text};
+  deliver(make("", to, other->view(), with), must_exist, to);
 }
 
 void node_turn::start_raw(std::string_view activity, const typed_message& m, std::string_view correlation,
@@ -162,7 +172,8 @@ void node_turn::start_raw(std::string_view activity, const typed_message& m, std
   if (supports_sagas())
     headers.add(std::string{requests::call_id_header},
                 field_value::of_string(p_.name + '#' + std::to_string(random_id(p_.node))));
-  post_raw(address_of_activity(activity), m,
+  const auto other = translate(p_.kind, p_.node.actors->find_kind(activity).get(), m, message_role::input);
+  post_raw(address_of_activity(activity), other ? other->view() : m,
            {.correlation = correlation, .with_reply_to = true, .headers = &headers});
 }
 

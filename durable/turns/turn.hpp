@@ -84,6 +84,9 @@ struct typed_message {
 [[nodiscard]] std::string idempotency_key_of(const std::string& path, mailbox_id mailbox, sequence at);
 // Returns the format that the message's content type declares.
 [[nodiscard]] body_format body_format_of(const envelope& message);
+// Says what a reader does with a field of a JSON body that its schema lacks.
+enum class unknown_fields : std::uint8_t { refuse, ignore };
+[[nodiscard]] unknown_fields unknown_fields_of(const envelope& message);
 // Returns what `raw_turn::later_caller` returns for this message. `key` is its idempotency key, or empty.
 [[nodiscard]] reply_address later_caller_of(const std::string& actor, const envelope& message,
                                             std::string_view key);

@@ -9,6 +9,7 @@
 #include "durable/turns/failed_attempts.hpp"
 #include "durable/turns/json_bodies.hpp"
 #include "durable/turns/node_turn.hpp"
+#include "durable/turns/translation.hpp"
 #include "mailbox/message/properties.hpp"
 
 #include <boost/json/serialize.hpp>
@@ -95,8 +96,13 @@ void node_turn::reply_raw(const reply_address& caller, const typed_message& m, r
   if (!is_for_client && requests::rest_of(caller.correlation, to, requests::step_prefix).empty() &&
       p_.node.actors->may_lack_handler(to, m.type))
     headers.add(std::string{requests::optional_header}, field_value::of_bool(true));
+  // A reply by `send` does not know in which format an actor has asked.
+  const auto other =
+      way == reply_way::sent && !is_for_client
+          ? translate(p_.kind, p_.node.actors->find_kind(kind_in_name(to)).get(), m, message_role::reply)
+          : std::nullopt;
   auto message =
-      make("", to, m,
+      make("", to, other ? other->view() : m,
            {.correlation = caller.correlation, .with_reply_to = way == reply_way::sent, .headers = &headers});
   if (way == reply_way::now && !first_reply_) first_reply_ = message;
   if (way == reply_way::sent && is_for_client) served_callers_.push_back(to);

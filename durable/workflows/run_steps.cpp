@@ -8,6 +8,7 @@
 #include "durable/actor_registry.hpp"
 #include "durable/encoding/known_types.hpp"
 #include "durable/turns/key_epochs.hpp"
+#include "durable/turns/translation.hpp"
 #include "durable/workflows/execution.hpp"
 #include "durable/workflows/step_states.hpp"
 #include "mailbox/routing/topology.hpp"
@@ -144,7 +145,11 @@ void run_steps::post(const history_entry& start, bool is_retry) {
                 field_value::of_string(turn_.self() + '#' + std::to_string(spec.call_id)));
   if (spec.kind == step_kind::child) add_child_headers(spec, is_retry, headers);
   spec.options.add_headers(headers);
-  turn_.post_raw(receiver, message,
+  const auto& in = turn_.context();
+  const auto kind = spec.kind == step_kind::ask ? nullptr : in.node.actors->find_kind(kind_in_name(receiver));
+  const auto other = translate(in.kind, kind.get(), message,
+                               spec.kind == step_kind::child ? message_role::input : message_role::by_name);
+  turn_.post_raw(receiver, other ? other->view() : message,
                  {.correlation = correlation_of(start.step), .with_reply_to = true, .headers = &headers});
 }
 

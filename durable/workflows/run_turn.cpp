@@ -245,13 +245,15 @@ step_outcome run_turn::outcome_of_reply(const step_spec& spec) const {
   if (type == requests::done_type)
     return failed(in_quotes(spec.name) + " handled the request, but did not reply");
   const auto schema = find_type(spec.result_type).value();
-  if (!type.empty() && type != type_text(spec.result_type) && type != struct_name(schema)) {
+  if (!type.empty() && type != requests::result_type && type != type_text(spec.result_type) &&
+      type != struct_name(schema)) {
     return failed(in_quotes(spec.name) + " replied with " + in_quotes(readable_type(type)) + ", not with " +
                   struct_name(schema));
   }
   try {
-    return {step_end::done, std::make_shared<const value>(
-                                value{spec.result_type, flat_body(schema, reply.body(), turn_.format())})};
+    return {step_end::done, std::make_shared<const value>(value{
+                                spec.result_type,
+                                flat_body(schema, reply.body(), turn_.format(), unknown_fields_of(reply))})};
   } catch (const unreadable_message& e) {
     return failed(in_quotes(spec.name) + " sent an unreadable reply: " + e.what());
   }

@@ -78,7 +78,8 @@ actor_kind::handler start_handler(std::shared_ptr<const workflow_definition> wor
                                   capnp::StructSchema input) {
   return [workflow = std::move(workflow), input](raw_turn& turn, std::span<const std::byte> body,
                                                  body_format format) {
-    run_turn{turn, *workflow}.on_start({workflow->input_type, flat_body(input, body, format)});
+    run_turn{turn, *workflow}.on_start(
+        {workflow->input_type, flat_body(input, body, format, unknown_fields_of(turn.message()))});
   };
 }
 
@@ -86,7 +87,8 @@ actor_kind::handler signal_handler(std::shared_ptr<const workflow_definition> wo
                                    capnp::StructSchema signal) {
   return [workflow = std::move(workflow), signal](raw_turn& turn, std::span<const std::byte> body,
                                                   body_format format) {
-    run_turn{turn, *workflow}.on_signal({signal.getProto().getId(), flat_body(signal, body, format)});
+    run_turn{turn, *workflow}.on_signal(
+        {signal.getProto().getId(), flat_body(signal, body, format, unknown_fields_of(turn.message()))});
   };
 }
 
@@ -94,7 +96,8 @@ actor_kind::handler update_handler(std::shared_ptr<const workflow_definition> wo
                                    capnp::StructSchema update) {
   return [workflow = std::move(workflow), update](raw_turn& turn, std::span<const std::byte> body,
                                                   body_format format) {
-    run_turn{turn, *workflow}.on_update({update.getProto().getId(), flat_body(update, body, format)});
+    run_turn{turn, *workflow}.on_update(
+        {update.getProto().getId(), flat_body(update, body, format, unknown_fields_of(turn.message()))});
   };
 }
 

@@ -80,8 +80,9 @@ void set_reply_type(actor_kind& kind, capnp::StructSchema request, capnp::Struct
   kind.forms.at(name_of(request)).reply_schema = std::make_shared<const capnp::StructSchema>(reply);
 }
 
-void read_json(capnp::StructSchema schema, std::span<const std::byte> body, capnp::MessageBuilder& to) {
-  decode_json_body(schema, body, to);
+void read_json(capnp::StructSchema schema, std::span<const std::byte> body, capnp::MessageBuilder& to,
+               unknown_fields unknown) {
+  decode_json_body(schema, body, to, unknown);
 }
 
 std::unique_ptr<capnp::FlatArrayMessageReader> read_flat(capnp::StructSchema schema,

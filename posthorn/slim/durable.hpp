@@ -45,7 +45,8 @@ void add_handler(actor_kind& kind, const std::string& type, capnp::StructSchema 
 void set_reply_type(actor_kind& kind, capnp::StructSchema request, capnp::StructSchema reply);
 
 // Throws `unreadable_message` if the body is not JSON for this schema.
-void read_json(capnp::StructSchema schema, std::span<const std::byte> body, capnp::MessageBuilder& to);
+void read_json(capnp::StructSchema schema, std::span<const std::byte> body, capnp::MessageBuilder& to,
+               unknown_fields unknown = unknown_fields::refuse);
 // The message may come from outside, so all of it is checked before the handler runs. An invalid root throws
 // `unreadable_message`; an error further in throws `turn_error`.
 [[nodiscard]] std::unique_ptr<capnp::FlatArrayMessageReader> read_flat(capnp::StructSchema schema,
@@ -53,16 +54,24 @@ void read_json(capnp::StructSchema schema, std::span<const std::byte> body, capn
 
 // Calls `use(Message::Reader)` with the decoded body.
 template <class Message, class Use>
-void with_body(std::span<const std::byte> body, body_format format, const Use& use) {
+void with_body(std::span<const std::byte> body, body_format format, const Use& use,
+               unknown_fields unknown = unknown_fields::ignore) {
   if (format == body_format::json) {
     capnp::MallocMessageBuilder builder;
-    read_json(capnp::Schema::from<Message>(), body, builder);
+    read_json(capnp::Schema::from<Message>(), body, builder, unknown);
     use(builder.getRoot<Message>().asReader());
   } else {
     const auto words = aligned_words(body);
     auto reader = read_flat(capnp::Schema::from<Message>(), words);
     use(reader->template getRoot<Message>());
   }
+}
+
+// The same for the message of a turn, whose sender decides about unknown fields.
+template <class Message, class Use>
+void with_body(const raw_turn& raw, std::span<const std::byte> body, body_format format, const Use& use) {
+  with_body<Message>(body, format, use,
+                     format == body_format::json ? unknown_fields_of(raw.message()) : unknown_fields::ignore);
 }
 
 // Calls `use(State::Reader)` with a stored state, which has the schema's defaults if it is empty.
@@ -112,7 +121,7 @@ public:
     const actor_kind::handler run = [handler = std::move(handler)](
                                         raw_turn& raw, std::span<const std::byte> body, body_format format) {
       turn<State> t{raw};
-      detail::with_body<Message>(body, format,
+      detail::with_body<Message>(raw, body, format,
                                  [&](typename Message::Reader message) { handler(t, std::move(message)); });
       t.finish();
     };
@@ -161,7 +170,7 @@ public:
     const actor_kind::handler run = [handler = std::move(handler)](
                                         raw_turn& raw, std::span<const std::byte> body, body_format format) {
       capnp::MallocMessageBuilder out;
-      detail::with_body<Question>(body, format, [&](typename Question::Reader question) {
+      detail::with_body<Question>(raw, body, format, [&](typename Question::Reader question) {
         detail::with_state<State>(raw.state_bytes(), [&](typename State::Reader state) {
           auto builder = out.initRoot<answer_struct>();
           handler(view<State>{raw, state}, question, builder);
