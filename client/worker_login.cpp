@@ -85,13 +85,17 @@ std::string node_url::authority() const {
   return (host.find(':') == std::string::npos ? host : '[' + host + ']') + ':' + port;
 }
 
+std::string release_name_of(const worker_settings& settings) {
+  return text_or(settings.release, environment_text("POSTHORN_RELEASE"));
+}
+
 result<std::vector<node_url>> node_urls_of(const worker_settings& settings) {
   const auto& tls = settings.tls;
   std::istringstream list{
       text_or(text_or(settings.url, environment_text("POSTHORN_URL")), "ws://127.0.0.1:5672")};
   std::vector<node_url> out;
   for (std::string text; std::getline(list, text, ',');) {
-    auto url = parse_node_url(trimmed(text));
+    auto url = parse_node_url(http::trimmed(text));
     if (!url) return url.error();
     if (!url->is_tls && !(tls.ca.empty() && tls.certificate.empty() && tls.key.empty()))
       return refused("the setting 'tls' needs wss:// URLs");

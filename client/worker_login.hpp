@@ -23,6 +23,8 @@ struct node_login {
   boost::json::object credentials;  // fields of `hello`
 };
 
+// Returns an empty text if nothing names the release.
+[[nodiscard]] std::string release_name_of(const worker_settings& settings);
 [[nodiscard]] result<std::vector<node_url>> node_urls_of(const worker_settings& settings);
 // It reads the files anew for each connection, because secrets are rotated.
 [[nodiscard]] result<node_login> login_for(const worker_settings& settings, const node_url& url);

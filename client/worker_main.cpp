@@ -2,6 +2,7 @@
 
 #include "base/processors.hpp"
 #include "base/readable_text.hpp"
+#include "client/worker_login.hpp"
 #include "client/worker_loop.hpp"
 #include "durable/encoding/known_types.hpp"
 #include "durable/kinds/actor_kind.hpp"
@@ -74,7 +75,7 @@ result<void> serve_kinds(const worker_settings& settings,
   expects(!kinds.empty(), "a service has kinds");
   std::optional<stop_signals> signals;
   if (settings.handles_signals) signals.emplace();
-  const auto manifest = describe_release(kinds, settings.release);
+  const auto manifest = describe_release(kinds, release_name_of(settings));
   if (!manifest) return manifest.error();
   task_runner runner{kinds, settings.cached_runs_max};
   worker_program program{

@@ -14,13 +14,13 @@ namespace {
 bool is_same_message_name(std::string a, std::string b) {
   std::erase(a, '_');
   std::erase(b, '_');
-  return is_same(a, b);
+  return http::is_same(a, b);
 }
 
 // Returns an empty text unless exactly one handler fits.
 std::string handler_name_for(const actor_kind& receiver, const std::string& name, message_role role) {
   if (role == message_role::reply) return name;
-  if (receiver.is_workflow && (role == message_role::input || is_same(name, kind_manifest::start_type)))
+  if (receiver.is_workflow && (role == message_role::input || http::is_same(name, kind_manifest::start_type)))
     return receiver.workflow_input;
   if (receiver.is_activity() && receiver.forms.size() == 1 && (receiver.reads_only_json() || name == "call"))
     return receiver.forms.begin()->first;
