@@ -94,7 +94,6 @@ private:
   [[nodiscard]] raw_turn::parts parts_for(const topology& where, const delivery& message, outgoing& sent,
                                           const occasion& when);
   [[nodiscard]] bool wants_snapshot() const;
-  [[nodiscard]] bool changed_directly(raw_turn& turn) const;
   [[nodiscard]] std::optional<trace_context> trace_of(const delivery& message) const;
   [[nodiscard]] bool exists() const noexcept {
     return state_.life == actor_life::living &&
@@ -120,6 +119,12 @@ private:
   void open_remote();
   answer take_remote(const delivery& message, outgoing& sent, const occasion& when);
   answer run_remote(request& asked);
+  answer play_result(request& asked);
+  void note_poison(const request& asked);
+  // Returns true for an actor of a C++ worker, which migrates the state and applies the events.
+  [[nodiscard]] bool is_loaded_by_worker() const {
+    return state_owner() != nullptr && kind_->state_format == body_format::capnp && !kind_->is_activity();
+  }
   [[nodiscard]] std::optional<turn_request> predict(const delivery& message);
   [[nodiscard]] turn_request describe(const request& asked) const;
   [[nodiscard]] bool is_answer(const request& asked) const;

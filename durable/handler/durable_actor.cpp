@@ -15,8 +15,6 @@
 #include "durable/turns/turn_span.hpp"
 #include "mailbox/message/properties.hpp"
 
-#include <capnp/message.h>
-
 #include <algorithm>
 #include <exception>
 
@@ -72,7 +70,7 @@ result<void> actor_handler::begin() {
   }
   if (!recovered_) {
     const auto stored_version = state_.schema_version;
-    auto migrated = migrate_state(*kind_, name_, state_);
+    auto migrated = is_loaded_by_worker() ? result<void>{} : migrate_state(*kind_, name_, state_);
     to_be_written_ = to_be_written_ || state_.schema_version != stored_version;
     if (!migrated) return migrated;
     // A turn could not read it, and its message would go to the dead letters for that.
@@ -84,9 +82,11 @@ result<void> actor_handler::begin() {
                      "; its messages are kept, and nothing was changed");
     }
     const auto last = port_.is_new.exchange(false) ? result<std::uint64_t>{0U}
+                      : is_loaded_by_worker()      ? last_event_of(node_, name_, state_.last_event)
                                                    : replay_events(node_, *kind_, name_, state_);
     if (!last) return last.error();
     last_event_ = *last;
+    if (remote_ && last_event_ != state_.last_event) remote_->expect_events(last_event_);
     recovered_ = true;
   }
   return {};
@@ -175,7 +175,7 @@ bool actor_handler::run_handler(const request& asked, const actor_kind::handler&
   } else {
     handle(turn, asked.message.message->body(), turn.format());
   }
-  const bool has_changed_directly = kind_->journal.on() && !turn.forgets() && changed_directly(turn);
+  const bool has_changed_directly = kind_->journal.on() && !turn.forgets() && changed_directly(*kind_, turn);
   if (turn.rejected() || turn.spoilt()) return has_changed_directly;
   if (!kind_->is_query(asked.type)) derive(turn);
   if (asked.options.replies_always && !turn.first_reply() && !turn.defers() && !turn.stashed())
@@ -217,7 +217,7 @@ message_handler::answer actor_handler::commit(const request& asked, raw_turn& tu
     out.what = verdict::stashed;
     out.changed = !sent.empty() || (next && *next != state_.state);
     if (!out.changed) return out;
-  } else if (!asked.correlation.empty() && (!remote_ || is_answer(asked)) &&
+  } else if (!asked.correlation.empty() && (!kind_->reads_only_json() || is_answer(asked)) &&
              std::erase(state_.questions, asked.correlation) != 0) {
     sent.writes.timers.push_back(no_deadline(asked.correlation));
     to_be_written_ = true;
@@ -253,11 +253,11 @@ void actor_handler::save(outgoing& to, sequence used) {
   }
   to_be_written_ = false;
   if (!remote_) state_.schema_version = kind_->schema_version;
-  state_.type = kind_->state_type;
-  if (state_.last_event != last_event_ && !kind_->journal.keep_events) {
-    to.writes.prune_events.emplace_back(state_.path, last_event_);
+  if (!is_loaded_by_worker() || state_.state.empty()) state_.type = kind_->state_type;
+  if (state_.last_event != last_event_ && !(remote_ && remote_->lacks_events())) {
+    if (!kind_->journal.keep_events) to.writes.prune_events.emplace_back(state_.path, last_event_);
+    state_.last_event = last_event_;
   }
-  state_.last_event = last_event_;
   // When one batch has several turns, the state after the last one counts.
   auto& states = to.writes.states;
   if (states.empty() || states.back().now.path != state_.path) states.emplace_back().is_update = is_listed_;
@@ -382,16 +382,6 @@ bool actor_handler::wants_snapshot() const {
   }
   const auto every = kind_->journal.snapshot_every;
   return to_be_written_ || (every != 0 && last_event_ - state_.last_event >= every);
-}
-
-bool actor_handler::changed_directly(raw_turn& turn) const {
-  const auto& next = turn.new_state();
-  if (!next || !turn.handed_out()) return false;
-  if (turn.events().empty()) return !kind_->journal.same_state(*next, state_.state);
-  capnp::MallocMessageBuilder expected;
-  kind_->journal.load_state(expected, state_.state);
-  for (const auto& e : turn.events()) kind_->journal.appliers.at(e.type)(expected, e.body);
-  return !kind_->journal.same_state(*next, flat_bytes(expected));
 }
 
 // The turn's part of the trace that its message belongs to.

@@ -46,6 +46,7 @@ message_handler::answer actor_handler::forget(outgoing& sent, const occasion& wh
   state_.questions.clear();
   callers_.clear();
   memory_.reset();
+  if (remote_) remote_->expect_events(0);
   state_.life = actor_life::forgotten;
   ++state_.turn;
   changed_ = to_be_written_ = recovered_ = true;

@@ -201,7 +201,7 @@ message_handler::answer actor_handler::take_new(request& asked) {
          (handle == nullptr && reply_to_of(asked.message.message->properties()))))
       return take_deferred_reply(asked, rest.substr(1));
     // A reply races with its deadline, and the other of the two has come first.
-    if ((remote_ ? is_answer(asked) : handle != nullptr) &&
+    if ((kind_->reads_only_json() ? is_answer(asked) : handle != nullptr) &&
         asked.correlation.starts_with(question_prefix(state_.mailbox)) &&
         std::ranges::find(state_.questions, asked.correlation) == state_.questions.end())
       return without_effect();
@@ -220,9 +220,9 @@ message_handler::answer actor_handler::without_handler(request& asked) {
   if (asked.type.empty()) return of(verdict::rejected, "a message without the property `type`");
   // Programs name their messages by numbers. One of an earlier release may have sent this one, and a later one may know it;
   // a name that nobody knows is a slip of some client.
-  const bool is_of_program = kind_->served
-                                 ? kind_->served->other_types.contains(asked.type) && asked.when.timer.empty()
-                                 : asked.type.starts_with("0x");
+  const bool is_of_program =
+      asked.when.timer.empty() && ((asked.type.starts_with("0x") && !kind_->reads_only_json()) ||
+                                   (kind_->served && kind_->served->other_types.contains(asked.type)));
   const auto name = readable_type(asked.type);
   return of(is_of_program ? verdict::unknown : verdict::rejected,
             "the kind '" + kind_->name + "' does not handle messages of type '" + name + "'" +

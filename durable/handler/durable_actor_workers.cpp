@@ -2,11 +2,22 @@
 #include "broker/node_context.hpp"
 #include "durable/actor_registry.hpp"
 #include "durable/handler/actor_handler.hpp"
+#include "durable/kinds/crash_log.hpp"
 #include "mailbox/message/properties.hpp"
 
 #include <algorithm>
 
 namespace posthorn {
+
+namespace {
+
+void swap_contents(actor_state& a, actor_state& b) {
+  a.state.swap(b.state);
+  std::swap(a.schema_version, b.schema_version);
+  std::swap(a.type, b.type);
+}
+
+}  // namespace
 
 void actor_handler::open_remote() {
   remote_ = kind_->make_remote({node_, port_, name_, kind_, state_, entries_, epochs_.get(), memory_,
@@ -46,7 +57,7 @@ message_handler::answer actor_handler::run_remote(request& asked) {
     has_given_key_ = has_given_key_ || result.is == state::needs_commit;
     return {.what = verdict::pending, .why = {}, .changed = result.is == state::needs_commit};
   }
-  if (result.is == state::rejected) {
+  if (result.is == state::rejected && kind_->reads_only_json()) {
     // An actor names itself as `reply_to` in each message, and waits only if it asks for a reply.
     const auto caller = reply_to_of(message.message->properties()).value_or("");
     if (asked.options.replies_always || (!caller.empty() && !node_.actors->knows(caller))) {
@@ -55,14 +66,43 @@ message_handler::answer actor_handler::run_remote(request& asked) {
       });
     }
   }
-  auto out = run_turn(asked, [&](raw_turn& turn, std::span<const std::byte>, body_format) {
+  if (result.is == state::ready) return play_result(asked);
+  if (result.is == state::poison && message.at != sequence{}) note_poison(asked);
+  return run_turn(asked, [&result](raw_turn& turn, std::span<const std::byte>, body_format) {
     if (result.is == state::failed) throw turn_error{result.why};
-    result.is == state::ready ? remote_->run(turn) : turn.reject(result.why);
+    turn.reject(result.why);
   });
-  const bool counts = (out.what == verdict::done || out.what == verdict::stashed) && out.changed;
-  if (const auto version = counts ? remote_->new_schema_version() : std::nullopt)
-    to_be_written_ = std::exchange(state_.schema_version, *version) != *version || to_be_written_;
+}
+
+message_handler::answer actor_handler::play_result(request& asked) {
+  const bool had_state = !state_.state.empty();
+  const auto format_before = std::pair{state_.schema_version, state_.type};
+  const auto turns_before = state_.turn;
+  if (auto* const loaded = remote_->loaded_state()) swap_contents(state_, *loaded);
+  auto out = run_turn(
+      asked, [this](raw_turn& turn, std::span<const std::byte>, body_format) { remote_->run(turn); });
+  auto* const replaced = remote_->loaded_state();
+  if (state_.turn == turns_before) {
+    if (replaced != nullptr) swap_contents(state_, *replaced);
+    return out;
+  }
+  if (replaced != nullptr) remote_->expect_events(0);
+  state_.schema_version = remote_->new_schema_version().value_or(state_.schema_version);
+  state_.type = remote_->new_state_type().value_or(state_.type);
+  if (had_state && format_before != std::pair{state_.schema_version, state_.type}) to_be_written_ = true;
   return out;
+}
+
+void actor_handler::note_poison(const request& asked) {
+  crash_record record;
+  record.crashed_at = node_.clock.date() * 1'000'000;
+  record.fingerprint =
+      fingerprint_of(port_.described, *asked.message.message, crashes_->find_key(node_.store.keys()));
+  record.receiver.assign(port_.described);
+  record.type.assign(name_of_type(asked.type));
+  record.path.assign(state_.path);
+  if (port_.rules()->makes_dead_letter_queue) record.dead_letter_queue.assign(kind_->dead_letter_queue());
+  crashes_->note_lost_workers(record);
 }
 
 std::optional<turn_request> actor_handler::predict(const delivery& message) {
@@ -83,9 +123,9 @@ turn_request actor_handler::describe(const request& asked) const {
           trace ? trace->traceparent() : std::string{}};
 }
 
-// An actor that asks itself gets the question with the same correlation id.
+// An actor that asks itself gets the question with the same correlation id. C++ handlers take replies by their types.
 bool actor_handler::is_answer(const request& asked) const {
-  return asked.correlation.starts_with(requests::question_start) &&
+  return asked.correlation.starts_with(requests::question_start) && kind_->reads_only_json() &&
          asked.correlation.starts_with(question_prefix(state_.mailbox)) &&
          reply_to_of(asked.message.message->properties()) != name_;
 }

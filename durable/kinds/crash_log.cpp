@@ -18,9 +18,10 @@ bool is_open_crash(const crash_record& record) { return record.state == crash_re
 }  // namespace
 
 std::string describe(const crash_record& crash) {
-  return one_line(std::string{crash.receiver.view()} + " crashed the node with " +
-                  std::string{fatal_signal_name(crash.signal)} + " while it handled a message of type " +
-                  in_quotes(crash.type.view()));
+  const auto what =
+      crash.signal == 0 ? "its worker" : "the node with " + std::string{fatal_signal_name(crash.signal)};
+  return one_line(std::string{crash.receiver.view()} + " crashed " + what +
+                  " while it handled a message of type " + in_quotes(crash.type.view()));
 }
 
 crash_log::crash_log(const std::filesystem::path& data_directory, std::int64_t date, error_log log)
@@ -54,7 +55,7 @@ std::optional<std::string> crash_log::judge(const handling& what, std::uint32_t 
   const crash_record* last = nullptr;
   std::uint32_t open_count = 0;
   for (const auto& one : records_) {
-    if (one.fingerprint != fingerprint) continue;
+    if (one.fingerprint != fingerprint || one.signal == 0) continue;
     // The node may have ended again before the dead letter was stored.
     const bool is_back = one.state == crash_record::outcome::dead_lettered && one.at == what.at.value;
     if (is_open_crash(one)) ++open_count;
@@ -67,6 +68,20 @@ std::optional<std::string> crash_log::judge(const handling& what, std::uint32_t 
 
 void crash_log::note_dead_lettered(const handling& what, std::string_view path, std::string_view queue) {
   close(what, crash_record::outcome::dead_lettered, path, queue);
+}
+
+void crash_log::note_lost_workers(crash_record record) {
+  record.state = crash_record::outcome::dead_lettered;
+  record.is_decided_here = 1;
+  std::function<void()> listener;
+  {
+    const std::lock_guard guard{mutex_};
+    add(record);
+    trim(record.crashed_at / 1'000'000);
+    listener = listener_;
+  }
+  save();
+  if (listener) listener();
 }
 
 void crash_log::close(const handling& what, crash_record::outcome how, std::string_view path,

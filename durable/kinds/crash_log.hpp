@@ -61,6 +61,8 @@ public:
   }
   // `path` names the receiver in the list of problems. `queue` is empty if its dead letters go to an exchange.
   void note_dead_lettered(const handling& what, std::string_view path, std::string_view queue);
+  // Records a message that is dead-lettered because it has ended workers. Its record has no signal.
+  void note_lost_workers(crash_record record);
 
   [[nodiscard]] std::vector<crash_record> records() const;
   // Adds the records of another node. They are only stored with this node's next change.

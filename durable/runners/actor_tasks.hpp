@@ -1,4 +1,4 @@
-// Runs the tasks of actors in a C++ worker: `turns`, `query` and `index`.
+// Runs the tasks of actors in a C++ worker: `turns`, `query`, `index` and `load`.
 //
 // Threads   any; a task keeps nothing for the next one.
 // Errors    an exception of a handler becomes its result. `task_aborted` and `invalid_item` pass.

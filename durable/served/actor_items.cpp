@@ -1,6 +1,7 @@
 #include "durable/served/actor_items.hpp"
 
 #include "access/definitions/topology_definitions.hpp"
+#include "base/url.hpp"
 #include "broker/interfaces/requests.hpp"
 #include "durable/state/actor_entries.hpp"
 #include "durable/state/known_senders.hpp"
@@ -50,6 +51,22 @@ boost::json::object message_fields(const turn_request& request, item& task) {
   return out;
 }
 
+boost::json::object envelope_fields(const turn_request& request, item& task) {
+  boost::json::object out;
+  out.emplace("envelope", task.add_body(request.message.message->bytes()));
+  if (request.message.attempts != 0) out["attempts"] = request.message.attempts;
+  if (request.caller.correlation.starts_with(requests::key_prefix)) out["caller"] = request.caller.text();
+  return out;
+}
+
+// The names and keys of a C++ actor's maps may have any bytes, so its reads have them percent-encoded.
+std::string map_text(const remote_context& actor, std::string_view given) {
+  if (actor.kind->reads_only_json()) return std::string{given};
+  auto decoded = percent_decode(given);
+  if (!decoded) throw invalid_item{"the name and the keys of a map must be percent-encoded"};
+  return std::move(*decoded);
+}
+
 std::string_view checked_key(std::string_view key) {
   if (key.empty() || key.size() > actor_entry::key_size_max)
     throw invalid_item{"the key of a map must have 1 to " + std::to_string(actor_entry::key_size_max) +
@@ -58,19 +75,20 @@ std::string_view checked_key(std::string_view key) {
 }
 
 // It reads a few entries at a time, because each may be large.
-void read_page(const actor_entries& entries, const std::string& prefix, const fields& read, item& value) {
+void read_page(const remote_context& actor, const std::string& prefix, const fields& read, item& value) {
   constexpr std::size_t count_max = 1000, size_max = std::size_t{1} << 20, at_once_max = 16;
   const auto count = std::min(static_cast<std::size_t>(read.number("count")), count_max);
   auto from = prefix;
-  if (const auto after = read.text_or("after"); !after.empty())
+  if (const auto after = map_text(actor, read.text_or("after")); !after.empty())
     from.append(checked_key(after)).push_back('\0');
   boost::json::array keys;
   bool has_more = true;
   for (std::size_t size = 0; has_more && keys.size() < count && size < size_max;) {
     const auto wanted = std::min(count - keys.size(), at_once_max);
-    const auto page = entries.page(prefix, from, wanted);
+    const auto page = actor.entries.page(prefix, from, wanted);
     for (auto one = page.begin(); one != page.end() && size < size_max; ++one) {
-      keys.emplace_back(std::string_view{one->key}.substr(prefix.size()));
+      const auto key = one->key.substr(prefix.size());
+      keys.emplace_back(actor.kind->reads_only_json() ? key : percent_encode(key));
       value.add_body(one->value);
       size += one->value.size();
       from = one->key + '\0';
@@ -93,33 +111,46 @@ std::string why_too_large(const envelope& message) {
          std::to_string(body_size_max);
 }
 
-grant_id submit_with_state(task_channel& channel, task_spec spec, std::string_view what,
-                           std::span<const turn_request> requests) {
-  const auto& state = channel.actor.state;
+item task_with_state(const task_channel& channel, task_spec& spec, std::string_view what) {
   auto task = channel.new_task(what);
-  if (!state.state.empty()) {
+  if (const auto& state = channel.state(); !state.state.empty()) {
     task.head["state"] = task.add_body(state.state);
+    if (channel.kind().manifest.is_capnp) task.head["stateType"] = grant_text(state.type);
     spec.version_min = state.schema_version;
   }
   task.head["version"] = spec.version_min;
+  return task;
+}
+
+grant_id submit_with_state(task_channel& channel, task_spec spec, std::string_view what,
+                           std::span<const turn_request> requests) {
+  const auto& state = channel.actor.state;
+  const bool is_capnp = channel.kind().manifest.is_capnp;
+  auto task = task_with_state(channel, spec, what);
+  if (is_capnp && state.state.empty() && state.life == actor_life::living && state.turn != 0)
+    task.head["exists"] = true;
   task.head["askPrefix"] = question_prefix(state.mailbox) + std::to_string(state.turn) + '-';
   boost::json::array messages;
-  for (const auto& one : requests) messages.emplace_back(message_fields(one, task));
+  messages.reserve(requests.size());
+  task.bodies.reserve(task.bodies.size() + requests.size());
+  for (const auto& one : requests)
+    messages.emplace_back(is_capnp ? envelope_fields(one, task) : message_fields(one, task));
   task.head["messages"] = std::move(messages);
   spec.results_max = std::max<std::size_t>(requests.size(), 1);
-  spec.cost = (spec.results_max - 1) * state.state.size();
+  spec.cost = (spec.results_max - 1) * channel.state().state.size();
   return channel.submit(std::move(spec), std::move(task));
 }
 
 void read_map(const remote_context& actor, const fields& read, item& value) {
   const auto what = read.text("what");
   if (what != "get" && what != "page") throw invalid_item{"this task can only read maps"};
-  const auto map = read.text("map");
+  const auto map = map_text(actor, read.text("map"));
   if (map.size() > actor_entry::name_size_max || map.find('\0') != map.npos)
     throw invalid_item{"the name of the map is invalid"};
-  const auto prefix = actor_entry::map_tag + std::string{map} + '\0';
-  if (what == "page") return read_page(actor.entries, prefix, read, value);
-  if (const auto found = actor.entries.get(prefix + std::string{checked_key(read.text("key"))}))
+  const auto prefix = actor_entry::map_tag + map + '\0';
+  if (what == "page") return read_page(actor, prefix, read, value);
+  if (const auto found =
+          actor.entries.get(prefix + std::string{checked_key(map_text(actor, read.text("key")))}))
     value.head["body"] = value.add_body(*found);
 }
 

@@ -4,6 +4,7 @@
 #include "broker/node_context.hpp"
 #include "durable/served/actor_items.hpp"
 #include "durable/served/served_queries.hpp"
+#include "durable/served/state_loader.hpp"
 #include "durable/turns/key_epochs.hpp"
 #include "durable/workers/turn_player.hpp"
 #include "mailbox/message/properties.hpp"
@@ -16,8 +17,6 @@ namespace {
 
 // The messages of a task, and a state for each, may have this many bytes. One message is always allowed.
 constexpr std::size_t task_size_max = std::size_t{4} << 20;
-// A worker may end a task without a result, as when it drains. So many such tasks in a row fail the turn.
-constexpr unsigned empty_tasks_max = 10;
 
 class served_actor final : public remote_turns {
 public:
@@ -26,6 +25,7 @@ public:
   news poll() override {
     for (auto& event : channel_.take_events()) {
       has_news_ = true;
+      if (is_capnp() && (loader_.on_event(event) || take_miss(event))) continue;
       if (!queries_.on_event(event) && !indexing_.on_event(event) && is_current(event)) on_event(event);
     }
     start_queries();
@@ -47,8 +47,10 @@ public:
     }
     if (task_.grant != 0) return answer_reads(message, when);
     if (auto why = why_too_large(*message.message); !why.empty()) return {state::dead, std::move(why)};
-    if (losses_of(message) >= losses_max) return {state::dead, channel_.report_poison()};
-    start_task(describe(), when);
+    if (losses_of(message) >= losses_max) return {state::poison, channel_.report_poison()};
+    if (misses_ >= empty_tasks_max)
+      return {state::failed, "the worker does not accept the state that it has loaded"};
+    loader_.prepare() ? start_task(describe(), when) : loader_.report_failure();
     return {state::pending};
   }
 
@@ -74,22 +76,33 @@ public:
     if (how.is_forgotten && has_maps()) queries_.restart();
     losses_.erase(message.at);
     result_ = {};
+    new_type_.reset();
+    misses_ = 0;
     key_batch_ = 0;
   }
 
   void interrupt() override { end_task(); }
   void close() override { channel_.close(); }
-  void on_new_release() override { indexing_.clear(); }
+  void on_new_release() override {
+    indexing_.clear();
+    if (channel_.loaded != nullptr) end_task();
+    loader_.reset();
+  }
   void on_batch_taken() override { ++batches_taken_; }
   void on_batch_written() override {
     batches_written_ = batches_taken_;
     has_news_ = has_news_ || key_batch_ != 0;
   }
-  [[nodiscard]] bool at_rest() const override { return channel_.empty(); }
+  [[nodiscard]] bool at_rest() const override { return channel_.empty() || !loader_.failure().empty(); }
+
+  void expect_events(std::uint64_t last) override { loader_.expect_events(last); }
+  [[nodiscard]] bool lacks_events() const override { return loader_.lacks_events(); }
+  [[nodiscard]] actor_state* loaded_state() override { return channel_.loaded; }
+  [[nodiscard]] std::optional<std::uint64_t> new_state_type() const override { return new_type_; }
 
   readiness prepare_indexes() override {
     if (indexing_.empty()) indexing_.add(nullptr);
-    indexing_.start_waiting();
+    start_waiting(indexing_);
     auto ended = indexing_.take_ended();
     if (!ended) return {state::pending};
     result_ = std::move(ended->result);
@@ -107,6 +120,8 @@ public:
   [[nodiscard]] std::optional<std::string> index_value(const std::string& name) const override {
     const auto values = fields{result_}.object("indexes");
     if (!values.raw().contains(name)) throw invalid_item{"the worker's result has no value for it"};
+    if (values.raw().at(name).is_object() && values.object(name).has("reason"))
+      throw turn_error{reason_in(values.object(name))};
     return values.has(name) ? std::optional{std::string{values.text(name)}} : std::nullopt;
   }
 
@@ -147,7 +162,9 @@ private:
     std::string failure{};  // of the first message without a result
   };
 
-  [[nodiscard]] bool has_maps() const { return !channel_.kind().manifest.maps.empty(); }
+  [[nodiscard]] bool is_capnp() const { return channel_.kind().manifest.is_capnp; }
+  // C++ code does not declare its maps.
+  [[nodiscard]] bool has_maps() const { return is_capnp() || !channel_.kind().manifest.maps.empty(); }
   [[nodiscard]] bool skips_grant_check() const { return actor_.node.faults.in_workflows == "no_grant_check"; }
 
   [[nodiscard]] unsigned losses_of(const delivery& message) const {
@@ -170,14 +187,33 @@ private:
 
   // A query must see the maps as they were with its state.
   void start_queries() {
-    if (task_.results.empty() || !has_maps()) queries_.start_waiting();
+    if (task_.results.empty() || !has_maps()) start_waiting(queries_);
+  }
+
+  void start_waiting(served_queries& all) {
+    if (!all.has_waiting()) return;
+    if (loader_.prepare()) return all.start_waiting();
+    if (loader_.is_slow() || !loader_.failure().empty()) all.fail_waiting(loader_.failure());
+  }
+
+  // Returns true if a worker needs the state in its own version. No task runs until that is loaded.
+  bool take_miss(const task_event& event) {
+    if (!is_item(event, "miss") ||
+        (event.grant != task_.grant && !queries_.is_open(event.grant) && !indexing_.is_open(event.grant)))
+      return false;
+    if (event.grant == task_.grant) ++misses_;
+    end_task();
+    queries_.restart();
+    indexing_.restart();
+    loader_.on_miss();
+    return true;
   }
 
   void start_task(turn_request first, const occasion& when) {
     auto spec = channel_.new_spec(lane::turns);
     spec.isolated = isolation_after(losses_of(first.message));
     const auto size_of = [this](const delivery& one) {
-      return one.message->bytes().size() + actor_.state.state.size();
+      return one.message->bytes().size() + channel_.state().state.size();
     };
     auto size = size_of(first.message);
     std::vector<turn_request> requests;
@@ -244,10 +280,12 @@ private:
       if (verdict == "rejected") return readiness{taken_as_.emplace(state::rejected), reason_in(result)};
       if (verdict != "done") throw invalid_item{"its verdict is unknown"};
       if (const auto version = new_schema_version();
-          version && !actor_.state.state.empty() && *version < actor_.state.schema_version)
+          version && !channel_.state().state.empty() && *version < channel_.state().schema_version)
         throw invalid_item{"it lowers the version of the state"};
       // A sweep may have passed this actor, so a turn must not leave older index values behind.
       if (is_other_release && !has_current_indexes(result)) return std::nullopt;
+      if (is_capnp() && channel_.state().state.empty() && result.has("state"))
+        new_type_ = parse_grant(result.text("stateType"));
       return readiness{taken_as_.emplace(state::ready)};
     } catch (const invalid_item& invalid) {
       return readiness{state::failed, invalid_result(invalid)};
@@ -291,13 +329,15 @@ private:
 
   task_channel channel_;
   const remote_context& actor_ = channel_.actor;
+  state_loader loader_{channel_};
   served_queries queries_{channel_}, indexing_{channel_};
   std::optional<served_queries::query> ended_query_;
   open_task task_;
   item result_;                    // of the turn that runs
   std::optional<state> taken_as_;  // its verdict, if the task can go on after it
   std::map<sequence, unsigned> losses_;
-  unsigned empty_tasks_ = 0;
+  std::optional<std::uint64_t> new_type_;  // of the actor's first state
+  unsigned empty_tasks_ = 0, misses_ = 0;
   std::uint64_t batches_taken_ = 0, batches_written_ = 0;
   std::uint64_t key_batch_ =
       0;  // the next turn gets its idempotency key after this batch; 0: it has not asked

@@ -36,6 +36,11 @@ void served_queries::start_waiting() {
   }
 }
 
+void served_queries::fail_waiting(const std::string& why) {
+  for (auto& one : waiting_) one.failure = why.empty() ? no_answer() : why;
+  ended_.splice(ended_.end(), waiting_);
+}
+
 bool served_queries::on_event(task_event& event) {
   const auto found = open_.find(event.grant);
   if (found == open_.end()) return false;

@@ -27,6 +27,10 @@ public:
   // Returns its number. It needs `start_waiting`.
   std::uint64_t add(envelope_ptr message);
   void start_waiting();
+  // Without a reason, they fail because no worker has answered.
+  void fail_waiting(const std::string& why);
+  [[nodiscard]] bool has_waiting() const noexcept { return !waiting_.empty(); }
+  [[nodiscard]] bool is_open(grant_id grant) const { return open_.contains(grant); }
   // Returns false if the event is about another task.
   bool on_event(task_event& event);
   [[nodiscard]] std::optional<query> take_ended();

@@ -2,6 +2,7 @@
 
 #include "base/readable_text.hpp"
 #include "durable/actor_registry.hpp"
+#include "durable/workers/binary_text.hpp"
 #include "durable/workers/worker_hub.hpp"
 
 #include <mutex>
@@ -62,7 +63,7 @@ item task_channel::new_task(std::string_view what) const {
   out.head.reserve(10);
   out.head["t"] = "task";
   out.head["do"] = what;
-  out.head["actor"] = actor.name;
+  out.head["actor"] = kind().manifest.is_capnp ? text_value(out, actor.name) : boost::json::value(actor.name);
   return out;
 }
 

@@ -36,6 +36,10 @@ public:
   task_channel& operator=(const task_channel&) = delete;
 
   [[nodiscard]] const served_kind& kind() const noexcept { return *actor.kind->served; }
+  // Returns the state that tasks carry.
+  [[nodiscard]] const actor_state& state() const noexcept {
+    return loaded != nullptr ? *loaded : actor.state;
+  }
   [[nodiscard]] item new_task(std::string_view what) const;
   [[nodiscard]] task_spec new_spec(lane in) const;
   // Adds the size of the bodies to the cost.
@@ -54,6 +58,7 @@ public:
 
   const remote_context actor;
   const std::shared_ptr<task_router> router;
+  actor_state* loaded = nullptr;  // see `state_loader`
 
 private:
   class inbox;

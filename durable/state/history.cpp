@@ -88,7 +88,7 @@ actor_state with_later_events(const node_context& node, const actor_kind& kind, 
   const bool is_current =
       stored.schema_version == kind.schema_version &&
       (stored.type == 0 || stored.type == kind.state_type || kind.former_state_types.contains(stored.type));
-  if (!kind.journal.on() || (!stored.state.empty() && !is_current)) return stored;
+  if (!kind.journal.on() || kind.served || (!stored.state.empty() && !is_current)) return stored;
   try {
     capnp::MallocMessageBuilder state;
     kind.journal.load_state(state, stored.state);

@@ -2,6 +2,7 @@
 
 #include "broker/node_context.hpp"
 #include "durable/state/history.hpp"
+#include "durable/turns/turn.hpp"
 
 #include <capnp/message.h>
 #include <capnp/serialize.h>
@@ -108,6 +109,29 @@ result<std::uint64_t> replay_events(const node_context& node, const actor_kind& 
   }
   if (state) stored.state = flat_bytes(*state);
   return next - 1;
+}
+
+result<void> apply_events(const actor_kind& kind, const std::string& name, actor_state& stored,
+                          std::span<const actor_event> events) {
+  std::optional<capnp::MallocMessageBuilder> state;
+  auto number = stored.last_event;
+  for (const auto& one : events) {
+    if (auto applied = apply_event(kind, name, stored, one, ++number, state); !applied) return applied;
+  }
+  if (state) stored.state = flat_bytes(*state);
+  return {};
+}
+
+bool changed_directly(const actor_kind& kind, raw_turn& turn) {
+  const auto& next = turn.new_state();
+  if (!next || !turn.handed_out()) return false;
+  // The worker has made the comparison.
+  if (kind.served) return true;
+  if (turn.events().empty()) return !kind.journal.same_state(*next, turn.state_bytes());
+  capnp::MallocMessageBuilder expected;
+  kind.journal.load_state(expected, turn.state_bytes());
+  for (const auto& e : turn.events()) kind.journal.appliers.at(e.type)(expected, e.body);
+  return !kind.journal.same_state(*next, flat_bytes(expected));
 }
 
 }  // namespace posthorn

@@ -57,6 +57,7 @@ public:
       failed,
       rejected,  // by the handler
       dead,      // no worker can take the message
+      poison,    // the message has ended too many workers
     };
     state is = state::ready;
     std::string why{};
@@ -92,11 +93,18 @@ public:
 
   // Prepares the index values of the current state.
   [[nodiscard]] virtual readiness prepare_indexes() { return {}; }
-  // These two read the result that was prepared last.
+  // These three read the result that was prepared last.
   [[nodiscard]] virtual std::optional<std::string> index_value(const std::string&) const {
     return std::nullopt;
   }
   [[nodiscard]] virtual std::optional<std::uint64_t> new_schema_version() const { return std::nullopt; }
+  [[nodiscard]] virtual std::optional<std::uint64_t> new_state_type() const { return std::nullopt; }
+
+  // Says that the actor's state lacks the stored events up to this one, or none if it is 0. It drops the loaded state.
+  virtual void expect_events(std::uint64_t /*last*/) {}
+  [[nodiscard]] virtual bool lacks_events() const { return false; }
+  // Returns the state on which the results build, if a worker has migrated it or applied events to it.
+  [[nodiscard]] virtual actor_state* loaded_state() { return nullptr; }
 
   // Returns 0 if the query needs no worker.
   [[nodiscard]] virtual query_number start_query(const envelope_ptr&) { return 0; }

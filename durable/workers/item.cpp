@@ -29,8 +29,11 @@ const boost::json::value* fields::find(std::string_view name) const {
 
 std::string_view fields::text(std::string_view name) const {
   const auto* const found = find(name);
-  if (found == nullptr || !found->is_string()) throw bad_field(name, "must be a string");
-  return found->get_string();
+  if (found != nullptr && found->is_string()) return found->get_string();
+  if (found == nullptr || !found->is_object() || !object(name).has("bytes"))
+    throw bad_field(name, "must be a string");
+  const auto bytes = object(name).body("bytes");
+  return {reinterpret_cast<const char*>(bytes.data()), bytes.size()};
 }
 
 std::string_view fields::text_or(std::string_view name, std::string_view otherwise) const {
@@ -86,6 +89,7 @@ std::vector<fields> fields::objects(std::string_view name) const {
   const auto* const found = find(name);
   if (found == nullptr) return out;
   if (!found->is_array()) throw bad_field(name, "must be an array");
+  out.reserve(found->get_array().size());
   for (const auto& one : found->get_array()) {
     if (!one.is_object()) throw bad_field(name, "must contain only objects");
     out.push_back({*whole_, one.get_object()});

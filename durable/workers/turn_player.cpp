@@ -14,7 +14,7 @@ namespace {
 
 class turn_player {
 public:
-  explicit turn_player(raw_turn& turn) : turn_{turn}, is_cpp_{turn.context().kind.served == nullptr} {}
+  explicit turn_player(raw_turn& turn) : turn_{turn}, is_cpp_{!turn.context().kind.reads_only_json()} {}
 
   void play(const fields& outcome) {
     const auto effects = outcome.objects("effects");
@@ -57,17 +57,25 @@ private:
     if (what == "unstash") return turn_.unstash_all();
     if (what == "forget") return turn_.forget();
     if (is_cpp_) {
-      if (what == "replyNow") return turn_.reply_raw(message_of(effect));
+      if (what == "replyNow") return turn_.reply_raw(message_of(effect, /*is_reply=*/true));
       if (what == "sendOrReply") return send_or_reply(effect);
       if (what == "start") return start(effect);
-      if (what == "event") return turn_.record_raw(message_of(effect), [] {});
+      if (what == "event") return record(effect);
     }
     throw invalid_item{"this node does not know it"};
   }
 
+  void record(const fields& effect) {
+    const auto event = message_of(effect);
+    if (event.format != body_format::capnp || !turn_.context().kind.journal.appliers.contains(event.type))
+      throw invalid_item{"the kind has no event " + in_quotes(event.type) + " in this format"};
+    if (!turn_.new_state()) throw invalid_item{"the result lacks the state after it"};
+    turn_.record_raw(event, [] {});
+  }
+
   void start(const fields& effect) {
     turn_.start_raw(
-        effect.text("to"), message_of(effect), effect.text("correlation"),
+        effect.text("to"), message_of(effect), short_text(effect, "correlation"),
         {static_cast<std::uint32_t>(std::min<std::int64_t>(effect.number_or("attempts"), UINT32_MAX)),
          effect.number_or("retryMin"), effect.number_or("retryMax"), effect.number_or("timeout"),
          effect.number_or("heartbeatTimeout"), std::string{effect.text_or("limit")},
@@ -75,17 +83,19 @@ private:
   }
 
   void send(const fields& effect) {
-    turn_.post_raw(effect.text("to"), message_of(effect),
-                   {.correlation = is_cpp_ ? effect.text_or("correlation") : "",
-                    .with_reply_to = cpp_flag(effect, "replyTo")},
-                   !cpp_flag(effect, "optional"));
+    turn_.post_raw(
+        effect.text("to"), message_of(effect),
+        {.correlation = is_cpp_ && effect.has("correlation") ? short_text(effect, "correlation") : "",
+         .with_reply_to = cpp_flag(effect, "replyTo")},
+        !cpp_flag(effect, "optional"));
   }
 
   void send_or_reply(const fields& effect) {
     const auto message = message_of(effect);
     const auto schema = find_type(std::strtoull(message.type.c_str(), nullptr, 16));
     if (!schema) throw invalid_item{"this node has no schema for the type " + in_quotes(message.type)};
-    turn_.send_or_reply(effect.text("to"), *schema, message, effect.text("correlation"));
+    if (message.format != body_format::capnp) throw invalid_item{"its message must be Cap'n Proto"};
+    turn_.send_or_reply(effect.text("to"), *schema, message, short_text(effect, "correlation"));
   }
 
   void publish(const fields& effect) {
@@ -120,7 +130,8 @@ private:
     const auto way = cpp_flag(effect, "bySend") ? raw_turn::reply_way::sent : raw_turn::reply_way::deferred;
     if (effect.has("error")) return turn_.reply_error(*caller, effect.text("error"), way);
     if (!effect.has("body")) return turn_.reply_status(*caller, requests::done_type, way);
-    turn_.reply_raw(*caller, is_cpp_ ? message_of(effect) : result_in(effect, "body"), way);
+    turn_.reply_raw(*caller, is_cpp_ ? message_of(effect, /*is_reply=*/true) : result_in(effect, "body"),
+                    way);
   }
 
   void remind(const fields& effect) {
@@ -145,14 +156,14 @@ private:
     turn_.every_raw(name, milliseconds{effect.number("every")}, message_of(effect));
   }
 
-  [[nodiscard]] typed_message message_of(const fields& effect) const {
+  [[nodiscard]] typed_message message_of(const fields& effect, bool is_reply = false) const {
     std::string type{short_text(effect, "type")};
-    if (is_cpp_)
-      return {std::move(type), effect.body("body"),
-              effect.flag("capnp") ? body_format::capnp : body_format::json};
-    if (type.starts_with("posthorn."))
+    const bool is_outcome = is_reply && (type == error_reply_type || type == requests::done_type ||
+                                         type == requests::result_type);
+    if (type.starts_with("posthorn.") && !is_outcome && turn_.context().kind.served)
       throw invalid_item{"the type " + in_quotes(type) +
                          " is reserved: choose one that does not start with 'posthorn.'"};
+    if (cpp_flag(effect, "capnp")) return {std::move(type), effect.body("body")};
     return {std::move(type), effect.json_body("body"), body_format::json};
   }
 
@@ -186,9 +197,7 @@ private:
   }
 
   raw_turn& turn_;
-  // `turn_recorder` also uses effects and fields that the protocol lacks. No connection checks permissions for those, so they
-  // count only for kinds of this program.
-  bool is_cpp_;
+  bool is_cpp_;  // Kinds in Cap'n Proto have further effects and fields.
 };
 
 }  // namespace

@@ -1,5 +1,7 @@
 #include "durable/workers/turn_recorder.hpp"
 
+#include "durable/workers/binary_text.hpp"
+
 #include <algorithm>
 #include <utility>
 
@@ -9,14 +11,17 @@ turn_recorder::turn_recorder(input given, turn_reads& reads)
     : raw_turn{given.turn}, given_{std::move(given)}, reads_{reads} {}
 
 item turn_recorder::finish() {
-  if (rejected()) return {{{"t", "result"}, {"verdict", "rejected"}, {"reason", *rejected()}}};
+  if (rejected()) return result_with_reason("rejected", *rejected());
   if (spoilt())
     throw turn_error{
         "an event of the turn was only partly applied: do not catch the exception from turn.record"};
   for (const auto& one : events()) add(with_message({{"do", "event"}}, {one.type, one.body}));
   if (unstashes()) add({{"do", "unstash"}});
   auto& head = result_.head;
-  head = {{"t", "result"}, {"verdict", "done"}, {"version", given_.turn.kind.schema_version}};
+  head.reserve(8);
+  head.emplace("t", "result");
+  head.emplace("verdict", "done");
+  if (const auto version = given_.turn.kind.schema_version; version != 0) head.emplace("version", version);
   if (!effects_.empty()) head["effects"] = std::move(effects_);
   // The handler may have undone an event by a direct change, so an equal state counts after events.
   if (const auto& state = new_state();
@@ -29,11 +34,14 @@ item turn_recorder::finish() {
 
 boost::json::object turn_recorder::with_message(boost::json::object effect, const typed_message& m) {
   check_message({}, {}, m);
-  effect["type"] = m.type;
+  effect.reserve(effect.size() + 3);
+  effect["type"] = text(m.type);
   effect["body"] = result_.add_body(m.body);
   if (m.format == body_format::capnp) effect["capnp"] = true;
   return effect;
 }
+
+boost::json::value turn_recorder::text(std::string_view bytes) { return text_value(result_, bytes); }
 
 std::int64_t turn_recorder::now() const noexcept { return given_.now; }
 
@@ -44,7 +52,7 @@ std::string turn_recorder::idempotency_key() const {
 
 void turn_recorder::send_or_reply(std::string_view to, const capnp::StructSchema&, const typed_message& m,
                                   std::string_view correlation) {
-  add(with_message({{"do", "sendOrReply"}, {"to", to}, {"correlation", correlation}}, m));
+  add(with_message({{"do", "sendOrReply"}, {"to", text(to)}, {"correlation", text(correlation)}}, m));
 }
 
 void turn_recorder::post_raw(std::string_view to, const typed_message& m, const extras& with,
@@ -53,8 +61,8 @@ void turn_recorder::post_raw(std::string_view to, const typed_message& m, const 
       with.expiration.count() != 0 || with.is_urgent)
     throw turn_error{"a worker can set only the correlation id and the reply address of a message"};
   add(with_message({{"do", "send"},
-                    {"to", to},
-                    {"correlation", with.correlation},
+                    {"to", text(to)},
+                    {"correlation", text(with.correlation)},
                     {"replyTo", with.with_reply_to},
                     {"optional", !must_exist}},
                    m));
@@ -64,20 +72,20 @@ void turn_recorder::start_raw(std::string_view activity, const typed_message& m,
                               const call_options& options) {
   if (const auto why = options.problem(); !why.empty()) throw turn_error{why};
   add(with_message({{"do", "start"},
-                    {"to", activity},
-                    {"correlation", correlation},
+                    {"to", text(activity)},
+                    {"correlation", text(correlation)},
                     {"attempts", options.attempts},
                     {"retryMin", options.retry_min},
                     {"retryMax", options.retry_max},
                     {"timeout", options.timeout},
                     {"heartbeatTimeout", options.heartbeat_timeout},
-                    {"limit", options.limit},
-                    {"limitKey", options.limit_key}},
+                    {"limit", text(options.limit)},
+                    {"limitKey", text(options.limit_key)}},
                    m));
 }
 
 void turn_recorder::publish_raw(std::string_view exchange, std::string_view key, const typed_message& m) {
-  add(with_message({{"do", "publish"}, {"exchange", exchange}, {"routingKey", key}}, m));
+  add(with_message({{"do", "publish"}, {"exchange", text(exchange)}, {"routingKey", text(key)}}, m));
 }
 
 bool turn_recorder::wants_reply() const { return !given_.caller.to.empty(); }
@@ -97,7 +105,7 @@ void turn_recorder::reply_raw(const reply_address& caller, const typed_message& 
 }
 
 void turn_recorder::set_reminder(std::string_view name, const reminder_time& when, const typed_message& m) {
-  auto effect = with_message({{"do", "remind"}, {"name", name}}, m);
+  auto effect = with_message({{"do", "remind"}, {"name", text(name)}}, m);
   if (!when.schedule.empty()) {
     effect["cron"] = when.schedule;
   } else {
@@ -107,20 +115,23 @@ void turn_recorder::set_reminder(std::string_view name, const reminder_time& whe
   add(std::move(effect));
 }
 
-void turn_recorder::erase_reminder(std::string_view name) { add({{"do", "cancelReminder"}, {"name", name}}); }
+void turn_recorder::erase_reminder(std::string_view name) {
+  add({{"do", "cancelReminder"}, {"name", text(name)}});
+}
 
 void turn_recorder::set_timer(std::string_view name, std::chrono::milliseconds delay, bool repeats,
                               const typed_message& m) {
-  add(with_message({{"do", "timer"}, {"name", name}, {repeats ? "every" : "after", delay.count()}}, m));
+  add(with_message({{"do", "timer"}, {"name", text(name)}, {repeats ? "every" : "after", delay.count()}}, m));
 }
 
-void turn_recorder::erase_timer(std::string_view name) { add({{"do", "cancelTimer"}, {"name", name}}); }
+void turn_recorder::erase_timer(std::string_view name) { add({{"do", "cancelTimer"}, {"name", text(name)}}); }
 
 std::string turn_recorder::ask_prefix() const { return given_.ask_prefix; }
 
 void turn_recorder::send_question(const std::string& id, std::string_view to, const typed_message& question,
                                   std::chrono::milliseconds within, const typed_message* late) {
-  auto effect = with_message({{"do", "ask"}, {"id", id}, {"to", to}, {"within", within.count()}}, question);
+  auto effect =
+      with_message({{"do", "ask"}, {"id", id}, {"to", text(to)}, {"within", within.count()}}, question);
   if (late != nullptr) effect["late"] = with_message({}, *late);
   add(std::move(effect));
 }
@@ -141,6 +152,7 @@ std::optional<std::vector<std::byte>> turn_recorder::map_get(std::string_view ma
 
 std::vector<raw_turn::map_entry> turn_recorder::map_page(std::string_view map, std::string_view after,
                                                          std::size_t count_max) const {
+  after.empty() ? map_prefix(map) : map_key(map, after);
   const auto written = maps_.find(map);
   if (written == maps_.end()) return reads_.page(map, after, count_max);
   const auto& own = written->second.values;
@@ -169,19 +181,19 @@ std::vector<raw_turn::map_entry> turn_recorder::map_page(std::string_view map, s
 void turn_recorder::map_put(std::string_view map, std::string_view key, const typed_message& value) {
   check_map_value(map, value.body);
   map_key(map, key);
-  add({{"do", "put"}, {"map", map}, {"key", key}, {"body", result_.add_body(value.body)}});
+  add({{"do", "put"}, {"map", text(map)}, {"key", text(key)}, {"body", result_.add_body(value.body)}});
   maps_[std::string{map}].values[std::string{key}].emplace(value.body.begin(), value.body.end());
 }
 
 void turn_recorder::map_erase(std::string_view map, std::string_view key) {
   map_key(map, key);
-  add({{"do", "erase"}, {"map", map}, {"key", key}});
+  add({{"do", "erase"}, {"map", text(map)}, {"key", text(key)}});
   maps_[std::string{map}].values[std::string{key}].reset();
 }
 
 void turn_recorder::map_clear(std::string_view map) {
   map_prefix(map);
-  add({{"do", "clear"}, {"map", map}});
+  add({{"do", "clear"}, {"map", text(map)}});
   maps_[std::string{map}] = {.is_cleared = true};
 }
 

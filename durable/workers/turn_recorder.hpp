@@ -79,6 +79,7 @@ private:
   void on_forget() override;
 
   void add(boost::json::object effect) { effects_.emplace_back(std::move(effect)); }
+  [[nodiscard]] boost::json::value text(std::string_view bytes);
   [[nodiscard]] boost::json::object with_message(boost::json::object effect, const typed_message& m);
 
   input given_;

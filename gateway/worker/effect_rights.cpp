@@ -54,7 +54,11 @@ effect_rights::answer effect_rights::check_effect(const workers::fields& effect)
   const auto verb = effect.text("do");
   if (verb == "send" || verb == "ask") return check_send(effect.text("to"));
   if (verb == "publish") return check_publish(effect.text("exchange"), effect.text("routingKey"));
-  return verb == "reply" ? check_reply(effect.text("caller")) : std::nullopt;
+  if (verb == "start") return check_activity(effect.text("to"));
+  if (verb == "sendOrReply") return check_reply(effect.text("to"), effect.text("correlation"));
+  // The turn fails for an invalid address.
+  const auto caller = verb == "reply" ? reply_address::parse(effect.text("caller")) : std::nullopt;
+  return caller ? check_reply(caller->to, caller->correlation) : std::nullopt;
 }
 
 effect_rights::answer effect_rights::check_entry(const workers::fields& entry) const {
@@ -92,15 +96,11 @@ effect_rights::answer effect_rights::check_activity(std::string_view name) const
   return check_send(std::string{name} + '/');
 }
 
-effect_rights::answer effect_rights::check_reply(std::string_view caller) const {
-  const auto address = reply_address::parse(caller);
-  // The turn fails for an invalid address.
-  if (!address) return std::nullopt;
-  const auto& to = address->to;
+effect_rights::answer effect_rights::check_reply(std::string_view to, std::string_view correlation) const {
   if (session_.snapshot().find_queue(to) != nullptr) return check_send(to);
   // The actor itself records the reply to a request with a key, and passes it on.
   const bool is_recorded = served_.find_kind(kind_in_name(to)) != nullptr &&
-                           !requests::rest_of(address->correlation, to, requests::key_prefix).empty();
+                           !requests::rest_of(correlation, to, requests::key_prefix).empty();
   // A client's reply queue may have gone with its connection.
   const bool is_gone = to.find('/') == std::string::npos && !session_.permissions()->publish("");
   if (is_recorded || is_gone || gateway::is_reply_address(to) || is_name_of_client(to)) return std::nullopt;

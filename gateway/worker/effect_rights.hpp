@@ -30,7 +30,7 @@ private:
   [[nodiscard]] answer check_send(std::string_view to) const;
   [[nodiscard]] answer check_activity(std::string_view name) const;
   [[nodiscard]] answer check_child(std::string_view name) const;
-  [[nodiscard]] answer check_reply(std::string_view caller) const;
+  [[nodiscard]] answer check_reply(std::string_view to, std::string_view correlation) const;
   [[nodiscard]] answer check_publish(std::string_view exchange, std::string_view key) const;
 
   gateway::broker_session& session_;
