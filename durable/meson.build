@@ -33,6 +33,7 @@ durable_served = static_library('durable_served',
   'served/actor_items.cpp', 'served/function_attempts.cpp', 'served/remote_execution.cpp', 'served/run_items.cpp',
   'served/run_questions.cpp', 'served/served_actor.cpp', 'served/served_handlers.cpp', 'served/served_queries.cpp',
   'served/served_run.cpp', 'served/state_loader.cpp', 'served/task_channel.cpp',
+  'served/call_attempts.cpp', 'served/call_items.cpp', 'served/served_activity.cpp',
   override_options: hot_code, cpp_pch: small_pch['broker'], kwargs: durable_settings)
 durable_cold = static_library('durable_cold',
   'workflows/export_format.cpp', 'workflows/replay_check.cpp', 'workflows/run_export.cpp',
@@ -60,6 +61,7 @@ durable_controls = static_library('durable_controls',
   workflow_capnp[1],
   override_options: cold_code, cpp_pch: small_pch['broker'], kwargs: durable_settings)
 durable_runners = static_library('durable_runners',
+  'runners/call_tasks.cpp',
   'runners/actor_tasks.cpp', 'runners/task_reads.cpp', 'runners/task_runner.cpp',
   workflow_capnp[1],
   override_options: hot_code, cpp_pch: small_pch['broker'], kwargs: durable_settings)

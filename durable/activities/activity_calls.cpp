@@ -50,6 +50,7 @@ void wake_queue(const std::weak_ptr<queue_port>& queue) {
 }
 
 void running_call::on_heartbeat(std::optional<std::string_view> text) {
+  if (send_heartbeat) return send_heartbeat(text);
   const auto port = is_decided ? nullptr : queue.lock();
   if (!port) return;
   alive_at = std::chrono::steady_clock::now();
@@ -234,6 +235,7 @@ std::vector<problem> activity_threads::overdue() const {
 
 // Another node, or this one after a rebuild, runs the calls again.
 queue_calls::~queue_calls() {
+  if (remote_) return;
   for (const auto& [at, call] : calls_) abandon(*call);
 }
 
@@ -247,12 +249,28 @@ std::shared_ptr<running_call> queue_calls::take(sequence at) {
   return call ? std::move(call.mapped()) : nullptr;
 }
 
-void queue_calls::start(running_call& call) {
-  call.last_progress.text = call.earlier_progress = stored.progress_of(call.idempotency_key);
+void queue_calls::start(running_call& call, std::uint64_t kinds_version) {
+  // The last heartbeat from a lost worker may not be stored yet.
+  if (!call.is_unsaved) call.last_progress.text = stored.progress_of(call.idempotency_key);
+  call.earlier_progress = call.last_progress.text;
+  if (remote_) return remote_->start(call, kinds_version);
   if (threads_) threads_->start(call.shared_from_this());
 }
 
+void queue_calls::withdraw_all() {
+  for (const auto& [at, call] : calls_) remote_->withdraw(*call);
+}
+
+bool queue_calls::withdraw(sequence at) {
+  auto* const call = find(at);
+  if (call != nullptr && call->is != running_call::stage::undecided && !remote_->withdraw(*call))
+    return false;
+  calls_.erase(at);
+  return true;
+}
+
 bool queue_calls::abandon(running_call& call) {
+  if (remote_) return remote_->abandon(call);
   return threads_ && call.is == running_call::stage::started && threads_->abandon(call);
 }
 
@@ -272,8 +290,8 @@ std::shared_ptr<running_call> queue_calls::next_unsaved(std::int64_t now) {
   return nullptr;
 }
 
-std::optional<std::int64_t> queue_calls::next_save_at() const {
-  std::optional<std::int64_t> first;
+std::optional<std::int64_t> queue_calls::next_due() const {
+  auto first = remote_ ? remote_->next_due() : std::nullopt;
   for (const auto& [at, call] : calls_) {
     if (call->is_unsaved) first = std::min(first.value_or(INT64_MAX), call->next_save_at);
   }
@@ -290,7 +308,7 @@ bool queue_calls::cancel(const envelope& order) {
   bool was_running = false;
   for (const auto& [at, call] : calls_) {
     if (name_of_call(*call->request.message) != name) continue;
-    was_running = was_running || threads_ || call->is == running_call::stage::undecided;
+    was_running = was_running || runs_outside_turns() || call->is == running_call::stage::undecided;
     abandon(*call);
     if (!call->ticket.empty()) call->is = running_call::stage::dropped;
   }

@@ -3,6 +3,7 @@
 // The activity's queues are mailboxes of durable actors. A call runs on one of the activity's threads while its
 // message stays in that mailbox. Then a short turn acknowledges the message and sends the result, or fails as the
 // call did. Calls end in any order, so a slow one occupies only its thread.
+// If workers run the function, `remote_calls` takes the place of the threads.
 //
 // A call that times out or is abandoned ends at once for its queue. Its thread is asked to stop, and whatever it
 // returns later is ignored.
@@ -19,6 +20,7 @@
 #include "durable/kinds/actor_kind.hpp"
 #include "durable/kinds/call_options.hpp"
 #include "durable/limits/permits.hpp"
+#include "durable/turns/remote_calls.hpp"
 
 #include <boost/asio/thread_pool.hpp>
 
@@ -76,10 +78,13 @@ struct running_call : limited_call, std::enable_shared_from_this<running_call> {
   // used only by the actor
   stage is = stage::undecided;
   std::int64_t next_save_at = 0;
+  std::uint64_t grant = 0;  // of its current task for a worker; 0: none
+  bool is_poison = false;   // It has ended too many workers, and is not retried.
 
   // fixed before the call starts
   std::weak_ptr<queue_port> queue;
-  std::string activity, type, earlier_progress;
+  std::string activity, type, earlier_progress, traceparent;
+  std::function<void(std::optional<std::string_view>)> send_heartbeat;  // null except in a worker
   call_options options;
   std::shared_ptr<permits::permit> permit;  // is released when both the turn and the thread have ended
   body_format format = body_format::capnp;
@@ -152,14 +157,16 @@ private:
 // Threads   the actor's.
 class queue_calls {
 public:
-  // `threads` is null on a test node, whose calls run inside their turns.
-  queue_calls(std::shared_ptr<activity_threads> threads, actor_entries& entries)
-      : stored{entries}, threads_{std::move(threads)}, entries_{entries} {}
+  // Without `threads` and `remote`, the calls run inside their turns, as on a test node.
+  queue_calls(std::shared_ptr<activity_threads> threads, std::unique_ptr<remote_calls> remote,
+              actor_entries& entries)
+      : stored{entries}, threads_{std::move(threads)}, remote_{std::move(remote)}, entries_{entries} {}
   ~queue_calls();
   queue_calls(const queue_calls&) = delete;
   queue_calls& operator=(const queue_calls&) = delete;
 
-  [[nodiscard]] bool has_threads() const noexcept { return threads_ != nullptr; }
+  [[nodiscard]] bool runs_outside_turns() const noexcept { return threads_ || remote_; }
+  [[nodiscard]] remote_calls* remote() const noexcept { return remote_.get(); }
   // Returns null if the message has no call.
   [[nodiscard]] running_call* find(sequence at) const;
   running_call& add(sequence at, std::shared_ptr<running_call> call) {
@@ -167,14 +174,18 @@ public:
   }
   // Removes the call for its turn. Returns null if the message has none.
   [[nodiscard]] std::shared_ptr<running_call> take(sequence at);
-  void start(running_call& call);
+  void start(running_call& call, std::uint64_t kinds_version);
+  // Takes back the attempts that wait for a worker, so that their calls are `undecided` again.
+  void withdraw_all();
+  // Removes a call that waits for a worker. Returns false if it is running or has ended.
+  [[nodiscard]] bool withdraw(sequence at);
   // Returns false if no attempt of the call was running.
   bool abandon(running_call& call);
   // The last heartbeat of an attempt that has not succeeded is stored at once.
   void keep_progress(std::shared_ptr<running_call> call);
   // Returns a call whose heartbeat has to be stored now, or null.
   [[nodiscard]] std::shared_ptr<running_call> next_unsaved(std::int64_t now);
-  [[nodiscard]] std::optional<std::int64_t> next_save_at() const;
+  [[nodiscard]] std::optional<std::int64_t> next_due() const;
   [[nodiscard]] std::size_t long_call_count() const;
   // Abandons the call with the sender and correlation id of this message. Returns true if it was running.
   bool cancel(const envelope& order);
@@ -185,6 +196,7 @@ public:
   bool erase_cancellations();
   [[nodiscard]] bool is_cancelled(const envelope& request) const;
   [[nodiscard]] bool is_running(const envelope& request) const {
+    if (remote_) return remote_->is_running(name_of_call(request));
     return threads_ && threads_->is_running(name_of_call(request));
   }
 
@@ -198,6 +210,7 @@ private:
   [[nodiscard]] bool has_records() const;
 
   const std::shared_ptr<activity_threads> threads_;
+  const std::unique_ptr<remote_calls> remote_;
   actor_entries& entries_;
   std::map<sequence, std::shared_ptr<running_call>> calls_;
   std::vector<std::shared_ptr<running_call>> ended_unsaved_;

@@ -402,6 +402,8 @@ actor_kind::handler serve_by_workers(actor_kind& kind, capnp::StructSchema reque
   kind.handlers[std::string{requests::cancel_type}] = [policy](raw_turn& turn, bytes, body_format) {
     worker_turn{turn, *policy}.on_cancel();
   };
+  kind.activity.worker_retries = kind.rules.delivery_limit.value_or(0);
+  kind.activity.worker_back_off = kind.supervision.back_off;
   // The policy is for the workers. These turns fail only if the node has a problem.
   kind.rules.delivery_limit = actor_kind{}.rules.delivery_limit;
   kind.supervision = actor_kind{}.supervision;

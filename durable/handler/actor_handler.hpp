@@ -40,7 +40,7 @@ public:
   [[nodiscard]] bool has_independent_messages() const override { return kind_->is_activity(); }
   bool prepare(const delivery& message) override;
   std::optional<answer> take_due_work(outgoing& sent, const occasion& when) override;
-  [[nodiscard]] std::optional<std::int64_t> next_work_due() const override { return calls_->next_save_at(); }
+  [[nodiscard]] std::optional<std::int64_t> next_work_due() const override { return calls_->next_due(); }
   [[nodiscard]] std::size_t long_call_count() const override { return calls_->long_call_count(); }
   answer take(const delivery& message, outgoing& sent, const occasion& when) override;
   answer take_death(const dead_letter& dead, outgoing& sent, const occasion& when) override;
@@ -56,6 +56,12 @@ public:
     if (remote_) remote_->on_batch_written();
   }
   [[nodiscard]] remote_turns* remote() const override { return remote_.get(); }
+  [[nodiscard]] remote_calls* calls_in_workers() const override {
+    return calls_ ? calls_->remote() : nullptr;
+  }
+  bool withdraw(const delivery& message) override {
+    return calls_in_workers() != nullptr && calls_->withdraw(message.at);
+  }
   bool update_kind() override;
   [[nodiscard]] bool is_query(const envelope& message) const override;
   void answer_query(const envelope_ptr& query, outgoing& sent, std::int64_t now) override;
@@ -116,7 +122,9 @@ private:
   [[nodiscard]] bool is_repeated(request& asked);
 
   // --- durable_actor_workers.cpp ---
+  [[nodiscard]] remote_context context_for_workers();
   void open_remote();
+  void open_calls(std::shared_ptr<activity_threads> threads);
   answer take_remote(const delivery& message, outgoing& sent, const occasion& when);
   answer run_remote(request& asked);
   answer play_result(request& asked);

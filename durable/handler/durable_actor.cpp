@@ -57,7 +57,7 @@ actor_handler::actor_handler(node_context& node, queue_port& port, std::shared_p
       senders_{state_.questions},
       callers_{state_.questions},
       last_event_{state_.last_event} {
-  if (kind_->activity.run) calls_ = std::make_unique<queue_calls>(std::move(threads), entries_);
+  if (kind_->activity.run) open_calls(std::move(threads));
   if (kind_->make_remote != nullptr) open_remote();
 }
 
@@ -170,7 +170,7 @@ bool actor_handler::run_handler(const request& asked, const actor_kind::handler&
                                 turn_span& span) {
   if (calls_ && asked.type == requests::cancel_type) {
     cancel_call(asked, turn);
-  } else if (calls_ && calls_->has_threads()) {
+  } else if (calls_ && calls_->runs_outside_turns()) {
     end_call(asked.call, turn, span);
   } else {
     handle(turn, asked.message.message->body(), turn.format());
@@ -323,6 +323,9 @@ void actor_handler::answer_query(const envelope_ptr& query, outgoing& sent, std:
 }
 
 std::size_t actor_handler::turns_at_once() const {
+  // The queue may feed many workers.
+  if (calls_in_workers() != nullptr)
+    return std::max<std::size_t>(256, 2 * std::size_t{kind_->activity.threads});
   // Each thread finds its next call waiting.
   if (calls_) return 2 * std::size_t{kind_->activity.threads};
   // The messages that wait for a worker's result do not count for the maximum length.

@@ -47,6 +47,7 @@ std::shared_ptr<running_call> actor_handler::make_call(const delivery& message) 
   call->type = name_of_type(text_property(envelope.properties(), property::type).value_or(""));
   call->format = body_format_of(envelope);
   call->options = call_options::of(envelope.properties());
+  if (const auto trace = trace_of(call->request)) call->traceparent = trace->traceparent();
   has_given_key_ = true;
   // An offer serves one attempt.
   const auto offer = found && message.attempts == 0 ? permits::offer_in(*message.message) : std::nullopt;
@@ -60,11 +61,12 @@ bool actor_handler::advance_call(running_call& call) {
   using permit_state = permits::permit::state;
   const auto permit = call.permit ? call.permit->status() : permit_state::denied;
   if (call.is == stage::undecided) {
+    if (is_kind_removed_ && !calls_->is_cancelled(*call.request.message)) return false;
     if (permit == permit_state::claiming || !has_lease()) return false;
     call.is = first_stage(call, permit == permit_state::held);
-    if (call.is == stage::started) calls_->start(call);
+    if (call.is == stage::started) calls_->start(call, kinds_version_);
   }
-  if (call.is != stage::started || !calls_->has_threads() || call.has_ended) return true;
+  if (call.is != stage::started || !calls_->runs_outside_turns() || call.has_ended) return true;
   if (permit == permit_state::lost && calls_->abandon(call)) call.is = stage::waiting;
   return call.has_ended;
 }
@@ -80,9 +82,10 @@ running_call::stage actor_handler::first_stage(running_call& call, bool has_perm
   if (kind_->find_handler(text_property(envelope.properties(), property::type).value_or("")) == nullptr ||
       calls_->is_cancelled(envelope) ||
       (!given.key.empty() && given.key.size() <= requests::key_size_max && replies_.find(given.key)) ||
-      (calls_->has_threads() && crashes_->find_poison({nullptr, port_.described, call.type, envelope,
-                                                       message.at, crashes_->find_key(node_.store.keys())},
-                                                      message.attempts)))
+      (calls_->runs_outside_turns() &&
+       crashes_->find_poison({nullptr, port_.described, call.type, envelope, message.at,
+                              crashes_->find_key(node_.store.keys())},
+                             message.attempts)))
     return stage::skipped;
   return has_permit || !permits::is_limited(node_, call.options.limit_or(kind_->name)) ? stage::started
                                                                                        : stage::waiting;
@@ -119,7 +122,9 @@ std::optional<message_handler::answer> actor_handler::take_due_work(outgoing& se
   auto out = with_own_turn(asked, [&](raw_turn& turn) {
     if (!node_.members_support_controls()) throw turn_error{node_context::needs_upgrade("a heartbeat").text};
     call_heartbeat{last.at, call->request.attempts + 1U,
-                   last.text.empty() ? "" : json_text(boost::json::value(json_of_text(last.text)))}
+                   last.text.empty() || kind_->reads_only_json()
+                       ? last.text
+                       : json_text(boost::json::value(json_of_text(last.text)))}
         .send_to(turn.caller(), turn);
     calls_->stored.set_progress(call->idempotency_key, last.text);
     count_heartbeat(node_, kind_->name);

@@ -61,7 +61,8 @@ message_handler::answer actor_handler::run_call(request& asked) {
 
 void actor_handler::plan_retry(const request& asked, answer& out) const {
   const auto options = asked.call != nullptr ? asked.call->options : call_options{};
-  out.is_last_attempt = asked.message.attempts >= retries_of(options);
+  out.is_last_attempt =
+      asked.message.attempts >= retries_of(options) || (asked.call != nullptr && asked.call->is_poison);
   // The mailbox knows neither a call's own delays, nor its failures before its last offer.
   if (options.retry_min == 0 && options.retry_max == 0 &&
       (asked.call == nullptr || asked.call->ticket.empty()))
@@ -122,8 +123,11 @@ void actor_handler::cancel_call(const request& asked, raw_turn& turn) {
   constexpr std::int64_t clock_tolerance = 1000, check_delay_min = 10, check_delay_max = 5000;
   const auto limit = kind_->activity.time_limit.count();
   const bool is_inherited =
-      calls_->has_threads() && times.started_at <= epochs_->taken_over_at + clock_tolerance;
+      calls_->runs_outside_turns() && times.started_at <= epochs_->taken_over_at + clock_tolerance;
   auto delay = is_inherited ? epochs_->taken_over_at + limit - turn.now() : 0;
+  // A worker outlives its node.
+  if (calls_->remote() != nullptr && times.started_at <= epochs_->restarted_at)
+    delay = std::max(delay, epochs_->restarted_at + remote_calls::lost_attempt_time - turn.now());
   if (delay <= 0 && calls_->is_running(*order))
     delay = std::clamp((turn.now() - times.cancelled_at) / 4, check_delay_min, check_delay_max);
   if (delay <= 0) return turn.reply_status(turn.caller(), requests::withdrawn_type, raw_turn::reply_way::now);

@@ -19,21 +19,32 @@ void swap_contents(actor_state& a, actor_state& b) {
 
 }  // namespace
 
-void actor_handler::open_remote() {
-  remote_ = kind_->make_remote({node_, port_, name_, kind_, state_, entries_, epochs_.get(), memory_,
-                                [this](const delivery& message) { return predict(message); }});
+remote_context actor_handler::context_for_workers() {
+  return {node_,         port_,   name_,
+          kind_,         state_,  entries_,
+          epochs_.get(), memory_, [this](const delivery& message) { return predict(message); }};
+}
+
+void actor_handler::open_remote() { remote_ = kind_->make_remote(context_for_workers()); }
+
+void actor_handler::open_calls(std::shared_ptr<activity_threads> threads) {
+  const auto make = kind_->activity.make_remote;
+  calls_ = std::make_unique<queue_calls>(std::move(threads),
+                                         make != nullptr ? make(context_for_workers()) : nullptr, entries_);
 }
 
 bool actor_handler::update_kind() {
   const auto version = node_.actors->kinds_version();
   if (std::exchange(kinds_version_, version) == version) return false;
   auto next = node_.actors->find_kind(kind_->name);
-  is_kind_removed_ = !next || next->make_remote != kind_->make_remote;
-  if (is_kind_removed_) remote_->interrupt();
+  is_kind_removed_ = !next || next->make_remote != kind_->make_remote ||
+                     next->activity.make_remote != kind_->activity.make_remote;
+  if (calls_) calls_->withdraw_all();
+  if (is_kind_removed_ && remote_) remote_->interrupt();
   if (is_kind_removed_ || next == kind_) return false;
   kind_ = std::move(next);
   is_indexed_ = false;
-  remote_->on_new_release();
+  if (remote_) remote_->on_new_release();
   return true;
 }
 

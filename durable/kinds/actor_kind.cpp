@@ -1,8 +1,8 @@
 #include "durable/kinds/actor_kind.hpp"
 
-#include "durable/kinds/served_kind.hpp"
 #include <algorithm>
 #include <utility>
+#include "durable/kinds/served_kind.hpp"
 
 namespace posthorn {
 
@@ -32,7 +32,10 @@ child_spec completed(child_spec given, const child_spec& known) {
 const actor_kind::handler* actor_kind::find_handler(std::string_view type) const {
   const auto alias = aliases.find(type);
   const auto found = handlers.find(alias == aliases.end() ? type : std::string_view{alias->second});
-  return found == handlers.end() ? nullptr : &found->second;
+  if (found != handlers.end()) return &found->second;
+  // An activity in JSON is one function, which takes a request of any type.
+  if (!activity.run || !reads_only_json() || type.starts_with("posthorn.")) return nullptr;
+  return &handlers.at("call");
 }
 
 bool actor_kind::reads_only_json() const noexcept { return served && !served->manifest.is_capnp; }

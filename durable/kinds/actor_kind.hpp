@@ -34,6 +34,7 @@ class StructSchema;
 namespace posthorn {
 
 class raw_turn;
+class remote_calls;
 class remote_turns;
 struct remote_context;
 struct running_call;
@@ -84,6 +85,14 @@ struct activity_work {
   std::chrono::milliseconds timeout{0};            // a longer call fails; 0: never
   bool reports_failures = false;                   // the caller hears when a call is dead-lettered
   std::chrono::milliseconds heartbeat_timeout{0};  // 0: none
+  // Like `run`, for a worker. It builds the result.
+  std::function<void(running_call&, std::span<const std::byte>, body_format, capnp::MessageBuilder&)>
+      compute{};
+  // Null unless workers run the function.
+  std::unique_ptr<remote_calls> (*make_remote)(const remote_context&) = nullptr;
+  // The retry policy of the calls that go to a `worker_queue`.
+  std::uint32_t worker_retries = 0;
+  backoff worker_back_off{};
 };
 
 // Where each new state of a kind's actors is sent.

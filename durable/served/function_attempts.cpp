@@ -17,9 +17,6 @@ namespace {
 
 using permit_state = permits::permit::state;
 
-// A worker aborts its steps when its connection has been silent for 10 s. A lost attempt counts as ended after twice that.
-constexpr std::int64_t lost_attempt_time = 20'000;
-
 // Outside systems store these keys, so the function must never change.
 std::string key_of_function(const std::string& run, const workflows::step_spec& spec) {
   expects(spec.call_id != 0, "a function has a call id");
@@ -62,7 +59,7 @@ workflows::attempt_status function_attempts::status_of(const std::string& id, se
   auto& status = own.status;
   if (at <= inherited_ || (had_overdue && !own.has_timed_out)) {
     status.may_have_started = true;
-    status.unsure_until = std::max(status.unsure_until, woke_at_ + lost_attempt_time);
+    status.unsure_until = std::max(status.unsure_until, woke_at_ + remote_calls::lost_attempt_time);
   }
   status.is_running = own.current != 0;
   status.has_overdue = !own.overdue.empty();
@@ -203,7 +200,7 @@ bool function_attempts::on_event(task_event& event) {
   }
   if (event.grant == own.current) end_current(own, event, found->second);
   if (event.what == type::lost || event.what == type::interrupted) {
-    own.status.unsure_until = channel_.actor.node.now() + lost_attempt_time;
+    own.status.unsure_until = channel_.actor.node.now() + remote_calls::lost_attempt_time;
   } else if (event.what != type::timed_out) {
     found->second.permit.reset();
   }

@@ -6,6 +6,7 @@
 #include "durable/timers/reminders.hpp"
 #include "durable/turns/message_handler.hpp"
 #include "durable/turns/pending_replies.hpp"
+#include "durable/turns/remote_calls.hpp"
 #include "durable/turns/remote_turns.hpp"
 #include "durable/turns/turn_runner.hpp"
 
@@ -27,7 +28,7 @@ class actor_mailbox final : public mailbox_actor {
 public:
   actor_mailbox(queue_port& port, const recovered_mailbox& recovered, const backoff& pause,
                 std::unique_ptr<message_handler> handler)
-      : mailbox_actor{port, recovered, /*may_end_node=*/handler->remote() == nullptr},
+      : mailbox_actor{port, recovered, /*may_end_node=*/!handler->uses_workers()},
         turns_{node_, port_, box_, pause, std::move(handler)} {
     // Nobody consumes here who might be lost; and each watch would stay with the watched connection when the actor has long
     // fallen asleep.
@@ -77,7 +78,7 @@ private:
 
   void take_effects(std::int64_t now) override {
     const auto before = turns_.count();
-    if (turns_.remote() != nullptr) [[unlikely]]
+    if (turns_.remote() != nullptr || turns_.calls_in_workers() != nullptr) [[unlikely]]
       poll_workers(now);
     share_.watch(fx().deliveries, arrivals_, now);
     if (turns_.take(fx(), next_, now)) last_used_ = now;
@@ -101,7 +102,7 @@ private:
   // --- workers ---
 
   void poll_workers(std::int64_t now) {
-    if (!turns_.poll_workers(fx())) return;
+    if (!(turns_.remote() != nullptr ? turns_.poll_workers(fx()) : turns_.poll_calls(fx()))) return;
     dispatch(now);
     hold_back_noted();
   }
@@ -123,6 +124,7 @@ private:
   void close_remote() {
     pending_orders_.clear();
     if (turns_.remote() != nullptr) turns_.remote()->close();
+    if (turns_.calls_in_workers() != nullptr) turns_.calls_in_workers()->close();
   }
 
   // --- turns ---

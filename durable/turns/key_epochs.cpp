@@ -70,6 +70,7 @@ std::string key_epochs::key_of(const std::string& path, mailbox_id mailbox, cons
 
 std::shared_ptr<const key_epochs> begin_key_epoch(node_context& node, sequence_range waiting) {
   auto out = std::make_shared<key_epochs>(stored_epochs(node, {}));
+  if (waiting.last != sequence{}) out->restarted_at = node.clock.date();
   add_epoch(node, *node.journal, *out, waiting);
   return out;
 }

@@ -32,6 +32,8 @@ struct key_epochs {
   std::vector<epoch> all{};  // in order
   // When this node took over waiting messages from another leader, by the wall clock; 0 if it did not.
   std::int64_t taken_over_at = 0;
+  // When this standalone node started with waiting messages, by the wall clock; 0 if it did not.
+  std::int64_t restarted_at = 0;
 
   // New messages must get higher sequences than this.
   [[nodiscard]] sequence used() const noexcept { return all.empty() ? sequence{} : all.back().after; }

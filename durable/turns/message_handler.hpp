@@ -22,6 +22,7 @@
 
 namespace posthorn {
 
+class remote_calls;
 class remote_turns;
 
 // A turn may ask about this beside its message.
@@ -82,6 +83,11 @@ public:
   [[nodiscard]] virtual std::size_t long_call_count() const { return 0; }
   // Returns null unless workers run the code.
   [[nodiscard]] virtual remote_turns* remote() const { return nullptr; }
+  // Returns null unless workers run the calls of an activity.
+  [[nodiscard]] virtual remote_calls* calls_in_workers() const { return nullptr; }
+  [[nodiscard]] bool uses_workers() const { return remote() != nullptr || calls_in_workers() != nullptr; }
+  // Undoes `prepare` for a call that waits for a worker. Returns false for any other message.
+  virtual bool withdraw(const delivery&) { return false; }
   // Takes over a new release of the kind. Returns false if there is none.
   virtual bool update_kind() { return false; }
   // One turn. `sent` is empty, and counts only when the answer is `done` or `stashed`.

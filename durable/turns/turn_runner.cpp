@@ -5,6 +5,7 @@
 #include "base/readable_text.hpp"
 #include "base/result.hpp"
 #include "broker/queues/salvaged_state.hpp"
+#include "durable/turns/remote_calls.hpp"
 #include "durable/turns/remote_turns.hpp"
 #include "mailbox/message/properties.hpp"
 
@@ -58,7 +59,7 @@ turn_runner::turn_runner(node_context& node, queue_port& port, mailbox& box, con
   spec.id = own_;
   spec.prefetch = static_cast<std::uint32_t>(handler_->turns_at_once());
   spec.credit = plenty;
-  spec.may_end_node = remote_ == nullptr;
+  spec.may_end_node = !handler_->uses_workers();
   box_.add_consumer(spec);
   if (handler_->prepares()) box_.leave_limit_to_consumer();
 }
@@ -100,10 +101,11 @@ bool turn_runner::fetch_urgent(effects& fx, std::int64_t now) {
   // After a crash, the prefetch is 1 until each message was tried. A long call must not hold up the others for hours.
   const bool holds_only_long_calls =
       box_.held_count() != 0 && box_.held_count() == handler_->long_call_count();
-  return (box_.has_urgent() || holds_only_long_calls) &&
-         fx.deliveries.size() + to_take_.size() + preparing_.size() <
-             handler_->turns_at_once() + urgent_max &&
-         box_.fetch(own_, /*acknowledges=*/true, fx, now);
+  const auto taken = fx.deliveries.size() + to_take_.size() + preparing_.size();
+  // A new release may run more calls at once than the prefetch allows.
+  const bool has_grown = calls_ != nullptr && box_.held_count() < handler_->turns_at_once();
+  return (box_.has_urgent() || holds_only_long_calls || has_grown) &&
+         taken < handler_->turns_at_once() + urgent_max && box_.fetch(own_, /*acknowledges=*/true, fx, now);
 }
 
 void turn_runner::keep_prepared(effects& from) {
@@ -114,6 +116,16 @@ void turn_runner::keep_prepared(effects& from) {
     if (is_prepared) to_take_.push_back(delivery{message});
     return is_prepared;
   });
+  if (calls_ != nullptr && may_take(node_.now())) arm_timers(node_.now());
+}
+
+bool turn_runner::poll_calls(effects& fx) {
+  calls_->poll();
+  if (!handler_->update_kind()) return false;
+  // The release may fix what these messages have failed on.
+  give_back_unknown(fx);
+  box_.end_delays();
+  return true;
 }
 
 bool turn_runner::poll_workers(effects& fx) {
@@ -135,7 +147,8 @@ bool turn_runner::poll_workers(effects& fx) {
 }
 
 bool turn_runner::at_rest() const {
-  return to_take_.empty() && timers_.empty() && (remote_ == nullptr || remote_->at_rest());
+  return to_take_.empty() && timers_.empty() && (remote_ == nullptr || remote_->at_rest()) &&
+         (calls_ == nullptr || calls_->at_rest());
 }
 
 bool turn_runner::take(effects& fx, outgoing& to, std::int64_t now) {
@@ -382,6 +395,12 @@ void turn_runner::give_back_all(effects& fx) {
   box_.release(aside_, fx, blame::no);
   stashed_ = 0;
   give_back_untaken(fx);
+  std::erase_if(preparing_, [&](const delivery& message) {
+    if (!handler_->withdraw(message)) return false;
+    const sequence_range which[] = {{message.at, message.at}};
+    box_.give_back(own_, which, fx, blame::no);
+    return true;
+  });
 }
 
 void turn_runner::give_back_unknown(effects& fx) {

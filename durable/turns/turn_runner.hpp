@@ -60,11 +60,14 @@ public:
   }
   // Takes what workers have sent. Returns true if messages went back to the mailbox.
   bool poll_workers(effects& fx);
+  // The same for the queue of an activity.
+  bool poll_calls(effects& fx);
   // Returns the message whose turn waits for a worker, or 0.
   [[nodiscard]] sequence pending() const noexcept {
     return is_pending_ && !to_take_.empty() ? to_take_.front().at : sequence{};
   }
   [[nodiscard]] remote_turns* remote() const noexcept { return remote_; }
+  [[nodiscard]] remote_calls* calls_in_workers() const noexcept { return calls_; }
   void on_timer_tick() noexcept { armed_ = 0; }
   // Gives all messages back to the mailbox, those included that were set aside, so that they are ready there.
   void give_back_all(effects& fx);
@@ -134,6 +137,7 @@ private:
   const consumer_id aside_;    // holds those that are set aside
   const consumer_id unknown_;  // holds those of unknown types
   remote_turns* const remote_ = handler_->remote();
+  remote_calls* const calls_ = handler_->calls_in_workers();
   const consumer_id parked_;  // holds those that are parked
 
   worker_actor::pointer self_ = nullptr;      // the actor of now

@@ -1,5 +1,6 @@
 #include "durable/workers/admission.hpp"
 
+#include <algorithm>
 #include <utility>
 
 namespace posthorn::workers {
@@ -11,6 +12,10 @@ std::size_t account_index(const claim_terms& terms) {
 }
 
 }  // namespace
+
+void admission::limit_calls(std::uint32_t kind, std::uint64_t tasks_max) {
+  accounts_.at(account_index({.kind = kind, .in = lane::steps})).tasks_max = tasks_max;
+}
 
 void admission::add(credit_claim& claim) {
   const auto index = account_index(claim.terms);
@@ -39,7 +44,7 @@ void admission::stop_running(credit_claim& claim) {
   if (claim.is != credit_claim::phase::running) return;
   set_reading(claim, false);
   claim.is = credit_claim::phase::settling;
-  if (claim.terms.in == lane::turns) --turns_running_;
+  if (claim.terms.in == lane::turns || claim.is_call) --turns_running_;
   if (claim.terms.isolated == isolation::suspect) runs_suspect_[index_of(claim.terms.in)] = false;
   if (claim.terms.isolated != isolation::alone) return;
   runs_alone_ = false;
@@ -60,7 +65,8 @@ void admission::remove(credit_claim& claim) {
 bool admission::fits(const claim_terms& terms) const {
   const auto& used = accounts_[account_index(terms)];
   const auto& limit = credit_[index_of(terms.in)];
-  return used.tasks == 0 || (used.tasks < limit.tasks && used.bytes + terms.cost <= limit.bytes);
+  return used.tasks == 0 || (used.tasks < std::min<std::uint64_t>(limit.tasks, used.tasks_max) &&
+                             used.bytes + terms.cost <= limit.bytes);
 }
 
 bool admission::is_isolation_possible(const claim_terms& terms) const {
@@ -109,7 +115,7 @@ void admission::run(credit_claim& claim, claim_list& out) {
   auto& used = accounts_[account_index(claim.terms)];
   ++used.tasks;
   used.bytes += claim.terms.cost;
-  if (claim.terms.in == lane::turns) ++turns_running_;
+  if (claim.terms.in == lane::turns || claim.is_call) ++turns_running_;
   if (claim.terms.isolated == isolation::suspect) runs_suspect_[index_of(claim.terms.in)] = true;
   if (claim.terms.isolated == isolation::alone) runs_alone_ = true;
   out.push_back(&claim);

@@ -5,6 +5,7 @@
 // 1. Leaders take turns, and each leader's claims keep their order. A large claim is not overtaken for ever.
 // 2. Each lane runs one suspect at a time. One for all lanes could deadlock, because a turn may wait for a query.
 // 3. No turn or step starts while a claim waits to run alone, or runs alone. The others get one round after each.
+// 4. During its trial (durable/served/call_losses.hpp), the call of an activity counts as a turn.
 //
 // Threads   a plain value.
 #pragma once
@@ -27,6 +28,7 @@ struct credit_claim {
   claim_terms terms{};
   phase is = phase::waiting;
   bool is_reading = false;
+  bool is_call = false;
 };
 
 class admission {
@@ -37,6 +39,8 @@ public:
       : credit_{credit}, accounts_(kind_count * 3) {}
 
   void set_credit(const worker_credit& credit) { credit_ = credit; }
+  // Lowers the credit for the calls of one activity.
+  void limit_calls(std::uint32_t kind, std::uint64_t tasks_max);
   // The claim must keep its address until `remove`.
   void add(credit_claim& claim);
   // Returns the claims that may start now. Call it after the other functions.
@@ -50,7 +54,7 @@ public:
 private:
   // The credit of one kind in one lane.
   struct account {
-    std::uint64_t tasks = 0, bytes = 0;
+    std::uint64_t tasks = 0, bytes = 0, tasks_max = UINT64_MAX;
     std::map<std::pair<node_number, std::uint64_t>, credit_claim*> waiting{};  // by leader and ticket
     node_number served_last{};
   };

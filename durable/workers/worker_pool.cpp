@@ -40,7 +40,12 @@ worker_credit credit_in(const item& from) {
 // --- workers ---
 
 void worker_pool::attach(worker_id id, worker_info info, std::shared_ptr<worker_connection> connection) {
-  admission gate{info.manifest->kinds.size(), info.credit};
+  const auto& kinds = info.manifest->kinds;
+  admission gate{kinds.size(), info.credit};
+  for (std::uint32_t index = 0; index < kinds.size(); ++index) {
+    if (kinds[index].is_activity && kinds[index].concurrency > 0)
+      gate.limit_calls(index, static_cast<std::uint64_t>(kinds[index].concurrency));
+  }
   const auto [added, is_new] =
       workers_.emplace(id, worker{{id, std::move(info), out_.date}, std::move(connection), std::move(gate)});
   expects(is_new, "a worker's id is unique");
@@ -188,6 +193,7 @@ void worker_pool::on_claim(worker& at, node_number from, const hub_message& mess
   expects(message.terms.kind < at.report.info.manifest->kinds.size(), "a leader claims only offered kinds");
   auto& added = at.tasks[message.grant];
   added.claim = {from, message.ticket, message.grant, message.terms};
+  added.claim.is_call = at.report.info.manifest->kinds[message.terms.kind].is_activity;
   at.gate.add(added.claim);
   admit(at);
   // After `busy`, the leader asks other workers, too. A task that runs alone would then stall them all.
@@ -209,6 +215,10 @@ void worker_pool::on_start(worker& at, task& which, item content) {
       limit != nullptr && limit->is_int64())
     which.heartbeat_timeout = std::min<std::int64_t>(limit->get_int64(), time_span::longest.count());
   if (which.heartbeat_timeout > 0) which.silent_at = out_.now + *which.heartbeat_timeout;
+  if (which.claim.is_call) {
+    which.trial_end = out_.now + fields{content}.number_or("trial");
+    content.head.erase("trial");
+  }
   check_at(at, which, which.next_due());
   content.head["grant"] = grant_text(which.claim.grant);
   out_.write(at.connection, std::move(content));
@@ -277,7 +287,8 @@ void worker_pool::broadcast(const hub_message& message) {
 // --- time ---
 
 std::int64_t worker_pool::task::next_due() const {
-  return std::min({timeout_at, silent_at, stuck_at, progress.head.empty() ? never_due : progress_at});
+  return std::min(
+      {timeout_at, silent_at, stuck_at, trial_end, progress.head.empty() ? never_due : progress_at});
 }
 
 void worker_pool::expect_end(const worker& at, task& which) {
@@ -315,6 +326,10 @@ void worker_pool::on_check(worker& at, task& which) {
     ++counters_of(at).timeouts;
     report(at, which, hub_verb::timed_out, std::move(why));
     abort(at, which);
+    at.gate.stop_running(which.claim);
+  }
+  if (which.trial_end <= out_.now) {
+    which.trial_end = never_due;
     at.gate.stop_running(which.claim);
   }
   if (which.stuck_at <= out_.now) {

@@ -113,7 +113,7 @@ public:
     has_workers_ = true;
     return std::move(*this);
   }
-  // How many of its calls may run at a time on each node, each on a thread of its own. Default: 8.
+  // How many of its calls may run at a time in each node or worker, each on its own thread. Default: 8.
   activity&& at_once(unsigned count) {
     count_ = count == 0 ? 1 : count;
     return std::move(*this);
@@ -174,13 +174,17 @@ public:
     }
     activity_work work{.threads = count_, .timeout = timeout_, .heartbeat_timeout = heartbeat_timeout_};
     if (!has_workers_) {
-      work.run = [run = run_](running_call& running, std::span<const std::byte> body,
-                              body_format format) -> activity_work::reply {
+      work.compute = [run = run_](running_call& running, std::span<const std::byte> body, body_format format,
+                                  capnp::MessageBuilder& made) {
         activity_call call{running};
-        const auto made = std::make_shared<capnp::MallocMessageBuilder>();
         detail::with_body<Request>(body, format, [&](typename Request::Reader wanted) {
-          run(call, wanted, made->initRoot<Result>());
+          run(call, wanted, made.initRoot<Result>());
         });
+      };
+      work.run = [compute = work.compute](running_call& running, std::span<const std::byte> body,
+                                          body_format format) -> activity_work::reply {
+        const auto made = std::make_shared<capnp::MallocMessageBuilder>();
+        compute(running, body, format, *made);
         return [made](raw_turn& raw) { turn<Request>{raw}.reply(made->getRoot<Result>()); };
       };
     }
