@@ -140,7 +140,8 @@ message_handler::answer actor_handler::run_turn(request& asked, const actor_kind
   }
   bool has_changed_directly = false;
   try {
-    const turn_mark mark{port_, type_name};
+    // A new release frees the kind of a worker, perhaps while another thread reads the name.
+    const turn_mark mark{port_, kind_->served ? nullptr : type_name};
     const message_in_progress in_case_of_crash{handling};
     has_changed_directly = run_handler(asked, handle, turn, span);
   } catch (const turn_waits& waits) {

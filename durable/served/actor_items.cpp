@@ -119,6 +119,9 @@ item task_with_state(const task_channel& channel, task_spec& spec, std::string_v
     spec.version_min = state.schema_version;
   }
   task.head["version"] = spec.version_min;
+  // During a deploy, the previous release would return the values of its own indexes.
+  if (what == "index")
+    spec.version_min = std::max<std::uint64_t>(spec.version_min, channel.kind().manifest.version);
   return task;
 }
 
