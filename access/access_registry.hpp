@@ -141,6 +141,7 @@ struct service_host {
   result<boost::json::object> (*check_definition)(std::string_view kind, std::string_view name,
                                                   const boost::json::object& given,
                                                   const boost::json::object* present) = nullptr;
+  bool supports_capnp_kinds = true;  // it also covers activities
 };
 // Puts a built-in kind into use, with its shard, and raises its revision to at least `revision_min`.
 struct use_builtin {
@@ -335,7 +336,7 @@ public:
   [[nodiscard]] bool has_same_services(const access_registry& earlier) const noexcept {
     return services_ == earlier.services_ && deleted_kinds_.size() == earlier.deleted_kinds_.size();
   }
-  // Returns `refused` if a C++ program cannot have the kind, because workers have its name or that of its service.
+  // Returns `refused` if a C++ program cannot have the kind, because workers have it in another format or with another key.
   [[nodiscard]] result<void> check_program_kind(const std::string& kind, const shard_rule& rule) const;
 
   [[nodiscard]] const builtin_map& builtins() const noexcept { return builtins_; }
@@ -388,7 +389,7 @@ private:
   result<access_answer> apply(const remove_service& c, touched& out);
   result<access_answer> claim(const claim_kinds& c, touched& out);
   result<access_answer> claim_service(const stored_service& service, const service_host& host, touched& out);
-  [[nodiscard]] result<void> check_new_service(const std::string& name) const;
+  [[nodiscard]] result<void> check_new_service(const service_manifest& first) const;
   [[nodiscard]] result<void> check_new_release(const service_manifest& next, const service_host& host) const;
   void set_service(const std::string& name, std::optional<stored_service> next);
   result<void> import_service(const stored_service& service, const service_host& host, touched& out);

@@ -44,19 +44,56 @@ result<void> check_service_limits(const stored_service& service) {
                  " MiB of manifests: stop the workers of old releases, or split the service");
 }
 
-// The stored actors of a kind depend on its type and its shard key.
+result<void> check_same_shard_key(const std::string& kind, shard_key stored, shard_key next, const char* of) {
+  if (stored == next) return {};
+  return refused("the kind " + in_quotes(kind) + " is sharded by " + describe(stored) + ", and this " + of +
+                 " shards it by " + describe(next) + ": keep the stored key, or use a new kind name");
+}
+
+// The stored actors of a kind depend on its type, its format and its shard key.
 result<void> check_kind_continues(const service_manifest& stored, const service_manifest& next,
                                   const kind_manifest& kind) {
   const auto& before = *stored.find_kind(kind.name);
   const auto start = "the kind " + in_quotes(kind.name);
-  if (before.is_workflow != kind.is_workflow) {
-    return refused(start + " is stored as " + (before.is_workflow ? "a workflow" : "an actor") +
+  if (before.is_workflow != kind.is_workflow || before.is_activity != kind.is_activity) {
+    return refused(start + " is stored as " + (before.is_workflow ? "a " : "an ") + before.type_name() +
                    ", whose states have another format: use a new kind name");
   }
-  if (before.shard_by == kind.shard_by) return {};
-  return refused(start + " is sharded by " + describe(stored.shard_rule_of(before).key) +
-                 ", and this release shards it by " + describe(next.shard_rule_of(kind).key) +
-                 ": keep the stored key, or use a new kind name");
+  if (before.is_capnp != kind.is_capnp) {
+    return refused(start + " is stored in " + (before.is_capnp ? "Cap'n Proto" : "JSON") +
+                   ", and this release has another format: use a new kind name");
+  }
+  if (before.has_worker_queue != kind.has_worker_queue)
+    return refused(start + " cannot change between a callback and by_workers(): use a new kind name");
+  return check_same_shard_key(kind.name, stored.shard_rule_of(before).key, next.shard_rule_of(kind).key, "release");
+}
+
+// Workers can take over the kind of a C++ program if they store the same bytes in the same shards.
+result<void> check_kind_leaves_program(const access_registry& access, const service_manifest& next, const kind_manifest& kind) {
+  if (!kind.is_capnp) {
+    return refused("the kind " + in_quotes(kind.name) +
+                   " belongs to a C++ program, whose states have another format: use another kind name");
+  }
+  const auto* const placed = access.placement_of(kind.name);
+  const auto rule = access.shard_rule_of(kind.name);
+  if (!(placed != nullptr ? placed->is_sharded() : rule.is_sharded())) return {};
+  return check_same_shard_key(kind.name, placed != nullptr ? placed->key : rule.key, next.shard_rule_of(kind).key, "release");
+}
+
+result<void> check_members_support(const kind_manifest& kind, const service_host& host) {
+  const auto needs_upgrade = [](const std::string& what) {
+    return overloaded(what + " require that all members of the cluster run this version: upgrade the others");
+  };
+  if (!host.supports_workers) return needs_upgrade("workers");
+  if (!host.supports_capnp_kinds && (kind.is_capnp || kind.is_activity))
+    return needs_upgrade(kind.is_capnp ? "workers in C++" : "activities in workers");
+  if (!host.supports_controls && (!kind.updates.empty() || kind.reuse != id_reuse::join))
+    return needs_upgrade("the updates and the option 'reuse' of the workflow " + in_quotes(kind.name));
+  return {};
+}
+
+bool is_cpp_release(const service_manifest& release) {
+  return std::ranges::all_of(release.kinds, &kind_manifest::is_capnp);
 }
 
 }  // namespace
@@ -91,10 +128,14 @@ std::set<std::string> access_registry::worker_kinds() const {
 
 result<void> access_registry::check_program_kind(const std::string& kind, const shard_rule& rule) const {
   if (const auto* const stored = manifest_of_kind(kind)) {
+    if (const auto& own = *stored->find_kind(kind); own.is_capnp) {
+      return rule.is_sharded() ? check_same_shard_key(kind, stored->shard_rule_of(own).key, rule.key, "program") : result<void>{};
+    }
     return refused("the kind " + in_quotes(kind) + " was registered by workers of the service " +
                    in_quotes(stored->service) + ", and its states are JSON: use another kind name");
   }
-  if (find_service(rule.service) == nullptr) return {};
+  const auto* const service = find_service(rule.service);
+  if (service == nullptr || is_cpp_release(*service->releases.back().manifest)) return {};
   return refused("the service " + in_quotes(rule.service) + " runs in workers: use another service name");
 }
 
@@ -114,27 +155,23 @@ void access_registry::set_service(const std::string& name, std::optional<stored_
   services_ = std::move(all);
 }
 
-result<void> access_registry::check_new_service(const std::string& name) const {
+result<void> access_registry::check_new_service(const service_manifest& first) const {
+  const auto& name = first.service;
   if (services_->size() >= service_count_max)
     return refused("there are " + std::to_string(service_count_max) + " services already: delete one first");
   bool is_of_program = false;
   shard_rules_.for_each([&](const std::string& kind, const shard_rule& rule) {
     is_of_program = is_of_program || (rule.service == name && manifest_of_kind(kind) == nullptr);
   });
-  if (!is_of_program) return {};
+  if (!is_of_program || is_cpp_release(first)) return {};
   return refused("the service " + in_quotes(name) + " belongs to a C++ program: use another service name");
 }
 
 result<void> access_registry::check_new_release(const service_manifest& next,
                                                 const service_host& host) const {
-  if (!host.supports_workers)
-    return overloaded("workers require that all members of the cluster run this version: upgrade the others");
   for (const auto& kind : next.kinds) {
     const auto& name = kind.name;
-    if (!host.supports_controls && (!kind.updates.empty() || kind.reuse != id_reuse::join)) {
-      return overloaded("the updates and the option 'reuse' of the workflow " + in_quotes(name) +
-                        " require that all members of the cluster run this version: upgrade the others");
-    }
+    if (auto checked = check_members_support(kind, host); !checked) return checked;
     if (const auto* const owner = service_of_kind(name); owner != nullptr && owner->name != next.service) {
       return refused("the kind " + in_quotes(name) + " belongs to the service " + in_quotes(owner->name) +
                      ": use another kind name, or delete that service first");
@@ -143,11 +180,10 @@ result<void> access_registry::check_new_release(const service_manifest& next,
       if (auto checked = check_kind_continues(*stored, next, kind); !checked) return checked;
     } else if (home_of_kind(name) || shard_rule_of(name).is_sharded() ||
                (host.has_kind && host.has_kind(name))) {
-      return refused("the kind " + in_quotes(name) +
-                     " belongs to a C++ program, whose states have another format: use another kind name");
+      if (auto checked = check_kind_leaves_program(*this, next, kind); !checked) return checked;
     }
   }
-  return find_service(next.service) == nullptr ? check_new_service(next.service) : result<void>{};
+  return find_service(next.service) == nullptr ? check_new_service(next) : result<void>{};
 }
 
 // A standalone node stores only the rules, for the time when it founds a cluster. The newest release has the numbers.
@@ -217,6 +253,8 @@ result<access_answer> access_registry::apply(const remove_service& c, touched& o
   if (present == nullptr) return no_stored_service(c.name);
   for (const auto& kind : present->kinds()) {
     const auto& last = *present->release_with(kind);
+    // A kind in Cap'n Proto returns to the programs of the nodes, which may run it already.
+    if (last.find_kind(kind)->is_capnp) continue;
     deleted_kinds_.set(kind,
                        std::make_shared<const service_manifest>(service_manifest{
                            last.service, last.release, last.shards, last.replicas, {*last.find_kind(kind)}}));

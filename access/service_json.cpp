@@ -1,13 +1,14 @@
 #include "access/service_json.hpp"
 
 #include "access/definitions/definitions_entry.hpp"
+#include "access/manifest_part.hpp"
+#include "access/service_schemas.hpp"
 #include "base/closest_word.hpp"
 #include "base/json_parse.hpp"
 #include "base/json_text.hpp"
 #include "base/readable_text.hpp"
 
 #include <algorithm>
-#include <stdexcept>
 
 namespace posthorn {
 namespace {
@@ -16,83 +17,78 @@ namespace json = boost::json;
 
 // Every deploy writes all manifests of a service in one metadata entry.
 constexpr std::size_t manifest_size_max = std::size_t{512} << 10U, manifest_depth_max = 48;
-constexpr std::int64_t option_day = 86'400'000, option_century = 36'500 * option_day;
+constexpr std::int64_t option_day = 86'400'000, option_century = 36'525 * option_day;
+
+// The kinds on which an option has an effect, as bits.
+constexpr unsigned of_json_actor = 1, of_json_workflow = 2, of_json_activity = 4, of_capnp_actor = 8,
+                   of_capnp_workflow = 16, of_capnp_activity = 32;
+constexpr unsigned of_json = of_json_actor | of_json_workflow | of_json_activity,
+                   of_capnp = of_capnp_actor | of_capnp_workflow | of_capnp_activity, of_any_kind = of_json | of_capnp,
+                   of_activity = of_json_activity | of_capnp_activity, of_stateful = of_any_kind & ~of_activity;
+
+bool is_option_of(const kind_manifest& kind, unsigned kinds) {
+  const auto type = kind.is_activity ? of_activity : kind.is_workflow ? of_json_workflow | of_capnp_workflow : of_json_actor | of_capnp_actor;
+  return (kinds & type & (kind.is_capnp ? of_capnp : of_json)) != 0;
+}
 
 struct number_option {
   const char* name;
+  unsigned kinds;
   std::int64_t kind_manifest::*field;
   std::int64_t min, max;
 };
-constexpr number_option number_options[] = {{"timeout", &kind_manifest::timeout, 1, 365 * option_day},
-                                            {"attempts", &kind_manifest::attempts, 1, UINT16_MAX},
-                                            {"retryMin", &kind_manifest::retry_min, 1, 365 * option_day},
-                                            {"retryMax", &kind_manifest::retry_max, 1, 365 * option_day},
-                                            {"idleAfter", &kind_manifest::idle_after, 0, option_century},
-                                            {"forgetAfter", &kind_manifest::forget_after, 0, option_century},
-                                            {"retention", &kind_manifest::retention, 0, option_century},
-                                            {"stashMax", &kind_manifest::stash_max, 0, 1'000'000},
-                                            {"maxLength", &kind_manifest::max_length, 0, INT32_MAX}};
+constexpr number_option number_options[] = {
+    {"timeout", of_stateful, &kind_manifest::timeout, 1, 365 * option_day},
+    {"timeout", of_activity, &kind_manifest::timeout, 0, option_century},
+    {"attempts", of_json, &kind_manifest::attempts, 1, UINT16_MAX},
+    {"attempts", of_capnp, &kind_manifest::attempts, 1, std::int64_t{UINT32_MAX} + 1},
+    {"retryMin", of_any_kind, &kind_manifest::retry_min, 1, 365 * option_day},
+    {"retryMax", of_any_kind, &kind_manifest::retry_max, 1, 365 * option_day},
+    {"idleAfter", of_stateful, &kind_manifest::idle_after, 0, option_century},
+    {"forgetAfter", of_stateful, &kind_manifest::forget_after, 0, option_century},
+    {"retention", of_stateful, &kind_manifest::retention, 0, option_century},
+    {"stashMax", of_stateful, &kind_manifest::stash_max, 0, 1'000'000},
+    {"maxLength", of_stateful, &kind_manifest::max_length, 0, INT32_MAX},
+    {"heartbeatTimeout", of_activity, &kind_manifest::heartbeat_timeout, 0, option_century},
+    {"concurrency", of_activity, &kind_manifest::concurrency, 1, 10'000},
+    {"timeLimit", of_activity, &kind_manifest::time_limit, 0, option_century},
+    {"retryJitter", of_capnp, &kind_manifest::retry_jitter_percent, 0, 100},
+    {"snapshotEvery", of_capnp_actor, &kind_manifest::snapshot_every, 0, UINT32_MAX},
+    {"messageTtl", of_capnp_actor, &kind_manifest::message_ttl, 0, option_century}};
 
-// It never leaves this file.
-class invalid_manifest : public std::runtime_error {
-public:
-  using std::runtime_error::runtime_error;
+struct flag_option {
+  const char* name;
+  unsigned kinds;
+  bool kind_manifest::*field;
 };
+constexpr flag_option flag_options[] = {
+    {"strictOrder", of_stateful, &kind_manifest::is_strictly_ordered},
+    {"keepEvents", of_capnp_actor, &kind_manifest::keeps_events},
+    {"changesAsJson", of_capnp_actor, &kind_manifest::has_json_changes},
+    {"handlesUntyped", of_capnp_actor, &kind_manifest::handles_untyped},
+    {"handlesErrors", of_capnp_actor, &kind_manifest::handles_errors},
+    {"dropHandledFailures", of_capnp, &kind_manifest::drops_handled_failures},
+    {"workerQueue", of_capnp_activity, &kind_manifest::has_worker_queue}};
 
-// Gives checked access to the fields of one object. A field that is null counts as missing.
-class manifest_part {
-public:
-  manifest_part(const json::value& value, std::string place)
-      : fields_{value.if_object()}, place_{std::move(place)} {
-    if (fields_ == nullptr) throw invalid_manifest{place_ + " must be a JSON object"};
-  }
+std::uint64_t read_schema_id(const manifest_part& from, const char* field, const json::value& value) {
+  const auto id = value.is_string() ? parse_schema_id(value.get_string()) : std::nullopt;
+  if (!id) from.fail(field, "needs an id of Cap'n Proto, such as '0x8034662629ab5928'");
+  return *id;
+}
 
-  [[nodiscard]] const json::object& all() const { return *fields_; }
-  [[nodiscard]] const std::string& place() const { return place_; }
-  [[nodiscard]] bool has(const char* name) const {
-    const auto* const found = fields_->if_contains(name);
-    return found != nullptr && !found->is_null();
-  }
-  [[nodiscard]] const json::value& at(const char* name) const {
-    if (!has(name)) fail(name, "is missing");
-    return fields_->at(name);
-  }
-  [[nodiscard]] std::string text(const char* name) const {
-    if (!at(name).is_string()) fail(name, "must be a string");
-    return std::string{std::string_view{at(name).get_string()}};
-  }
-  [[nodiscard]] std::string text_or_empty(const char* name) const { return has(name) ? text(name) : ""; }
-  [[nodiscard]] bool flag(const char* name) const {
-    if (has(name) && !at(name).is_bool()) fail(name, "must be true or false");
-    return has(name) && at(name).get_bool();
-  }
-  // Leaves `to` as it is if the field is missing.
-  template <class Number>
-  void read_number(const char* name, Number& to, std::int64_t min, std::int64_t max) const {
-    if (!has(name)) return;
-    const auto* const number = at(name).if_int64();
-    if (number == nullptr || *number < min || *number > max)
-      fail(name, "must be a whole number from " + std::to_string(min) + " to " + std::to_string(max));
-    to = static_cast<Number>(*number);
-  }
-  // A missing array or object counts as empty.
-  [[nodiscard]] const json::array& array(const char* name) const {
-    static const json::array none;
-    if (has(name) && !at(name).is_array()) fail(name, "must be an array");
-    return has(name) ? at(name).get_array() : none;
-  }
-  [[nodiscard]] manifest_part object(const char* name) const {
-    static const json::value none(json::object_kind);
-    return {has(name) ? at(name) : none, std::string{"the "} + name + " of " + place_};
-  }
-  [[noreturn]] void fail(std::string_view name, const std::string& what) const {
-    throw invalid_manifest{in_quotes(shortened(name)) + " in " + place_ + ' ' + what};
-  }
+// Returns 0 if the field is missing.
+std::uint64_t read_schema_id(const manifest_part& from, const char* field) {
+  return from.has(field) ? read_schema_id(from, field, from.at(field)) : 0;
+}
 
-private:
-  const json::object* fields_;
-  std::string place_;
-};
+capnp_types read_capnp_types(const manifest_part& kind) {
+  capnp_types out{read_schema_id(kind, "state")};
+  for (const auto& id : kind.array("stateAliases")) out.state_aliases.insert(read_schema_id(kind, "stateAliases", id));
+  for (const auto& id : kind.array("events")) out.events.insert(read_schema_id(kind, "events", id));
+  const auto aliases = kind.object("aliases");
+  for (const auto& one : aliases.all()) out.aliases[std::string{one.key()}] = read_schema_id(kind, "aliases", one.value());
+  return out;
+}
 
 std::string read_json_schema(const manifest_part& message, const char* name) {
   if (!message.has(name)) return {};
@@ -105,7 +101,7 @@ kind_manifest::message_map read_message_map(const manifest_part& from) {
   kind_manifest::message_map out;
   for (const auto& one : from.all()) {
     const manifest_part message{one.value(), in_quotes(shortened(one.key())) + " in " + from.place()};
-    out[std::string{one.key()}] = {read_json_schema(message, "schema"), read_json_schema(message, "reply")};
+    out[std::string{one.key()}] = {read_json_schema(message, "schema"), read_json_schema(message, "reply"), read_schema_id(message, "id"), read_schema_id(message, "replyId")};
   }
   return out;
 }
@@ -119,36 +115,54 @@ std::set<std::string, std::less<>> read_name_set(const manifest_part& kind, cons
   return out;
 }
 
-void read_kind_options(const manifest_part& from, kind_manifest& to) {
-  std::vector<std::string> known{"strictOrder", "shardBy", "changes", "deadLetterExchange", "reuse"};
-  if (from.has("reuse")) {
-    const auto policy = parse_id_reuse(from.text("reuse"));
-    if (!policy) from.fail("reuse", "must be 'join', 'refuse' or 'new'");
-    to.reuse = *policy;
-  }
-  to.is_strictly_ordered = from.flag("strictOrder");
-  to.shard_by = from.text_or_empty("shardBy");
-  to.changes = from.text_or_empty("changes");
-  if (from.has("deadLetterExchange")) to.dead_letter_exchange = from.text("deadLetterExchange");
-  for (const auto& option : number_options) {
-    from.read_number(option.name, to.*option.field, option.min, option.max);
-    known.emplace_back(option.name);
-  }
+void refuse_other_options(const manifest_part& from, const std::vector<std::string>& known) {
   for (const auto& one : from.all()) {
     const auto name = shortened(one.key());
     if (std::find(known.begin(), known.end(), name) != known.end()) continue;
+    const auto is_named = [&name](const auto& option) { return name == option.name; };
+    if (std::ranges::any_of(number_options, is_named) || std::ranges::any_of(flag_options, is_named))
+      from.fail(name, "does not apply to a kind of this type and format: remove it");
     const auto meant = closest_word(name, known);
     from.fail(name, meant.empty() ? "is unknown: remove it, or upgrade the node"
                                   : "is unknown: did you mean " + in_quotes(meant) + '?');
   }
 }
 
+void read_kind_options(const manifest_part& from, kind_manifest& to) {
+  std::vector<std::string> known{"shardBy", "changes", "deadLetterExchange", "deadLetterKey", "reuse"};
+  const auto applies = [&](const auto& option) {
+    const bool is_own = is_option_of(to, option.kinds);
+    if (is_own) known.emplace_back(option.name);
+    return is_own;
+  };
+  if (from.has("reuse")) {
+    const auto policy = parse_id_reuse(from.text("reuse"));
+    if (!policy) from.fail("reuse", "must be 'join', 'refuse' or 'new'");
+    to.reuse = *policy;
+  }
+  to.shard_by = from.text_or_empty("shardBy");
+  to.changes = from.text_or_empty("changes");
+  if (from.has("deadLetterExchange")) to.dead_letter_exchange = from.text("deadLetterExchange");
+  if (from.has("deadLetterKey")) to.dead_letter_key = from.text("deadLetterKey");
+  for (const auto& option : number_options) {
+    if (applies(option)) from.read_number(option.name, to.*option.field, option.min, option.max);
+  }
+  for (const auto& option : flag_options) {
+    if (applies(option)) to.*option.field = from.flag(option.name);
+  }
+  refuse_other_options(from, known);
+}
+
 kind_manifest read_kind_manifest(const json::value& value) {
   kind_manifest out{.name = manifest_part{value, "a kind"}.text("name")};
   const manifest_part from{value, "the kind " + in_quotes(shortened(out.name))};
   out.is_workflow = from.text("type") == "workflow";
-  if (!out.is_workflow && from.text("type") != "actor") from.fail("type", "must be 'actor' or 'workflow'");
-  if (from.has("format") && from.text("format") != "json") from.fail("format", "must be 'json'");
+  out.is_activity = from.text("type") == "activity";
+  if (from.text("type") != out.type_name()) from.fail("type", "must be 'actor', 'workflow' or 'activity'");
+  out.is_capnp = from.text_or_empty("format") == "capnp";
+  if (!out.is_capnp && from.has("format") && from.text("format") != "json") from.fail("format", "must be 'json' or 'capnp'");
+  out = out.defaults();
+  if (out.is_capnp) out.types = read_capnp_types(from);
   from.read_number("version", out.version, 0, UINT32_MAX);
   out.messages = read_message_map(from.object("messages"));
   out.queries = read_message_map(from.object("queries"));
@@ -184,26 +198,45 @@ json::object message_map_as_json(const kind_manifest::message_map& all) {
     auto& one = out[name].emplace_object();
     if (!message.schema.empty()) one["schema"] = parse_json(message.schema).value;
     if (!message.reply.empty()) one["reply"] = parse_json(message.reply).value;
+    if (message.id != 0) one["id"] = schema_id_text(message.id);
+    if (message.reply_id != 0) one["replyId"] = schema_id_text(message.reply_id);
   }
   return out;
 }
 
 json::object kind_options_as_json(const kind_manifest& kind) {
-  const kind_manifest defaults;
+  const auto defaults = kind.defaults();
   json::object out;
   for (const auto& option : number_options) {
     if (kind.*option.field != defaults.*option.field) out[option.name] = kind.*option.field;
   }
-  if (kind.is_strictly_ordered) out["strictOrder"] = true;
+  for (const auto& option : flag_options) {
+    if (kind.*option.field) out[option.name] = true;
+  }
   put_unless_empty(out, "shardBy", kind.shard_by);
   put_unless_empty(out, "changes", kind.changes);
   if (kind.dead_letter_exchange) out["deadLetterExchange"] = json_of_text(*kind.dead_letter_exchange);
+  if (kind.dead_letter_key) out["deadLetterKey"] = json_of_text(*kind.dead_letter_key);
   if (kind.reuse != defaults.reuse) out["reuse"] = json_of_text(to_string(kind.reuse));
   return out;
 }
 
+void put_capnp_types(json::object& to, const capnp_types& types) {
+  to["format"] = "capnp";
+  if (types.state != 0) to["state"] = schema_id_text(types.state);
+  for (const auto* const ids : {&types.state_aliases, &types.events}) {
+    if (ids->empty()) continue;
+    auto& list = to[ids == &types.events ? "events" : "stateAliases"].emplace_array();
+    for (const auto id : *ids) list.emplace_back(schema_id_text(id));
+  }
+  if (types.aliases.empty()) return;
+  auto& aliases = to["aliases"].emplace_object();
+  for (const auto& [earlier, id] : types.aliases) aliases[earlier] = schema_id_text(id);
+}
+
 json::object kind_manifest_as_json(const kind_manifest& kind) {
-  json::object out{{"name", json_of_text(kind.name)}, {"type", kind.is_workflow ? "workflow" : "actor"}};
+  json::object out{{"name", json_of_text(kind.name)}, {"type", kind.type_name()}};
+  if (kind.is_capnp) put_capnp_types(out, kind.types);
   if (kind.version != 0) out["version"] = std::int64_t{kind.version};
   out["messages"] = message_map_as_json(kind.messages);
   if (!kind.queries.empty()) out["queries"] = message_map_as_json(kind.queries);
@@ -235,6 +268,13 @@ result<service_manifest> read_manifest(const json::value& from) try {
   whole.read_number("replicas", out.replicas, 3, 7);
   for (const auto& kind : whole.array("kinds")) out.kinds.push_back(read_kind_manifest(kind));
   std::sort(out.kinds.begin(), out.kinds.end(), [](const auto& a, const auto& b) { return a.name < b.name; });
+  if (whole.has("schemas")) {
+    // A definitions file may be much larger than a manifest.
+    if (auto checked = check_manifest_extent(json_text(whole.at("schemas"))); !checked) return checked.error();
+    auto loaded = service_schemas::load(whole.at("schemas"));
+    if (!loaded) return loaded.error();
+    out.schemas.loaded = std::move(*loaded);
+  }
   if (auto checked = check_manifest(out); !checked) return checked.error();
   // The stored form must be readable again.
   if (auto checked = check_manifest_extent(manifest_text(out)); !checked) return checked.error();
@@ -250,6 +290,7 @@ json::object manifest_as_json(const service_manifest& manifest) {
                    {"replicas", std::int64_t{manifest.replicas}}};
   auto& kinds = out["kinds"].emplace_array();
   for (const auto& kind : manifest.kinds) kinds.emplace_back(kind_manifest_as_json(kind));
+  if (const auto& schemas = manifest.schemas.loaded) out["schemas"] = parse_json(schemas->description()).value;
   return out;
 }
 

@@ -1,6 +1,7 @@
 #include "access/service_manifest.hpp"
 
 #include "access/definitions/definitions_entry.hpp"
+#include "access/service_schemas.hpp"
 #include "base/readable_text.hpp"
 
 #include <algorithm>
@@ -53,7 +54,7 @@ result<void> check_handler_names(const kind_manifest& kind) {
     for (const auto& [name, message] : *all) {
       if (auto checked = check_manifest_name(what, name, handler_names); !checked) return checked;
       const bool is_of_runs = name == kind_manifest::start_type || name == kind_manifest::progress_type;
-      if (name.starts_with("posthorn.") || name.starts_with("0x") ||
+      if (name.starts_with("posthorn.") || (name.starts_with("0x") && parse_schema_id(name) != message.id) ||
           ((all == &kind.signals || all == &kind.updates) && is_of_runs))
         return reserved_for_node(what, name);
       if (const auto [first, is_new] = seen.emplace(name, what); !is_new)
@@ -79,7 +80,19 @@ result<void> check_entry_names(const kind_manifest& kind) {
   return {};
 }
 
-// Refuses what would have no effect for an actor, or for a workflow.
+// A kind in Cap'n Proto names its message after the struct.
+result<void> check_input(const kind_manifest& kind) {
+  const auto input = kind.is_workflow ? kind_manifest::start_type : kind_manifest::call_type;
+  if (kind.messages.size() != 1 || (!kind.is_capnp && !kind.messages.contains(input))) {
+    return refused(kind.is_workflow ? "a workflow has exactly one message, 'start': use signals for the others"
+                                    : "an activity has exactly one message, 'call'");
+  }
+  if (kind.is_activity && (!kind.shard_by.empty() || !kind.subscriptions.empty()))
+    return refused("an activity has neither 'shardBy' nor subscriptions: remove them");
+  return {};
+}
+
+// Refuses what would have no effect for this type of kind.
 result<void> check_parts_apply(const kind_manifest& kind) {
   const kind_manifest defaults;
   if (!kind.is_workflow) {
@@ -88,14 +101,17 @@ result<void> check_parts_apply(const kind_manifest& kind) {
     if (kind.reuse != defaults.reuse) return refused("only a workflow has 'reuse': remove it");
     if (kind.retention != defaults.retention)
       return refused("only a workflow has 'retention': use 'forgetAfter'");
-    return {};
+    if (!kind.is_activity) return {};
   }
-  if (kind.messages.size() != 1 || !kind.messages.contains(kind_manifest::start_type))
-    return refused("a workflow has exactly one message, 'start': use signals for the others");
-  const std::pair<const char*, bool> parts[] = {{"queries", !kind.queries.empty()},
+  if (auto checked = check_input(kind); !checked) return checked;
+  const std::pair<const char*, bool> parts[] = {{"queries", !kind.queries.empty() && !(kind.is_capnp && kind.is_workflow)},
                                                 {"indexes", !kind.indexes.empty()},
                                                 {"maps", !kind.maps.empty()},
                                                 {"version", kind.version != 0},
+{"state", kind.types.state != 0},
+{"stateAliases", !kind.types.state_aliases.empty()},
+{"events", !kind.types.events.empty()},
+{"aliases", !kind.types.aliases.empty()},
                                                 {"changes", !kind.changes.empty()},
                                                 {"forgetAfter", kind.forget_after != 0},
                                                 {"stashMax", kind.stash_max != defaults.stash_max}};
@@ -112,7 +128,9 @@ result<void> check_kind_options(const kind_manifest& kind) {
   }
   if (kind.shard_by.size() > 1) return refused("'shardBy' must be one ASCII character, such as '.'");
   // The default exchange would return a dead letter to its actor.
-  if (kind.dead_letter_exchange == "") return refused("'deadLetterExchange' is empty: name an exchange");
+  if (kind.dead_letter_exchange == "" && !kind.dead_letter_key) return refused("'deadLetterExchange' is empty: name an exchange");
+  if (kind.dead_letter_key && (!kind.is_capnp || !kind.dead_letter_exchange || kind.dead_letter_key->size() > manifest_address_size_max))
+    return refused("'deadLetterKey' has at most 255 bytes, and needs 'deadLetterExchange' and the format 'capnp'");
   if (std::max(kind.changes.size(), kind.dead_letter_exchange.value_or("").size()) >
       manifest_address_size_max)
     return refused("'changes' and 'deadLetterExchange' have at most 255 bytes");
@@ -145,20 +163,79 @@ result<void> check_kind_subscriptions(const kind_manifest& kind) {
   return {};
 }
 
-result<void> check_kind_manifest(const kind_manifest& kind) {
-  const auto& name = kind.name;
-  if (auto checked = check_manifest_name("a kind", name, kind_names); !checked) return checked;
-  if (has_node_prefix(name) || name == "reminders" || name == "clients" || name == "routers")
-    return reserved_for_node("a kind", name);
-  for (const auto check : {check_parts_apply, check_handler_names, check_entry_names, check_kind_options,
-                           check_kind_subscriptions}) {
-    if (const auto checked = check(kind); !checked)
-      return with_context("the kind " + in_quotes(name) + " is invalid: ", checked.error());
+// Returns the structs that the node needs for the kind. One that the manifest leaves out is 0.
+std::set<std::uint64_t> needed_structs(const kind_manifest& kind) {
+  auto out = kind.types.events;
+  if (!kind.is_workflow && !kind.is_activity) out.insert(kind.types.state);
+  for (const auto* const all : {&kind.messages, &kind.queries, &kind.signals, &kind.updates}) {
+    const bool replies = kind.is_activity || all == &kind.queries || all == &kind.updates;
+    for (const auto& [name, message] : *all) {
+      out.insert(message.id);
+      if (replies || message.reply_id != 0) out.insert(message.reply_id);
+    }
+  }
+  return out;
+}
+
+// A message is listed under the name of its struct, or under its id if another struct has the same name.
+result<void> check_struct_names(const kind_manifest& kind, const service_schemas& schemas) {
+  std::set<std::uint64_t> seen;
+  for (const auto* const all : {&kind.messages, &kind.queries, &kind.signals, &kind.updates}) {
+    for (const auto& [name, message] : *all) {
+      const bool may_be_unnamed = all != &kind.messages || (!kind.is_workflow && !kind.is_activity);
+      const std::string own = schemas.structs().at(message.id).getShortDisplayName().cStr();
+      const bool is_taken = kind.messages.contains(own) || kind.queries.contains(own) || kind.signals.contains(own) || kind.updates.contains(own);
+      if (!seen.insert(message.id).second || (name != own && !(name.starts_with("0x") && may_be_unnamed && is_taken)))
+        return refused("the struct " + in_quotes(own) + " must be listed once, under its name");
+    }
+  }
+  for (const auto& [earlier, id] : kind.types.aliases) {
+    if (earlier.starts_with("posthorn.")) return reserved_for_node("an alias", shortened(earlier));
   }
   return {};
 }
 
+result<void> check_kind_structs(const kind_manifest& kind, const service_schemas* schemas) {
+  for (const auto id : needed_structs(kind)) {
+    if (!kind.is_capnp && id != 0) return refused("only the format 'capnp' has 'id' and 'replyId'");
+    if (!kind.is_capnp) continue;
+    if (id == 0) return refused("it lacks its 'state', or the 'id' or 'replyId' of a message");
+    if (schemas == nullptr || !schemas->structs().contains(id))
+      return refused("the manifest has no schema of the struct " + schema_id_text(id));
+  }
+  return kind.is_capnp && schemas != nullptr ? check_struct_names(kind, *schemas) : result<void>{};
+}
+
+result<void> check_kind_manifest(const kind_manifest& kind, const service_schemas* schemas) {
+  const auto& name = kind.name;
+  if (auto checked = check_manifest_name("a kind", name, kind_names); !checked) return checked;
+  if (has_node_prefix(name) || name == "reminders" || name == "clients" || name == "routers")
+    return reserved_for_node("a kind", name);
+  const auto invalid = "the kind " + in_quotes(name) + " is invalid: ";
+  for (const auto check : {check_parts_apply, check_handler_names, check_entry_names, check_kind_options,
+                           check_kind_subscriptions}) {
+    if (const auto checked = check(kind); !checked)
+      return with_context(invalid, checked.error());
+  }
+  const auto checked = check_kind_structs(kind, schemas);
+  return checked ? checked : with_context(invalid, checked.error());
+}
+
 }  // namespace
+
+const char* kind_manifest::type_name() const noexcept {
+  return is_activity ? "activity" : is_workflow ? "workflow" : "actor";
+}
+
+kind_manifest kind_manifest::defaults() const {
+  kind_manifest out{.name = name, .is_workflow = is_workflow, .is_activity = is_activity, .is_capnp = is_capnp};
+  if (is_activity) out.timeout = 0;
+  return out;
+}
+
+bool shared_schemas::operator==(const shared_schemas& other) const {
+  return loaded == other.loaded || (loaded && other.loaded && loaded->description() == other.loaded->description());
+}
 
 result<void> check_manifest(const service_manifest& manifest) {
   if (auto checked = check_manifest_name("a service", manifest.service, kind_names); !checked) return checked;
@@ -168,7 +245,7 @@ result<void> check_manifest(const service_manifest& manifest) {
   if (manifest.kinds.empty() || manifest.kinds.size() > stored_service::kinds_max)
     return refused("a service must have 1 to " + std::to_string(stored_service::kinds_max) + " kinds");
   for (const auto& kind : manifest.kinds) {
-    if (auto checked = check_kind_manifest(kind); !checked) return checked;
+    if (auto checked = check_kind_manifest(kind, manifest.schemas.loaded.get()); !checked) return checked;
     if (manifest.find_kind(kind.name) != &kind)
       return refused("the kind " + in_quotes(kind.name) + " is listed twice");
     if (auto checked = check_shard_rule(kind.name, manifest.shard_rule_of(kind)); !checked) return checked;
@@ -183,6 +260,7 @@ const kind_manifest* service_manifest::find_kind(std::string_view name) const {
 }
 
 shard_rule service_manifest::shard_rule_of(const kind_manifest& kind) const {
+  if (kind.is_activity) return {service, shards, replicas, {shard_key::part::position}};
   return {service, shards, replicas,
           kind.shard_by.empty() ? shard_key{}
                                 : shard_key{shard_key::part::before_separator, kind.shard_by.front()}};

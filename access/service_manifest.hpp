@@ -17,8 +17,11 @@
 
 namespace posthorn {
 
+class service_schemas;
+
 struct message_manifest {
   std::string schema{}, reply{};  // JSON Schemas as text; empty if unknown
+  std::uint64_t id = 0, reply_id = 0;  // the structs of a kind in Cap'n Proto; 0 if unknown
   friend bool operator==(const message_manifest&, const message_manifest&) = default;
 };
 
@@ -28,9 +31,17 @@ struct subscription_manifest {
   friend bool operator==(const subscription_manifest&, const subscription_manifest&) = default;
 };
 
+// The structs of a kind in Cap'n Proto, beside those of its messages.
+struct capnp_types {
+  std::uint64_t state = 0;
+  std::set<std::uint64_t> state_aliases{}, events{};
+  std::map<std::string, std::uint64_t, std::less<>> aliases{};
+  friend bool operator==(const capnp_types&, const capnp_types&) = default;
+};
+
 struct kind_manifest {
   using message_map = std::map<std::string, message_manifest, std::less<>>;
-  static constexpr std::string_view start_type = "start", progress_type = "progress";
+  static constexpr std::string_view start_type = "start", progress_type = "progress", call_type = "call";
 
   std::string name{};
   bool is_workflow = false;
@@ -48,13 +59,33 @@ struct kind_manifest {
   id_reuse reuse = id_reuse::join;
   bool is_activity = false;
   bool is_capnp = false;  // its states and messages are Cap'n Proto, as those of a kind in the node's program
+  std::int64_t heartbeat_timeout = 0, concurrency = 8, time_limit = 60'000;
+  // Only a kind in Cap'n Proto has the rest.
+  capnp_types types{};
+  std::int64_t snapshot_every = 100, retry_jitter_percent = 20;
+  std::int64_t message_ttl = -1;  // messages do not expire if it is negative
+  std::optional<std::string> dead_letter_key{};
+  bool keeps_events = false, drops_handled_failures = false, has_json_changes = false;
+  bool handles_untyped = false, handles_errors = false, has_worker_queue = false;
   friend bool operator==(const kind_manifest&, const kind_manifest&) = default;
+
+  // Returns "actor", "workflow" or "activity".
+  [[nodiscard]] const char* type_name() const noexcept;
+  // Returns a kind of the same name, type and format, in which all else has its default.
+  [[nodiscard]] kind_manifest defaults() const;
+};
+
+// Two are equal if they describe the same structs.
+struct shared_schemas {
+  std::shared_ptr<const service_schemas> loaded{};  // null if the release has none
+  bool operator==(const shared_schemas& other) const;
 };
 
 struct service_manifest {
   std::string service{}, release{};
   std::uint32_t shards = 12, replicas = 3;
   std::vector<kind_manifest> kinds{};
+  shared_schemas schemas{};
   friend bool operator==(const service_manifest&, const service_manifest&) = default;
 
   // Returns null if the release lacks the kind.

@@ -6,12 +6,14 @@
 namespace posthorn {
 namespace {
 
+refusal missing_right(const vhost_permissions& given, permission which, const std::string& what) {
+  return {refusal::kind::access_refused, std::string{to_string(which)} + " access to " + what + " in vhost " + in_quotes(given.vhost()) + " refused for user " + in_quotes(given.user())};
+}
+
 vhost_access::answer check_kind_right(const vhost_access& may, permission which, const std::string& kind) {
   const auto& given = may.permissions();
   if (given.allows(which, kind + '/')) return std::nullopt;
-  return refusal{refusal::kind::access_refused,
-                 std::string{to_string(which)} + " access to kind " + in_quotes(kind + '/') + " in vhost " +
-                     in_quotes(given.vhost()) + " refused for user " + in_quotes(given.user())};
+  return missing_right(given, which, "kind " + in_quotes(kind + '/'));
 }
 
 vhost_access::answer check_right_to_serve(const vhost_access& may, const service_manifest& release) {
@@ -57,6 +59,26 @@ vhost_access::answer check_right_to_feed(const vhost_access& may, const kind_man
                                                     in_quotes(kind.changes)};
 }
 
+vhost_access::answer check_right_to_dead_letter(const vhost_access& may, const kind_manifest& kind, const topology& where) {
+  if (!kind.dead_letter_exchange) return std::nullopt;
+  const auto& exchange = *kind.dead_letter_exchange;
+  if (!kind.dead_letter_key) return check_right_to_publish(may, kind.name, exchange, where);
+  const auto& key = *kind.dead_letter_key;
+  if (auto no = may.publish(exchange)) return no;
+  if (!exchange.empty()) return may_be_topic_exchange(where, exchange) ? may.publish_topic(exchange, key) : std::nullopt;
+  if (may_write_actor(may.permissions(), key)) return std::nullopt;
+  return missing_right(may.permissions(), permission::write, in_quotes(key));
+}
+
+// The node declares this queue, and sends the activity's calls to it.
+vhost_access::answer check_right_to_worker_queue(const vhost_access& may, const kind_manifest& kind) {
+  for (const auto which : {permission::configure, permission::write}) {
+    if (kind.has_worker_queue && !may.permissions().allows(which, kind.name))
+      return missing_right(may.permissions(), which, "queue " + in_quotes(kind.name));
+  }
+  return std::nullopt;
+}
+
 }  // namespace
 
 std::optional<refusal> check_manifest_rights(const vhost_access& may, const service_manifest& manifest,
@@ -74,9 +96,8 @@ std::optional<refusal> check_manifest_rights(const vhost_access& may, const serv
     if (!kind.changes.empty()) {
       if (auto no = check_right_to_feed(may, kind, where)) return no;
     }
-    if (kind.dead_letter_exchange) {
-      if (auto no = check_right_to_publish(may, kind.name, *kind.dead_letter_exchange, where)) return no;
-    }
+    if (auto no = check_right_to_dead_letter(may, kind, where)) return no;
+    if (auto no = check_right_to_worker_queue(may, kind)) return no;
   }
   return std::nullopt;
 }

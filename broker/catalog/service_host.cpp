@@ -16,6 +16,7 @@ void set_service_host(const node_context& node, access_command& command) {
   if (found == nullptr) return;
   auto& host = *found;
   host.supports_controls = node.members_support_controls();
+  host.supports_capnp_kinds = node.members_support_capnp_kinds();
   host.date = node.clock.date();
   host.check_definition = check_builtin_definition;
   if (node.others != nullptr) host.home = node.number;

@@ -7,6 +7,7 @@
 #include <capnp/schema.h>
 
 #include <cstdint>
+#include <memory>
 #include <optional>
 #include <string>
 #include <string_view>
@@ -14,9 +15,16 @@
 
 namespace posthorn {
 
+class service_schemas;
+
 // Returns true, so that it can initialize a variable.
 bool register_type(capnp::StructSchema schema, bool is_signal = false);
+// Looks in this program, and then in the stored services. A deploy frees the schemas of those, so use the result at once.
 [[nodiscard]] std::optional<capnp::StructSchema> find_type(std::uint64_t id);
+// Returns the types of this program alone.
+[[nodiscard]] std::vector<capnp::StructSchema> registered_types();
+// Replaces the schemas of the services that one node has stored. The first that has an id describes it.
+void set_service_types(const void* node, std::vector<std::shared_ptr<const service_schemas>> schemas);
 // Returns the types for which some workflow of this program waits.
 [[nodiscard]] std::vector<capnp::StructSchema> signal_types();
 

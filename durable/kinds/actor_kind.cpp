@@ -2,7 +2,10 @@
 
 #include <algorithm>
 #include <utility>
+#include "access/service_schemas.hpp"
+#include "durable/encoding/known_types.hpp"
 #include "durable/kinds/served_kind.hpp"
+
 
 namespace posthorn {
 
@@ -27,6 +30,15 @@ child_spec completed(child_spec given, const child_spec& known) {
   complete(pause.maximum, std::max(known.back_off.maximum, pause.minimum), unset.back_off.maximum);
   complete(pause.reset_after, known.back_off.reset_after, unset.back_off.reset_after);
   return given;
+}
+
+std::optional<capnp::StructSchema> find_type(const actor_kind& kind, std::uint64_t id) {
+  if (!kind.served) return find_type(id);
+  for (const auto& release : kind.served->schemas) {
+    const auto& all = release.loaded->structs();
+    if (const auto found = all.find(id); found != all.end()) return found->second;
+  }
+  return find_type(id);
 }
 
 const actor_kind::handler* actor_kind::find_handler(std::string_view type) const {

@@ -126,7 +126,7 @@ item welcome_item(std::string_view node, worker_id worker, std::chrono::millisec
   item out;
   out.head = {{"t", "welcome"},
               {"node", json_of_text(node)},
-              {"features", boost::json::array(1, boost::json::value("workflow-controls"))},
+              {"features", boost::json::array{"workflow-controls", "activities", "capnp-kinds"}},
               {"frameMax", frame_size_max},
               {"bodyMax", body_size_max},
               {"silenceMax", silence_max.count()}};
