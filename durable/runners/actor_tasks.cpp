@@ -4,6 +4,7 @@
 #include "durable/encoding/known_types.hpp"
 #include "durable/runners/task_reads.hpp"
 #include "durable/state/state_loading.hpp"
+#include "durable/turns/derived_data.hpp"
 #include "durable/workers/binary_text.hpp"
 #include "mailbox/message/properties.hpp"
 

@@ -2,7 +2,6 @@
 
 #include "broker/node_context.hpp"
 #include "durable/state/history.hpp"
-#include "durable/turns/turn.hpp"
 
 #include <capnp/message.h>
 #include <capnp/serialize.h>
@@ -120,18 +119,6 @@ result<void> apply_events(const actor_kind& kind, const std::string& name, actor
   }
   if (state) stored.state = flat_bytes(*state);
   return {};
-}
-
-bool changed_directly(const actor_kind& kind, raw_turn& turn) {
-  const auto& next = turn.new_state();
-  if (!next || !turn.handed_out()) return false;
-  // The worker has made the comparison.
-  if (kind.served) return true;
-  if (turn.events().empty()) return !kind.journal.same_state(*next, turn.state_bytes());
-  capnp::MallocMessageBuilder expected;
-  kind.journal.load_state(expected, turn.state_bytes());
-  for (const auto& e : turn.events()) kind.journal.appliers.at(e.type)(expected, e.body);
-  return !kind.journal.same_state(*next, flat_bytes(expected));
 }
 
 }  // namespace posthorn

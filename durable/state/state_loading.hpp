@@ -20,8 +20,6 @@ struct node_context;
 // Applies these events, which must follow `stored.last_event`.
 [[nodiscard]] result<void> apply_events(const actor_kind& kind, const std::string& name, actor_state& stored,
                                         std::span<const actor_event> events);
-// Returns true if the turn's events do not lead to its new state.
-[[nodiscard]] bool changed_directly(const actor_kind& kind, raw_turn& turn);
 
 [[nodiscard]] std::vector<std::byte> flat_bytes(capnp::MessageBuilder& message);
 

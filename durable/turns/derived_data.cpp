@@ -1,6 +1,7 @@
 #include "durable/turns/derived_data.hpp"
 
 #include "base/exception_text.hpp"
+#include "durable/state/state_loading.hpp"
 #include "durable/turns/remote_turns.hpp"
 #include "persist/tables/run_index.hpp"
 
@@ -62,6 +63,18 @@ void publish_change(const actor_kind& kind, std::span<const std::byte> state, ra
   kind.journal.load_state(defaults, {});
   const auto words = capnp::messageToFlatArray(defaults);
   turn.publish_change_raw({feed.type, std::as_bytes(std::span{words.begin(), words.size()})});
+}
+
+bool changed_directly(const actor_kind& kind, raw_turn& turn) {
+  const auto& next = turn.new_state();
+  if (!next || !turn.handed_out()) return false;
+  // The worker has made the comparison.
+  if (kind.served) return true;
+  if (turn.events().empty()) return !kind.journal.same_state(*next, turn.state_bytes());
+  capnp::MallocMessageBuilder expected;
+  kind.journal.load_state(expected, turn.state_bytes());
+  for (const auto& e : turn.events()) kind.journal.appliers.at(e.type)(expected, e.body);
+  return !kind.journal.same_state(*next, flat_bytes(expected));
 }
 
 }  // namespace posthorn

@@ -18,4 +18,7 @@ void erase_former_indexes(const actor_kind& kind, actor_entries& entries);
 // `state` is empty for an actor that is being forgotten.
 void publish_change(const actor_kind& kind, std::span<const std::byte> state, raw_turn& turn);
 
+// Returns true if the turn's events do not lead to its new state.
+[[nodiscard]] bool changed_directly(const actor_kind& kind, raw_turn& turn);
+
 }  // namespace posthorn
