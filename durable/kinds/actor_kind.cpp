@@ -6,7 +6,6 @@
 #include "durable/encoding/known_types.hpp"
 #include "durable/kinds/served_kind.hpp"
 
-
 namespace posthorn {
 
 namespace {
@@ -45,8 +44,9 @@ const actor_kind::handler* actor_kind::find_handler(std::string_view type) const
   const auto alias = aliases.find(type);
   const auto found = handlers.find(alias == aliases.end() ? type : std::string_view{alias->second});
   if (found != handlers.end()) return &found->second;
-  // An activity in JSON is one function, which takes a request of any type.
-  if (!activity.run || !reads_only_json() || type.starts_with("posthorn.")) return nullptr;
+  // An activity in JSON is one function, which takes a request of any name. A type id needs a conversion.
+  if (!activity.run || !reads_only_json() || type.starts_with("posthorn.") || type.starts_with("0x"))
+    return nullptr;
   return &handlers.at("call");
 }
 

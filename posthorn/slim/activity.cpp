@@ -35,6 +35,10 @@ bool activity_call::heartbeat(std::string_view progress) {
 
 namespace posthorn::detail {
 
+unknown_fields unknown_fields_in(const running_call& call) {
+  return unknown_fields_of(*call.request.message);
+}
+
 actor_kind activity_kind(const actor_kind& from, activity_work work, capnp::StructSchema request,
                          capnp::StructSchema result) {
   auto out = from;

@@ -74,6 +74,9 @@ private:
 
 namespace detail {
 
+// Returns how to read the request of a call, if it is JSON.
+[[nodiscard]] unknown_fields unknown_fields_in(const running_call& call);
+
 // Adapts a copy of the kind to the threads of an activity, or to external workers if `work.run` is null.
 [[nodiscard]] actor_kind activity_kind(const actor_kind& from, activity_work work,
                                        capnp::StructSchema request, capnp::StructSchema result);
@@ -177,9 +180,10 @@ public:
       work.compute = [run = run_](running_call& running, std::span<const std::byte> body, body_format format,
                                   capnp::MessageBuilder& made) {
         activity_call call{running};
-        detail::with_body<Request>(body, format, [&](typename Request::Reader wanted) {
-          run(call, wanted, made.initRoot<Result>());
-        });
+        detail::with_body<Request>(
+            body, format,
+            [&](typename Request::Reader wanted) { run(call, wanted, made.initRoot<Result>()); },
+            detail::unknown_fields_in(running));
       };
       work.run = [compute = work.compute](running_call& running, std::span<const std::byte> body,
                                           body_format format) -> activity_work::reply {

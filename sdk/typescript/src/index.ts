@@ -26,6 +26,7 @@ export type { Schema } from './schema.js';
 export { type App, type ServeOptions, serve } from './serve.js';
 export type { ConnectionOptions } from './wire/settings.js';
 export type { WorkerOptions } from './worker/worker.js';
+export { type Activity, type ActivitySettings, activity } from './workflows/activity.js';
 export type { Attributes } from './workflows/attributes.js';
 export type {
   ActivityOptions,

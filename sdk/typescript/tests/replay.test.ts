@@ -376,7 +376,7 @@ test('a step inside a step stops the run', async () => {
 test('other mistakes stop the run with their file', async () => {
   const mistakes: [RegExp, (w: WorkflowContext) => unknown][] = [
     [/cannot use a client/, () => new Client(new ScriptedNode()).find(remote('a'))],
-    [/the result is not JSON/, () => 1n],
+    [/the result is not JSON/, () => new Map()],
     [/accepts at most/, w => w.send('queue', 'big', 'x'.repeat(limits.bodyMax))],
     [/accepts at most/, w => w.report('x'.repeat(limits.bodyMax))],
     [/`w.run` uses `w`/, w => w.run('outer', () => w.uuid())],

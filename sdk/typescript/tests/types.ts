@@ -1,8 +1,10 @@
 // The compiler runs these tests: each line must compile, and each expected error must occur.
 
 import {
+  type Activity,
   type Actor,
   type Answer,
+  activity,
   actor,
   type Client,
   type Deferred,
@@ -217,3 +219,16 @@ run.update(extend, {});
 run.signal(resize);
 // @ts-expect-error: a signal is not an update.
 client.updateWithStart(lease, '1', 'anna', wake);
+
+const weigh = activity('weigh', async (_, m: { sku: string }) => ({ grams: 1n, label: Buffer.from(m.sku) }));
+const pack = activity('pack', (_, m) => m.count, { input: z.object({ count: z.number().default(1) }) });
+workflow('parcel', async w => {
+  typeOf(await w.activity(weigh, { sku: 'lamp' }, { attempts: 2 })).is<{ grams: string; label: number[] }>();
+  typeOf(await w.activity(pack)).is<number>();
+  typeOf(await w.activity(remote<Activity<number, string>>('label'), 7)).is<string>();
+  w.onFailure(pack.name, 'call');
+  // @ts-expect-error: the input needs its field.
+  w.activity(weigh, {});
+  // @ts-expect-error: a workflow is not an activity.
+  w.activity(order, { sku: 'lamp' });
+});

@@ -1,6 +1,6 @@
 import { checkNoOthers, checkString } from '../arguments.js';
 import { PosthornError, Rejection } from '../errors.js';
-import { fromJson, toJson } from '../json.js';
+import { fromJson, portableJson } from '../json.js';
 import { type Outgoing, type PublishOptions, publication } from '../kind.js';
 import { type Schema, validateNow } from '../schema.js';
 import { currentScope } from '../scope.js';
@@ -43,7 +43,7 @@ export class Requests {
   control<T>(op: string, args: object, nature: Nature, options: WaitOptions = {}): Promise<T> {
     if ('key' in options) throw new TypeError(`'${op}' has no option 'key'`);
     check(options, nature === 'query');
-    const item = { t: 'call', do: 'control', op, body: 0, b: [toJson(args, 'the arguments')] };
+    const item = { t: 'call', do: 'control', op, body: 0, b: [portableJson(args, 'the arguments')] };
     return this.calls.make(item, nature, options) as Promise<T>;
   }
 

@@ -1,6 +1,7 @@
 import { ActorKind } from '../actors/actor-kind.js';
 import { checkString } from '../arguments.js';
 import type { Kind } from '../kind.js';
+import { ActivityKind } from '../workflows/activity-kind.js';
 import { WorkflowKind } from '../workflows/workflow-kind.js';
 import { releaseOf } from './release.js';
 
@@ -13,11 +14,13 @@ export interface ServiceOptions {
   replicas?: number;
 }
 
+type ServedKind = ActorKind | WorkflowKind | ActivityKind;
+
 /** The kinds that a worker serves, and the manifest that tells the node about them. */
 export class Service {
   readonly release: string;
   readonly manifest: object;
-  readonly #kinds = new Map<string, ActorKind | WorkflowKind>();
+  readonly #kinds = new Map<string, ServedKind>();
 
   constructor(
     readonly name: string,
@@ -25,8 +28,8 @@ export class Service {
     { release, shards, replicas }: ServiceOptions,
   ) {
     for (const kind of kinds) {
-      if (!(kind instanceof ActorKind || kind instanceof WorkflowKind)) {
-        throw new TypeError(`'${kind?.name}' cannot be served: it was not made by actor() or workflow()`);
+      if (!(kind instanceof ActorKind || kind instanceof WorkflowKind || kind instanceof ActivityKind)) {
+        throw new TypeError(`'${kind?.name}' cannot be served: it was not made by actor(), workflow() or activity()`);
       }
       if (this.#kinds.has(kind.name)) throw new TypeError(`the service '${name}' has two kinds named '${kind.name}'`);
       this.#kinds.set(kind.name, kind);
@@ -49,7 +52,7 @@ export class Service {
     this.manifest = { ...contents, release: this.release };
   }
 
-  kindOf(actor: string): ActorKind | WorkflowKind | undefined {
+  kindOf(actor: string): ServedKind | undefined {
     return this.#kinds.get(actor.slice(0, actor.indexOf('/')));
   }
 }

@@ -12,6 +12,7 @@ import { describeError } from '../source-lines.js';
 import { features } from '../wire/features.js';
 import type { Item, TaskItem, TurnsItem, Welcome } from '../wire/items.js';
 import type { Transport } from '../wire/transport.js';
+import { ActivityKind } from '../workflows/activity-kind.js';
 import { type CacheLimits, ExecutionCache } from '../workflows/execution-cache.js';
 import { advanceRun } from '../workflows/run-task.js';
 import { attemptStep } from '../workflows/step-task.js';
@@ -19,7 +20,7 @@ import { Service, type ServiceOptions } from './service.js';
 import { Task, type TaskHost } from './task.js';
 
 export interface WorkerOptions extends ServiceOptions {
-  /** How many actors, queries and steps of each kind may run at once in this process. Default: 1,024 each. */
+  /** How many actors, queries, and steps or calls of each kind may run at once in this process. Default: 1,024 each. */
   concurrency?: { turns?: number; queries?: number; steps?: number };
   /** Limits the waiting runs that stay in memory. Any other run is replayed at its next event. */
   cache?: CacheLimits;
@@ -156,6 +157,8 @@ export class Worker {
     if (kind instanceof ActorKind) {
       if (sort === 'turns' || sort === 'query' || sort === 'index')
         return new ActorTask(kind, task as Task<TurnsItem>).run();
+    } else if (kind instanceof ActivityKind) {
+      if (sort === 'call') return kind.attempt(task);
     } else if (kind) {
       if (sort === 'run') return advanceRun(kind, task, this.cache, this.#checkReplay);
       if (sort === 'step') return attemptStep(kind, task, this.cache);

@@ -1,6 +1,7 @@
 import type { Duration, Instant } from '../duration.js';
 import type { Stored } from '../json.js';
 import type { Arguments, Kind, MessageOf, Outgoing, PublishOptions, ReplyOf, Sender } from '../kind.js';
+import type { Activity } from './activity.js';
 import type { Attributes } from './attributes.js';
 import type { IdReuse } from './id-reuse.js';
 import type { Signal } from './signal.js';
@@ -108,7 +109,12 @@ export interface WorkflowContext<Progress = unknown> {
   /** Sends a request to a queue's consumer or to an actor by its name. */
   call<T = unknown>(to: string, type: string, message?: unknown, options?: Deadline): Step<T>;
 
-  /** Calls an activity that a C++ program has added. */
+  /** Calls an activity, which may be in another service or language. */
+  activity<I, R>(
+    activity: Activity<I, R>,
+    ...args: Arguments<NoInfer<I>, [options?: ActivityOptions]>
+  ): Step<Stored<R>>;
+  /** Calls an activity by its name, with a request of this type. */
   activity<T = unknown>(name: string, type: string, message?: unknown, options?: ActivityOptions): Step<T>;
 
   /** Runs another workflow. It is cancelled if this run ends first. */

@@ -1,6 +1,6 @@
 import { checkFunction, checkInteger, checkString } from '../arguments.js';
 import { type Duration, dateOf, type Instant, milliseconds, timeLimit } from '../duration.js';
-import { fromJson, messageJson, resultJson, toJson } from '../json.js';
+import { fromJson, messageJson, portableJson, resultJson } from '../json.js';
 import { addressOf, type Kind, type Outgoing, outgoing, type PublishOptions, publication, stub } from '../kind.js';
 import { lineOfCaller, type UserFunction, withLine } from '../source-lines.js';
 import { answerAll } from './answers.js';
@@ -68,7 +68,9 @@ export class StepRecorder implements WorkflowContext {
     });
   }
 
-  activity<T>(name: string, type: string, message?: unknown, { within, ...policy }: ActivityOptions = {}): Wait<T> {
+  activity<T>(target: Kind | string, ...args: unknown[]): Wait<T> {
+    const all = typeof target === 'string' ? [target, ...args] : [target.name, 'call', ...args];
+    const [name, type, message, { within, ...policy } = {}] = all as [string, string, unknown, ActivityOptions?];
     return this.#request('call', outgoing(name, type, message), { within }, { policy: policyOf(name, policy) });
   }
 
@@ -170,7 +172,7 @@ export class StepRecorder implements WorkflowContext {
   }
 
   report(progress: unknown): void {
-    if (this.#execution.mayRecord()) this.#execution.progress = toJson(progress, 'the progress');
+    if (this.#execution.mayRecord()) this.#execution.progress = portableJson(progress, 'the progress');
   }
 
   continueAsNew(input?: unknown): Promise<never> {

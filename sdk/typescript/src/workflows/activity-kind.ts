@@ -1,0 +1,51 @@
+import { inputOf } from '../actors/messages.js';
+import { checkFunction, checkInteger, checkNoOthers, checkString } from '../arguments.js';
+import { jsonSchemaOf, type Schema, validate } from '../schema.js';
+import { lineOfCaller } from '../source-lines.js';
+import type { MessageFields, TaskItem } from '../wire/items.js';
+import type { Task } from '../worker/task.js';
+import type { ActivitySettings } from './activity.js';
+import { reportFailure, runAttempt } from './attempt.js';
+import type { StepContext } from './context.js';
+import { deliver } from './deliveries.js';
+import { policyOf } from './step-options.js';
+
+/** The checked definition of an activity. */
+export class ActivityKind {
+  readonly definedAt = lineOfCaller();
+  readonly #schema: Schema | undefined;
+  readonly #options: object;
+
+  constructor(
+    readonly name: string,
+    readonly code: (call: StepContext, input: unknown) => unknown,
+    { input, concurrency, deadLetterExchange, ...policy }: ActivitySettings & { input?: Schema },
+  ) {
+    const what = `the activity '${checkString(name, 'the name of a kind')}'`;
+    const { attempts, retryMin, retryMax, timeout, heartbeatTimeout, ...others } = policy;
+    checkFunction(code, what);
+    checkNoOthers(others, what);
+    if (concurrency !== undefined) checkInteger(concurrency, "'concurrency'");
+    this.#schema = input;
+    this.#options = { ...policyOf(name, policy), concurrency, deadLetterExchange };
+  }
+
+  manifest(): object {
+    const messages = { call: { schema: jsonSchemaOf(this.#schema) } };
+    return { name: this.name, type: 'activity', messages, options: this.#options };
+  }
+
+  /** Runs a task of the sort `call`. */
+  async attempt(task: Task): Promise<void> {
+    const { code } = this;
+    const item = task.item as TaskItem & MessageFields;
+    try {
+      const input = await validate(this.#schema, inputOf(item, item), 'input');
+      // The function starts between two deliveries, so that it cannot pass for workflow code.
+      await deliver(undefined, () => {});
+      if (!task.isAborted) await runAttempt(task, call => code(call, input));
+    } catch (error) {
+      reportFailure(task, 'a call', error, code);
+    }
+  }
+}

@@ -1,0 +1,46 @@
+// One attempt of a step's function or of an activity.
+
+import { Rejection } from '../errors.js';
+import { fromJson, resultJson } from '../json.js';
+import { describeError, type UserFunction } from '../source-lines.js';
+import { Bodies, textAt } from '../wire/items.js';
+import type { Task } from '../worker/task.js';
+import type { UndoContext } from './context.js';
+import { Heartbeats } from './heartbeats.js';
+
+/** Sends the code's heartbeats and its result. Throws what the code throws. */
+export async function runAttempt(task: Task, code: (context: UndoContext) => unknown): Promise<void> {
+  const heartbeats = new Heartbeats(task);
+  let result: unknown;
+  try {
+    result = await code(contextOf(task, heartbeats));
+  } finally {
+    heartbeats.close();
+  }
+  const bodies = new Bodies(task.bodyMax);
+  const body = bodies.add(resultJson(result, 'the result'), 'the result');
+  task.result({ verdict: 'done', body, b: bodies.all });
+}
+
+export function reportFailure(task: Task, what: string, error: unknown, code: UserFunction): void {
+  const isRejected = error instanceof Rejection;
+  const reason = isRejected ? error.message : describeError(error, task.isAborted ? undefined : code);
+  if (!isRejected && !task.isAborted) task.log(`${what} failed: ${reason}`);
+  task.result({ verdict: isRejected ? 'rejected' : 'failed', reason });
+}
+
+function contextOf(task: Task, heartbeats: Heartbeats): UndoContext {
+  const { item } = task;
+  return {
+    key: item.key as string,
+    attempts: (item.attempts ?? 0) as number,
+    traceparent: item.traceparent as string | undefined,
+    heartbeat: progress => heartbeats.add(progress),
+    progress: fromJson(textAt(item, item.progress)),
+    stepKey: item.stepKey as string,
+    result: fromJson(textAt(item, item.stepResult)),
+    get signal() {
+      return task.signal;
+    },
+  };
+}
