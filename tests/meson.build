@@ -99,6 +99,7 @@ subdir('ledger_node')
 subdir('theatre_node')
 subdir('light_driver')
 subdir('traced_node')
+subdir('cpp_worker')
 
 # The end-to-end tests bring their own programs: a load driver, and the layers that cut the power and move clocks. Preloading
 # mixes with no sanitizer.

@@ -1,11 +1,18 @@
 // posthornd with a counter in process. bench/workers.py compares it with the same counter in a worker.
+//
+// `counter_node serve` is the C++ worker. With COUNTER_IN_WORKER set, the node leaves the counter to that worker.
 #include "broker/broker.hpp"
 #include "counter.capnp.h"
 #include "durable/actor_registry.hpp"
 #include "node/daemon.hpp"
-#include "posthorn/slim/durable.hpp"
+#include "posthorn/serve.hpp"
+
+#include <cstdio>
+#include <cstdlib>
 
 namespace {
+
+constexpr int ring_size = 1000;
 
 void on_ask(posthorn::turn<counter::Counter>& turn, counter::Ask::Reader) {
   const auto count = turn.state().getCount() + 1;
@@ -13,11 +20,27 @@ void on_ask(posthorn::turn<counter::Counter>& turn, counter::Ask::Reader) {
   turn.reply<counter::Answer>([count](auto answer) { answer.setCount(count); });
 }
 
+void on_tick(posthorn::turn<counter::Counter>& turn, counter::Tick::Reader) {
+  turn.state().setCount(turn.state().getCount() + 1);
+  turn.send<counter::Tick>("native/" + std::to_string((std::stoi(std::string{turn.id()}) + 1) % ring_size));
+}
+
+posthorn::service counters() {
+  return posthorn::service("native").with(
+      posthorn::durable<counter::Counter>("native").on<counter::Ask>(on_ask).on<counter::Tick>(on_tick));
+}
+
 posthorn::result<void> add_kind(posthorn::broker& node) {
-  return node.context().actors->add(
-      {posthorn::durable<counter::Counter>("native").on<counter::Ask>(on_ask).kind()});
+  if (std::getenv("COUNTER_IN_WORKER") != nullptr) return {};
+  return node.context().actors->add(counters().kinds().value());
 }
 
 }  // namespace
 
-int main(int argc, char** argv) { return posthorn::run_daemon(argc, argv, {}, add_kind); }
+int main(int argc, char** argv) {
+  if (argc != 2 || std::string_view{argv[1]} != "serve")
+    return posthorn::run_daemon(argc, argv, {}, add_kind);
+  const auto served = posthorn::serve({}, counters());
+  if (!served) (void)std::fprintf(stderr, "counter_node: %s\n", served.error().text.c_str());
+  return served ? 0 : 1;
+}

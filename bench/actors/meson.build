@@ -22,6 +22,6 @@ executable('bench_search', 'search.cpp', workflow_capnp[1], build_by_default: fa
     declare_dependency(link_with: bench_actors_schema, sources: bench_actors_capnp[1],
       include_directories: include_directories('.', is_system: true))])
 executable('counter_node', 'counter_node.cpp', build_by_default: false,
-  dependencies: [posthorn_api_dep, node_dep, caf_dep, boost_dep,
+  dependencies: [bench_allocator, posthorn_api_dep, node_dep, caf_dep, boost_dep,
     declare_dependency(link_with: bench_actors_schema, sources: bench_actors_capnp[1],
       include_directories: include_directories('.', is_system: true))])
