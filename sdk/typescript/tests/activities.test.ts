@@ -152,7 +152,7 @@ test('concurrency holds for each worker, and a limit for all', async t => {
   await node.startWorker();
   await node.advance('1s');
   assert.equal(running, 4);
-  await node.limits.put('work', { concurrency: 1 });
+  await node.limits.set('work', { atOnce: 1 });
   await node.advance('15s');
   assert.equal(running, 1);
   await node.killWorker();
