@@ -16,20 +16,23 @@ bank_dep = declare_dependency(link_with: bank_schema, sources: bank_capnp[1],
   include_directories: include_directories('.', is_system: true), dependencies: [posthorn_api_dep])
 simulator_dep = declare_dependency(dependencies: cluster_simulator_dep, sources: files(  # whole nodes: docs/testing.md
   'simulator/client.cpp', 'simulator/fake_file_system.cpp', 'simulator/ledger.cpp', 'simulator/storm.cpp', 'simulator/trial.cpp'))
+simulated_worker_dep = declare_dependency(link_whole: static_library('simulated_worker', 'simulated_worker/simulated_worker.cpp',
+  include_directories: root_inc, dependencies: durable_dep, override_options: ['optimization=0']))
 programs = [
   # name, folders, dependencies, uses CAF, suites
   ['mailbox', ['base', 'mailbox'], [mailbox_dep], false, ['unit']],
   ['access', ['access'], [access_dep], false, ['unit']],
   ['persist', ['persist'], [persist_dep], false, ['unit', 'concurrency']],
-  ['actors', ['actors', 'broker', 'durable'], [durable_dep], true, ['unit', 'concurrency']],
+  ['actors', ['actors', 'broker', 'durable'], [durable_dep, simulated_worker_dep], true, ['unit', 'concurrency']],
   ['cluster', ['cluster'], [cluster_core_dep], false, ['unit', 'concurrency']],
   ['gateway', ['net', 'gateway', 'client', 'management'], [management_dep, client_dep], true, ['unit', 'concurrency']],
   ['node', ['node', 'cli'], [node_dep, cli_dep], true, ['unit']],
-  ['simulator', ['simulator', 'scenarios'], [simulator_dep], true, ['unit']],
+  ['simulator', ['simulator', 'scenarios'], [simulator_dep, simulated_worker_dep], true, ['unit']],
 ]
 
 recorded_tests = ['[#turn_recorder_test]', '[#durable_test]', '[#lifecycle_test]', '[#history_test]', '[#timers_test]',
   '[#conversation_test]', '[#replies_test]', '[#stash_test]']
+worker_tests = ['[workflow]']
 
 unit_tests = []
 concurrency_tests = []
@@ -62,8 +65,10 @@ foreach row : programs
   endif
   runs = {program: []}
   if program == 'actors'
-    # They take longest, mostly waiting, so four processes share them. A fifth repeats the tests of turns on the recorder.
+    # They take longest, mostly waiting, so four processes share them. A fifth repeats the tests of turns on the recorder,
+    # and a sixth repeats tests in a simulated worker.
     runs = {'recorded': ['--filenames-as-tags', '~[in-process],'.join(recorded_tests) + '~[in-process]']}
+    runs += {'in-worker': ['--filenames-as-tags', '~[in-process],'.join(worker_tests) + '~[in-process]']}
     foreach share : [0, 1, 2, 3]
       runs += {'actors-@0@'.format(share + 1): ['--shard-count', '4', '--shard-index', share.to_string()]}
     endforeach
@@ -73,12 +78,13 @@ foreach row : programs
     test(name, test_binary,
       args: ['--order', 'decl', selection,
         '--reporter', 'console', '--reporter', 'xml::out=' + meson.project_build_root() / 'meson-logs' / name + '.catch2.xml'],
-      suite: name == 'recorded' ? ['unit'] : row[4],
+      suite: name in ['recorded', 'in-worker'] ? ['unit'] : row[4],
       timeout: 600,
       is_parallel: true,
       priority: program in ['simulator', 'cluster', 'gateway'] ? 1 : 0,  # The longest start first.
       env: {
         'RECORD_TURNS': name == 'recorded' ? '1' : '',
+        'IN_WORKER': name == 'in-worker' ? '1' : '',
         'ASAN_OPTIONS': 'detect_stack_use_after_return=1:strict_string_checks=1',
         'UBSAN_OPTIONS': 'print_stacktrace=1:halt_on_error=1',
         'TSAN_OPTIONS': 'halt_on_error=0:second_deadlock_stack=1:suppressions='

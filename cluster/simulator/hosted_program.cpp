@@ -6,7 +6,9 @@
 
 namespace posthorn::cluster::simulated {
 
-hosted_program::hosted_program(process& on) : on_{on}, client_{std::make_unique<client>(*on.node)} {}
+hosted_program::hosted_program(process& on) : on_{on}, client_{std::make_unique<client>(*on.node)} {
+  if (make_kind_host != nullptr) host_ = make_kind_host(on.node->context());
+}
 
 // The client removes its mailbox from the registry, so the broker's crash would not release it.
 hosted_program::~hosted_program() {
@@ -37,6 +39,9 @@ void hosted_program::poll() {
 result<bool> hosted_program::add_pending() {
   auto& node = on_.node->context();
   auto& [kinds, routers] = *pending_;
+  if (host_) {
+    if (auto taken = host_->take(kinds); !taken || !*taken) return taken;
+  }
   if (!kinds.empty()) {
     if (auto done = finish_request(); !done || !*done) return done;
     if (!claim_pending_kinds() || !declare_worker_queues()) return false;

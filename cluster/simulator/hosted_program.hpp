@@ -7,6 +7,7 @@
 #include "cluster/simulator/raw_test_cluster.hpp"
 #include "cluster/simulator/world.hpp"
 #include "durable/client/client.hpp"
+#include "durable/testing/kind_host.hpp"
 
 namespace posthorn::cluster::simulated {
 
@@ -34,6 +35,7 @@ private:
 
   process& on_;
   std::unique_ptr<client> client_;
+  std::unique_ptr<kind_host> host_;  // null unless the kinds run outside of the node
   std::optional<program_parts> pending_;
   std::future<result<void>> request_;  // a claim or a declaration, if valid
   std::optional<error> failure_;

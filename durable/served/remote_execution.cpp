@@ -23,8 +23,10 @@ void remote_execution::replay(std::vector<history_entry> history, std::int64_t n
   take(std::move(answer), now);
 }
 
-void remote_execution::deliver(std::uint32_t step, workflows::step_outcome outcome, std::int64_t now, bool) {
+void remote_execution::deliver(std::uint32_t step, workflows::step_outcome outcome, std::int64_t now,
+                               bool resumes_losers) {
   history_entry event{history_entry::event::ended, step, now, {}, std::move(outcome)};
+  event.resumes_losers = resumes_losers;
   // Code that has ended may still wait for its sends to leave.
   if (now_.has_ended) return add(std::move(event));
   auto answer =
@@ -44,7 +46,7 @@ void remote_execution::take(run_answer answer, std::int64_t now) {
   if (result.progress) now_.progress = std::move(result.progress);
   for (auto& [name, text] : result.attributes) now_.attributes[name] = std::move(text);
   for (auto& entry : result.entries) {
-    entry.at = now;
+    if (entry.at == 0) entry.at = now;
     add(std::move(entry));
   }
   if (!result.stop_reason.empty()) stop(result.stop_reason);

@@ -42,7 +42,8 @@ public:
   [[nodiscard]] const execution_place& place() const noexcept { return now_.place; }
 
   void replay(std::vector<workflows::history_entry> history, std::int64_t now) override;
-  void deliver(std::uint32_t step, workflows::step_outcome outcome, std::int64_t now, bool) override;
+  void deliver(std::uint32_t step, workflows::step_outcome outcome, std::int64_t now,
+               bool resumes_losers) override;
   [[nodiscard]] workflows::step_spec* find_open(std::uint32_t step) override;
   [[nodiscard]] std::uint32_t first_open(
       const std::function<bool(const workflows::step_spec&)>& matches) const override;

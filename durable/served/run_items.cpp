@@ -1,10 +1,12 @@
 #include "durable/served/run_items.hpp"
 
+#include "access/service_manifest.hpp"
 #include "base/readable_text.hpp"
 #include "broker/interfaces/requests.hpp"
-#include "durable/served/task_channel.hpp"
+#include "durable/workers/binary_text.hpp"
+#include "durable/workers/run_fields.hpp"
 #include "durable/workflows/execution.hpp"
-#include "durable/workflows/run_history.hpp"
+#include "mailbox/message/envelope.hpp"
 #include "mailbox/message/outbox_ids.hpp"
 
 #include <algorithm>
@@ -15,10 +17,11 @@ using workflows::history_entry, workflows::step_end, workflows::step_kind;
 
 namespace {
 
+constexpr std::size_t step_reason_size_max = std::size_t{64} << 10;
+
 const workflows::value_ptr& value_for_worker(const history_entry& entry) {
   const bool is_recorded = entry.what == history_entry::event::begun ||
-                           (entry.what == history_entry::event::started &&
-                            (entry.spec.kind == step_kind::run || entry.spec.kind == step_kind::version));
+                           (entry.what == history_entry::event::started && records_value(entry.spec.kind));
   return is_recorded ? entry.spec.input : entry.outcome.result;
 }
 
@@ -94,39 +97,75 @@ workflows::attribute_changes attributes_in(const fields& given) {
   return out;
 }
 
-workflows::step_spec spec_in(const fields& entry, std::uint32_t step) {
-  const auto name = short_text(entry, "kind");
-  const auto* const found = std::ranges::find(workflows::step_table, name, &workflows::step_traits::name);
-  const auto kind = static_cast<step_kind>(found - workflows::step_table.begin());
-  if (found == workflows::step_table.end() || kind == step_kind::compensate)
-    throw invalid_item{"this node knows no step of the kind '" + name + "'"};
-  workflows::step_spec out{kind, short_text(entry, "name")};
-  if (has_outcome(kind) && kind != step_kind::on_cancel)
-    out.limit = std::chrono::milliseconds{time_in(entry, "within")};
-  if (kind == step_kind::on_failure) out.undoes = step_in(entry, "undoes");
+void add_json_parts(const fields& entry, std::uint32_t step, workflows::step_spec& to) {
+  const auto kind = to.kind;
+  if (kind == step_kind::on_failure) to.undoes = step_in(entry, "undoes");
   if (kind == step_kind::function || (kind == step_kind::on_failure && !entry.has("type"))) {
-    out.function_step = step;
-    out.policy = policy_in(entry.object("policy"));
+    to.function_step = step;
+    to.policy = policy_in(entry.object("policy"));
   } else if (reads_inbox(kind)) {
-    out.result_type = lasting_hash(out.name);
-  } else if (kind == step_kind::run || kind == step_kind::version) {
-    out.input = result_value_in(entry, "body");
-  } else if (kind == step_kind::answer) {
-    out.answers = step_in(entry, "answers");
-    out.input = result_value_in(entry, "body");
-    if (entry.has("reason")) out.refusal = reason_in(entry);
+    to.result_type = lasting_hash(to.name);
+  } else if (records_value(kind) || kind == step_kind::answer) {
+    to.input = result_value_in(entry, "body");
   } else if (has_effect(kind) || kind == step_kind::on_failure) {
     const auto type = short_text(entry, "type");
     if (type.empty() || type.starts_with("posthorn."))
       throw invalid_item{"a step cannot send a message of the type '" + type + "'"};
-    out.input = value_in(entry, "body", type);
-    out.routing_key = short_text(entry, "routingKey");
+    to.input = value_in(entry, "body", type);
+    to.routing_key = short_text(entry, "routingKey");
   }
+}
+
+// A node's own program may replay these steps later, and reads their values without checks.
+void add_capnp_parts(const fields& entry, workflows::step_spec& to) {
+  const auto kind = to.kind;
+  if (kind == step_kind::function || entry.has("undoes"))
+    throw invalid_item{"a workflow in Cap'n Proto has no functions, and no field 'undoes'"};
+  if (records_value(kind)) {
+    to.input = recorded_value_in(entry);
+  } else if (has_effect(kind) || kind == step_kind::on_failure ||
+             (kind == step_kind::answer && entry.has("body"))) {
+    to.input = flat_message_in(entry);
+  }
+  if (kind == step_kind::publish) to.routing_key = short_text(entry, "routingKey");
+  if (reads_inbox(kind) || (has_effect(kind) && has_outcome(kind)))
+    to.result_type = type_id_in(entry, "resultTypeId");
+  if (reads_inbox(kind) && to.result_type == 0)
+    throw invalid_item{"a signal or an update needs the field 'resultTypeId'"};
+}
+
+// C++ code gives no stack trace, and its callers get the same text as from a run in the node.
+std::string failure_in(const fields& from, bool is_capnp) {
+  return is_capnp ? std::string{cut_between_characters(from.text_or("reason"), step_reason_size_max)}
+                  : reason_in(from);
+}
+
+workflows::step_spec spec_in(const fields& entry, std::uint32_t step, bool is_capnp) {
+  const auto kind = step_kind_in(entry);
+  if (kind == step_kind::compensate)
+    throw invalid_item{"only the node starts a step of the kind 'compensate'"};
+  workflows::step_spec out{kind, short_text(entry, "name")};
+  if (has_outcome(kind) && kind != step_kind::on_cancel)
+    out.limit = std::chrono::milliseconds{time_in(entry, "within")};
+  if (kind == step_kind::answer) {
+    out.answers = step_in(entry, "answers");
+    if (entry.has("reason")) out.refusal = failure_in(entry, is_capnp);
+  }
+  is_capnp ? add_capnp_parts(entry, out) : add_json_parts(entry, step, out);
   add_options(entry, out);
   return out;
 }
 
-void add_entry(const fields& from, std::vector<history_entry>& to) {
+// C++ code compares type ids, and computes deadlines from the times of starts.
+void add_capnp_fields(const history_entry& entry, boost::json::object& to) {
+  const auto& typed = entry.what == history_entry::event::ended ? entry.outcome.result : entry.spec.input;
+  if (typed) to["typeId"] = std::to_string(typed->type);
+  if (entry.spec.result_type != 0) to["resultTypeId"] = std::to_string(entry.spec.result_type);
+  if (entry.resumes_losers) to["resumesLosers"] = true;
+  to["at"] = entry.at;
+}
+
+void add_entry(const fields& from, bool is_capnp, std::vector<history_entry>& to) {
   const auto step = step_in(from, "step");
   if (from.text("e") == "ended" && from.text("end") == "withdrawn")
     return to.push_back({history_entry::event::ended,
@@ -135,14 +174,15 @@ void add_entry(const fields& from, std::vector<history_entry>& to) {
                          {},
                          {step_end::withdrawn, nullptr, "another step ended first"}});
   if (from.text("e") != "started") throw invalid_item{"an entry must be a start or a withdrawal"};
-  auto spec = spec_in(from, step);
+  auto spec = spec_in(from, step, is_capnp);
   if (spec.undoes != 0) {
     if (to.empty() || to.back().what != history_entry::event::started || to.back().step != spec.undoes ||
         (to.back().spec.kind != step_kind::ask && !traits_of(to.back().spec.kind).is_cancellable))
       throw invalid_item{"an undo must follow the start of its call, child or function"};
     to.back().spec.has_undo = true;
   }
-  to.push_back({history_entry::event::started, step, 0, std::move(spec)});
+  const auto at = is_capnp && is_resumable(spec.kind) ? std::min(from.number("at"), workflows::until_max) : 0;
+  to.push_back({history_entry::event::started, step, at, std::move(spec)});
 }
 
 }  // namespace
@@ -156,7 +196,7 @@ void history_pages::add_page(item& to) {
   for (std::size_t size = 0; next < end && size < size_max; ++next) {
     const auto& entry = (*entries)[next];
     if (entry.is_hidden()) continue;
-    page.emplace_back(entry_fields(entry, to));
+    page.emplace_back(entry_fields(entry, to, is_capnp));
     const auto& carried = value_for_worker(entry);
     size += entry_size + entry.outcome.reason.size() + (carried ? carried->body.size() : 0);
   }
@@ -164,9 +204,12 @@ void history_pages::add_page(item& to) {
   if (next < end) to.head["more"] = true;
 }
 
-boost::json::object entry_fields(const history_entry& entry, item& to) {
-  constexpr std::size_t reason_size_max = std::size_t{64} << 10;
+boost::json::object entry_fields(const history_entry& entry, item& to, bool is_capnp) {
+  const auto text = [&](std::string_view bytes) {
+    return is_capnp ? text_value(to, bytes) : boost::json::value(bytes);
+  };
   boost::json::object out(6);
+  if (is_capnp) add_capnp_fields(entry, out);
   const auto& carried = value_for_worker(entry);
   if (carried) out["body"] = to.add_body(carried->body);
   if (entry.step != 0) out["step"] = entry.step;
@@ -174,8 +217,8 @@ boost::json::object entry_fields(const history_entry& entry, item& to) {
     out["e"] = "started";
     out["kind"] = to_string(entry.spec.kind);
     if (entry.spec.kind != step_kind::sleep && entry.spec.kind != step_kind::on_cancel)
-      out["name"] = entry.spec.name;
-    if (entry.spec.input && !carried && entry.spec.kind != step_kind::answer)
+      out["name"] = text(entry.spec.name);
+    if (!is_capnp && entry.spec.input && !carried && entry.spec.kind != step_kind::answer)
       out["type"] = entry.spec.input->json_type;
     if (entry.spec.limit.count() != 0 || entry.spec.kind == step_kind::sleep)
       out["within"] = entry.spec.limit.count();
@@ -187,7 +230,7 @@ boost::json::object entry_fields(const history_entry& entry, item& to) {
   out["at"] = entry.at;
   if (entry.what == history_entry::event::ended) out["end"] = to_string(entry.outcome.end);
   if (!entry.outcome.reason.empty())
-    out["reason"] = cut_between_characters(entry.outcome.reason, reason_size_max);
+    out["reason"] = text(cut_between_characters(entry.outcome.reason, step_reason_size_max));
   if (entry.outcome.is_refusal) out["rejected"] = true;
   return out;
 }
@@ -211,25 +254,30 @@ workflows::value_ptr result_value_in(const fields& from, std::string_view field)
   return from.has(field) ? value_in(from, field, requests::result_type) : nullptr;
 }
 
-run_result run_result_in(const fields& result) {
+run_result run_result_in(const fields& result, bool is_capnp) {
+  const auto optional_value = [&](std::string_view field, std::string_view type_field) {
+    return is_capnp && result.has(field) ? flat_message_in(result, field, type_field)
+                                         : result_value_in(result, field);
+  };
   run_result out;
-  for (const auto& entry : result.objects("entries")) add_entry(entry, out.entries);
-  out.progress = result_value_in(result, "progress");
+  for (const auto& entry : result.objects("entries")) add_entry(entry, is_capnp, out.entries);
+  out.progress = optional_value("progress", "progressTypeId");
   if (result.has("attributes")) out.attributes = attributes_in(result.object("attributes"));
   const auto verdict = result.text("verdict");
   if (verdict == "done") {
-    out.ending = {step_end::done, result_value_in(result, "body")};
+    out.ending = {step_end::done, optional_value("body", "typeId")};
   } else if (verdict == "failed") {
-    out.ending = {step_end::failed, nullptr, reason_in(result)};
+    out.ending = {step_end::failed, nullptr, failure_in(result, is_capnp)};
   } else if (verdict == "continued") {
-    out.continuation = value_in(result, "body", kind_manifest::start_type);
+    out.continuation =
+        is_capnp ? flat_message_in(result) : value_in(result, "body", kind_manifest::start_type);
   } else if (verdict == "stopped") {
     out.stop_reason = reason_in(result);
     if (result.has("matched")) out.matched = static_cast<std::size_t>(result.number("matched"));
   } else if (verdict != "waiting") {
     throw invalid_item{"its verdict is unknown"};
   }
-  out.has_ended = out.ending || out.continuation || result.flag("ended");
+  out.has_ended = out.ending || (out.continuation && !is_capnp) || result.flag("ended");
   return out;
 }
 

@@ -1,5 +1,7 @@
 #include "durable/served/run_questions.hpp"
 
+#include "durable/encoding/known_types.hpp"
+
 namespace posthorn::workers {
 
 namespace {
@@ -8,6 +10,16 @@ namespace {
 constexpr std::chrono::seconds run_patience{1};
 // This many tasks in a row without a result stop the run.
 constexpr unsigned unanswered_max = 10;
+
+// The node needs these schemas to read the replies.
+void check_result_types(const run_result& result) {
+  for (const auto& entry : result.entries) {
+    if (const auto type = entry.spec.result_type;
+        type != 0 && has_effect(entry.spec.kind) && !find_type(type))
+      throw invalid_item{"its manifest lacks the type " + type_text(type) + " of step " +
+                         std::to_string(entry.step)};
+  }
+}
 
 }  // namespace
 
@@ -29,13 +41,13 @@ void run_questions::submit(const run_question& question, const workflows::run_hi
   auto entries = question.history;
   if (std::exchange(needs_history_, false) && !entries)
     entries = std::make_shared<const std::vector<workflows::history_entry>>(history.read());
-  pages_ = {entries, 0, entries ? entries->size() : 0};
+  pages_ = {entries, 0, entries ? entries->size() : 0, channel_.kind().manifest.is_capnp};
   if (entries) {
     pages_.add_page(task);
   } else {
     task.head["previous"] = grant_text(question.previous.grant);
   }
-  if (question.event != nullptr) task.head["event"] = entry_fields(*question.event, task);
+  if (question.event != nullptr) task.head["event"] = entry_fields(*question.event, task, pages_.is_capnp);
   if (question.is_probe) task.head["probe"] = true;
   auto spec = channel_.new_spec(lane::turns);
   spec.release = question.event != nullptr ? question.previous.release : release;
@@ -70,8 +82,9 @@ void run_questions::on_event(task_event& event) {
 
 void run_questions::take_result(const task_event& event) {
   try {
-    answers_.emplace(
-        asked_, run_answer{run_result_in(fields{event.content}), {event.grant, event.worker, event.release}});
+    auto result = run_result_in(fields{event.content}, channel_.kind().manifest.is_capnp);
+    check_result_types(result);
+    answers_.emplace(asked_, run_answer{std::move(result), {event.grant, event.worker, event.release}});
   } catch (const invalid_item& invalid) {
     stop(invalid_result(invalid));
   }

@@ -1,6 +1,7 @@
 #include "durable/served/served_run.hpp"
 
 #include "broker/interfaces/requests.hpp"
+#include "durable/encoding/known_types.hpp"
 #include "durable/served/actor_items.hpp"
 #include "durable/served/function_attempts.hpp"
 #include "durable/served/run_questions.hpp"
@@ -9,6 +10,7 @@
 #include "mailbox/message/properties.hpp"
 
 #include <algorithm>
+#include <charconv>
 
 namespace posthorn::workers {
 
@@ -24,6 +26,27 @@ workflows::value input_in(const envelope& message, std::string_view type) {
   if (!is_json_body(body))
     throw unreadable_message{"the body of the message '" + std::string{type} + "' is not valid JSON"};
   return workflows::json_value_of(type, body);
+}
+
+// Two structs may have the same name, so an id counts first.
+capnp::StructSchema schema_of_message(const actor_kind& kind, const std::string& type) {
+  std::uint64_t id = 0;
+  if (type.starts_with("0x")) std::from_chars(type.data() + 2, type.data() + type.size(), id, 16);
+  const auto& named = *kind.forms.at(kind.type_names.at(type)).schema;
+  return id == named.getProto().getId() ? named : find_type(id).value_or(named);
+}
+
+// Runs the handler that the kind would have in the node's program.
+void run_capnp_turn(raw_turn& turn, const actor_kind& kind, std::string_view type,
+                    workflows::run_host& host) {
+  const auto workflow = std::make_shared<workflows::workflow_definition>(*kind.workflow);
+  workflow->host = &host;
+  const auto body = turn.message().body();
+  if (take_run_command(turn, *workflow, type, body)) return;
+  const auto make_handler = kind.updates.contains(type)   ? workflows::update_handler
+                            : kind.signals.contains(type) ? workflows::signal_handler
+                                                          : workflows::start_handler;
+  make_handler(workflow, schema_of_message(kind, std::string{type}))(turn, body, turn.format());
 }
 
 class served_run final : public remote_turns, workflows::run_host {
@@ -57,6 +80,7 @@ public:
       return (*actor_.kind->find_handler(type))(turn, message.body(), turn.format());
     now_ = {.turn = &turn, .time = turn.context().message.at == timed_ ? time_ : turn.now()};
     questions_.begin_turn();
+    if (!actor_.kind->reads_only_json()) return run_capnp_turn(turn, *actor_.kind, type, *this);
     const workflows::workflow_definition workflow{
         lasting_hash(kind_manifest::start_type),
         {},

@@ -37,18 +37,6 @@ bool is_item(const task_event& event, std::string_view name) {
   return event.what == task_event::type::item && fields{event.content}.text_or("t") == name;
 }
 
-std::string reason_in(const fields& result) {
-  constexpr std::size_t reason_size_max = 2000;
-  const auto given = result.text_or("reason");
-  if (given.empty()) return "the worker gave no reason";
-  std::string out{cut_between_characters(given, reason_size_max)};
-  if (result.text_or("verdict") == "rejected") return out;
-  // Logs and problems show a stack trace on one line.
-  for (auto at = out.find('\n'); at != std::string::npos; at = out.find('\n', at))
-    out.replace(at, out.find_first_not_of(" \n", at) - at, " ");
-  return out;
-}
-
 std::string invalid_result(const invalid_item& why) {
   return std::string{"the worker's result is invalid: "} + why.what();
 }

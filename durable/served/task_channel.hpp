@@ -24,8 +24,6 @@ inline constexpr unsigned losses_max = 4;
 }
 // Returns true if the event is an item of this name.
 [[nodiscard]] bool is_item(const task_event& event, std::string_view name);
-// Returns the field "reason", cut to a length that fits a header.
-[[nodiscard]] std::string reason_in(const fields& result);
 [[nodiscard]] std::string invalid_result(const invalid_item& why);
 
 class task_channel {

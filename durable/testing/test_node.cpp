@@ -7,6 +7,7 @@
 #include "durable/actor_registry.hpp"
 #include "durable/encoding/known_types.hpp"
 #include "durable/encoding/message_tree.hpp"
+#include "durable/testing/kind_host.hpp"
 #include "durable/turns/actor_port.hpp"
 #include "durable/turns/message_handler.hpp"
 #include "mailbox/message/properties.hpp"
@@ -147,6 +148,7 @@ raw_test_node::~raw_test_node() {
 // As a crash does.
 void raw_test_node::drop() {
   if (!broker_) return;
+  host_.reset();
   clerk_.reset();
   // A client takes its mailbox with it in order, which nobody is there to do.
   std::vector<std::string> names;
@@ -181,8 +183,22 @@ void raw_test_node::start() {
   broker_ = std::move(*started);
   clerk_ = std::make_shared<clerk>(*broker_);
   for (const auto& [name, probe] : probes_) open_probe(probe);
-  if (auto added = broker_->context().actors->add(kinds_); !added) throw test_failure{added.error().text};
+  if (make_kind_host != nullptr) host_ = make_kind_host(broker_->context());
+  add_to_broker(kinds_);
   for (const auto& prepare : at_start_) prepare(*broker_);
+}
+
+void raw_test_node::add_to_broker(std::vector<std::shared_ptr<const actor_kind>> kinds) {
+  if (host_) {
+    auto taken = host_->take(kinds);
+    for (; taken && !*taken; taken = host_->take(kinds)) {
+      run();
+      must_run();
+    }
+    if (!taken) throw test_failure{taken.error().text};
+  }
+  if (auto added = broker_->context().actors->add(std::move(kinds)); !added)
+    throw test_failure{added.error().text};
 }
 
 // --- time and order -----------------------------------------------------------------------------------------------
@@ -211,6 +227,7 @@ void raw_test_node::crash_and_restart(std::chrono::milliseconds down_for) {
 
 void raw_test_node::restart() {
   must_run();
+  host_.reset();
   clerk_.reset();
   client_.reset();
   broker_->stop();
@@ -259,7 +276,7 @@ void raw_test_node::add(const std::shared_ptr<const actor_kind>& kind) {
       run(turn, std::forward<decltype(rest)>(rest)...);
     };
   }
-  if (auto added = broker_->context().actors->add({own}); !added) throw test_failure{added.error().text};
+  add_to_broker({own});
   kinds_.push_back(std::move(own));
   if (!kind->worker_queue) return;
   done(client().declare_queue(kind->name, *kind->worker_queue));

@@ -33,6 +33,7 @@
 
 namespace posthorn {
 
+class kind_host;
 class supervisor;
 
 // Something is not as the test says, or the test asks for what cannot be. Any test framework reports its text.
@@ -192,6 +193,7 @@ private:
   };
 
   void start();
+  void add_to_broker(std::vector<std::shared_ptr<const actor_kind>> kinds);
   void drop();
   void open_probe(const std::shared_ptr<probe_state>& probe);
   void must_run();
@@ -207,6 +209,7 @@ private:
   std::unique_ptr<posthorn::broker> broker_;
   std::shared_ptr<clerk> clerk_;  // of the broker of now, as is the client
   std::unique_ptr<posthorn::client> client_;
+  std::unique_ptr<kind_host> host_;  // null unless the kinds run outside of the node
 };
 
 }  // namespace posthorn

@@ -3,6 +3,7 @@
 #include <charconv>
 
 #include "base/json_parse.hpp"
+#include "base/readable_text.hpp"
 #include "durable/encoding/message_tree.hpp"
 
 namespace posthorn::workers {
@@ -99,6 +100,18 @@ std::vector<fields> fields::objects(std::string_view name) const {
 
 bool is_json_body(std::span<const std::byte> body) {
   return is_valid_json({reinterpret_cast<const char*>(body.data()), body.size()}, json_nesting_max);
+}
+
+std::string reason_in(const fields& result) {
+  constexpr std::size_t reason_size_max = 2000;
+  const auto given = result.text_or("reason");
+  if (given.empty()) return "the worker gave no reason";
+  std::string out{cut_between_characters(given, reason_size_max)};
+  if (result.text_or("verdict") == "rejected") return out;
+  // Logs and problems show a stack trace on one line.
+  for (auto at = out.find('\n'); at != std::string::npos; at = out.find('\n', at))
+    out.replace(at, out.find_first_not_of(" \n", at) - at, " ");
+  return out;
 }
 
 std::string grant_text(grant_id grant) {

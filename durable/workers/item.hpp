@@ -64,6 +64,9 @@ private:
 // Returns true if the body is one JSON value of at most `json_nesting_max` levels.
 [[nodiscard]] bool is_json_body(std::span<const std::byte> body);
 
+// Returns the field "reason", cut to a length that fits a header.
+[[nodiscard]] std::string reason_in(const fields& result);
+
 using grant_id = std::uint64_t;  // never 0
 [[nodiscard]] std::string grant_text(grant_id grant);
 // Returns 0 if the text is no grant.

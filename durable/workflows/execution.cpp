@@ -6,13 +6,14 @@
 #include "durable/turns/turn.hpp"
 
 #include <algorithm>
-#include <array>
 
 namespace posthorn::workflows {
 
 namespace {
 
 std::uint64_t input_type_of(const step_spec& spec) { return spec.input ? spec.input->type : 0; }
+
+std::string stop_prefix(const std::string& run) { return "the run " + in_quotes(run) + " has stopped: "; }
 
 }  // namespace
 
@@ -31,15 +32,6 @@ bool is_start_of(const history_entry& entry, const step_spec& spec) noexcept {
          entry.spec.name == spec.name && entry.spec.result_type == spec.result_type &&
          (spec.kind == step_kind::answer || input_type_of(entry.spec) == input_type_of(spec));
 }
-
-std::string_view to_string(step_end end) noexcept {
-  constexpr std::array<std::string_view, 7> names{"done",    "failed",  "timed_out", "withdrawn",
-                                                  "unknown", "skipped", "retried"};
-  const auto index = static_cast<std::size_t>(end);
-  return index < names.size() ? names[index] : "unknown";
-}
-
-std::string_view to_string(step_kind kind) noexcept { return traits_of(kind).name; }
 
 // The destructors in the frames may still call this object.
 execution::~execution() {
@@ -89,10 +81,16 @@ void execution::replay(const body& code, std::vector<history_entry> history, std
 }
 
 void execution::deliver(std::uint32_t step, step_outcome outcome, std::int64_t now, bool resumes_losers) {
-  now_ = present_ = now;
-  new_entries_.push_back({history_entry::event::ended, step, now, open_.at(step)->spec, outcome});
-  new_entries_.back().resumes_losers = resumes_losers_ = resumes_losers;
-  end_step(step, std::move(outcome));
+  deliver({history_entry::event::ended, step, now, {}, std::move(outcome), false, resumes_losers}, now);
+}
+
+void execution::deliver(history_entry end, std::int64_t now) {
+  now_ = end.at;
+  present_ = now;
+  resumes_losers_ = end.resumes_losers;
+  end.spec = open_.at(end.step)->spec;
+  const auto& added = new_entries_.emplace_back(std::move(end));
+  end_step(added.step, added.outcome);
 }
 
 step_spec* execution::find_open(std::uint32_t step) {
@@ -310,8 +308,14 @@ value_ptr execution::run_once(std::string_view name, std::uint64_t type,
 }
 
 void execution::stop(const std::string& why) {
-  if (stop_reason_.empty()) stop_reason_ = "the run " + in_quotes(name_) + " has stopped: " + why;
+  if (stop_reason_.empty()) stop_reason_ = stop_prefix(name_) + why;
   throw run_stopped{stop_reason_};
+}
+
+std::string execution::reason_of_exception() const {
+  auto out = current_exception_text();
+  if (const auto prefix = stop_prefix(name_); out.starts_with(prefix)) out.erase(0, prefix.size());
+  return out.empty() ? "its code threw an exception" : out;
 }
 
 void execution::stop_at_next_entry(const std::string& code_does) {

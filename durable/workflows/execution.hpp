@@ -49,6 +49,8 @@ public:
   }
   void deliver(std::uint32_t step, step_outcome outcome, std::int64_t now,
                bool resumes_losers = true) override;
+  // The same for an outcome that has waited for a worker. `now` is the time of the steps that the code starts.
+  void deliver(history_entry end, std::int64_t now);
   [[nodiscard]] const std::map<std::uint32_t, std::shared_ptr<step_wait>>& open_steps() const noexcept {
     return open_;
   }
@@ -64,6 +66,8 @@ public:
   [[nodiscard]] bool has_stopped() const noexcept override { return !stop_reason_.empty(); }
   [[nodiscard]] std::size_t matched_count() const noexcept override { return next_; }
   [[nodiscard]] const value_ptr& continuation() const noexcept override { return continuation_; }
+  // Call it in a handler of any exception from this object. Returns the reason without the run's name.
+  [[nodiscard]] std::string reason_of_exception() const;
   // Returns the number of each guard that the code has asked for.
   [[nodiscard]] const auto& versions() const noexcept { return versions_; }
 

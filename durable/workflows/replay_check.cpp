@@ -1,6 +1,5 @@
 #include "durable/workflows/replay_check.hpp"
 
-#include "base/exception_text.hpp"
 #include "broker/interfaces/requests.hpp"
 #include "durable/encoding/message_tree.hpp"
 #include "durable/workflows/run_turn.hpp"
@@ -69,10 +68,7 @@ result<replay_verdict> check_replay(const workflow_definition& workflow, exporte
     if (code.continuation() && code.continuation()->type != workflow.input_type)
       code.stop("continue_as_new needs the workflow's own type of input");
   } catch (...) {
-    out.stop_reason = current_exception_text();
-    const auto prefix = "the run '" + run.name + "' has stopped: ";
-    if (out.stop_reason.starts_with(prefix)) out.stop_reason.erase(0, prefix.size());
-    if (out.stop_reason.empty()) out.stop_reason = "its code threw an exception";
+    out.stop_reason = code.reason_of_exception();
   }
   out.versions.insert(code.versions().begin(), code.versions().end());
   return out;

@@ -348,7 +348,7 @@ bool run_turn::restart() {
     rewrite_history(std::move(entries));
   }
   run_.state = run_state::running;
-  const bool is_reset = std::exchange(run_.restart, run_restart::none) == run_restart::reset;
+  const auto how = std::exchange(run_.restart, run_restart::none);
   run_.next_input = nullptr;
   run_.is_cancelled = false;
   run_.cleanup = run_cleanup::none;
@@ -356,7 +356,8 @@ bool run_turn::restart() {
   run_.warning.clear();
   turn_.memory().reset();
   // A turn that asks a worker runs again for the answer, which the `leave_code` of a reset would then drop.
-  if (is_reset && host_ != nullptr) {
+  // The repeated steps of a retry would then get other times than those from which C++ code has computed deadlines.
+  if ((how == run_restart::reset && host_ != nullptr) || (how == run_restart::resume && is_in_cpp_worker())) {
     wake_later();
   } else {
     with_execution(nullptr, /*is_new=*/true);

@@ -4,7 +4,6 @@
 #include "durable/encoding/flat_records.hpp"
 #include "durable/encoding/known_types.hpp"
 #include "durable/workflow.capnp.h"
-#include "mailbox/message/outbox_ids.hpp"
 
 #include <algorithm>
 #include <array>
@@ -197,10 +196,6 @@ history_entry entry_in(const std::vector<std::byte>& map_value) {
 }
 
 }  // namespace
-
-value json_value_of(std::string_view type, std::span<const std::byte> body) {
-  return {lasting_hash(type), {body.begin(), body.end()}, std::string{type}};
-}
 
 std::string_view to_string(run_state state) noexcept {
   constexpr std::array<std::string_view, 7> names{"none",   "running",   "compensating", "completed",

@@ -75,9 +75,6 @@ struct attempt_record {
   bool has_overdue = false;
 };
 
-// Returns a JSON value of this type.
-[[nodiscard]] value json_value_of(std::string_view type, std::span<const std::byte> body);
-
 // Returns an empty record if there are no bytes.
 [[nodiscard]] run_record record_in(std::span<const std::byte> stored_record);
 

@@ -37,6 +37,7 @@ void run_turn::on_update(const value& update) {
 }
 
 bool run_turn::keep_message(step_kind kind, const value& message) {
+  check_size(message);
   const bool is_update = kind == step_kind::update;
   const auto limit = is_update ? updates_max : signals_max;
   if ((is_update ? run_.update_count + run_.unanswered_count : run_.signal_count) >= limit) {

@@ -11,6 +11,7 @@
 namespace posthorn::workflows {
 
 void run_turn::on_start(value input) {
+  check_size(input);
   const auto headers = start_headers::of(turn_.message().properties());
   if (headers.reuse && decline_if_mixed("a policy for a reused id")) return;
   if (!admit_start(input, headers.reuse.value_or(workflow_.reuse), headers.parent_continuations)) return;
@@ -33,6 +34,7 @@ void run_turn::on_start(value input) {
 void run_turn::on_start_request(std::span<const std::byte> body) {
   if (decline_if_mixed("this way to start a run")) return;
   auto asked = start_request::of(turn_.context().kind, body);
+  check_size(asked.input);
   if (!asked.reuse) asked.reuse = start_headers::of(turn_.message().properties()).reuse;
   const bool only_signals = asked.message && !run_.has_ended() && asked.reuse != id_reuse::refuse;
   if (!only_signals &&

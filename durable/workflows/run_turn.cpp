@@ -40,6 +40,12 @@ std::unique_ptr<run_code> run_turn::make_code(bool is_probe) const {
   return std::make_unique<execution>(turn_.self(), &workflow_.code);
 }
 
+void run_turn::check_size(const value& message) const {
+  if (host_ == nullptr || message.body.size() <= run_host::value_size_max) return;
+  const auto type = message.json_type.empty() ? readable_type(type_text(message.type)) : message.json_type;
+  throw unreadable_message{"the message " + in_quotes(type) + " is too large for a worker"};
+}
+
 void run_turn::stop_without_code(const std::string& why) {
   const auto reason = "the run " + in_quotes(turn_.self()) + " has stopped: " + why;
   turn_.memory() = std::make_shared<kept_execution>(kept_execution{nullptr, 0, 0, reason});
@@ -68,6 +74,7 @@ void run_turn::with_execution(const std::function<void(run_code&)>& work, bool i
       code = make_code(/*is_probe=*/false);
       code->replay(history_.read(), turn_.now());
       has_replayed = true;
+      if (host_ == nullptr) run_.release.clear();
       advance(*code);
     }
     code->set_checkpoint();
@@ -234,7 +241,8 @@ step_outcome run_turn::outcome_of_reply(const step_spec& spec) const {
   }
   if (type == error_reply_type)
     return {step_end::failed, nullptr, error_in(reply), requests::options::of(reply.properties()).is_refused};
-  if (host_ != nullptr && spec.kind != step_kind::compensate && type != requests::done_type) {
+  if (turn_.context().kind.reads_only_json() && spec.kind != step_kind::compensate &&
+      type != requests::done_type) {
     const auto body = reply.body();
     if (body.size() > run_host::value_size_max ||
         !is_valid_json({reinterpret_cast<const char*>(body.data()), body.size()}, json_nesting_max))
@@ -251,9 +259,9 @@ step_outcome run_turn::outcome_of_reply(const step_spec& spec) const {
                   struct_name(schema));
   }
   try {
-    return {step_end::done, std::make_shared<const value>(value{
-                                spec.result_type,
-                                flat_body(schema, reply.body(), turn_.format(), unknown_fields_of(reply))})};
+    value result{spec.result_type, flat_body(schema, reply.body(), turn_.format(), unknown_fields_of(reply))};
+    check_size(result);
+    return {step_end::done, std::make_shared<const value>(std::move(result))};
   } catch (const unreadable_message& e) {
     return failed(in_quotes(spec.name) + " sent an unreadable reply: " + e.what());
   }
@@ -326,7 +334,10 @@ void run_turn::carry_out(run_code& code, std::vector<history_entry> entries) {
       steps_.end(std::move(entry));
       continue;
     }
+    const auto time_of_code = entry.at;
     steps_.address(entry);
+    // The code has computed a deadline from this time, and a replay must compute the same.
+    if (is_resumable(entry.spec.kind) && is_in_cpp_worker()) entry.spec.started_at = entry.at = time_of_code;
     history_.append(entry);
     if (entry.spec.kind == step_kind::answer) send_answer(entry.spec);
     if (auto* const open = code.find_open(entry.step)) {

@@ -80,6 +80,11 @@ private:
   [[nodiscard]] std::int64_t event_time() const {
     return host_ != nullptr ? host_->event_time() : turn_.now();
   }
+  [[nodiscard]] bool is_in_cpp_worker() const {
+    return host_ != nullptr && !turn_.context().kind.reads_only_json();
+  }
+  // Throws `unreadable_message` if the run's worker could not get the value.
+  void check_size(const value& message) const;
   [[noreturn]] void stop_without_code(const std::string& why);
   void wake_later();
   void take_attributes(run_code& code);

@@ -9,8 +9,6 @@
 #include "durable/encoding/known_types.hpp"
 #include "durable/encoding/message_tree.hpp"
 #include "durable/turns/json_bodies.hpp"
-#include "durable/workflows/run_history.hpp"
-#include "durable/workflows/run_host.hpp"
 #include "mailbox/message/properties.hpp"
 
 namespace posthorn::workflows {
@@ -50,11 +48,7 @@ std::string start_string(std::string_view json) {
 
 value start_value(const actor_kind& kind, const std::string& type, std::string_view json) {
   const auto body = std::as_bytes(std::span{json.empty() ? std::string_view{"{}"} : json});
-  if (kind.served) {
-    if (body.size() > run_host::value_size_max)
-      throw unreadable_message{"the message " + in_quotes(type) + " is too large for a worker"};
-    return json_value_of(type, body);
-  }
+  if (kind.reads_only_json()) return json_value_of(type, body);
   const auto& schema = *kind.forms.at(kind.type_names.at(type)).schema;
   return {schema.getProto().getId(), flat_body(schema, body, body_format::json)};
 }

@@ -9,6 +9,7 @@
 #include <cstdint>
 #include <memory>
 #include <optional>
+#include <span>
 #include <string>
 #include <string_view>
 #include <vector>
@@ -18,13 +19,16 @@
 namespace posthorn::workflows {
 
 // A flat Cap'n Proto message that is safe to read. With the type 0, the body is the text of a plain value.
-// The values of a run in a worker are JSON instead.
+// The values of a run in TypeScript or Python are JSON instead.
 struct value {
   std::uint64_t type = 0;
   std::vector<std::byte> body{};
   std::string json_type{};  // if set, the body is JSON of this type, and `type` is a hash of this name
 };
 using value_ptr = std::shared_ptr<const value>;
+
+// Returns a JSON value of this type.
+[[nodiscard]] value json_value_of(std::string_view type, std::span<const std::byte> body);
 
 enum class step_kind : std::uint8_t {
   // These wait for an outcome.
@@ -81,9 +85,17 @@ inline constexpr std::array<step_traits, 15> step_table{{{"ask", true, true},
 [[nodiscard]] constexpr bool reads_inbox(step_kind kind) noexcept {
   return kind == step_kind::signal || kind == step_kind::update;
 }
+// Returns true if the code may await the step again after its withdrawal. The step then keeps its deadline.
+[[nodiscard]] constexpr bool is_resumable(step_kind kind) noexcept {
+  return kind == step_kind::sleep || reads_inbox(kind);
+}
+// Returns true if a replay gives the code the input of the step.
+[[nodiscard]] constexpr bool records_value(step_kind kind) noexcept {
+  return kind == step_kind::run || kind == step_kind::version;
+}
 // Returns true if the step acts outside of the run.
 [[nodiscard]] constexpr bool has_effect(step_kind kind) noexcept {
-  return traits_of(kind).is_sent && kind != step_kind::sleep && !reads_inbox(kind);
+  return traits_of(kind).is_sent && !is_resumable(kind);
 }
 [[nodiscard]] std::string_view to_string(step_kind kind) noexcept;
 

@@ -21,7 +21,7 @@ void step_wait::on_withdrawn(execution& run) {
 }
 
 bool step_wait::resume(execution& run) {
-  if (spec.kind != step_kind::sleep && !reads_inbox(spec.kind)) {
+  if (!is_resumable(spec.kind)) {
     run.stop("its code awaits " + step_in_words(spec) +
              ", which an `any` has withdrawn: use `race` to leave the losers running");
   }

@@ -6,6 +6,7 @@
 #include "broker/interfaces/catalog_port.hpp"
 #include "broker/interfaces/internal_actors.hpp"
 #include "broker/interfaces/requests.hpp"
+#include "durable/actor_registry.hpp"
 #include "mailbox/message/reply_address.hpp"
 
 namespace posthorn::worker_gateway {
@@ -68,7 +69,12 @@ effect_rights::answer effect_rights::check_entry(const workers::fields& entry) c
   if (kind == "child") return check_child(entry.text("name"));
   const bool sends =
       kind == "ask" || kind == "send" || (kind == "on_failure" && (entry.has("type") || entry.has("body")));
-  return sends ? check_send(entry.text("name")) : std::nullopt;
+  if (!sends) return std::nullopt;
+  const std::string name{entry.text("name")};
+  // A compensation goes to an activity of this name rather than to a queue.
+  const bool is_activity =
+      kind == "on_failure" && name.find('/') == std::string::npos && node_.actors->knows(name + "/1");
+  return is_activity ? check_activity(name) : check_send(name);
 }
 
 effect_rights::answer effect_rights::check_send(std::string_view to) const {

@@ -1,4 +1,6 @@
 // Frames of the worker protocol. A frame must decode alike however it is split, and survive being encoded again.
+#include "durable/runners/run_entries.hpp"
+#include "durable/served/run_items.hpp"
 #include "durable/workers/frame.hpp"
 
 #include <cstdlib>
@@ -6,6 +8,22 @@
 namespace {
 
 using namespace posthorn::workers;
+
+// A C++ worker must be able to read each entry that the node has accepted from one.
+void check_run_result(const item& given, bool is_capnp) {
+  run_result accepted;
+  try {
+    for (const auto& entry : fields{given}.objects("history")) (void)history_entry_in(entry);
+    accepted = run_result_in(fields{given}, is_capnp);
+  } catch (const invalid_item&) {
+    return;
+  }
+  for (const auto& entry : accepted.entries) {
+    item page;
+    page.head = entry_fields(entry, page, is_capnp);
+    if (is_capnp && history_entry_in(fields{page}).spec.kind != entry.spec.kind) std::abort();
+  }
+}
 
 void check_frame(std::string_view input) {
   frame_reader reader;
@@ -17,6 +35,9 @@ void check_frame(std::string_view input) {
   const auto whole = decode_frame(is_complete ? input.substr(0, *size) : input);
   if (whole.has_value() != is_complete) std::abort();
   if (!whole) return;
+  for (const auto& one : *whole) {
+    for (const bool is_capnp : {false, true}) check_run_result(one, is_capnp);
+  }
   const auto encoded = encode_frame(*whole);
   if (encoded != encode_frame(reader.take())) std::abort();
   const auto again = decode_frame(encoded);

@@ -1,7 +1,8 @@
-// Runs the table of scenarios with handlers in process. The SDKs run the same table: tests/scenarios/README.md.
+// Runs the table of scenarios with handlers in process and in a C++ worker. The SDKs run the same table: tests/scenarios/README.md.
 #include "durable/workers/calls.hpp"
 #include "posthorn/slim/testing.hpp"
 #include "tests/scenarios/scenario_kinds.hpp"
+#include "tests/simulated_worker/simulated_worker.hpp"
 
 #include <boost/json/serialize.hpp>
 #include <catch2/catch_test_macros.hpp>
@@ -174,7 +175,7 @@ std::string play_scenario(const json& steps) {
   return "";
 }
 
-TEST_CASE("the table of scenarios holds in process", "[scenarios]") {
+void play_table() {
   std::ostringstream text;
   text << std::ifstream{POSTHORN_SCENARIOS}.rdbuf();
   const auto table = posthorn::json_value(text.str()).value();
@@ -184,6 +185,14 @@ TEST_CASE("the table of scenarios holds in process", "[scenarios]") {
     INFO(scenario.at("name"));
     CHECK(play_scenario(scenario.at("steps")) == "");
   }
+}
+
+TEST_CASE("the table of scenarios holds in process", "[scenarios]") { play_table(); }
+
+TEST_CASE("the table of scenarios holds in a C++ worker", "[scenarios]") {
+  simulated_worker::mode workers;
+  play_table();
+  CHECK(workers.task_count != 0);
 }
 
 TEST_CASE("a scenario with a wrong expectation fails", "[scenarios]") {

@@ -1,6 +1,7 @@
 // Generated workflows go through generated histories, and a ledger checks their effects: docs/testing.md.
 #include "posthorn/slim/test_cluster.hpp"
 #include "posthorn/slim/workflow_kind.hpp"
+#include "tests/simulated_worker/simulated_worker.hpp"
 #include "tests/simulator/saga_messages.hpp"
 
 #include <boost/json/parse.hpp>
@@ -455,14 +456,23 @@ private:
   Node node_;
 };
 
+// A fourth crash could make the node take a message for poison.
+void plan_worker_faults(simulated_worker::mode& workers, std::uint64_t seed) {
+  dice random{~seed};
+  workers.crashes_left = random.below(4);
+  workers.cached_runs_max = random.one_in(2) ? random.below(2) : 100;
+  workers.latency_max = random.one_in(2) ? 20ms : 0ms;
+}
+
 template <class Node, class Settings>
-void play_histories(std::uint64_t usual_count) {
+void play_histories(std::uint64_t usual_count, simulated_worker::mode* workers = nullptr) {
   const char *const first = std::getenv("SAGA_SEED"), *const wanted = std::getenv("SAGA_COUNT");
   const std::uint64_t begin = first != nullptr ? std::stoull(first) : 1;
   const std::uint64_t count = wanted != nullptr ? std::stoull(wanted) : first != nullptr ? 1 : usual_count;
   tally seen;
   for (auto seed = begin; seed < begin + count; ++seed) {
     INFO("SAGA_SEED=" << seed);
+    if (workers != nullptr) plan_worker_faults(*workers, seed);
     const auto broken = history<Node>{Settings{.seed = seed}, seen}.play();
     if (!broken.empty()) FAIL(broken);
   }
@@ -470,6 +480,7 @@ void play_histories(std::uint64_t usual_count) {
     for (const auto& [what, times] : seen) std::cout << what << ": " << times << '\n';
   }
   CHECK(seen["completed"] + seen["failed"] + seen["cancelled"] + seen["compensation_failed"] == count);
+  if (workers != nullptr) CHECK(workers->task_count >= count);
   // Each kind of event and of end has occurred.
   if (count >= 200) CHECK(seen.size() == 28);
 }
@@ -480,6 +491,16 @@ TEST_CASE("generated sagas keep their promises on a node", "[sagas][saga-node]")
 
 TEST_CASE("generated sagas keep their promises in a cluster", "[sagas][saga-cluster]") {
   play_histories<test_cluster, posthorn::test_cluster_settings>(1 + POSTHORN_SIMULATOR_COUNT / 30);
+}
+
+TEST_CASE("generated sagas keep their promises in C++ workers of a node", "[sagas][saga-worker-node]") {
+  simulated_worker::mode workers;
+  play_histories<test_node, posthorn::test_settings>(1 + POSTHORN_SIMULATOR_COUNT / 10, &workers);
+}
+
+TEST_CASE("generated sagas keep their promises in C++ workers of a cluster", "[sagas][saga-worker-cluster]") {
+  simulated_worker::mode workers;
+  play_histories<test_cluster, posthorn::test_cluster_settings>(1 + POSTHORN_SIMULATOR_COUNT / 150, &workers);
 }
 
 TEST_CASE("the model of sagas finds planted defects", "[sagas]") {
