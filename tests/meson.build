@@ -103,6 +103,7 @@ endif
 
 subdir('ledger_node')
 subdir('theatre_node')
+subdir('languages')
 subdir('light_driver')
 subdir('traced_node')
 subdir('cpp_worker')

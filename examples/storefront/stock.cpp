@@ -1,0 +1,30 @@
+// The stock of the shop: one durable actor for each article. It runs as a worker of a plain posthornd.
+#include "stock.capnp.h"
+
+#include <posthorn/serve.hpp>
+
+#include <iostream>
+
+namespace {
+
+void add(posthorn::turn<Level>& turn, Add::Reader delivery) {
+  turn.state().setCount(turn.state().getCount() + delivery.getCount());
+}
+
+void take(posthorn::turn<Level>& turn, Take::Reader wanted) {
+  if (wanted.getCount() > turn.state().getCount()) return turn.reject("sold out");
+  turn.state().setCount(turn.state().getCount() - wanted.getCount());
+}
+
+void left(const posthorn::view<Level>& view, Left::Reader, Level::Builder level) {
+  level.setCount(view.state().getCount());
+}
+
+}  // namespace
+
+int main() {
+  const auto stock = posthorn::durable<Level>("stock").on<Add>(add).on<Take>(take).query<Left, Level>(left);
+  const auto served = posthorn::serve({}, posthorn::service("warehouse").with(stock));
+  if (!served) std::cerr << served.error().text << '\n';
+  return served ? 0 : 1;
+}
