@@ -74,6 +74,7 @@ list_test_packages() {
   if wants checks dashboard || wants_clients; then packages+=(python3-qpid-proton python3-zmq); fi
   if wants dashboard || wants_clients; then packages+=(kcat python3-crc32c python3-lz4 python3-snappy python3-zstandard slapd ldap-utils); fi
   if wants install; then packages+=(curl); fi
+  if wants sdk || wants_clients; then packages+=(python3-build python3-pytest python3-setuptools python3-venv python3-websockets python3-wheel); fi
   if wants suites || wants_clients; then packages+=(python3-celery python3-kombu python3-gevent python3-tornado); fi
   # A system that has Java, Go, Chromium or Node.js from elsewhere keeps them: those packages and Debian's exclude each other.
   if wants_clients; then
@@ -366,6 +367,14 @@ install_kafka_clients() {
     "To use another installation, set POSTHORN_KAFKA_PYTHON to its interpreter."
 }
 
+# Debian 12 lacks Pydantic 2 and ruff, and has the oldest Python and websockets that the SDK supports. tests/stages/python.sh uses these.
+install_current_python() {
+  local prefix=${XDG_CACHE_HOME:-$HOME/.cache}/posthorn/python
+  [[ ! -x $prefix/bin/ruff ]] || return 0
+  install_from_conda "$prefix" python=3.13 pydantic=2 websockets pytest mypy=1.20 ruff=0.16 && return 0
+  say "The lint of the Python SDK and its tests with current libraries will be skipped: micromamba is missing, or could not install them."
+}
+
 # Debian 12's tshark knows too few versions of Kafka's requests. So Debian 13's is unpacked into a folder, with all its libraries.
 install_tshark() {
   local prefix=${XDG_CACHE_HOME:-$HOME/.cache}/posthorn/tshark archive
@@ -417,6 +426,7 @@ prepare() {
   fetch_raft
   fetch_dashboard
   if [[ $purpose == test ]] && wants suites; then fetch_pika; fi
+  if [[ $purpose == test ]] && { wants sdk || wants_clients; }; then install_current_python; fi
   if [[ $purpose == test ]] && wants_clients; then
     install_rabbitmq
     install_kafka_clients

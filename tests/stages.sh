@@ -27,6 +27,8 @@ export PYTHONDONTWRITEBYTECODE=1
 . tests/stages/install.sh
 # shellcheck source=tests/stages/dashboard.sh
 . tests/stages/dashboard.sh
+# shellcheck source=tests/stages/python.sh
+. tests/stages/python.sh
 # shellcheck source=tests/stages/sdk.sh
 . tests/stages/sdk.sh
 # shellcheck source=tests/stages/system.sh

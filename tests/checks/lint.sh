@@ -40,6 +40,8 @@ case ${1:-} in
     ;;
   python)
     list '*.py'
+    # The stage `sdk` lints these with ruff.
+    mapfile -t files < <(printf '%s\n' "${files[@]}" | grep -vE '^(sdk/python|examples/storefront|tests/languages)/')
     lint_python "${files[@]}"
     ;;
   types)

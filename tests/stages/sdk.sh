@@ -28,11 +28,12 @@ finds_planted_fault() {
 }
 
 stage_sdk() {
+  install_tree
+  test_python_sdk
   if ! has_node_20; then
     skip 'the TypeScript SDK needs Node.js 20 or newer'
     return
   fi
-  install_tree
   build_sdk
   check 'the types of the SDK are right' in_sdk npm run --silent types
   check 'biome finds nothing in the SDK and its tests' in_sdk npm run --silent lint

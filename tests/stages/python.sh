@@ -1,0 +1,45 @@
+# shellcheck shell=bash
+# Checks and tests the package in sdk/python, as a part of the stage `sdk`. Read by tests/stages.sh.
+
+readonly python_cache=${XDG_CACHE_HOME:-$HOME/.cache}/posthorn
+readonly current_python=$python_cache/python/bin
+# These use the SDK, so its tools check them.
+readonly python_programs=(../../examples/storefront ../../tests/languages)
+
+in_python_sdk() { (cd sdk/python && "$@"); }
+run_ruff() { in_python_sdk "$current_python/ruff" "$@" --quiet --no-cache --config pyproject.toml; }
+run_mypy() { in_python_sdk "$current_python/mypy" --strict --no-error-summary --cache-dir "$python_cache/sdk-mypy" "$@"; }
+
+python_tools_find_faults() {
+  local fault=${install_root:?}/fault.py output
+  printf 'import os\ndef half(number): return number / 2\n' >"$fault"
+  ! output=$(run_ruff check "$fault") && [[ $output == *F401* ]] || return 1
+  ! output=$(run_mypy "$fault") && [[ $output == *no-untyped-def* ]]
+}
+
+# run_pytest PYTHON NAME
+run_pytest() {
+  local log=$install_root/pytest-$2.log status=0 passed skipped
+  # A test that hangs must not use up the time of CI.
+  in_python_sdk env "POSTHORND=${installed:?}/bin/posthornd" "PYTHONPATH=$PWD/sdk/python/src" \
+    timeout 600 "$1" -m pytest -q -p no:cacheprovider --basetemp "$install_root/pytest-$2" >"$log" 2>&1 || status=1
+  if ((status == 0)); then tail -n 1 "$log"; else echo "FAILED  the tests of the Python SDK with $2 libraries" && cat "$log"; fi
+  passed=$(tail -n 1 "$log" | grep -oP '\d+(?= passed)') || status=1
+  count "${passed:-0}" "$status"
+  if skipped=$(tail -n 1 "$log" | grep -oP '\d+(?= skipped)'); then omit skipped "$skipped" "tests of the Python SDK that cannot run with $2 libraries"; fi
+}
+
+test_python_sdk() {
+  run_pytest /usr/bin/python3 system &
+  local system_tests=$!
+  if [[ -x $current_python/ruff ]]; then
+    check 'ruff finds nothing in the Python SDK and its tests' run_ruff check . "${python_programs[@]}"
+    check 'the Python SDK is formatted' run_ruff format --diff . "${python_programs[@]}"
+    check 'the types of the Python SDK are right' run_mypy
+    check 'ruff and mypy can fail' python_tools_find_faults
+    run_pytest "$current_python/python" current
+  else
+    skip 'the lint of the Python SDK and its tests with current libraries need micromamba'
+  fi
+  wait "$system_tests"
+}
