@@ -5,6 +5,10 @@ from ._duration import Duration as Duration
 from ._kind import Message as Message
 from ._kind import message as message
 from ._kind import named as named
+from ._serve import Worker as Worker
+from ._serve import serve as serve
+from ._wire.settings import ConnectionOptions as ConnectionOptions
+from ._worker.options import WorkerOptions as WorkerOptions
 from .errors import AbortedError as AbortedError
 from .errors import CallTimeoutError as CallTimeoutError
 from .errors import ClosedError as ClosedError

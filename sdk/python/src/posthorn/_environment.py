@@ -1,9 +1,11 @@
-"""The time and the random values of workers and clients. A test node replaces them, so that a seed repeats."""
+"""The time, random values and threads of workers and clients. A test node replaces them, so that a seed repeats."""
 
 import time
 from collections.abc import Callable
+from concurrent.futures import Executor, Future
 from dataclasses import dataclass
 from random import SystemRandom
+from typing import Any
 from uuid import UUID, uuid4
 
 
@@ -14,6 +16,10 @@ class Environment:
     """Returns a monotonic time in milliseconds."""
     random: Callable[[], float]
     uuid: Callable[[], UUID]
+    executor: Executor | None = None
+    """Runs `def` handlers in place of the worker's own threads."""
+    wait: Callable[[Future[Any]], Any] = Future.result
+    """Blocks the thread of a handler until the event loop has ended the future."""
 
 
 REAL_ENVIRONMENT = Environment(True, lambda: time.monotonic() * 1000, SystemRandom().random, uuid4)

@@ -1,0 +1,147 @@
+"""Compiles a type hint to a converter."""
+
+import dataclasses
+import inspect
+import typing
+from collections import Counter, OrderedDict, abc, deque
+from enum import Enum
+from functools import lru_cache
+from types import NoneType, UnionType
+from typing import Any, get_args, get_origin
+
+from .containers import Array, Dictionary, FixedArray
+from .converter import Converter, Mismatch, Reference, Schema, SchemaWriter
+from .hints import WRAPPERS, field_hint, json_name, layers_of, substitute
+from .pydantic_types import PydanticType, needs_pydantic
+from .records import Field, Instance, Record
+from .scalars import SCALARS, Choice, enum_converter
+from .unions import Nullable, OneOf
+
+# These two tables map a hint to the class of its decoded values.
+_ARRAYS: dict[object, type] = {
+    **{cls: cls for cls in (list, tuple, set, frozenset, deque)},
+    **dict.fromkeys((abc.Sequence, abc.MutableSequence, abc.Collection, abc.Iterable), list),
+    **dict.fromkeys((abc.Set, abc.MutableSet), set),
+}
+_DICTIONARIES: dict[object, type] = {
+    **{cls: cls for cls in (dict, OrderedDict, Counter)},
+    **dict.fromkeys((abc.Mapping, abc.MutableMapping), dict),
+}
+
+
+class Untyped(Converter):
+    """Encodes a value by its class. Decoding returns plain JSON."""
+
+    def encode(self, value: Any) -> Any:
+        cls: type = type(value)
+        return value if cls is str else _converter_of_class(cls).encode(value)
+
+    def decode(self, data: Any) -> Any:
+        return data
+
+    def schema(self, writer: SchemaWriter) -> Schema:
+        return {}
+
+
+UNTYPED = Untyped()
+
+
+@lru_cache(maxsize=1024)
+def _converter_of_class(cls: type) -> Converter:
+    if not (_is_record(cls) or issubclass(cls, Enum) or needs_pydantic(cls)):
+        bases: list[Any] = [*SCALARS, abc.Mapping, abc.Sequence, abc.Set]
+        known = [base for base in bases if issubclass(cls, base)]
+        if not known:
+            raise Mismatch(f"{cls.__name__} has no form in JSON")
+        cls = known[0]
+    try:
+        return Compiler().compile(cls)
+    except TypeError as error:
+        raise Mismatch(str(error)) from None
+
+
+class Compiler:
+    """Raises `TypeError` for a hint that has no form in JSON."""
+
+    def __init__(self, keeps_unknown: bool = False) -> None:
+        self._rest = UNTYPED if keeps_unknown else None
+        self._named: dict[object, Converter] = {}
+
+    def compile(self, hint: Any) -> Converter:
+        origin, arguments = get_origin(hint) or hint, get_args(hint)
+        if hint is Any or hint is object or isinstance(hint, typing.TypeVar):
+            return UNTYPED
+        if hint in (None, typing.NoReturn, typing.Never):
+            return SCALARS[NoneType]
+        if needs_pydantic(hint):
+            return PydanticType(hint, UNTYPED)
+        if origin in WRAPPERS:
+            return self.compile(arguments[0] if arguments else Any)
+        if origin is typing.Literal:
+            return Choice(arguments)
+        if origin in (typing.Union, UnionType):
+            return self._union(arguments)
+        if isinstance(hint, typing.NewType):
+            return self.compile(hint.__supertype__)
+        if type(origin).__name__ == "TypeAliasType":
+            return self._named.get(hint) or self._alias(hint, origin.__value__)
+        if isinstance(origin, type):
+            return self._class(hint, origin, arguments)
+        raise TypeError(f"the hint {hint!r} has no form in JSON")
+
+    def field(self, name: str, hint: Any, is_required: bool) -> Field:
+        # With string annotations, a TypedDict does not know which of its keys are required.
+        wrappers = [get_origin(layer) for layer in layers_of(hint)]
+        is_required = typing.Required in wrappers or (is_required and typing.NotRequired not in wrappers)
+        return Field(name, json_name(hint, name), self.compile(hint), is_required)
+
+    def _class(self, hint: Any, cls: type, arguments: tuple[Any, ...]) -> Converter:
+        first, second, *_ = *arguments, Any, Any
+        if cls in SCALARS:
+            return SCALARS[cls]
+        if issubclass(cls, Enum):
+            return enum_converter(cls)
+        if _is_record(cls):
+            return self._named.get(hint) or self._record(hint, cls)
+        if cls is tuple and arguments and second is not Ellipsis:
+            return FixedArray([self.compile(argument) for argument in arguments])
+        if cls in _ARRAYS:
+            return Array(_ARRAYS[cls], self.compile(first))
+        if cls in _DICTIONARIES:
+            return Dictionary(_DICTIONARIES[cls], self.compile(first), self.compile(int if cls is Counter else second))
+        raise TypeError(f"{cls.__name__} has no form in JSON: use a dataclass, a TypedDict or a model of Pydantic 2")
+
+    def _union(self, arguments: tuple[Any, ...]) -> Converter:
+        members = [self.compile(argument) for argument in arguments if argument is not NoneType]
+        converter = members[0] if len(members) == 1 else OneOf(members)
+        return Nullable(converter) if NoneType in arguments else converter
+
+    def _alias(self, hint: Any, value: Any) -> Converter:
+        reference = self._named[hint] = Reference()
+        reference.target = self._named[hint] = self.compile(substitute(value, hint))
+        return reference.target
+
+    def _record(self, hint: Any, cls: Any) -> Converter:
+        if hasattr(cls, "__required_keys__"):
+            names, required, record = list(cls.__annotations__), cls.__required_keys__, Record(self._rest)
+        else:
+            names = getattr(cls, "_fields", None) or [field.name for field in dataclasses.fields(cls)]
+            parameters = inspect.signature(cls).parameters
+            required = {name for name, parameter in parameters.items() if parameter.default is parameter.empty}
+            if extra := required.difference(names):
+                raise TypeError(f"the constructor of {cls.__name__} needs '{min(extra)}', which is not a field")
+            record = Instance(cls, [name for name in names if name not in parameters], self._rest)
+        self._named[hint] = record
+        fields = []
+        for name in names:
+            try:
+                fields.append(self.field(name, field_hint(hint, name), name in required))
+            except TypeError as error:
+                raise TypeError(f"{cls.__name__}.{name}: {error}") from None
+        record.define(fields)
+        return record
+
+
+def _is_record(cls: type) -> bool:
+    is_named_tuple = issubclass(cls, tuple) and hasattr(cls, "_fields")
+    return is_named_tuple or dataclasses.is_dataclass(cls) or hasattr(cls, "__required_keys__")

@@ -1,0 +1,119 @@
+"""Converters for lists, sets, tuples and dictionaries."""
+
+from collections.abc import Callable, Iterable, Mapping, Sequence, Set
+from itertools import repeat
+from typing import Any
+
+from .converter import Converter, Mismatch, Schema, SchemaWriter
+from .scalars import SCALARS
+from .text import dump_json
+
+
+def _convert_items(functions: Iterable[Callable[[Any], Any]], items: Iterable[Any]) -> list[Any]:
+    converted = []
+    try:
+        for convert, item in zip(functions, items, strict=False):
+            converted.append(convert(item))
+    except Mismatch as mismatch:
+        raise mismatch.within(len(converted)) from None
+    return converted
+
+
+class Array(Converter):
+    expected = "a list"
+    exact: type
+
+    def __init__(self, cls: type, item: Converter) -> None:
+        self.exact = cls
+        self._item = item
+
+    def encode(self, value: Any) -> Any:
+        if type(value) is list or (isinstance(value, Sequence) and not isinstance(value, str)):
+            return _convert_items(repeat(self._item.encode), value)
+        if isinstance(value, Set):
+            # The order of a set differs between processes, but equal values must have equal bytes.
+            return sorted(_convert_items(repeat(self._item.encode), value), key=dump_json)
+        raise self.mismatch(value)
+
+    def decode(self, data: Any) -> Any:
+        if not isinstance(data, list):
+            raise self.mismatch(data)
+        items = _convert_items(repeat(self._item.decode), data)
+        try:
+            return self.exact(items)
+        except TypeError as error:
+            raise Mismatch(str(error)) from None
+
+    def schema(self, writer: SchemaWriter) -> Schema:
+        return {"type": "array", "items": writer.of(self._item)}
+
+
+class FixedArray(Converter):
+    expected = "a tuple"
+    exact = tuple
+
+    def __init__(self, items: list[Converter]) -> None:
+        self._items = items
+
+    def encode(self, value: Any) -> Any:
+        return _convert_items((item.encode for item in self._items), self._checked(value))
+
+    def decode(self, data: Any) -> Any:
+        return tuple(_convert_items((item.decode for item in self._items), self._checked(data)))
+
+    def schema(self, writer: SchemaWriter) -> Schema:
+        items = [writer.of(item) for item in self._items]
+        return {"type": "array", "prefixItems": items, "minItems": len(items), "maxItems": len(items)}
+
+    def _checked(self, items: object) -> Sequence[Any]:
+        if not isinstance(items, list | tuple):
+            raise self.mismatch(items)
+        if len(items) != len(self._items):
+            raise Mismatch(f"expected {len(self._items)} items, got {len(items)}")
+        return items
+
+
+class Dictionary(Converter):
+    expected = "an object"
+    exact: type
+
+    def __init__(self, cls: type, key: Converter, value: Converter) -> None:
+        self.exact = cls
+        self._key = key
+        self._value = value
+
+    def encode(self, value: Any) -> Any:
+        return self._convert(value, self._encode_key, self._value.encode)
+
+    def decode(self, data: Any) -> Any:
+        return self.exact(self._convert(data, self._decode_key, self._value.decode))
+
+    def schema(self, writer: SchemaWriter) -> Schema:
+        return {"type": "object", "additionalProperties": writer.of(self._value)}
+
+    def _convert(self, entries: Any, key_of: Callable[[Any], Any], value_of: Callable[[Any], Any]) -> dict[Any, Any]:
+        if type(entries) is not dict and not isinstance(entries, Mapping):
+            raise self.mismatch(entries)
+        converted = {}
+        for key, value in entries.items():
+            try:
+                converted[key_of(key)] = value_of(value)
+            except Mismatch as mismatch:
+                raise mismatch.within(key) from None
+        return converted
+
+    def _encode_key(self, key: object) -> str:
+        form = self._key.encode(key)
+        if isinstance(form, str):
+            return form
+        if type(form) is int and self._decode_key(str(form)) == key:
+            return str(form)
+        raise Mismatch("a key must be a string, or an integer with a hint such as dict[int, str]")
+
+    def _decode_key(self, key: str) -> Any:
+        try:
+            return self._key.decode(key)
+        except Mismatch:
+            if not SCALARS[int].accepts(key):
+                raise
+        return self._key.decode(int(key))

@@ -1,0 +1,86 @@
+"""The compiled form of a type hint."""
+
+from abc import ABC, abstractmethod
+from typing import Any, TypeAlias
+
+Schema: TypeAlias = dict[str, Any]
+
+_PATH_LENGTH_MAX = 20
+_SCHEMA_DEPTH_MAX = 12
+_SCHEMA_PARTS_MAX = 1000
+
+
+class Mismatch(Exception):
+    """A value does not match its hint. The text never contains the value, which may be a secret."""
+
+    def __init__(self, problem: str) -> None:
+        self.problem = problem
+        self.path: list[object] = []
+
+    def within(self, key: object) -> "Mismatch":
+        self.path.insert(0, key)
+        return self
+
+    def __str__(self) -> str:
+        path = "".join(f"[{key}]" if isinstance(key, int) else f".{key}" for key in self.path[:_PATH_LENGTH_MAX])
+        return f"{path.removeprefix('.')}: {self.problem}" if path else self.problem
+
+
+class Converter(ABC):
+    """Converts between values and parsed JSON. Both directions check the type, so what is stored can be read."""
+
+    expected = "a value"
+    exact: type | None = None
+    """A union gives values of exactly this type to this member first."""
+    is_scalar = False
+
+    @abstractmethod
+    def encode(self, value: Any) -> Any: ...
+
+    @abstractmethod
+    def decode(self, data: Any) -> Any: ...
+
+    @abstractmethod
+    def schema(self, writer: "SchemaWriter") -> Schema: ...
+
+    def accepts(self, data: Any) -> bool:
+        try:
+            self.decode(data)
+        except Mismatch:
+            return False
+        return True
+
+    def mismatch(self, found: object) -> Mismatch:
+        return Mismatch(f"expected {self.expected}, got {'None' if found is None else type(found).__name__}")
+
+
+class Reference(Converter):
+    """Stands for a type alias inside its own definition."""
+
+    target: Converter
+
+    def encode(self, value: Any) -> Any:
+        return self.target.encode(value)
+
+    def decode(self, data: Any) -> Any:
+        return self.target.decode(data)
+
+    def schema(self, writer: "SchemaWriter") -> Schema:
+        return writer.of(self.target)
+
+
+class SchemaWriter:
+    """Writes a JSON Schema without references. A part that recurs, or is too much for a manifest, allows any value."""
+
+    def __init__(self) -> None:
+        self._open: list[Converter] = []
+        self._count = 0
+
+    def of(self, converter: Converter) -> Schema:
+        self._count += 1
+        if converter in self._open or len(self._open) >= _SCHEMA_DEPTH_MAX or self._count > _SCHEMA_PARTS_MAX:
+            return {}
+        self._open.append(converter)
+        schema = converter.schema(self)
+        self._open.pop()
+        return schema

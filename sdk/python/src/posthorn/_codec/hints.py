@@ -1,0 +1,70 @@
+"""Reads type hints."""
+
+import sys
+from collections.abc import Mapping
+from dataclasses import dataclass
+from types import SimpleNamespace
+from typing import Annotated, Any, Final, NotRequired, Required, TypeVar, get_args, get_origin, get_type_hints
+
+WRAPPERS: tuple[object, ...] = (Annotated, Final, Required, NotRequired)
+
+
+@dataclass(frozen=True)
+class JsonName:
+    """Gives a field or a parameter another name in JSON.
+
+    Example:
+        order_id: Annotated[int, posthorn.JsonName("orderId")]
+    """
+
+    name: str
+
+
+def layers_of(hint: Any) -> list[Any]:
+    """Returns the wrappers of a hint from the outside in, and then the type itself."""
+    return [hint, *layers_of(get_args(hint)[0])] if get_origin(hint) in WRAPPERS else [hint]
+
+
+def json_name(hint: Any, default: str) -> str:
+    marks = (mark for layer in layers_of(hint) for mark in getattr(layer, "__metadata__", ()))
+    return next((mark.name for mark in marks if isinstance(mark, JsonName)), default)
+
+
+def resolve(hint: Any, module: dict[str, Any], names: Mapping[str, Any]) -> Any:
+    """Evaluates the strings in a hint. `names` hide those of the module."""
+    try:
+        holder = SimpleNamespace(__annotations__={"hint": hint})
+        return get_type_hints(holder, module, dict(names), include_extras=True)["hint"]
+    except NameError as error:
+        raise TypeError(f"{error}: define or import the type at the top level of its module") from None
+
+
+def names_in(owner: object) -> dict[str, Any]:
+    """Returns the names that the hints in a class or function can use, besides those of its module."""
+    names = {parameter.__name__: parameter for parameter in getattr(owner, "__type_params__", ())}
+    if isinstance(owner, type):
+        for base in reversed(owner.__mro__[:-1]):
+            names |= {name: value for name, value in vars(base).items() if isinstance(value, type)}
+            names[base.__name__] = base
+    return names
+
+
+def field_hint(owner: Any, name: str) -> Any:
+    """Returns the hint of a field. `owner` is a class, or a generic class with arguments."""
+    cls = get_origin(owner) or owner
+    if not isinstance(cls, type):
+        return Any
+    if name in getattr(cls, "__annotations__", ()):
+        module = getattr(sys.modules.get(cls.__module__), "__dict__", {})
+        return substitute(resolve(cls.__annotations__[name], module, names_in(cls)), owner)
+    inherited = (field_hint(base, name) for base in vars(cls).get("__orig_bases__", cls.__bases__))
+    return substitute(next((hint for hint in inherited if hint is not Any), Any), owner)
+
+
+def substitute(hint: Any, generic: Any) -> Any:
+    """Replaces the type variables in `hint` with the arguments of `generic`."""
+    arguments = dict(zip(getattr(get_origin(generic), "__parameters__", ()), get_args(generic), strict=False))
+    if isinstance(hint, TypeVar):
+        return arguments.get(hint, hint)
+    variables = getattr(hint, "__parameters__", ()) if get_origin(hint) else ()
+    return hint[tuple(arguments.get(one, one) for one in variables)] if variables and arguments else hint

@@ -1,0 +1,82 @@
+"""Leaves Pydantic's types to Pydantic 2. It is imported only when a hint needs it."""
+
+import importlib
+from types import UnionType
+from typing import Any, Union, get_args, get_origin
+
+from .converter import Converter, Mismatch, Schema, SchemaWriter
+from .text import dump_json
+
+_SCHEMA_DEPTH_MAX = 16
+_SCHEMA_REFERENCES_MAX = 100
+
+
+def needs_pydantic(hint: Any) -> bool:
+    if get_origin(hint) in (Union, UnionType):
+        return sum(map(needs_pydantic, get_args(hint))) > 1
+    if isinstance(hint, type):
+        return hasattr(hint, "__get_pydantic_core_schema__") or hasattr(hint, "__pydantic_core_schema__")
+    marks = getattr(hint, "__metadata__", ())
+    return any(type(mark).__module__.startswith(("pydantic.", "annotated_types")) for mark in marks)
+
+
+class PydanticType(Converter):
+    """`untyped` gives large integers and NaN their forms."""
+
+    def __init__(self, hint: Any, untyped: Converter) -> None:
+        self._pydantic = importlib.import_module("pydantic")
+        self._adapter = self._pydantic.TypeAdapter(hint)
+        self._untyped = untyped
+        if isinstance(hint, type):
+            self.exact = hint
+            self.expected = f"a {hint.__name__} object"
+
+    def encode(self, value: Any) -> Any:
+        try:
+            dumped = self._adapter.dump_python(value, mode="json", by_alias=True, round_trip=True, warnings=False)
+        except ValueError as error:
+            raise Mismatch(str(error)) from None
+        data = self._untyped.encode(dumped)
+        # Pydantic does not check assignments, so this finds a value that could be stored but not read.
+        self.decode(data)
+        return data
+
+    def decode(self, data: Any) -> Any:
+        try:
+            return self._adapter.validate_json(dump_json(data))
+        except self._pydantic.ValidationError as error:
+            first = error.errors()[0]
+            mismatch = Mismatch(first["msg"])
+            mismatch.path += first["loc"]
+            raise mismatch from None
+
+    def schema(self, writer: SchemaWriter) -> Schema:
+        try:
+            schema = self._adapter.json_schema()
+        except self._pydantic.PydanticUserError:
+            return {}
+        return dict(self._untyped.encode(_without_references(schema)))
+
+
+def _without_references(schema: Schema) -> Any:
+    """OpenAPI embeds the schema in another document, where its references would not resolve."""
+    definitions = {f"#/$defs/{name}": part for name, part in schema.pop("$defs", {}).items()}
+    budget = _SCHEMA_REFERENCES_MAX
+
+    def expand(part: Any, outer: tuple[str, ...], depth: int) -> Any:
+        nonlocal budget
+        if isinstance(part, list):
+            return [expand(item, outer, depth + 1) for item in part]
+        if not isinstance(part, dict):
+            return part
+        reference = part.get("$ref")
+        if depth > _SCHEMA_DEPTH_MAX or reference in outer:
+            return {}
+        if isinstance(reference, str):
+            budget -= 1
+            return expand(definitions.get(reference, {}), (*outer, reference), depth) if budget >= 0 else {}
+        if "oneOf" in part:
+            part.pop("discriminator", None)
+        return {key: expand(value, outer, depth + 1) for key, value in part.items()}
+
+    return expand(schema, (), 0)

@@ -1,0 +1,174 @@
+"""Converters for values without parts. docs/applications.md defines the forms of integers, floats and bytes."""
+
+import math
+import re
+from collections.abc import Callable, Iterable
+from contextlib import suppress
+from datetime import date, datetime, time, timedelta
+from decimal import Decimal
+from enum import Enum, Flag
+from types import NoneType
+from typing import Any
+from uuid import UUID
+
+from .converter import Converter, Mismatch, Schema, SchemaWriter
+
+_EXACT_MAX = 2**53
+_DIGITS = re.compile(r"-?[0-9]{1,4300}")
+
+
+class Scalar(Converter):
+    """A value that is the same in Python and in JSON, unless a subclass converts it."""
+
+    exact: type
+    is_scalar = True
+
+    def __init__(self, cls: type, expected: str, **schema: Any) -> None:
+        self.exact = cls
+        self.expected = expected
+        self._schema = schema
+
+    def encode(self, value: Any) -> Any:
+        if isinstance(value, self.exact):
+            return value
+        raise self.mismatch(value)
+
+    def decode(self, data: Any) -> Any:
+        if isinstance(data, self.exact):
+            return data
+        raise self.mismatch(data)
+
+    def schema(self, writer: SchemaWriter) -> Schema:
+        return dict(self._schema)
+
+
+class Integer(Scalar):
+    def encode(self, value: Any) -> Any:
+        if type(value) is not int:
+            if not isinstance(value, int):
+                raise self.mismatch(value)
+            value = int(value)
+        return value if -_EXACT_MAX <= value <= _EXACT_MAX else str(value)
+
+    def decode(self, data: Any) -> Any:
+        if type(data) is int:
+            return data
+        if isinstance(data, str) and _DIGITS.fullmatch(data):
+            return int(data)
+        if isinstance(data, float) and data.is_integer() and abs(data) <= _EXACT_MAX:
+            return int(data)
+        raise self.mismatch(data)
+
+
+class Float(Scalar):
+    def encode(self, value: Any) -> Any:
+        if not isinstance(value, float | int):
+            raise self.mismatch(value)
+        if math.isfinite(value):
+            return float(value)
+        return "NaN" if math.isnan(value) else "Infinity" if value > 0 else "-Infinity"
+
+    def decode(self, data: Any) -> Any:
+        if type(data) not in (float, int) and data not in ("NaN", "Infinity", "-Infinity"):
+            raise self.mismatch(data)
+        try:
+            return float(data)
+        except OverflowError:
+            raise Mismatch("the number is too large") from None
+
+
+class Converted(Scalar):
+    """A value whose JSON form has another type. `parse` may raise any of the usual errors."""
+
+    def __init__(
+        self, cls: type, expected: str, write: Callable[[Any], Any], parse: Callable[[Any], Any], **schema: Any
+    ) -> None:
+        super().__init__(cls, expected, **schema)
+        self._write = write
+        self._parse = parse
+
+    def encode(self, value: Any) -> Any:
+        # A datetime is also a date, but would lose its time.
+        if not isinstance(value, self.exact) or (self.exact is date and isinstance(value, datetime)):
+            raise Mismatch(f"expected {self.exact.__name__}, got {type(value).__name__}")
+        return self._write(value)
+
+    def decode(self, data: Any) -> Any:
+        if not isinstance(data, bool):
+            with suppress(ValueError, TypeError, AttributeError, ArithmeticError):
+                return self._parse(data)
+        raise Mismatch(f"expected {self.expected}")
+
+
+class Choice(Converter):
+    """A `Literal`. The keys include the types, because `True == 1`."""
+
+    is_scalar = True
+
+    def __init__(self, values: Iterable[Any]) -> None:
+        self._forms = {(type(value), value): _form_of(value) for value in values}
+        self._values = {(type(form), form): value for (_, value), form in self._forms.items()}
+        self.expected = " or ".join(map(repr, self._forms.values()))
+
+    def encode(self, value: Any) -> Any:
+        return self._find(self._forms, value)
+
+    def decode(self, data: Any) -> Any:
+        return self._find(self._values, data)
+
+    def schema(self, writer: SchemaWriter) -> Schema:
+        return {"enum": list(self._forms.values())}
+
+    def _find(self, table: dict[Any, Any], key: object) -> Any:
+        try:
+            return table[type(key), key]
+        except (KeyError, TypeError):
+            raise Mismatch(f"expected {self.expected}") from None
+
+
+def enum_converter(cls: type[Enum]) -> Converter:
+    if issubclass(cls, Flag):
+        return Converted(cls, f"the bits of {cls.__name__}", _form_of, cls, type="integer")
+    forms = [_form_of(member) for member in cls]
+    return Converted(cls, " or ".join(map(repr, forms)), _form_of, cls, enum=forms)
+
+
+def _form_of(value: object) -> object:
+    form = value.value if isinstance(value, Enum) else value
+    if not isinstance(form, str | int | float | None):
+        raise TypeError(f"the value of {value!r} must be a string or a number")
+    return form
+
+
+def _bytes_converter(cls: type) -> Converter:
+    def parse(data: object) -> object:
+        # `bytes` would take a number for a size.
+        if not isinstance(data, list):
+            raise TypeError
+        return cls(data)
+
+    items = {"type": "integer", "minimum": 0, "maximum": 255}
+    return Converted(cls, "an array of bytes", list, parse, type="array", items=items)
+
+
+def _iso_converter(cls: type[date | time], format: str) -> Converter:
+    return Converted(cls, f"a {format} in ISO 8601", cls.isoformat, cls.fromisoformat, type="string", format=format)
+
+
+SCALARS: dict[type, Converter] = {
+    NoneType: Scalar(NoneType, "None", type="null"),
+    bool: Scalar(bool, "a boolean", type="boolean"),
+    str: Scalar(str, "a string", type="string"),
+    int: Integer(int, "an integer", type="integer"),
+    float: Float(float, "a number", type="number"),
+    bytes: _bytes_converter(bytes),
+    bytearray: _bytes_converter(bytearray),
+    datetime: _iso_converter(datetime, "date-time"),
+    date: _iso_converter(date, "date"),
+    time: _iso_converter(time, "time"),
+    timedelta: Converted(
+        timedelta, "a number of seconds", timedelta.total_seconds, lambda data: timedelta(seconds=data), type="number"
+    ),
+    UUID: Converted(UUID, "a UUID", str, UUID, type="string", format="uuid"),
+    Decimal: Converted(Decimal, "a decimal number", str, lambda data: Decimal(str(data)), type="string"),
+}

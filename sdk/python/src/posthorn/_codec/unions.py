@@ -1,0 +1,66 @@
+"""Converters for unions. JSON has no names of types, so the member is chosen by the shape of the data."""
+
+from collections.abc import Callable, Iterable
+from typing import Any
+
+from .converter import Converter, Mismatch, Schema, SchemaWriter
+from .records import Instance, Record
+
+
+class Nullable(Converter):
+    def __init__(self, inner: Converter) -> None:
+        self._inner = inner
+        self.is_scalar = inner.is_scalar
+
+    def encode(self, value: Any) -> Any:
+        return None if value is None else self._inner.encode(value)
+
+    def decode(self, data: Any) -> Any:
+        return None if data is None else self._inner.decode(data)
+
+    def schema(self, writer: SchemaWriter) -> Schema:
+        return {"anyOf": [writer.of(self._inner), {"type": "null"}]}
+
+
+class OneOf(Converter):
+    def __init__(self, members: list[Converter]) -> None:
+        self._members = members
+        self._records = [member for member in members if isinstance(member, Record)]
+        self._others = [member for member in members if not isinstance(member, Record)]
+        self.expected = " or ".join(dict.fromkeys(member.expected for member in members))
+        self.is_scalar = all(member.is_scalar for member in members)
+
+    def encode(self, value: Any) -> Any:
+        members = _exact_first(self._members, value)
+        member, data = self._first(members, value, lambda member: member.encode(value))
+        if isinstance(member, Instance) and (closest := self._closest(data)).exact is not member.exact:
+            raise Mismatch(f"{member.expected} would be read as {closest.expected}: give them a Literal field")
+        return data
+
+    def decode(self, data: Any) -> Any:
+        members = _exact_first(self._others, data)
+        if self._records and isinstance(data, dict):
+            # A record ignores unknown fields, so a member that may keep them goes first.
+            closest = self._closest(data)
+            members.insert(len(members) if members and closest.distance(data)[1] else 0, closest)
+        return self._first(members, data, lambda member: member.decode(data))[1]
+
+    def schema(self, writer: SchemaWriter) -> Schema:
+        return {"anyOf": [writer.of(member) for member in self._members]}
+
+    def _closest(self, data: dict[str, Any]) -> Record:
+        return min(self._records, key=lambda record: record.distance(data))
+
+    def _first(self, members: list[Converter], given: Any, use: Callable[[Converter], Any]) -> tuple[Converter, Any]:
+        """If no member fits, the error is that of the member that got furthest."""
+        mismatches = []
+        for member in members:
+            try:
+                return member, use(member)
+            except Mismatch as mismatch:
+                mismatches.append(mismatch)
+        raise max([self.mismatch(given), *mismatches], key=lambda one: len(one.path))
+
+
+def _exact_first(members: Iterable[Converter], value: object) -> list[Converter]:
+    return sorted(members, key=lambda member: member.exact is not type(value))

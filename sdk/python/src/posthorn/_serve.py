@@ -1,0 +1,119 @@
+"""Runs a worker: `serve` for a program of its own, and `Worker` inside an asyncio program."""
+
+import asyncio
+import signal
+import threading
+from collections.abc import Callable, Iterable, Iterator
+from contextlib import contextmanager, suppress
+from typing import Self, Unpack, cast
+
+from ._wire.settings import ConnectionOptions
+from ._wire.socket_transport import SocketTransport
+from ._worker.dispatcher import Dispatcher
+from ._worker.options import WorkerOptions
+from .errors import ClosedError
+
+
+class ServeOptions(ConnectionOptions, WorkerOptions, total=False):
+    """The options of `serve` and `Worker`."""
+
+
+class Worker:
+    """Runs handlers on the program's event loop, and reconnects by itself. It does not handle signals.
+
+    Args:
+        service: The name of the service.
+        kinds: Its actors, workflows and activities.
+        **options: See `ConnectionOptions` and `WorkerOptions`.
+
+    Example:
+        async with posthorn.Worker("shop", [Stock, order]) as worker:
+            await worker.wait_closed()
+    """
+
+    def __init__(self, service: str, kinds: Iterable[object], **options: Unpack[ServeOptions]) -> None:
+        own = dict(options)
+        connection = {name: own.pop(name) for name in options if name in ConnectionOptions.__annotations__}
+        self._connection = cast(ConnectionOptions, connection)
+        self._dispatcher = Dispatcher(service, kinds, SocketTransport(self._connection), cast(WorkerOptions, own))
+
+    @property
+    def release(self) -> str:
+        """The name of this version of the code."""
+        return self._dispatcher.service.release
+
+    async def start(self) -> None:
+        """Returns when a node has accepted the service.
+
+        Raises:
+            RefusedError: The node did not accept the login or the service.
+            UnavailableError: No node answered within `connect_timeout`.
+        """
+        try:
+            await self._dispatcher.start()
+        except asyncio.CancelledError:
+            await self.close()
+            raise
+
+    async def close(self) -> None:
+        """Takes no new work, waits up to `drain_timeout` for running handlers, and disconnects."""
+        await self._dispatcher.close()
+
+    async def wait_closed(self) -> None:
+        """Returns after `close`.
+
+        Raises:
+            RefusedError: A node has refused the worker after its start, as after a revoked permission.
+        """
+        await self._dispatcher.wait_closed()
+
+    async def __aenter__(self) -> Self:
+        await self.start()
+        return self
+
+    async def __aexit__(self, *_: object) -> None:
+        await self.close()
+
+
+def serve(service: str, kinds: Iterable[object], **options: Unpack[ServeOptions]) -> None:
+    """Runs a `Worker` until SIGTERM or SIGINT, and returns when it has drained. A second signal ends the process.
+
+    Args:
+        service: The name of the service.
+        kinds: Its actors, workflows and activities.
+        **options: See `ConnectionOptions` and `WorkerOptions`.
+
+    Raises:
+        RefusedError: The node did not accept the login or the service.
+        UnavailableError: No node answered within `connect_timeout`.
+
+    Example:
+        posthorn.serve("shop", [Stock, order])
+    """
+    if asyncio._get_running_loop() is not None:
+        raise RuntimeError("serve() blocks: in an asyncio program, use 'async with posthorn.Worker(...)'")
+    asyncio.run(_serve(Worker(service, kinds, **options)))
+
+
+async def _serve(worker: Worker) -> None:
+    with _on_first_signal(worker._dispatcher.begin_closing), suppress(ClosedError):
+        await worker.start()
+        await worker.wait_closed()
+
+
+@contextmanager
+def _on_first_signal(callback: Callable[[], None]) -> Iterator[None]:
+    loop = asyncio.get_running_loop()
+    numbers = (signal.SIGTERM, signal.SIGINT) if threading.current_thread() is threading.main_thread() else ()
+
+    def on_signal(*_: object) -> None:
+        for number in numbers:
+            signal.signal(number, signal.SIG_DFL)
+        loop.call_soon_threadsafe(callback)
+
+    previous = {number: signal.signal(number, on_signal) for number in numbers}
+    try:
+        yield
+    finally:
+        for number, handler in previous.items():
+            signal.signal(number, handler or signal.SIG_DFL)

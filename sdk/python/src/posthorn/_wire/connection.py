@@ -1,0 +1,175 @@
+"""One WebSocket, from `hello` to its end, with its frames and heartbeats."""
+
+import asyncio
+import logging
+from collections.abc import Callable
+from ssl import SSLContext
+from typing import Any, cast
+
+import websockets.client
+from websockets.frames import Frame, Opcode
+from websockets.uri import parse_uri
+
+from ..errors import ClosedError, PosthornError, RefusedError, UnavailableError
+from .frames import FrameWriter, parse_frame
+from .items import Item
+from .settings import Url
+
+_UPGRADE_SECONDS = 5
+_WELCOME_SECONDS = 30
+_CLOSE_SECONDS = 2
+_BEATS_PER_SILENCE = 4
+_MESSAGE_SIZE_MAX = 2**31 - 1
+
+# Only the layer without I/O is the same in all versions of `websockets`. Version 11 renamed its class.
+_WebSocket: Any = vars(websockets.client).get("ClientProtocol") or vars(websockets.client)["ClientConnection"]
+# At the level DEBUG, `websockets` would log the login. This logger is outside of the program's configuration.
+_SILENT = logging.Logger("websockets", logging.CRITICAL)
+
+
+class Connection(asyncio.Protocol):
+    def __init__(self, url: Url, hello: Item, receive: Callable[[Item], None]) -> None:
+        self._loop = asyncio.get_running_loop()
+        self._uri = parse_uri(url.origin + url.resource)
+        self._hello = hello
+        self._receive = receive
+        self._socket = _WebSocket(self._uri, subprotocols=["posthorn.v1"], max_size=_MESSAGE_SIZE_MAX, logger=_SILENT)
+        self._stream: asyncio.Transport | None = None
+        self._writer = FrameWriter(self._write)
+        self._fragments: list[bytes] = []
+        self._timer: asyncio.TimerHandle | None = None
+        self._will_flush = False
+        self._silent_beats = 0
+        self._reason: PosthornError | None = None
+        self._ended = asyncio.Event()
+
+    async def run(self, tls: SSLContext | None, server_hostname: str | None) -> PosthornError:
+        """Returns the reason for the end. It is a `RefusedError` if the same `hello` would fail again."""
+        host, port = self._uri.host, self._uri.port
+        try:
+            async with asyncio.timeout(_UPGRADE_SECONDS):
+                await self._loop.create_connection(lambda: self, host, port, ssl=tls, server_hostname=server_hostname)
+            await self._ended.wait()
+        except OSError as error:
+            self._fail(str(error) or "no answer")
+        finally:
+            self._fail("the connection was closed")
+        assert self._reason is not None
+        return self._reason
+
+    def send(self, item: Item) -> None:
+        """All items of one pass of the event loop leave together."""
+        self._writer.add(item)
+        if not self._will_flush:
+            self._will_flush = True
+            self._loop.call_soon(self._flush)
+
+    async def close(self) -> None:
+        self._flush()
+        was_open = self._is_open
+        self._reason = self._reason or ClosedError("the connection was closed")
+        if was_open:
+            self._socket.send_close(1000)
+            self._transmit()
+            self._after(_CLOSE_SECONDS, self._fail, "the node did not close the connection")
+            await self._ended.wait()
+
+    def connection_made(self, transport: asyncio.BaseTransport) -> None:
+        self._stream = cast(asyncio.Transport, transport)
+        self._socket.send_request(self._socket.connect())
+        self._transmit()
+        self._after(_UPGRADE_SECONDS, self._fail, "the node did not answer the WebSocket handshake")
+
+    def data_received(self, data: bytes) -> None:
+        # A large frame on a slow link is not silence.
+        self._silent_beats = 0
+        self._socket.receive_data(data)
+        self._transmit()
+        for event in self._socket.events_received():
+            if isinstance(event, Frame):
+                self._on_fragment(event)
+            elif self._is_open:
+                self._after(_WELCOME_SECONDS, self._fail, "the node did not answer the login")
+                self.send(self._hello)
+        if error := self._socket.handshake_exc or self._socket.parser_exc:
+            self._fail(str(error))
+
+    def connection_lost(self, exc: Exception | None) -> None:
+        self._stream = None
+        self._fail(str(exc or "the connection was closed"))
+        if self._timer is not None:
+            self._timer.cancel()
+        self._ended.set()
+
+    @property
+    def _is_open(self) -> bool:
+        return self._reason is None and self._socket.state.name == "OPEN"
+
+    def _on_fragment(self, fragment: Frame) -> None:
+        if fragment.opcode is Opcode.CLOSE:
+            self._fail(self._socket.close_rcvd.reason or "the connection was closed")
+        elif fragment.opcode not in (Opcode.PING, Opcode.PONG):
+            self._fragments.append(bytes(fragment.data))
+            if fragment.fin:
+                frame = b"".join(self._fragments)
+                self._fragments.clear()
+                self._on_frame(frame)
+
+    def _on_frame(self, frame: bytes) -> None:
+        try:
+            items = parse_frame(frame)
+        except ValueError as error:
+            self._fail(f"the node sent a malformed frame: {error}")
+            return
+        for item in items:
+            if item["t"] == "error":
+                self._fail(str(item.get("text")), RefusedError if item.get("retry") is False else UnavailableError)
+            if self._reason is not None:
+                return
+            if item["t"] == "welcome":
+                self._on_welcome(item)
+            self._receive(item)
+
+    def _on_welcome(self, welcome: Item) -> None:
+        self._writer.json_max = welcome["bodyMax"]
+        self._writer.frame_max = welcome["frameMax"]
+        if welcome["silenceMax"]:
+            self._beat(welcome["silenceMax"])
+        elif self._timer is not None:
+            self._timer.cancel()
+
+    def _beat(self, silence_max: int) -> None:
+        # Silence is counted in beats and not by the clock, so that a blocked event loop is not blamed on the node.
+        if self._silent_beats > _BEATS_PER_SILENCE:
+            self._fail(f"the node was silent for {silence_max} ms")
+        elif self._stream is not None and self._stream.get_write_buffer_size() == 0:
+            self._writer.flush()
+        self._silent_beats += 1
+        self._after(silence_max / 1000 / _BEATS_PER_SILENCE, self._beat, silence_max)
+
+    def _after(self, delay: float, callback: Callable[[Any], None], argument: object) -> None:
+        """Replaces the connection's one timer."""
+        if self._timer is not None:
+            self._timer.cancel()
+        self._timer = self._loop.call_later(delay, callback, argument)
+
+    def _flush(self) -> None:
+        if self._will_flush:
+            self._will_flush = False
+            self._writer.flush()
+
+    def _write(self, frame: bytes) -> None:
+        if self._is_open:
+            self._socket.send_binary(frame)
+            self._transmit()
+
+    def _transmit(self) -> None:
+        for data in self._socket.data_to_send():
+            if data and self._stream is not None:
+                self._stream.write(data)
+
+    def _fail(self, text: str, error: type[PosthornError] = UnavailableError) -> None:
+        self._reason = self._reason or error(text)
+        stream, self._stream = self._stream, None
+        if stream is not None:
+            stream.abort()

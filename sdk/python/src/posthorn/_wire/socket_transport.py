@@ -1,0 +1,95 @@
+"""Keeps a WebSocket to one of the nodes, and moves to the next when it ends."""
+
+import asyncio
+import itertools
+import logging
+import os
+import socket
+import time
+
+from .._arguments import check_options
+from .._duration import seconds
+from .._environment import REAL_ENVIRONMENT
+from ..errors import PosthornError, RefusedError, UnavailableError
+from .connection import Connection
+from .items import Item
+from .settings import ConnectionOptions, Url, login_of, tls_of, urls_of
+from .transport import Receiver
+
+_RETRY_SECONDS_MIN = 0.025
+_RETRY_SECONDS_MAX = 2.0
+
+logger = logging.getLogger("posthorn.connection")
+
+
+class SocketTransport:
+    def __init__(self, options: ConnectionOptions) -> None:
+        check_options(options, ConnectionOptions.__annotations__, "a connection")
+        timeout = options.get("connect_timeout")
+        self._options = options
+        self._urls = urls_of(options)
+        self._connect_seconds = None if timeout is None else seconds(timeout)
+        # These are the failures since the last `welcome`, so that each is logged once.
+        self._failures: dict[Url, str] = {}
+        self._connection: Connection | None = None
+        self._task: asyncio.Task[None] | None = None
+        self._is_closed = False
+
+    def open(self, hello: Item, receiver: Receiver) -> None:
+        name = self._options.get("name") or f"{socket.gethostname()}:{os.getpid()}"
+        self._task = asyncio.create_task(self._run({**hello, "name": name, "sdk": "python"}, receiver))
+
+    def send(self, item: Item) -> None:
+        if self._connection is not None:
+            self._connection.send(item)
+
+    async def close(self) -> None:
+        self._is_closed = True
+        if self._connection is not None:
+            await self._connection.close()
+        if self._task is not None:
+            self._task.cancel()
+            await asyncio.wait([self._task])
+
+    async def _run(self, hello: Item, receiver: Receiver) -> None:
+        try:
+            async with asyncio.timeout(self._connect_seconds) as deadline:
+                error = await self._stay_connected(hello, receiver, deadline)
+        except TimeoutError:
+            reasons = (f"{url.origin} ({self._failures.get(url, 'no answer')})" for url in self._urls)
+            error = UnavailableError(f"cannot connect to {' or '.join(reasons)}")
+        if not self._is_closed:
+            receiver.lost(error, True)
+
+    async def _stay_connected(self, hello: Item, receiver: Receiver, deadline: asyncio.Timeout) -> PosthornError:
+        urls, delay = itertools.cycle(self._urls), _RETRY_SECONDS_MIN
+        while True:
+            url, started_at = next(urls), time.monotonic()
+            error = await self._connect(url, hello, receiver, deadline)
+            if self._is_closed or isinstance(error, RefusedError):
+                return error
+            receiver.lost(error, False)
+            if self._failures.get(url) != str(error):
+                logger.warning("no connection to %s: %s; trying again", url.origin, error)
+            self._failures[url] = str(error)
+            has_lasted = time.monotonic() - started_at > _RETRY_SECONDS_MAX
+            delay = _RETRY_SECONDS_MIN if has_lasted else min(delay * 1.5, _RETRY_SECONDS_MAX)
+            await asyncio.sleep(delay * (1 + REAL_ENVIRONMENT.random()) / 2)
+
+    async def _connect(self, url: Url, hello: Item, receiver: Receiver, deadline: asyncio.Timeout) -> PosthornError:
+        """Returns when the connection has ended."""
+
+        def receive(item: Item) -> None:
+            if item["t"] == "welcome" and not deadline.expired():
+                deadline.reschedule(None)
+                if self._failures:
+                    logger.info("connected to %s", url.origin)
+                self._failures.clear()
+            receiver.receive(item)
+
+        try:
+            self._connection = Connection(url, hello | await login_of(self._options, url), receive)
+            return await self._connection.run(tls_of(self._options, url), self._options.get("server_hostname"))
+        except Exception as error:
+            # A token's provider or a file with a secret may be available at the next attempt.
+            return UnavailableError(f"{type(error).__name__}: {error}")

@@ -1,0 +1,187 @@
+"""Runs the tasks that a transport delivers."""
+
+import asyncio
+from collections.abc import Callable, Iterable
+from contextlib import suppress
+from typing import Any, TypeVar, cast
+
+from .._codec import dump_json
+from .._environment import REAL_ENVIRONMENT, Environment
+from .._source_lines import describe_error
+from .._wire.items import FEATURES, Item
+from .._wire.transport import Transport
+from ..errors import ClosedError, PosthornError
+from .options import WorkerOptions, WorkerSettings
+from .service import Service
+from .task import Task, logger
+from .threads import Threads
+
+T = TypeVar("T")
+
+
+class Dispatcher:
+    """Any thread may construct it. From `start` on, it belongs to one event loop."""
+
+    def __init__(
+        self,
+        service: str,
+        definitions: Iterable[object],
+        transport: Transport,
+        options: WorkerOptions,
+        environment: Environment = REAL_ENVIRONMENT,
+    ) -> None:
+        self.settings = WorkerSettings(options)
+        self.service = Service(service, definitions, self.settings)
+        self.transport = transport
+        self.environment = environment
+        self._threads: Threads | None = None
+        self._session: _Session | None = None
+        self._shared: dict[object, Any] = {}
+        # The event loop refers to its tasks only weakly.
+        self._running: dict[Task, asyncio.Task[None]] = {}
+        self._answered = asyncio.Event()
+        self._closed = asyncio.Event()
+        self._closing: asyncio.Task[None] | None = None
+        self._error: PosthornError | None = None
+
+    async def start(self) -> None:
+        """Returns when a node has accepted the manifest."""
+        if self._threads is not None or self._closing is not None:
+            raise RuntimeError("a worker can be started only once")
+        self._threads = Threads(self.environment)
+        hello = {"t": "hello", "features": FEATURES, "credit": self.settings.credit, "manifest": 0}
+        self.transport.open({**hello, "b": [dump_json(self.service.manifest)]}, self)
+        await self._answered.wait()
+        if self._closed.is_set():
+            raise self._error or ClosedError("the worker was closed before it had connected")
+
+    def begin_closing(self) -> None:
+        """Takes no new tasks, waits for the open ones, and disconnects."""
+        if self._closing is None:
+            self._closing = asyncio.create_task(self._drain())
+
+    async def close(self) -> None:
+        self.begin_closing()
+        await self._closed.wait()
+
+    async def wait_closed(self) -> None:
+        """Raises the reason if a node has refused the worker."""
+        await self._closed.wait()
+        if self._error is not None:
+            raise self._error
+
+    def shared(self, factory: Callable[[WorkerSettings], T]) -> T:
+        if factory not in self._shared:
+            self._shared[factory] = factory(self.settings)
+        return cast(T, self._shared[factory])
+
+    def abandon(self, reason: str) -> None:
+        """Aborts all tasks. They send nothing any more."""
+        session, self._session = self._session, None
+        if session is not None:
+            session.abandon(reason)
+
+    def receive(self, item: Item) -> None:
+        name, session = item["t"], self._session
+        if name == "welcome":
+            self._on_welcome(item)
+        elif session is None:
+            return
+        elif name == "task":
+            task = session.add(item)
+            self._running[task] = asyncio.create_task(self._run(task))
+        elif name == "value" and item["grant"] in session.tasks:
+            session.tasks[item["grant"]].on_value(item)
+        elif name == "abort" and item["grant"] in session.tasks:
+            session.tasks[item["grant"]].abort("the node has aborted the task")
+
+    def lost(self, error: PosthornError, is_final: bool) -> None:
+        self.abandon(f"the connection was lost: {error}")
+        if is_final and self._closing is None:
+            self._error = error
+            self.begin_closing()
+
+    def _on_welcome(self, welcome: Item) -> None:
+        assert self._threads is not None
+        self._session = _Session(self, self._threads, welcome["bodyMax"])
+        logger.info("serving '%s', release %s", self.service.name, self.service.release)
+        self._answered.set()
+
+    async def _run(self, task: Task) -> None:
+        try:
+            kind = self.service.kinds.get(task.item["actor"].partition("/")[0])
+            if kind is None:
+                raise LookupError(f"this worker does not serve the kind of '{task.item['actor']}'")
+            await kind.run(task)
+        except Exception as error:
+            _fail(task, error)
+        finally:
+            del self._running[task]
+            task.end()
+
+    async def _drain(self) -> None:
+        try:
+            if (session := self._session) is not None:
+                session.send({"t": "drain"})
+                with suppress(TimeoutError):
+                    async with asyncio.timeout(self.settings.drain_seconds if self.environment.is_real_time else None):
+                        await session.idle()
+            self.abandon("the worker is stopping")
+            await self.transport.close()
+        finally:
+            if self._threads is not None:
+                self._threads.close()
+            self._closed.set()
+            self._answered.set()
+
+
+class _Session:
+    """The tasks of one connection. A grant counts only there, so a task that outlives it sends nothing."""
+
+    def __init__(self, worker: Dispatcher, threads: Threads, body_max: int) -> None:
+        self.body_max = body_max
+        self.environment = worker.environment
+        self.settings = worker.settings
+        self.threads = threads
+        self.tasks: dict[str, Task] = {}
+        self._worker = worker
+        self._is_open = True
+        self._emptied = asyncio.Event()
+
+    def add(self, item: Item) -> Task:
+        task = self.tasks[item["grant"]] = Task(item, self)
+        return task
+
+    def shared(self, factory: Callable[[WorkerSettings], T]) -> T:
+        return self._worker.shared(factory)
+
+    def send(self, item: Item) -> None:
+        if self._is_open:
+            self._worker.transport.send(item)
+
+    def ended(self, task: Task) -> None:
+        self.tasks.pop(task.item["grant"], None)
+        if not self.tasks:
+            self._emptied.set()
+
+    async def idle(self) -> None:
+        while self.tasks:
+            self._emptied.clear()
+            await self._emptied.wait()
+
+    def abandon(self, reason: str) -> None:
+        self._is_open = False
+        for task in list(self.tasks.values()):
+            task.abort(reason)
+            self.ended(task)
+
+
+def _fail(task: Task, error: Exception) -> None:
+    """Reports an error outside of the user's code, such as a history that could not be read."""
+    if task.is_aborted or task.has_ended:
+        return
+    task.log("the task failed", error)
+    if task.item["do"] == "run":
+        task.result({"verdict": "stopped", "reason": describe_error(error), "entries": [], "matched": 0})
+    else:
+        task.result({"verdict": "failed", "reason": describe_error(error), "at": 0})
