@@ -35,6 +35,7 @@ schedule() {
     omit "${kind%:}" "$number" "$reason"
     if [[ $reason == 'no time was left'* ]]; then incomplete; fi
   done < <(grep -aE '^[0-9]+ (skipped|deferred): ' "$log")
+  while read -r _ reason; do omit FAILED 1 "$reason"; done < <(grep -a -m 20 '^failed: ' "$log")
   return "$status"
 }
 
