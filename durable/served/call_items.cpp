@@ -52,7 +52,8 @@ item call_task_of(const task_channel& channel, const running_call& call) {
   const auto& message = *call.request.message;
   const auto properties = message.properties();
   auto task = channel.new_task("call");
-  task.head["type"] = text_property(properties, property::type).value_or("");
+  task.head["type"] =
+      kind.reads_only_json() ? "call" : text_property(properties, property::type).value_or("");
   task.head["body"] = task.add_body(message.body());
   if (!kind.reads_only_json()) {
     task.head["properties"] = task.add_body(properties);
