@@ -1,6 +1,6 @@
 // A C++ worker whose handlers crash, hang or block on request. It takes its address and login from the environment.
 //
-// usage: cpp_worker [STUCK_LIMIT_MS]
+// usage: cpp_worker [STUCK_LIMIT_MS [SCHEMA_VERSION]]
 #include "posthorn/serve.hpp"
 #include "tests/cpp_worker/tally.capnp.h"
 
@@ -71,19 +71,22 @@ void on_keep(tally_turn& turn, tally::Keep::Reader keep) {
 }
 
 // A message has one attempt, so each failed turn shows as a dead letter.
-auto tallies() {
-  return posthorn::durable<tally::Tally>("tally")
-      .on<tally::Add>(on_add)
-      .on<tally::Spin>(on_spin)
-      .on<tally::Hold>(on_hold)
-      .on<tally::Pass>(on_pass)
-      .on<tally::Keep>(on_keep)
-      .query<tally::Look>(
-          [](posthorn::view<tally::Tally> seen, tally::Look::Reader, tally::Tally::Builder out) {
-            out.setCount(seen.state().getCount());
-            out.setSum(seen.state().getSum());
-          })
-      .delivery_limit(0);
+auto tallies(std::uint32_t version) {
+  auto kind = posthorn::durable<tally::Tally>("tally")
+                  .on<tally::Add>(on_add)
+                  .on<tally::Spin>(on_spin)
+                  .on<tally::Hold>(on_hold)
+                  .on<tally::Pass>(on_pass)
+                  .on<tally::Keep>(on_keep)
+                  .query<tally::Look>(
+                      [](posthorn::view<tally::Tally> seen, tally::Look::Reader, tally::Tally::Builder out) {
+                        out.setCount(seen.state().getCount());
+                        out.setSum(seen.state().getSum());
+                      })
+                  .delivery_limit(0);
+  if (version == 0) return kind;
+  return kind.schema_version(version).migrate<tally::Tally>(
+      0, [](auto old, auto next) { next.setSum(10 * old.getSum()); });
 }
 
 }  // namespace
@@ -91,7 +94,9 @@ auto tallies() {
 int main(int argc, char** argv) {
   posthorn::worker_settings settings;
   if (argc > 1) settings.stuck_limit = std::chrono::milliseconds{std::stoi(argv[1])};
-  const auto served = posthorn::serve(settings, posthorn::service("tallies").shards(3).with(tallies()));
+  const auto version = static_cast<std::uint32_t>(argc > 2 ? std::stoi(argv[2]) : 0);
+  const auto served =
+      posthorn::serve(settings, posthorn::service("tallies").shards(3).with(tallies(version)));
   if (!served) (void)std::fprintf(stderr, "cpp_worker: %s\n", served.error().text.c_str());
   return served ? 0 : 1;
 }
