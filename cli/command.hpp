@@ -49,6 +49,8 @@ void add_shards(CLI::App& app, command_context& context);
 void add_workflows(CLI::App& app, command_context& context);
 void add_call_limits(CLI::App& app, command_context& context);
 void add_services(CLI::App& app, command_context& context);
+void add_workers_run(CLI::App& app, command_context& context);
+void add_types(CLI::App& app, command_context& context);
 void add_run_search(CLI::App& app, command_context& context);
 void add_jobs(CLI::App& app, command_context& context);
 void add_schedules(CLI::App& app, command_context& context);

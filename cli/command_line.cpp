@@ -83,6 +83,7 @@ constexpr auto cluster_wide = std::to_array<std::string_view>({"users",
                                                                "schedules",
                                                                "services",
                                                                "workers",
+                                                               "types",
                                                                "topics",
                                                                "consumer-groups",
                                                                "call-limits",
@@ -108,7 +109,7 @@ constexpr std::pair<std::string_view, std::string_view> shared_lines[] = {
     {"policies,call-limits", "Configure queues by pattern; limit or pause calls"},
     {"restore,verify,compact", "Restore, check or shrink a stopped node's store"},
     {"exchanges,bindings", "Manage exchanges and bindings"},
-    {"services,workers", "Manage services and releases; list their workers"},
+    {"services,workers,types", "Manage services and workers; write typed stubs"},
     {"workflows,schedules,jobs", "Manage runs, schedules, and jobs on many runs"},
     {"links,connections", "Manage shovels and federation; close connections"},
     {"topics,consumer-groups", "Manage Kafka topics, feeds and consumer groups"},
@@ -202,12 +203,17 @@ node_choice node_choice_of(const CLI::App& app) {
                              has_variable("POSTHORN_PASSWORD") || has_variable("POSTHORN_PASSWORD_FILE")};
 }
 
+bool is_workers_run(const CLI::App& command) {
+  return command.get_name() == "workers" && command.got_subcommand("run");
+}
+
 command_reach reach_of(CLI::App& command) {
   const auto& name = command.get_name();
   const auto has_flag = [&](const char* flag) {
     const auto* const option = command.get_option_no_throw(flag);
     return option != nullptr && option->count() != 0;
   };
+  if (is_workers_run(command)) return command_reach::node;
   const auto verbs = command.get_subcommands();
   const bool traces = !verbs.empty() && verbs.front()->get_name().starts_with("trace");
   if (traces || has_flag("--local") || name == "list_node_auth_attempts") return command_reach::node;
@@ -238,6 +244,7 @@ exit_code run_parsed(CLI::App& app, command_context& context, const std::string&
   }
   auto choice = node_choice_of(app);
   if (!context.access.bearer_token.empty()) choice.has_credentials = true;
+  if (is_workers_run(command)) choice.has_credentials = false;  // They are meant for the worker.
   if (const auto found = find_own_node(choice, context.access); !found) return context.fail(found.error());
   if (std::find(checking_node.begin(), checking_node.end(), asked) == checking_node.end()) {
     if (const auto meant = check_named_node(context, reach_of(command)); !meant)
@@ -312,6 +319,8 @@ void add_commands(CLI::App& app, command_context& context) {
   add_run_search(app, context);
   add_jobs(app, context);
   add_services(app, context);
+  add_workers_run(app, context);
+  add_types(app, context);
   add_schedules(app, context);
   add_streams(app, context);
   add_links(app, context);

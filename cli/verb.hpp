@@ -17,7 +17,9 @@ std::pair<CLI::App*, Options*> add_verb(CLI::App& group, command_context& contex
   auto* const command = group.add_subcommand(name, help);
   const auto options = std::make_shared<Options>();
   command->fallthrough();
-  command->callback([&context, options, run] {
+  command->callback([&context, command, options, run] {
+    // CLI11 has already run the callback of a verb below this one.
+    if (!command->get_subcommands().empty()) return;
     context.action = [&context, options, run] { return run(context, *options); };
   });
   return {command, options.get()};

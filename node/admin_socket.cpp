@@ -75,10 +75,15 @@ struct admin_socket::state : std::enable_shared_from_this<state> {
   }
 
   void admit(client& one) {
-    if (CRYPTO_memcmp(one.secret.data(), token.secret.data(), one.secret.size()) != 0) return;
+    const auto has_sent = [&one](const std::string& secret) {
+      return CRYPTO_memcmp(one.secret.data(), secret.data(), one.secret.size()) == 0;
+    };
+    const bool is_run = on_run && has_sent(token.run_secret());
+    if (!is_run && !has_sent(token.secret)) return;
     error_code failed;
     const int descriptor = one.socket.release(failed);
     if (failed) return;
+    if (is_run) return on_run(descriptor);
     // The server only reads, writes and closes the descriptor, which works for any stream socket.
     boost::asio::ip::tcp::socket stream{io};
     stream.assign(boost::asio::ip::tcp::v4(), descriptor, failed);
@@ -100,6 +105,7 @@ struct admin_socket::state : std::enable_shared_from_this<state> {
   const std::filesystem::path directory;
   const admin_token token;
   std::unique_ptr<http::server> server;
+  std::function<void(int)> on_run;
   std::atomic<bool> is_stopped = false;
 
   // After `open`, only the thread of `io` uses these.
@@ -125,6 +131,7 @@ result<std::unique_ptr<admin_socket>> admin_socket::open(boost::asio::io_context
   const auto any_size = [](const http::request&, const std::function<void(http::admission)>& answer) {
     answer({.may_be_large = true});
   };
+  made->on_run = std::move(with.on_run);
   made->server = http::server::without_port(io, as_admin, std::move(with.limits), any_size);
   boost::asio::post(io, [made] { made->accept(); });
   return std::unique_ptr<admin_socket>{new admin_socket{std::move(made)}};

@@ -13,6 +13,7 @@
 #include <boost/asio/io_context.hpp>
 
 #include <filesystem>
+#include <functional>
 #include <memory>
 
 namespace posthorn {
@@ -24,6 +25,8 @@ public:
     const http::server& ports;  // the node's management API on TCP; used only while `open` runs
     http::deferring_handler handle;
     http::server_limits limits;
+    // Takes over the descriptor of a client that has sent `run_secret`. If null, such a client is closed.
+    std::function<void(int)> on_run{};
   };
 
   // The caller has to be the node that owns the directory, because this replaces the existing token.

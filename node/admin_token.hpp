@@ -36,6 +36,9 @@ struct admin_token {
   std::string secret;
   std::vector<listener> listeners;  // of the management API; the command line compares --url with them
   uid_t owner = 0;                  // of the file; set by `read_admin_token`
+
+  // A client sends this instead of `secret` to speak node/processes/run_protocol.hpp instead of HTTP.
+  [[nodiscard]] std::string run_secret() const { return '!' + secret.substr(1); }
 };
 
 // Returns a token with a random socket name and a random secret.

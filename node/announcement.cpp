@@ -63,6 +63,17 @@ std::vector<http::listener_summary> listeners_of(const settings& chosen, const o
   return all;
 }
 
+result<std::string> worker_url_of(const settings& chosen, const gateway::server& server) {
+  if (chosen.workers_listen.is_auto) return address_to_use("ws", chosen.amqp_listen, server.port());
+  for (const bool is_tls : {false, true}) {
+    for (const auto& one : server.listeners()) {
+      if (one.protocol == "workers" && one.is_tls == is_tls)
+        return address_to_use(is_tls ? "wss" : "ws", {one.host}, one.port);
+    }
+  }
+  return refused("the node has no listener for workers: set workers.listen");
+}
+
 void announce_ready(const settings& chosen, const open_doors& doors, node_log& log) {
   const auto http = address_to_use("http", chosen.http_listen, doors.management.endpoints().front().port());
   const auto amqp = address_to_use("amqp", chosen.amqp_listen, doors.amqp.port());

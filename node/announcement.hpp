@@ -19,4 +19,7 @@ struct open_doors {
                                                                const open_doors& doors);
 void announce_ready(const settings& chosen, const open_doors& doors, node_log& log);
 
+// Returns the URL at which a worker on this machine reaches the node.
+[[nodiscard]] result<std::string> worker_url_of(const settings& chosen, const gateway::server& server);
+
 }  // namespace posthorn

@@ -34,6 +34,7 @@
 #include "node/first_start.hpp"
 #include "node/key_reloader.hpp"
 #include "node/membership.hpp"
+#include "node/processes/worker_processes.hpp"
 #include "node/start_failure.hpp"
 #include "node/start_watch.hpp"
 #include "node/stopped_node.hpp"
@@ -92,6 +93,7 @@ public:
     outside_.stop();
     if (outside_thread_.joinable()) outside_thread_.join();
     key_reloader_.stop();
+    processes_.stop();
     // After a start that has failed, the links still run, and have to end before those who listen to them.
     peers_.detach();
     amqp_.reset();
@@ -149,7 +151,8 @@ public:
     if (const auto code = start_broker(); code != exit_code::ok) return to_int(code);
     if (membership_.is_removed()) return to_int(stop());
     // The node has locked its directory by now.
-    admin_ = open_admin_socket(outside_, {settings_.node_data_dir, *http_, management, limits}, log_);
+    const auto on_run = [this](int descriptor) { processes_.serve_command(descriptor); };
+    admin_ = open_admin_socket(outside_, {settings_.node_data_dir, *http_, management, limits, on_run}, log_);
     if (membership_.is_forgotten()) peers_.mark_forgotten();
     // A program begins on a standby when that is promoted, and on a forgotten node when that is reset.
     const bool serves = !membership_.is_standby() && !membership_.is_forgotten();
@@ -326,6 +329,9 @@ private:
     auto listening = amqp091::server::listen(*broker_, wanted);
     if (!listening) return fail(exit_code_of_port(listening.error()), listening.error().text);
     amqp_ = std::move(*listening);
+    processes_.open(*broker_, wanted.closed_because.empty() ? worker_url_of(settings_, *amqp_)
+                                                            : refused(wanted.closed_because));
+    processes_.configure(settings_.workers_processes);
     return exit_code::ok;
   }
 
@@ -405,7 +411,7 @@ private:
   void ask_to_stop(const std::string& cause) {
     if (std::exchange(is_stopping_, true)) return;
     stop_cause_ = cause;
-    deadline_.expires_after(stop_time);
+    deadline_.expires_after(stop_time + processes_.stop_timeout());
     deadline_.async_wait([this](boost::system::error_code aborted) {
       if (aborted) return;
       log_.write(log_level::error,
@@ -426,7 +432,7 @@ private:
       keep_settings_event("node", "reloading the settings failed: see the log");
       return;
     }
-    bool has_change = false;
+    bool has_change = reload_processes(read->values);
     for (const auto* row : changed_settings(settings_, read->values)) {
       has_change = true;
       keep_settings_event(row->name(), row->live ? "changed" : "changed, and needs a restart");
@@ -446,6 +452,19 @@ private:
     settings_.store_key_file = read->values.store_key_file;
     settings_.store_key_command = read->values.store_key_command;
     key_reloader_.reload(*broker_, key_sources_of(settings_));
+  }
+
+  // Returns true if the settings of the processes have changed.
+  bool reload_processes(const settings& now) {
+    const bool has_change = now.workers_processes != settings_.workers_processes;
+    if (is_starting_) {
+      if (has_change) log_.write(log_level::warning, "SIGHUP: workers.process cannot change during the start");
+      return has_change;
+    }
+    if (has_change) keep_settings_event("workers.process", "changed");
+    settings_.workers_processes = now.workers_processes;
+    processes_.configure(now.workers_processes);
+    return has_change;
   }
 
   // The files may be others behind the same names.
@@ -476,6 +495,7 @@ private:
 
   exit_code stop() {
     tell_service(log_, is_signalled_ ? "STOPPING=1\nSTATUS=stopping" : "RELOADING=1\nSTATUS=restarting");
+    drain_processes();
     close_http();
     key_reloader_.stop();
     const auto has_changed = membership_.record_change();
@@ -486,6 +506,15 @@ private:
     if (!has_changed) return fail(exit_code_of(has_changed.error()), has_changed.error().text);
     starts_anew_ = *has_changed;
     return exit_code::ok;
+  }
+
+  // The listeners are still open, so the workers can deliver their last results.
+  void drain_processes() {
+    if (processes_.stop_timeout() != 0ms) {
+      const std::chrono::microseconds needed = processes_.stop_timeout() + 2 * stop_time;
+      tell_service(log_, "EXTEND_TIMEOUT_USEC=" + std::to_string(needed.count()));
+    }
+    processes_.stop();
   }
 
   // After this no handler looks at the broker any more.
@@ -512,6 +541,7 @@ private:
   const settings_reader& read_again_;
   const fault_plan faults_;
   node_log log_;
+  worker_processes processes_{log_};
   node_status status_;
   node_administration administration_;
   node_messages messages_;

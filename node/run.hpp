@@ -22,6 +22,7 @@ using settings_reader = std::function<result<effective_settings>()>;
 // Nothing: the node joins or leaves a cluster, or starts after `stop_app`, and its program is to be executed anew.
 //
 //   SIGTERM, SIGINT   stop: no new connections, clients are told, what is under way is finished; at most 5 s
+//                     after the worker processes have drained
 //   the same again    end at once; what was confirmed is safe
 //   SIGHUP            read the settings again, and apply those that can change while the node runs
 [[nodiscard]] std::optional<int> run_node(const settings& chosen, const settings_reader& read_again,

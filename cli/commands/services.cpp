@@ -157,7 +157,8 @@ void add_services(CLI::App& app, command_context& context) {
   add_named("delete", "Remove a service, its releases and its kinds", run_services_delete);
 
   const auto [listing, listed] =
-      add_verb(app, context, "workers", "List the workers of all nodes, and their tasks", run_workers);
+      add_verb(app, context, "workers", "List the workers of all nodes, or run one", run_workers);
+  listing->require_subcommand(0, 1);
   listing->add_option("--service", listed->service, "Only those of this service")->option_text("NAME");
 }
 

@@ -2,6 +2,7 @@
 
 #include "mailbox/kafka/topic_defaults.hpp"
 #include "node/config/login_setting.hpp"
+#include "node/config/process_setting.hpp"
 #include "node/config/setting_faults.hpp"
 #include "node/config/setting_value.hpp"
 #include "node/config/settings_file.hpp"
@@ -110,6 +111,12 @@ void check_tls_listeners(const settings& values, setting_faults& wrong) {
   check("workers", values.workers_tls_listen);
 }
 
+void check_processes(const settings& values, setting_faults& wrong) {
+  const bool listens = values.workers_listen.is_auto || values.workers_listen.at || values.workers_tls_listen;
+  if (!values.workers_processes.empty() && !listens)
+    wrong.add("workers.process needs a listener for workers: set workers.listen");
+}
+
 void check_kafka(const settings& values, setting_faults& wrong) {
   if (values.kafka_advertise && !values.kafka_listen)
     wrong.add("kafka.advertise needs kafka.listen: set it with --kafka HOST:PORT");
@@ -154,6 +161,7 @@ result<effective_settings> load_settings(const setting_sources& sources, std::st
   if (!wrong.any()) check_cluster(effective.values, wrong);
   if (!wrong.any()) check_tls_listeners(effective.values, wrong);
   if (!wrong.any()) check_kafka(effective.values, wrong);
+  if (!wrong.any()) check_processes(effective.values, wrong);
   if (!wrong.any()) check_logins(effective.values, wrong);
   for (std::size_t i = 0; i < setting_table().size(); ++i) {
     const auto& from = effective.origins[i];
@@ -257,6 +265,7 @@ std::string print_config(const effective_settings& effective) {
     out += padded(std::string{row.key} + " = " + shown_value(row, effective.values), 40) + "  # " +
            (from.kind == origin_kind::built_in ? "default" : "from " + from.where) + '\n';
   }
+  for (const auto& one : effective.values.workers_processes) out += process_as_section(one);
   return out;
 }
 

@@ -94,6 +94,21 @@ struct protocol_address {
   friend bool operator==(const protocol_address&, const protocol_address&) = default;
 };
 
+// One table [[workers.process]]: a program that the node runs and supervises.
+struct process_setting {
+  std::string name;
+  std::vector<std::string> command;
+  std::string directory = ".";
+  std::map<std::string, std::string> environment;
+  std::uint32_t count = 1;
+  std::uint64_t max_memory = 0;  // in bytes; 0 means no limit
+  std::uint32_t max_restarts = 100;
+  std::chrono::milliseconds max_restart_delay{5'000};
+  std::chrono::milliseconds stop_timeout{30'000};  // The SDKs drain for up to 25 s.
+
+  friend bool operator==(const process_setting&, const process_setting&) = default;
+};
+
 // The path of a WebSocket's URL: "/ws".
 struct url_path {
   std::string text;
@@ -336,6 +351,7 @@ struct settings {
   std::uint64_t workers_max_connections = 0;
   std::chrono::milliseconds workers_silence_timeout{};
   bool workers_debug = false;
+  std::vector<process_setting> workers_processes;  // See node/config/process_setting.hpp.
 
   std::optional<listen_address> cluster_listen, cluster_advertise;
   address_list cluster_nodes;

@@ -2,6 +2,7 @@
 
 #include "base/saved_text.hpp"
 #include "node/config/endpoint_setting.hpp"
+#include "node/config/process_setting.hpp"
 #include "node/config/rabbitmq_config.hpp"
 #include "node/config/setting_value.hpp"
 
@@ -56,6 +57,7 @@ found_value found_in(const toml::node& node, int levels_left = 3) {
 }
 
 bool takes_table(const std::string& name) {
+  if (name == process_table_name) return true;
   return std::any_of(setting_table().begin(), setting_table().end(), [&name](const setting& row) {
     return (std::holds_alternative<string_map_setting settings::*>(row.member) ||
             std::holds_alternative<std::vector<ldap_grant> settings::*>(row.member)) &&
@@ -103,6 +105,23 @@ endpoint_settings read_endpoints(const toml::array& tables, std::string_view fil
   return all;
 }
 
+void apply_processes(const file_entry& entry, std::string_view file_name, std::vector<process_setting>& all,
+                     setting_faults& wrong) {
+  const auto report = [&entry, file_name, &wrong](std::size_t line, const std::string& text) {
+    wrong.add(std::string{file_name} + ':' + std::to_string(line) + ": " + entry.name + ": " + text);
+  };
+  if (entry.list == nullptr) return report(entry.line, "begin each process with [[workers.process]]");
+  for (const auto& table : *entry.list) {
+    auto one = read_process_setting(found_in(table));
+    if (!one)
+      report(table.source().begin.line, one.error().text);
+    else if (std::ranges::count(all, one->name, &process_setting::name) != 0)
+      report(table.source().begin.line, "two processes have the name " + toml_string(one->name));
+    else
+      all.push_back(std::move(*one));
+  }
+}
+
 void apply_entry(const setting& row, const file_entry& entry, std::string_view file_name, settings& values,
                  setting_faults& wrong) {
   const auto* const endpoints = std::get_if<endpoint_settings settings::*>(&row.member);
@@ -126,7 +145,9 @@ void apply_parsed(const toml::table& parsed, std::string_view file_name, effecti
     if (!entry.value.is_typed && is_known_table(entry.name)) continue;
     const auto row = std::find_if(setting_table().begin(), setting_table().end(),
                                   [&](const setting& candidate) { return candidate.name() == entry.name; });
-    if (row == setting_table().end()) {
+    if (entry.name == process_table_name) {
+      apply_processes(entry, file_name, effective.values.workers_processes, wrong);
+    } else if (row == setting_table().end()) {
       wrong.add(where + ": " + unknown_key(entry.name));
     } else {
       apply_entry(*row, entry, file_name, effective.values, wrong);

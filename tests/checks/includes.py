@@ -31,8 +31,8 @@ LAYERS = {
     "client": [],
     "management": ["views", "api", "live", "peers", "repair", "local"],
     "posthorn": ["slim"],
-    "node": ["config", "test_server"],
-    "cli": ["terminal", "bench", "cluster", "rabbitmq", "migrate", "commands"],
+    "node": ["config", "processes", "test_server"],
+    "cli": ["terminal", "bench", "cluster", "rabbitmq", "migrate", "types", "commands"],
 }
 # The children of each folder that has any. A layer is a child of "".
 CHILDREN = {"": list(LAYERS), **LAYERS,
