@@ -458,7 +458,8 @@ private:
   bool reload_processes(const settings& now) {
     const bool has_change = now.workers_processes != settings_.workers_processes;
     if (is_starting_) {
-      if (has_change) log_.write(log_level::warning, "SIGHUP: workers.process cannot change during the start");
+      if (has_change)
+        log_.write(log_level::warning, "SIGHUP: workers.process cannot change during the start");
       return has_change;
     }
     if (has_change) keep_settings_event("workers.process", "changed");

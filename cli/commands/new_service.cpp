@@ -1,6 +1,7 @@
 // posthorn new: a small service of one's own to begin with, which builds, and has a test.
 #include "base/version.hpp"
 #include "cli/command.hpp"
+#include "cli/commands/python_project.hpp"
 #include "cli/commands/typescript_project.hpp"
 
 #include <CLI/CLI.hpp>
@@ -182,6 +183,12 @@ project_template template_for(const std::string& language, const std::string& na
             "\n  npm run dev\n\n`npm ci && npm run build && npm pack` in Posthorn's sdk/typescript makes "
             "that package.\n"};
   }
+  if (language == "python") {
+    return {python_project,
+            "pip install /path/to/posthorn-" + std::string{product_version} + "-py3-none-any.whl",
+            "\n  python -m posthorn dev app.py\n\nUse a virtual environment. `pip wheel --no-deps .` in "
+            "Posthorn's sdk/python makes that package.\n"};
+  }
   const auto run = " && ninja -C build test && ./build/" + name + '\n';
   if (has_clang()) return {files, "CXX=clang++ meson setup build", run};
   return {files, "meson setup build",
@@ -222,12 +229,12 @@ exit_code make_service(const command_context& context, const fs::path& place, co
 }  // namespace
 
 void add_new(CLI::App& app, command_context& context) {
-  auto* command = app.add_subcommand("new", "Create a C++ or TypeScript service and its test");
+  auto* command = app.add_subcommand("new", "Create a C++, TypeScript or Python service");
   const auto place = std::make_shared<std::string>();
   command->add_option("DIR", *place, "A new directory, named as the service")->required()->option_text(" ");
   const auto language = std::make_shared<std::string>("cpp");
-  command->add_option("--lang", *language, "cpp, or ts for TypeScript (cpp)")
-      ->check(CLI::IsMember({"cpp", "ts"}))
+  command->add_option("--lang", *language, "cpp, python, or ts for TypeScript (cpp)")
+      ->check(CLI::IsMember({"cpp", "python", "ts"}))
       ->option_text("LANGUAGE");
   command->callback([&context, place, language] {
     context.action = [&context, place, language] { return make_service(context, *place, *language); };

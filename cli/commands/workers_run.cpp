@@ -55,7 +55,8 @@ std::map<std::string, std::string> variables_for_worker(const command_context& c
 result<std::string> run_request_of(const command_context& c, process_setting process) {
   if (process.name.empty()) {
     process.name = std::filesystem::path{process.command.front()}.stem().string().substr(0, 64);
-    std::ranges::replace_if(process.name, [](unsigned char one) { return std::isalnum(one) == 0 && one != '_'; }, '-');
+    std::ranges::replace_if(
+        process.name, [](unsigned char one) { return std::isalnum(one) == 0 && one != '_'; }, '-');
   }
   std::error_code failed;
   process.directory = std::filesystem::current_path(failed).string();
@@ -76,8 +77,9 @@ result<admin_token> token_for_run(const node_access& access) {
   const auto token = access.data_dir.empty() ? std::nullopt : read_admin_token(access.data_dir);
   if (!token || !(access.is_url_default || is_url_of(*token, access.url))) return no_local_node();
   if (token->owner != ::geteuid()) {
-    return refused("only the user that runs the node can start a program: run the command as the user with id " +
-                   std::to_string(token->owner) + ", or add [[workers.process]] to the configuration file");
+    return refused(
+        "only the user that runs the node can start a program: run the command as the user with id " +
+        std::to_string(token->owner) + ", or add [[workers.process]] to the configuration file");
   }
   return *token;
 }
@@ -134,7 +136,8 @@ private:
   boost::asio::local::stream_protocol::socket socket_;
   boost::asio::signal_set signals_{io_, SIGINT, SIGTERM};
   std::string received_;
-  result<void> outcome_ = error{errc::unreachable, "the node accepts no program: it is starting, is stopped, or is too old"};
+  result<void> outcome_ =
+      error{errc::unreachable, "the node accepts no program: it is starting, is stopped, or is too old"};
 };
 
 exit_code run_worker_program(const command_context& c, const process_setting& process) {
@@ -149,7 +152,8 @@ exit_code run_worker_program(const command_context& c, const process_setting& pr
 }
 
 template <class Value, class Parse>
-CLI::Option* add_quantity_option(CLI::App& command, const char* name, Value& target, Parse parse, const char* help) {
+CLI::Option* add_quantity_option(CLI::App& command, const char* name, Value& target, Parse parse,
+                                 const char* help) {
   const auto assign_parsed = [name, &target, parse](const std::string& given) {
     const auto value = parse(given);
     if (!value) throw CLI::ValidationError{name, "expected a number with a unit"};
@@ -161,17 +165,25 @@ CLI::Option* add_quantity_option(CLI::App& command, const char* name, Value& tar
 }  // namespace
 
 void add_workers_run(CLI::App& app, command_context& context) {
-  const auto [run, process] = add_verb(*app.get_subcommand("workers"), context, "run",
-                                       "Let the local node supervise a worker until Ctrl+C", run_worker_program);
+  const auto [run, process] =
+      add_verb(*app.get_subcommand("workers"), context, "run",
+               "Let the local node supervise a worker until Ctrl+C", run_worker_program);
   run->add_option("PROGRAM", process->command, "After --: the program and its arguments")
       ->required()
       ->option_text("...");
   run->add_option("--name", process->name, "Its name in the tree (that of the program)")->option_text("NAME");
   run->add_option("--count", process->count, "Number of processes (1)")->option_text("N");
-  add_quantity_option(*run, "--max-memory", process->max_memory, size_from, "Restart a process that uses more (no limit)")->option_text("SIZE");
-  run->add_option("--max-restarts", process->max_restarts, "Restarts in a row before giving up (100)")->option_text("N");
-  add_quantity_option(*run, "--max-restart-delay", process->max_restart_delay, duration_from, "Longest back-off (5s)")->option_text("TIME");
-  add_quantity_option(*run, "--stop-timeout", process->stop_timeout, duration_from, "Time from SIGTERM to SIGKILL (30s)")->option_text("TIME");
+  add_quantity_option(*run, "--max-memory", process->max_memory, size_from,
+                      "Restart a process that uses more (no limit)")
+      ->option_text("SIZE");
+  run->add_option("--max-restarts", process->max_restarts, "Restarts in a row before giving up (100)")
+      ->option_text("N");
+  add_quantity_option(*run, "--max-restart-delay", process->max_restart_delay, duration_from,
+                      "Longest back-off (5s)")
+      ->option_text("TIME");
+  add_quantity_option(*run, "--stop-timeout", process->stop_timeout, duration_from,
+                      "Time from SIGTERM to SIGKILL (30s)")
+      ->option_text("TIME");
 }
 
 }  // namespace posthorn

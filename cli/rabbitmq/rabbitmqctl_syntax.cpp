@@ -258,10 +258,13 @@ void put_user_behind_command(std::vector<std::string>& arguments, std::size_t at
 
 std::vector<std::string> with_literals_marked(std::vector<std::string> arguments) {
   bool is_literal = false;
+  // CLI11 must not find a command or a list such as "[a,b]" among the arguments of `workers run`.
+  const auto at = command_in(arguments);
+  const bool marks_all = at != arguments.size() && arguments[at] == "workers";
   for (std::size_t i = 0; i < arguments.size(); ++i) {
     auto& word = arguments[i];
     if (is_literal) {
-      if (word.size() > 1 && word.starts_with('-')) word.insert(word.begin(), literal_mark);
+      if (marks_all || (word.size() > 1 && word.starts_with('-'))) word.insert(word.begin(), literal_mark);
     } else if (word == "--") {
       word = end_of_options;
       is_literal = true;

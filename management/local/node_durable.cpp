@@ -205,6 +205,7 @@ std::optional<http::kind_description> node_durable::describe_kind(std::string_vi
   http::kind_description out{found->name, found->is_workflow};
   out.served = found->served;
   out.input = found->workflow_input;
+  out.is_activity = found->is_activity();
   for (const auto& [name, form] : found->forms) {
     if (!form.schema && !found->served) continue;
     out.messages.push_back({name, form.schema, form.reply_schema, found->is_query(name)});

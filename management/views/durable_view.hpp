@@ -71,6 +71,7 @@ struct kind_description {
   std::shared_ptr<const served_kind> served{};  // null unless workers run the kind
   std::vector<std::string> updates{};
   std::string input{};  // the message that starts a run
+  bool is_activity = false;
 
   [[nodiscard]] bool is_update(std::string_view type) const {
     return std::find(updates.begin(), updates.end(), type) != updates.end();

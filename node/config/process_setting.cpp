@@ -20,7 +20,8 @@ bool read_c_string(const found_value& found, std::string& out) {
 
 bool read_process_name(const found_value& found, std::string& out) {
   const auto is_allowed = [](unsigned char c) { return std::isalnum(c) != 0 || c == '-' || c == '_'; };
-  return read_c_string(found, out) && !out.empty() && out.size() <= 64 && std::ranges::all_of(out, is_allowed);
+  return read_c_string(found, out) && !out.empty() && out.size() <= 64 &&
+         std::ranges::all_of(out, is_allowed);
 }
 
 bool read_process_command(const found_value& found, process_setting& out) {
@@ -33,7 +34,8 @@ bool read_process_command(const found_value& found, process_setting& out) {
 
 bool read_process_environment(const found_value& found, process_setting& out) {
   for (const auto& one : found.children) {
-    if (one.key.empty() || one.key.find_first_of(std::string_view{"=\0", 2}) != std::string::npos) return false;
+    if (one.key.empty() || one.key.find_first_of(std::string_view{"=\0", 2}) != std::string::npos)
+      return false;
     if (!read_c_string(one, out.environment[one.key])) return false;
   }
   return found.is_table;
@@ -46,7 +48,8 @@ bool read_process_number(const found_value& found, std::int64_t min, std::int64_
   return true;
 }
 
-bool read_process_time(const found_value& found, std::chrono::milliseconds max, std::chrono::milliseconds& out) {
+bool read_process_time(const found_value& found, std::chrono::milliseconds max,
+                       std::chrono::milliseconds& out) {
   const auto time = found.text() == nullptr ? std::nullopt : duration_from(*found.text());
   if (!time || time->count() <= 0 || *time > max) return false;
   out = *time;
@@ -95,7 +98,9 @@ std::string process_keys_as_toml(const process_setting& process, const char* end
   std::string command;
   for (const auto& word : process.command) command += (command.empty() ? "" : ", ") + toml_string(word);
   std::string out;
-  const auto add = [&out, end](const std::string& key, const std::string& value) { out += key + " = " + value + end; };
+  const auto add = [&out, end](const std::string& key, const std::string& value) {
+    out += key + " = " + value + end;
+  };
   add("name", toml_string(process.name));
   add("command", '[' + command + ']');
   add("directory", toml_string(process.directory));

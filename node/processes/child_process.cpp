@@ -36,14 +36,17 @@ int spawn_in_session(pid_t& id, const std::string& program, const process_settin
   sigfillset(&all);
   posix_spawn_file_actions_t files;
   posix_spawnattr_t attributes;
-  int failed = std::max(
-      {::posix_spawn_file_actions_init(&files), ::posix_spawn_file_actions_adddup2(&files, output, STDOUT_FILENO),
-       ::posix_spawn_file_actions_adddup2(&files, output, STDERR_FILENO),
-       ::posix_spawn_file_actions_addopen(&files, STDIN_FILENO, "/dev/null", O_RDONLY, 0),
-       ::posix_spawn_file_actions_addclosefrom_np(&files, STDERR_FILENO + 1),
-       ::posix_spawn_file_actions_addchdir_np(&files, process.directory.c_str()), ::posix_spawnattr_init(&attributes),
-       ::posix_spawnattr_setsigmask(&attributes, &none), ::posix_spawnattr_setsigdefault(&attributes, &all),
-       ::posix_spawnattr_setflags(&attributes, POSIX_SPAWN_SETSID | POSIX_SPAWN_SETSIGMASK | POSIX_SPAWN_SETSIGDEF)});
+  int failed =
+      std::max({::posix_spawn_file_actions_init(&files),
+                ::posix_spawn_file_actions_adddup2(&files, output, STDOUT_FILENO),
+                ::posix_spawn_file_actions_adddup2(&files, output, STDERR_FILENO),
+                ::posix_spawn_file_actions_addopen(&files, STDIN_FILENO, "/dev/null", O_RDONLY, 0),
+                ::posix_spawn_file_actions_addclosefrom_np(&files, STDERR_FILENO + 1),
+                ::posix_spawn_file_actions_addchdir_np(&files, process.directory.c_str()),
+                ::posix_spawnattr_init(&attributes), ::posix_spawnattr_setsigmask(&attributes, &none),
+                ::posix_spawnattr_setsigdefault(&attributes, &all),
+                ::posix_spawnattr_setflags(
+                    &attributes, POSIX_SPAWN_SETSID | POSIX_SPAWN_SETSIGMASK | POSIX_SPAWN_SETSIGDEF)});
   if (failed == 0) {
     failed = ::posix_spawn(&id, program.c_str(), &files, &attributes, null_terminated(arguments).data(),
                            null_terminated(variables).data());
@@ -78,7 +81,8 @@ result<std::string> find_program_of(const process_setting& process) {
     return refused((directory / name).lexically_normal().string() + " is not an executable file");
   }
   const auto path = process.environment.find("PATH");
-  std::istringstream folders{path == process.environment.end() ? "/usr/local/bin:/usr/bin:/bin" : path->second};
+  std::istringstream folders{path == process.environment.end() ? "/usr/local/bin:/usr/bin:/bin"
+                                                               : path->second};
   for (std::string folder; std::getline(folders, folder, ':');) {
     if (const auto file = directory / folder / name; is_program(file)) return file.string();
   }
@@ -118,7 +122,9 @@ child_process::~child_process() {
 
 int child_process::release_output() noexcept { return std::exchange(output_[0], -1); }
 
-int child_process::open_exit_notice() const noexcept { return static_cast<int>(::syscall(SYS_pidfd_open, id_, 0)); }
+int child_process::open_exit_notice() const noexcept {
+  return static_cast<int>(::syscall(SYS_pidfd_open, id_, 0));
+}
 
 void child_process::signal(int number) const noexcept { ::kill(id_, number); }
 

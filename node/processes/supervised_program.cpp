@@ -46,7 +46,8 @@ supervised_program::supervised_program(boost::asio::io_context& io, node_context
     return metrics.gauge_family("posthorn", name, {"name"}, help)->get_or_add({{"name", setting_.name}});
   };
   const auto counter = [this, &metrics](std::string_view name, std::string_view help) {
-    return metrics.counter_family("posthorn", name, {"name"}, help, "1", true)->get_or_add({{"name", setting_.name}});
+    return metrics.counter_family("posthorn", name, {"name"}, help, "1", true)
+        ->get_or_add({{"name", setting_.name}});
   };
   running_ = gauge("worker-processes", "Supervised worker processes that run.");
   memory_ = gauge("worker-process-resident-bytes", "Resident memory of supervised worker processes.");
@@ -87,7 +88,9 @@ child_definition supervised_program::child_of(std::uint32_t number) {
   child.spec.back_off = {.minimum = std::min(process_delay_min, setting_.max_restart_delay),
                          .maximum = setting_.max_restart_delay,
                          .reset_after = process_stable_after};
-  child.has_worked = [place] { return std::chrono::steady_clock::now() - place->started_at >= process_stable_after; };
+  child.has_worked = [place] {
+    return std::chrono::steady_clock::now() - place->started_at >= process_stable_after;
+  };
   child.start = [self = shared_from_this(), place]() -> caf::actor {
     if (self->is_removed_) return {};
     place->started_at = std::chrono::steady_clock::now();
@@ -116,7 +119,8 @@ void supervised_program::launch(const std::shared_ptr<slot>& place, const caf::a
   auto child = child_process::start(own);
   if (!child) return fail(actor, child.error().text);
   write_line(log_level::info, place->path + " has started as process " + std::to_string((*child)->id()));
-  const auto run = std::make_shared<process_run>(io_, std::move(*child), own.max_memory, callbacks_of(place, actor));
+  const auto run =
+      std::make_shared<process_run>(io_, std::move(*child), own.max_memory, callbacks_of(place, actor));
   place->run = run;
   ++run_count_;
   running_->inc();
@@ -128,10 +132,13 @@ void supervised_program::launch(const std::shared_ptr<slot>& place, const caf::a
   });
 }
 
-process_run::callbacks supervised_program::callbacks_of(const std::shared_ptr<slot>& place, const caf::actor& actor) {
+process_run::callbacks supervised_program::callbacks_of(const std::shared_ptr<slot>& place,
+                                                        const caf::actor& actor) {
   const auto self = shared_from_this();
   process_run::callbacks out;
-  out.on_line = [self, place](const std::string& line) { self->write_line(log_level::info, place->path + ": " + line); };
+  out.on_line = [self, place](const std::string& line) {
+    self->write_line(log_level::info, place->path + ": " + line);
+  };
   out.on_dropped_lines = [self, place](std::uint64_t count) {
     self->dropped_lines_->inc(static_cast<std::int64_t>(count));
     self->write_line(log_level::warning,

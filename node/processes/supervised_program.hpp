@@ -46,7 +46,8 @@ private:
   [[nodiscard]] std::string child_path(std::uint32_t number) const;
   [[nodiscard]] child_definition child_of(std::uint32_t number);
   void launch(const std::shared_ptr<slot>& place, const caf::actor& actor);
-  [[nodiscard]] process_run::callbacks callbacks_of(const std::shared_ptr<slot>& place, const caf::actor& actor);
+  [[nodiscard]] process_run::callbacks callbacks_of(const std::shared_ptr<slot>& place,
+                                                    const caf::actor& actor);
   void fail(const caf::actor& actor, const std::string& reason) const;
   void write_line(log_level level, const std::string& line) const;
   void report_if_gone();

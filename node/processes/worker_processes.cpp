@@ -115,7 +115,8 @@ private:
     }
     for (const auto& [name, process] : missing) {
       if (const auto added = add(process, nullptr); !added)
-        log_.write(log_level::warning, "the process " + in_quotes(name) + " is not started: " + added.error().text);
+        log_.write(log_level::warning,
+                   "the process " + in_quotes(name) + " is not started: " + added.error().text);
     }
   }
 
@@ -127,7 +128,8 @@ private:
     command->read_request([this, command](const process_setting& process) {
       if (const auto added = add(with_node_variables(process), command); !added)
         return command->send(run_reply::refused, added.error().text);
-      log_.audit("posthorn workers run starts " + process.command.front() + " as " + in_quotes(process.name), {});
+      log_.audit("posthorn workers run starts " + process.command.front() + " as " + in_quotes(process.name),
+                 {});
       command->await_leave([this, command, name = process.name] {
         const auto found = programs_.find(name);
         if (found != programs_.end() && found->second.command == command) remove(found, run_reply::stopped);
@@ -144,7 +146,8 @@ private:
   result<void> add(const process_setting& process, const std::shared_ptr<run_connection>& command) {
     if (!url_) return url_.error();
     if (programs_.contains(process.name))
-      return refused("the node already runs a program named " + in_quotes(process.name) + ": choose another name");
+      return refused("the node already runs a program named " + in_quotes(process.name) +
+                     ": choose another name");
     // A command reports this mistake at once. A configured program may still be installed, and is retried.
     if (const auto found = find_program_of(process); !found && command != nullptr) return found.error();
     if (tree_ == nullptr) join_tree();
@@ -170,8 +173,10 @@ private:
       forward(event);
       boost::asio::post(io_, [this, event] { notify_command(event); });
     };
-    tree_ = supervisor::make(node_->system(), {.how = strategy::dynamic, .intensity = node_context::restart_limit}, {},
-                             std::move(on_event)).value();
+    tree_ = supervisor::make(node_->system(),
+                             {.how = strategy::dynamic, .intensity = node_context::restart_limit}, {},
+                             std::move(on_event))
+                .value();
     child_definition all;
     all.spec.name = supervised_program::supervisor_name;
     all.spec.restart = restart_kind::transient;
@@ -187,7 +192,8 @@ private:
     if (event.kind == supervisor_effects::event_kind::failed)
       command.send(run_reply::output, event.path + " has failed: " + event.why.reason);
     if (event.kind == supervisor_effects::event_kind::gave_up)
-      command.send(run_reply::output, event.path + " is given up until `posthorn actors restart " + event.path + '`');
+      command.send(run_reply::output,
+                   event.path + " is given up until `posthorn actors restart " + event.path + '`');
   }
 
   node_log& log_;
@@ -213,7 +219,9 @@ worker_processes::~worker_processes() = default;
 
 void worker_processes::open(broker& node, result<std::string> url) { state_->open(node, std::move(url)); }
 
-void worker_processes::configure(std::vector<process_setting> wanted) { state_->configure(std::move(wanted)); }
+void worker_processes::configure(std::vector<process_setting> wanted) {
+  state_->configure(std::move(wanted));
+}
 
 void worker_processes::serve_command(int descriptor) { state_->serve_command(descriptor); }
 

@@ -79,6 +79,17 @@ json::object float_schema(const char* format) {
 
 json::object array_schema(json::object items) { return {{"type", "array"}, {"items", std::move(items)}}; }
 
+json::object bytes_schema() {
+  auto out = array_schema(integer_schema<std::uint8_t>());
+  out["format"] = "bytes";
+  return out;
+}
+
+bool is_pointer_field(capnp::StructSchema::Field field) {
+  const auto type = field.getType();
+  return field.getProto().isSlot() && (type.isText() || type.isData() || type.isList() || type.isStruct());
+}
+
 json::object enum_schema(capnp::EnumSchema schema) {
   json::array names;
   for (const auto one : schema.getEnumerants()) names.emplace_back(one.getProto().getName().cStr());
@@ -122,6 +133,7 @@ public:
 private:
   json::object struct_schema(capnp::StructSchema schema) {
     json::object properties;
+    json::array in_replies;
     std::string in_union;
     for (const auto field : schema.getFields()) {
       const auto type = field.getType();
@@ -131,13 +143,15 @@ private:
       if (field.getProto().getDiscriminantValue() != capnp::schema::Field::NO_DISCRIMINANT) {
         (in_union += in_union.empty() ? "" : ", ") += name;
         // The codec writes null for the chosen member of a union if its pointer is not set.
-        if (field.getProto().isSlot() && (type.isText() || type.isData() || type.isList() || type.isStruct()))
-          described = {{"anyOf", json::array{described, typed_schema("null")}}};
+        if (is_pointer_field(field)) described = {{"anyOf", json::array{described, typed_schema("null")}}};
+      } else if (!is_pointer_field(field)) {
+        in_replies.emplace_back(name);
       }
       properties[name] = std::move(described);
     }
     json::object out{
         {"type", "object"}, {"properties", std::move(properties)}, {"additionalProperties", false}};
+    out["x-posthorn-in-replies"] = std::move(in_replies);
     if (!in_union.empty()) out["description"] = "A union: at most one of " + in_union + '.';
     return out;
   }
@@ -158,7 +172,7 @@ private:
       case which::FLOAT32: return float_schema("float");
       case which::FLOAT64: return float_schema("double");
       case which::TEXT: return typed_schema("string");
-      case which::DATA: return array_schema(integer_schema<std::uint8_t>());
+      case which::DATA: return bytes_schema();
       case which::LIST: return array_schema(schema_of(type.asList().getElementType()));
       case which::ENUM: return enum_schema(type.asEnum());
       case which::STRUCT: return reference_to(type.asStruct());
@@ -248,6 +262,13 @@ private:
   json::array signals_, replies_;
 };
 
+const char* role_of_message(const kind_description& kind, const kind_description::message& message) {
+  if (message.is_query) return "query";
+  if (!kind.is_workflow) return kind.is_activity ? "call" : "message";
+  if (message.name == kind.input) return "start";
+  return kind.is_update(message.name) ? "update" : "signal";
+}
+
 void add_openapi_kind(json::object& document, const kind_description& kind) {
   if (kind.messages.empty()) return;
   auto& paths = document["paths"].get_object();
@@ -273,6 +294,8 @@ void add_openapi_kind(json::object& document, const kind_description& kind) {
                        : kind.is_update(message.name) ? "Update "
                                                       : "Send ") +
                       message.name;
+    post["x-posthorn"] = {
+        {"kind", kind.name}, {"message", message.name}, {"role", role_of_message(kind, message)}};
     post["requestBody"].emplace_object()["content"] = json_content(std::move(body));
     paths[actor + percent_encoded(message.name)].emplace_object()["post"] = std::move(post);
   }
