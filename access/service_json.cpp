@@ -50,7 +50,7 @@ constexpr number_option number_options[] = {
     {"stashMax", of_stateful, &kind_manifest::stash_max, 0, 1'000'000},
     {"maxLength", of_stateful, &kind_manifest::max_length, 0, INT32_MAX},
     {"heartbeatTimeout", of_activity, &kind_manifest::heartbeat_timeout, 0, option_century},
-    {"concurrency", of_activity, &kind_manifest::concurrency, 1, 10'000},
+    {"concurrency", of_activity, &kind_manifest::concurrency, 0, 10'000},
     {"timeLimit", of_activity, &kind_manifest::time_limit, 0, option_century},
     {"retryJitter", of_capnp, &kind_manifest::retry_jitter_percent, 0, 100},
     {"snapshotEvery", of_capnp_actor, &kind_manifest::snapshot_every, 0, UINT32_MAX},

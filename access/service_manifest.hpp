@@ -59,7 +59,7 @@ struct kind_manifest {
   id_reuse reuse = id_reuse::join;
   bool is_activity = false;
   bool is_capnp = false;  // its states and messages are Cap'n Proto, as those of a kind in the node's program
-  std::int64_t heartbeat_timeout = 0, concurrency = 8, time_limit = 60'000;
+  std::int64_t heartbeat_timeout = 0, concurrency = 0, time_limit = 60'000;
   // Only a kind in Cap'n Proto has the rest.
   capnp_types types{};
   std::int64_t snapshot_every = 100, retry_jitter_percent = 20;

@@ -47,6 +47,21 @@ state_write removal_of(std::string path, mailbox_id mailbox) {
   return out;
 }
 
+actor_state state_in_store(const queue_port& port, const actor_kind& kind) {
+  auto& node = port.origin->node;
+  auto stored = node.store.read_state(port.path);
+  if (!stored) {
+    node.on_store_failure("cannot read from the store: the state of " + port.path + ": " + stored.error().text);
+  } else if (*stored && (*stored)->mailbox == port.id) {
+    return std::move(**stored);
+  }
+  actor_state state;
+  state.path = port.path;
+  state.mailbox = port.id;
+  if (!kind.queries.empty()) state.life = actor_life::unborn;
+  return state;
+}
+
 // The first handler gets `first`. One that replaces it after a failure gets the state that the store has by then.
 handler_maker handler_maker_for(std::shared_ptr<const actor_kind> kind, const kind_stats& figures,
                                 actor_state first, std::shared_ptr<activity_threads> threads,
@@ -54,17 +69,7 @@ handler_maker handler_maker_for(std::shared_ptr<const actor_kind> kind, const ki
   return [kind = std::move(kind), figures, threads = std::move(threads), epochs = std::move(epochs),
           unused = std::make_shared<actor_state>(std::move(first))](queue_port& port) mutable {
     auto& node = port.origin->node;
-    actor_state state;
-    state.path = port.path;
-    state.mailbox = port.id;
-    if (unused) {
-      state = std::move(*std::exchange(unused, nullptr));
-    } else if (auto stored = node.store.read_state(port.path); !stored) {
-      node.on_store_failure("cannot read from the store: the state of " + port.path + ": " +
-                            stored.error().text);
-    } else if (*stored && (*stored)->mailbox == port.id) {
-      state = std::move(**stored);
-    }
+    auto state = unused ? std::move(*std::exchange(unused, nullptr)) : state_in_store(port, *kind);
     return make_durable_actor(node, port, kind, figures, port.origin->name, std::move(state), threads,
                               epochs);
   };
@@ -168,54 +173,60 @@ void actor_registry::wake_queues_of(const actor_kind& kind) const {
   if (kind.worker_queue) wake(kind.name);
 }
 
+// The caller holds the lock.
+result<void> actor_registry::check_addition(const actor_kind& kind) const {
+  const auto& all = kinds_.contains(kind.name) ? kinds_ : deleted_kinds_;
+  const auto found = all.find(kind.name);
+  if (found == all.end()) return {};
+  const auto& present = *found->second.kind;
+  if (!present.served || present.reads_only_json()) return kind_exists(kind.name);
+  return check_same_type(kind, present.served->manifest);
+}
+
 result<void> actor_registry::add(std::vector<std::shared_ptr<const actor_kind>> kinds) {
   if (before_adding_kinds != nullptr) before_adding_kinds(kinds);
-  std::vector<std::shared_ptr<supervisor>> members;
   std::map<std::string, shard_rule> rules;
+  kind_map added;
   for (const auto& kind : kinds) {
     if (auto checked = check_kind(*kind); !checked) return checked;
     if (auto checked = node_.access->snapshot()->check_program_kind(kind->name, kind->shards); !checked)
       return checked;
-    if (!rules.emplace(kind->name, kind->shards).second) return kind_exists(kind->name);
-    auto made = supervisor::make(node_.system, {.how = strategy::dynamic}, {}, node_.on_supervision_event);
-    if (!made) return made.error();
-    members.push_back(std::move(*made));
+    if (!added.emplace(kind->name, kind).second) return kind_exists(kind->name);
+    rules.emplace(kind->name, kind->shards);
   }
   if (auto claimed = homes_ ? homes_->claim(rules) : result<void>{}; !claimed) return claimed;
-  std::function<void()> tell;
+  ports awake;
   {
     // Nobody finds an actor of theirs before those that have messages are awake with them.
     const std::lock_guard guard{mutex_};
-    std::vector<const kind_entry*> added;
-    for (std::size_t n = 0; n < kinds.size(); ++n) {
-      const auto& name = kinds[n]->name;
-      const auto [entry, is_new] =
-          kinds_.try_emplace(name, kind_entry{kinds[n], members[n], kinds[n]->mailbox(),
-                                              kind_stats{node_.system, name, kinds[n]->is_workflow}});
-      if (!is_new) {
-        for (const auto* earlier : added) kinds_.erase(kinds_.find(earlier->kind->name));
-        return kind_exists(name);
-      }
+    for (const auto& kind : kinds) {
+      if (auto checked = check_addition(*kind); !checked) return checked;
+    }
+    for (const auto& kind : kinds) {
+      auto& entry = put_kind(kind, /*is_deleted=*/false);
       // A test node has one thread, so its calls run inside their turns.
-      if (kinds[n]->activity.run && node_.simulated == nullptr)
-        entry->second.threads = std::make_shared<activity_threads>(node_, kinds[n]->activity, crashes_);
-      added.push_back(&entry->second);
+      if (kind->activity.run && node_.simulated == nullptr)
+        entry.threads = std::make_shared<activity_threads>(node_, kind->activity, crashes_);
     }
-    for (const auto* entry : added) {
-      child_definition child;
-      child.spec.name = entry->kind->name;
-      child.as_supervisor = entry->members;
-      tree_->add(std::move(child));
-    }
-    for (const auto* entry : added) wake_all(*entry);
-    added_count_ += added.size();
-    tell = on_kinds_added_;
+    awake = update_awake_actors(added);
+    for (const auto& kind : kinds) wake_all(kinds_.at(kind->name));
+    added_count_ += kinds.size();
   }
-  if (tell) tell();
-  for (const auto& kind : kinds) wake_queues_of(*kind);
+  announce_kinds(added, awake);
   if (!homes_) store_shard_rules(node_, std::move(rules));
   reminders_->post(leads_changed{});
   return {};
+}
+
+std::unique_ptr<message_handler> actor_registry::make_handler(queue_port& port) {
+  const std::lock_guard guard{mutex_};
+  const auto* const of = kind_of(port.origin->name);
+  const auto lead = leads_.find(port.group);
+  if (of == nullptr || (port.lead && (lead == leads_.end() || lead->second.writes != port.lead))) return nullptr;
+  auto figures = of->figures;
+  if (port.lead) figures.count_turns_in(group_turns_[port.group]);
+  return make_durable_actor(node_, port, of->kind, figures, port.origin->name, state_in_store(port, *of->kind), of->threads,
+                            epochs_for(*of->kind, port.lead.get()));
 }
 
 // The caller holds the lock. Returns null for the node's own kinds, which need no idempotency keys.
@@ -374,8 +385,9 @@ result<void> actor_registry::check_type(std::string_view name, std::string_view 
   const std::lock_guard guard{mutex_};
   const auto* kind = kind_of(name);
   if (kind == nullptr || kind->kind->find_handler(type) != nullptr) return {};
-  if (const auto& served = kind->kind->served) {
-    if (served->other_types.contains(type)) return {};
+  const auto& served = kind->kind->served;
+  if (served && served->other_types.contains(type)) return {};
+  if (kind->kind->reads_only_json()) {
     std::string known;
     for (const auto& [one, form] : kind->kind->forms) known += (known.empty() ? "" : ", ") + one;
     return refused("the kind '" + kind->kind->name + "' has no handler '" + readable_type(type) +
@@ -541,13 +553,17 @@ std::string printed(const actor_kind::printer& print, std::span<const std::byte>
 
 }  // namespace
 
-std::string actor_registry::print_message(std::string_view type, std::span<const std::byte> body) const {
+std::string actor_registry::print_message(std::string_view type, std::span<const std::byte> body, const actor_kind* receiver) const {
+  if (receiver != nullptr) {
+    const auto own = receiver->message_printers.find(type);
+    if (own != receiver->message_printers.end()) return printed(own->second, body);
+  }
   const std::lock_guard guard{mutex_};
   for (const auto& [name, entry] : kinds_) {
     const auto found = entry.kind->message_printers.find(type);
-    if (found != entry.kind->message_printers.end()) return printed(found->second, body);
+    if (found != entry.kind->message_printers.end() && !entry.kind->served) return printed(found->second, body);
   }
-  // No kind handles it, but the program may send it, for example as the result of a workflow.
+  // The program may send it, for example as the result of a workflow, or a stored service may describe it.
   std::uint64_t id = 0;
   if (type.starts_with("0x")) std::from_chars(type.data() + 2, type.data() + type.size(), id, 16);
   const auto schema = find_type(id);

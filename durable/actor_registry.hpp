@@ -34,6 +34,7 @@ class actor_owners;
 class crash_log;
 class failed_attempts;
 class kind_sweeps;
+class message_handler;
 struct key_epochs;
 struct reminder_port;
 namespace control {
@@ -61,7 +62,7 @@ public:
   // The supervisor of the mailboxes in which clients of this process wait for answers.
   [[nodiscard]] const std::shared_ptr<supervisor>& clients() const noexcept override { return clients_; }
 
-  // Error: a kind of this name is there, or its name cannot be one.
+  // Error: the program has a kind of this name, or the name cannot be one. A stored kind in Cap'n Proto is replaced.
   // All of them or none; actors of theirs that have messages wake when all are there.
   result<void> add(std::vector<std::shared_ptr<const actor_kind>> kinds);
   // Creates a shard without actors under this kind name, unless it exists. Blocks, and only works in a cluster.
@@ -94,6 +95,8 @@ public:
   [[nodiscard]] permits::permit_keeper& held_permits() const noexcept { return *permits_; }
   // Grows when a stored kind changes. Its awake actors then get an empty `arrived`, and call `find_kind`.
   [[nodiscard]] std::uint64_t kinds_version() const noexcept { return kinds_version_; }
+  // Returns a handler for the actor's stored state and its kind of now, or null if that is gone.
+  [[nodiscard]] std::unique_ptr<message_handler> make_handler(queue_port& port);
   [[nodiscard]] const kind_sweeps& sweeps() const noexcept { return *sweeps_; }
   [[nodiscard]] router_table& routers() noexcept { return routers_; }
   [[nodiscard]] const std::shared_ptr<crash_log>& crashes() const noexcept { return crashes_; }
@@ -120,7 +123,7 @@ public:
   // Returns nullopt if the actor does not exist or is forgotten.
   [[nodiscard]] result<std::optional<actor_state>> state_of(std::string_view name) const;
   // A message, or the state of an actor, as JSON; empty: no kind of this program can read it.
-  [[nodiscard]] std::string print_message(std::string_view type, std::span<const std::byte> body) const;
+  [[nodiscard]] std::string print_message(std::string_view type, std::span<const std::byte> body, const actor_kind* receiver = nullptr) const;
   // With the journal, the events that came since the state was written are applied first.
   [[nodiscard]] std::string print_state(const actor_state& of, bool with_journal = true) const;
 
@@ -144,7 +147,7 @@ public:
   [[nodiscard]] std::shared_ptr<journal> lead_of(group_id group) const;
   // The leads of the groups of which this program has kinds.
   [[nodiscard]] std::map<group_id, std::shared_ptr<journal>> leads_with_kinds() const;
-  // `told` is called on the program's thread, each time that it has added kinds.
+  // `told` is called on any thread, each time that the program has added kinds or stored kinds have changed.
   void on_kinds_added(std::function<void()> told);
   // `told` is called on a handler's thread, when an actor has a state of a newer schema version than its kind.
   using newer_state_listener = std::function<void(group_id, const std::string& kind, std::uint64_t version)>;
@@ -213,6 +216,10 @@ private:
   void stop_services();
   [[nodiscard]] ports put_stored_kinds(const kind_map& changed, const access_registry& access);
   void put_stored_kind(const std::shared_ptr<const actor_kind>& kind, bool is_deleted);
+  [[nodiscard]] result<void> check_addition(const actor_kind& kind) const;
+  kind_entry& put_kind(const std::shared_ptr<const actor_kind>& kind, bool is_deleted);
+  [[nodiscard]] ports update_awake_actors(const kind_map& changed);
+  void announce_kinds(const kind_map& changed, const ports& awake);
   void wake_queues_of(const actor_kind& kind) const;
   void wake_all(const kind_entry& of);
   std::shared_ptr<queue_port> wake(const kind_entry& of, const std::string& name, recovered_mailbox recovered,

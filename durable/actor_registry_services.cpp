@@ -5,6 +5,7 @@
 #include "base/readable_text.hpp"
 #include "broker/interfaces/catalog_port.hpp"
 #include "durable/control/control_hub.hpp"
+#include "durable/encoding/known_types.hpp"
 #include "durable/kinds/kind_sweeps.hpp"
 #include "durable/limits/permit_keeper.hpp"
 #include "durable/served/stored_kinds.hpp"
@@ -41,6 +42,7 @@ void actor_registry::start() {
 
 void actor_registry::stop_services() {
   if (const auto catalog = catalog_.lock()) catalog->listen(this, nullptr);
+  set_service_types(this, {});
   workers_->stop();
   permits_->stop();
   controls_->stop();
@@ -53,6 +55,7 @@ void actor_registry::follow_services() {
   follow_builtins(before.get(), *access);
   if (before && access->has_same_services(*before)) return;
   if (before) log_service_changes(node_, *before, *access);
+  set_service_types(this, posthorn::workers::stored_schemas(*access));
   auto names = access->worker_kinds();
   // A recovered cluster may have lost the newest records.
   if (before) names.merge(before->worker_kinds());
@@ -69,11 +72,7 @@ void actor_registry::follow_services() {
   // The hub must know the current release before the actors wake, or their tasks go to the previous one.
   workers_->on_services_changed();
   if (changed.empty()) return;
-  for (const auto& port : awake) {
-    port->post(change_rules{});
-    port->post(arrived{});
-  }
-  for (const auto& [name, kind] : changed) wake_queues_of(*kind);
+  announce_kinds(changed, awake);
   reminders_->post(leads_changed{});
 }
 
@@ -93,8 +92,25 @@ void actor_registry::follow_builtins(const access_registry* before, const access
 actor_directory::ports actor_registry::put_stored_kinds(const kind_map& changed,
                                                         const access_registry& access) {
   const std::lock_guard guard{mutex_};
-  ++kinds_version_;
   for (const auto& [name, kind] : changed) put_stored_kind(kind, access.service_of_kind(name) == nullptr);
+  return update_awake_actors(changed);
+}
+
+void actor_registry::announce_kinds(const kind_map& changed, const ports& awake) {
+  std::unique_lock held{mutex_};
+  const auto listener = on_kinds_added_;
+  held.unlock();
+  if (listener) listener();
+  for (const auto& port : awake) {
+    port->post(change_rules{});
+    port->post(arrived{});
+  }
+  for (const auto& [name, kind] : changed) wake_queues_of(*kind);
+}
+
+// The caller holds the lock. Returns the awake actors of these kinds.
+actor_directory::ports actor_registry::update_awake_actors(const kind_map& changed) {
+  ++kinds_version_;
   ports out;
   for (const auto& [name, port] : awake_) {
     if (!changed.contains(kind_in_name(name))) continue;
@@ -104,15 +120,25 @@ actor_directory::ports actor_registry::put_stored_kinds(const kind_map& changed,
   return out;
 }
 
-// The caller holds the lock. A kind keeps its supervisor and its counters through all changes.
+// The caller holds the lock.
 void actor_registry::put_stored_kind(const std::shared_ptr<const actor_kind>& kind, bool is_deleted) {
   const auto& name = kind->name;
   const bool was_live = kinds_.contains(name);
   if (was_live && !kinds_.at(name).kind->served) {
+    if (!kind->reads_only_json()) return;
     return node_.log(node_context::severity::error,
                      "workers registered the kind " + in_quotes(name) +
                          " while this program added it: rename one of the two");
   }
+  const auto& entry = put_kind(kind, is_deleted);
+  if (was_live || is_deleted) return;
+  ++added_count_;
+  wake_all(entry);
+}
+
+// The caller holds the lock. A kind keeps its supervisor and its counters through all changes.
+actor_registry::kind_entry& actor_registry::put_kind(const std::shared_ptr<const actor_kind>& kind, bool is_deleted) {
+  const auto& name = kind->name;
   auto& to = is_deleted ? deleted_kinds_ : kinds_;
   to.insert((is_deleted ? kinds_ : deleted_kinds_).extract(name));
   if (!to.contains(name)) {
@@ -128,9 +154,7 @@ void actor_registry::put_stored_kind(const std::shared_ptr<const actor_kind>& ki
   entry.kind = kind;
   entry.rules = kind->mailbox();
   sweeps_->replace(kind, is_deleted);
-  if (was_live || is_deleted) return;
-  ++added_count_;
-  wake_all(entry);
+  return entry;
 }
 
 }  // namespace posthorn

@@ -26,6 +26,12 @@ const char* reason_in_words(leader_choice::reason why) {
   return "its program has kinds of actors that this one lacks";
 }
 
+bool are_on_every_node(const access_registry& access, const std::vector<std::string>& kinds) {
+  return !kinds.empty() && std::ranges::all_of(kinds, [&access](const std::string& kind) {
+    return access.manifest_of_kind(kind) != nullptr || is_builtin_actor(kind);
+  });
+}
+
 }  // namespace
 
 void kind_leaders::on_lead_begun(group_id group, std::uint64_t epoch) {
@@ -132,7 +138,9 @@ bool kind_leaders::look_at(const group_record& group, const group_figures& figur
     is_behind = is_behind || !is_up_to_date(kinds, other.kinds);
   }
   groups_.prefer(group.id, std::move(able));
-  groups_.name_heirs(group.id, kinds.empty() ? std::nullopt : std::optional{std::move(heirs)});
+  // Workers take over from the last node that has the kinds in its program.
+  const bool any_node_inherits = kinds.empty() || (heirs.empty() && are_on_every_node(*network_->node.access->snapshot(), group.kinds));
+  groups_.name_heirs(group.id, any_node_inherits ? std::nullopt : std::optional{std::move(heirs)});
   const auto now = network_->way.now();
   own.lacks_since = lacks ? std::optional{own.lacks_since.value_or(now)} : std::nullopt;
   const auto voter_count = std::count_if(figures.replicas.begin(), figures.replicas.end(),
@@ -186,15 +194,14 @@ bool kind_leaders::is_shard_target(group_id shard, node_number leader, node_numb
   if (is_closed_) return false;
   const auto access = network_->node.access->snapshot();
   const auto kinds = access->kinds_of(shard);
-  const auto is_on_every_node = [&](const std::string& kind) {
-    return access->manifest_of_kind(kind) != nullptr || is_builtin_actor(kind);
-  };
-  if (!kinds.empty() && std::all_of(kinds.begin(), kinds.end(), is_on_every_node)) return true;
   const auto program_of = [&](node_number node) {
     if (node == network_->node.number) return restricted_to(own_, kinds);
     const auto found = others_.find(node);
     return found != others_.end() ? restricted_to(found->second, kinds) : program_kinds{};
   };
+  const auto has_any = [&](const auto& other) { return !program_of(other.first).empty(); };
+  if (are_on_every_node(*access, kinds) && program_of(network_->node.number).empty() && std::ranges::none_of(others_, has_any))
+    return true;
   const auto its = program_of(target);
   return !its.empty() && is_up_to_date(its, program_of(leader));
 }

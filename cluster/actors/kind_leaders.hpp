@@ -2,7 +2,8 @@
 //
 // Each node announces its actor kinds and their versions to the others, and each leader follows
 // cluster/groups/leader_choice.hpp. The nodes that have any of a group's kinds are preferred as its voters.
-// Every node has the kinds of workers, so these are not announced, and a deploy moves no leadership.
+// Every node has the kinds of workers, so these are not announced, and a deploy moves no leadership. A node that
+// also has them in its program is preferred.
 //
 // Threads   the cluster's.
 #pragma once

@@ -1,6 +1,7 @@
 #include "durable/encoding/schema_fields.hpp"
 
-#include <array>
+#include "access/service_schemas.hpp"
+
 #include <cstddef>
 #include <string_view>
 
@@ -9,12 +10,11 @@ namespace {
 
 // A struct may contain itself, so deeper ones are named without their fields.
 constexpr int described_depth_max = 3;
+// Beyond this size, further structs and enums are only named, because each level may multiply the text.
+constexpr std::size_t described_size_max = std::size_t{64} << 10U;
 
 std::string schema_name_of(const capnp::Type& type) {
-  // They stand in the order of capnp::schema::Type::Which.
-  constexpr std::array<std::string_view, 14> plain{"Void",    "Bool",    "Int8",   "Int16",  "Int32",
-                                                   "Int64",   "UInt8",   "UInt16", "UInt32", "UInt64",
-                                                   "Float32", "Float64", "Text",   "Data"};
+  const auto& plain = service_schemas::plain_types;
   if (type.isList()) return "List(" + schema_name_of(type.asList().getElementType()) + ')';
   if (type.isEnum()) return type.asEnum().getShortDisplayName().cStr();
   if (type.isStruct()) return type.asStruct().getShortDisplayName().cStr();
@@ -23,7 +23,7 @@ std::string schema_name_of(const capnp::Type& type) {
 }
 
 // The names in a schema are identifiers, which need no escapes in JSON.
-std::string describe_struct(capnp::StructSchema schema, int depth) {
+std::string describe_struct(capnp::StructSchema schema, int depth, std::size_t size_before) {
   std::string out;
   for (const auto field : schema.getFields()) {
     const auto type = field.getType();
@@ -32,14 +32,15 @@ std::string describe_struct(capnp::StructSchema schema, int depth) {
            schema_name_of(type) + '"';
     if (field.getProto().getDiscriminantValue() != capnp::schema::Field::NO_DISCRIMINANT)
       out += R"(,"in_union":true)";
-    if (type.isEnum()) {
+    const auto size = size_before + out.size();
+    if (type.isEnum() && size < described_size_max) {
       std::string values;
       for (const auto value : type.asEnum().getEnumerants())
         values += (values.empty() ? "\"" : ",\"") + std::string{value.getProto().getName().cStr()} + '"';
       out += R"(,"values":[)" + values + ']';
     }
-    if (type.isStruct() && depth < described_depth_max)
-      out += R"(,"fields":)" + describe_struct(type.asStruct(), depth + 1);
+    if (type.isStruct() && depth < described_depth_max && size < described_size_max)
+      out += R"(,"fields":)" + describe_struct(type.asStruct(), depth + 1, size);
     out += '}';
   }
   return '[' + out + ']';
@@ -47,6 +48,6 @@ std::string describe_struct(capnp::StructSchema schema, int depth) {
 
 }  // namespace
 
-std::string describe_fields(capnp::StructSchema schema) { return describe_struct(schema, 1); }
+std::string describe_fields(capnp::StructSchema schema) { return describe_struct(schema, 1, 0); }
 
 }  // namespace posthorn

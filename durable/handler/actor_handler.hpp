@@ -63,6 +63,7 @@ public:
     return calls_in_workers() != nullptr && calls_->withdraw(message.at);
   }
   bool update_kind() override;
+  [[nodiscard]] bool is_outdated() const override;
   [[nodiscard]] bool is_query(const envelope& message) const override;
   void answer_query(const envelope_ptr& query, outgoing& sent, std::int64_t now) override;
   [[nodiscard]] bool may_sleep_at_once() const override { return !exists() || !was_asked_; }

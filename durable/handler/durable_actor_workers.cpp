@@ -33,6 +33,12 @@ void actor_handler::open_calls(std::shared_ptr<activity_threads> threads) {
                                          make != nullptr ? make(context_for_workers()) : nullptr, entries_);
 }
 
+bool actor_handler::is_outdated() const {
+  const auto next = kind_->served ? node_.actors->find_kind(kind_->name) : nullptr;
+  // The handlers of an activity with a queue run in the node, and contain its options.
+  return next && next != kind_ && (!next->served || next->worker_queue);
+}
+
 bool actor_handler::update_kind() {
   const auto version = node_.actors->kinds_version();
   if (std::exchange(kinds_version_, version) == version) return false;

@@ -119,7 +119,6 @@ struct actor_kind {
   printer print_state;                                           // null: it cannot be read
   // People write a message as JSON by its form.
   struct form {
-    std::string fields;  // as durable/encoding/schema_fields.hpp describes them
     std::function<void(std::span<const std::byte>)> check;  // throws if a handler could not read this JSON
     // Null if it is unknown.
     std::shared_ptr<const capnp::StructSchema> schema{}, reply_schema{};

@@ -22,6 +22,8 @@ struct served_kind {
   friend bool operator==(const served_kind&, const served_kind&) = default;
 };
 
+// Returns `refused` unless both are actors, workflows, or activities of the same sort.
+[[nodiscard]] result<void> check_same_type(const actor_kind& of_program, const kind_manifest& of_workers);
 // Like `find_type(id)`, but prefers the schemas of the kind's service, which no other service can change.
 [[nodiscard]] std::optional<capnp::StructSchema> find_type(const actor_kind& kind, std::uint64_t id);
 

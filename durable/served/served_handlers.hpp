@@ -5,7 +5,7 @@
 
 namespace posthorn::workers {
 
-// `kind.served` must be set, and so must the name, the options and the forms. This adds the handlers, queries and indexes,
+// `kind.served` must be set, and so must the name and the options. This adds the handlers, forms, queries and indexes,
 // the type and the printer of the state, and all that makes a workflow.
 void add_served_handlers(actor_kind& kind);
 

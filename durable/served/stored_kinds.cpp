@@ -1,8 +1,11 @@
 #include "durable/served/stored_kinds.hpp"
 
 #include "access/access_registry.hpp"
+#include "durable/encoding/known_types.hpp"
 #include "durable/kinds/served_kind.hpp"
 #include "durable/served/served_handlers.hpp"
+
+#include <algorithm>
 
 namespace posthorn::workers {
 namespace {
@@ -10,7 +13,10 @@ namespace {
 template <class Visit>
 void each_declared_type(const kind_manifest& kind, const Visit& visit) {
   for (const auto* const all : {&kind.messages, &kind.queries, &kind.signals, &kind.updates}) {
-    for (const auto& [type, message] : *all) visit(type);
+    for (const auto& [type, message] : *all) {
+ visit(type);
+ if (message.id != 0) visit(type_text(message.id));
+}
   }
 }
 
@@ -20,6 +26,18 @@ void add_other_types(const stored_service& service, served_kind& to) {
       each_declared_type(*other, [&to](const std::string& type) { to.other_types.insert(type); });
   }
   each_declared_type(to.manifest, [&to](const std::string& type) { to.other_types.erase(type); });
+}
+
+// Runs and waiting messages may have types that only an earlier release describes.
+std::vector<shared_schemas> schemas_of_service(const stored_service* service, const service_manifest& first) {
+  std::vector<shared_schemas> out;
+  const auto add = [&out](const shared_schemas& one) {
+    if (one.loaded && std::find(out.begin(), out.end(), one) == out.end()) out.push_back(one);
+  };
+  add(first.schemas);
+  if (service == nullptr) return out;
+  std::for_each(service->releases.rbegin(), service->releases.rend(), [&add](const auto& one) { add(one.manifest->schemas); });
+  return out;
 }
 
 void set_stored_options(const kind_manifest& from, actor_kind& to) {
@@ -38,6 +56,12 @@ void set_stored_options(const kind_manifest& from, actor_kind& to) {
     to.rules.on_overflow = mailbox_rules::overflow::reject_publish;
   }
   to.changes.name = from.changes;
+  to.supervision.back_off.jitter = static_cast<double>(from.retry_jitter_percent) / 100;
+  to.rules.dead_letter_routing_key = from.dead_letter_key;
+  if (from.message_ttl >= 0) to.rules.message_ttl = milliseconds{from.message_ttl};
+  to.drops_handled_failures = from.drops_handled_failures;
+  to.journal.snapshot_every = static_cast<std::uint32_t>(from.snapshot_every);
+  to.journal.keep_events = from.keeps_events;
 }
 
 }  // namespace
@@ -48,17 +72,24 @@ std::shared_ptr<const actor_kind> make_stored_kind(const access_registry& access
   expects(release != nullptr, "a kind of workers has a manifest");
   served_kind served{release->service, release->release, *release->find_kind(name)};
   if (const auto* const service = access.service_of_kind(name)) add_other_types(*service, served);
+  if (served.manifest.is_capnp) served.schemas = schemas_of_service(access.service_of_kind(name), *release);
   if (present && present->served && *present->served == served) return present;
   auto out = std::make_shared<actor_kind>();
   out->name = name;
   out->shards = release->shard_rule_of(served.manifest);
   set_stored_options(served.manifest, *out);
-  // The management API takes the fields from the manifest.
-  const auto add_form = [&out](const std::string& type) { out->forms[type].fields = "[]"; };
-  each_declared_type(served.manifest, add_form);
-  if (served.manifest.is_workflow) add_form(std::string{kind_manifest::progress_type});
   out->served = std::make_shared<const served_kind>(std::move(served));
   add_served_handlers(*out);
+  return out;
+}
+
+std::vector<std::shared_ptr<const service_schemas>> stored_schemas(const access_registry& access) {
+  std::multimap<std::int64_t, const stored_service*> by_age;
+  for (const auto& [name, service] : access.services()) by_age.emplace(service.releases.front().registered_at, &service);
+  std::vector<std::shared_ptr<const service_schemas>> out;
+  for (const auto& [date, service] : by_age) {
+    for (auto& one : schemas_of_service(service, *service->find_release(service->current))) out.push_back(std::move(one.loaded));
+  }
   return out;
 }
 

@@ -7,6 +7,7 @@
 
 namespace posthorn {
 class access_registry;
+class service_schemas;
 }
 
 namespace posthorn::workers {
@@ -15,5 +16,7 @@ namespace posthorn::workers {
 [[nodiscard]] std::shared_ptr<const actor_kind> make_stored_kind(const access_registry& access,
                                                                  const std::string& name,
                                                                  std::shared_ptr<const actor_kind> present);
+// Returns the schemas of all releases. The older service comes first, and within it the current release.
+[[nodiscard]] std::vector<std::shared_ptr<const service_schemas>> stored_schemas(const access_registry& access);
 
 }  // namespace posthorn::workers

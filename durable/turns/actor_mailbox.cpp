@@ -40,6 +40,7 @@ public:
     noted_.give_all_back(box_);  // messages that were set aside come again, and may stand before them
     turns_.begin(self_, fx());
     is_idle_armed_ = false;
+    is_outdated_ = turns_.handler().is_outdated();
     run();
   }
 
@@ -78,6 +79,8 @@ private:
 
   void take_effects(std::int64_t now) override {
     const auto before = turns_.count();
+    if (is_outdated_) [[unlikely]]
+      replace_handler(now);
     if (turns_.remote() != nullptr || turns_.calls_in_workers() != nullptr) [[unlikely]]
       poll_workers(now);
     share_.watch(fx().deliveries, arrivals_, now);
@@ -119,6 +122,24 @@ private:
       node_.deferred.add(port_, held_until_);
     }
     is_write_held_ = now < held_until_;
+  }
+
+  // The new handler reads the store, so it waits until that has all turns of the old one.
+  void replace_handler(std::int64_t now) {
+    if (writer_.is_writing() || !next_.empty()) return;
+    is_outdated_ = false;
+    auto next = node_.actors->make_handler(port_);
+    if (!next || next->uses_workers()) return;
+    auto orders = std::exchange(pending_orders_, {});
+    close_remote();
+    replies_.recall_from_workers();
+    noted_.give_all_back(box_);
+    turns_.replace_handler(std::move(next), fx());
+    port_.write_due = held_until_ = 0;
+    is_write_held_ = false;
+    for (auto& order : orders) take_order(std::move(order), now);
+    dispatch(now);
+    hold_back_noted();
   }
 
   void close_remote() {
@@ -244,6 +265,10 @@ private:
     if (!message.unstored.empty()) expect_messages();
     mailbox_actor::handle(message);
   }
+  void handle(change_rules& message) {
+    is_outdated_ = turns_.handler().is_outdated();
+    mailbox_actor::handle(message);
+  }
   void expect_messages() {
     if (last_message_in_ == 0) port_.create_actor();
     last_message_in_ = batches_taken_ + 1;
@@ -343,6 +368,7 @@ private:
   std::vector<std::shared_ptr<actor_command>> pending_orders_;  // they wait for a worker
   std::int64_t held_until_ = 0;
   bool is_idle_armed_ = false;
+  bool is_outdated_ = false;  // its handler has to be replaced
   bool has_served_ = false;  // it has had a turn, a query or an order since it woke
 };
 

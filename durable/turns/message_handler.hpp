@@ -90,6 +90,8 @@ public:
   virtual bool withdraw(const delivery&) { return false; }
   // Takes over a new release of the kind. Returns false if there is none.
   virtual bool update_kind() { return false; }
+  // Returns true if the kind has changed in a way that needs a new handler, as when it moves into the node's program.
+  [[nodiscard]] virtual bool is_outdated() const { return false; }
   // One turn. `sent` is empty, and counts only when the answer is `done` or `stashed`.
   virtual answer take(const delivery& message, outgoing& sent, const occasion& when) = 0;
   enum class letter_fate : std::uint8_t { unhandled, handled, dropped };

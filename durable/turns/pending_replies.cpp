@@ -67,6 +67,11 @@ void pending_replies::release(journal& of, batch_number written) {
     orders_.front().second->report({});
 }
 
+void pending_replies::recall_from_workers() {
+  const auto later = waiting_.begin();
+  for (auto& [number, one] : std::exchange(in_workers_, {})) waiting_.insert(later, std::move(one));
+}
+
 void pending_replies::reject_all() {
   answered_.splice(answered_.end(), waiting_);
   for (const auto& one : std::exchange(answered_, {})) one.settle(/*is_rejected=*/true);

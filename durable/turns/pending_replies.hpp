@@ -36,6 +36,8 @@ public:
   }
   // Sends the replies that are due.
   void release(journal& of, batch_number written);
+  // The queries that wait for workers run again, because the actor has a new handler.
+  void recall_from_workers();
   // Rejects all queries, because the actor's mailbox is rebuilt.
   void reject_all();
 

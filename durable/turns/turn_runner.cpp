@@ -55,6 +55,10 @@ turn_runner::turn_runner(node_context& node, queue_port& port, mailbox& box, con
       aside_{node_context::next_id<consumer_id>(node.last_consumer)},
       unknown_{node_context::next_id<consumer_id>(node.last_consumer)},
       parked_{remote_ != nullptr ? node_context::next_id<consumer_id>(node.last_consumer) : consumer_id{}} {
+  consume();
+}
+
+void turn_runner::consume() {
   consumer_spec spec;
   spec.id = own_;
   spec.prefetch = static_cast<std::uint32_t>(handler_->turns_at_once());
@@ -76,6 +80,29 @@ void turn_runner::begin(worker_actor::pointer self, effects& fx) {
     const auto left = std::max<std::int64_t>(0, from_ - node_.now());
     self_->delayed_send(self_, std::chrono::milliseconds{left + 1}, tick{next_turn_tick});
   }
+  begin_handler();
+}
+
+void turn_runner::replace_handler(std::unique_ptr<message_handler> next, effects& fx) {
+  expects(!next->uses_workers(), "a kind only moves into the node while its actors are awake");
+  fx.deliveries.clear();
+  to_take_.clear();
+  preparing_.clear();
+  give_back_unknown(fx);
+  for (const auto holder : {aside_, parked_, own_}) box_.release(holder, fx, blame::no);
+  box_.end_delays();
+  end_pause();
+  stashed_ = 0;
+  is_pending_ = false;
+  if (std::exchange(unable_, false)) node_.problems.end(problem_kind::unable, port_.path);
+  remote_ = nullptr;
+  calls_ = nullptr;
+  handler_ = std::move(next);
+  consume();
+  begin_handler();
+}
+
+void turn_runner::begin_handler() {
   if (const auto begun = handler_->begin(); !begun) {
     // Its mailbox goes on taking messages; its supervisor hears once why nobody handles them.
     if (std::exchange(unable_, true)) return;

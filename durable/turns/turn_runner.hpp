@@ -46,6 +46,9 @@ public:
   // once, with the handler's error as its reason.
   void begin(worker_actor::pointer self, effects& fx);
 
+  // The new handler gets all messages again, and keeps the timers. It must not use workers.
+  void replace_handler(std::unique_ptr<message_handler> next, effects& fx);
+
   // The deliveries in `from` wait for their turns.
   void keep(effects& from);
   // Takes one cancellation out of the mailbox, even if calls fill the prefetch. Returns false if there is none, or if
@@ -104,6 +107,8 @@ public:
   [[nodiscard]] bool at_rest() const;
 
 private:
+  void consume();
+  void begin_handler();
   [[nodiscard]] bool may_take(std::int64_t now) const;
   [[nodiscard]] bool timer_is_next(bool none_ready) const;
   // Turns that run in a row share these.
@@ -127,17 +132,17 @@ private:
   void tell_of_failures();
   void arm_timers(std::int64_t now);
 
-  // fixed after construction
+  // fixed after construction, except by `replace_handler`
   node_context& node_;
   queue_port& port_;
   mailbox& box_;
   const backoff pause_;
-  const std::unique_ptr<message_handler> handler_;
+  std::unique_ptr<message_handler> handler_;
   const consumer_id own_;      // takes messages
   const consumer_id aside_;    // holds those that are set aside
   const consumer_id unknown_;  // holds those of unknown types
-  remote_turns* const remote_ = handler_->remote();
-  remote_calls* const calls_ = handler_->calls_in_workers();
+  remote_turns* remote_ = handler_->remote();
+  remote_calls* calls_ = handler_->calls_in_workers();
   const consumer_id parked_;  // holds those that are parked
 
   worker_actor::pointer self_ = nullptr;      // the actor of now

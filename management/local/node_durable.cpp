@@ -8,6 +8,7 @@
 #include "broker/telemetry/metrics_text.hpp"
 #include "durable/actor_registry.hpp"
 #include "durable/control/control_hub.hpp"
+#include "durable/encoding/schema_fields.hpp"
 #include "durable/kinds/forgetting.hpp"
 #include "durable/kinds/retried_read.hpp"
 #include "durable/kinds/served_kind.hpp"
@@ -42,7 +43,7 @@ std::shared_ptr<const actor_kind> addressable_kind(const node_context& node, std
 
 // Returns null for a kind in C++, and for a query that the node answers itself.
 const message_manifest* manifest_of_message(const actor_kind& kind, std::string_view type) {
-  if (!kind.served) return nullptr;
+  if (!kind.reads_only_json()) return nullptr;
   const auto& manifest = kind.served->manifest;
   for (const auto* const group :
        {&manifest.messages, &manifest.queries, &manifest.signals, &manifest.updates}) {
@@ -106,7 +107,7 @@ http::typed_json in_words(const node_context& node, const actor_kind* kind, cons
                           std::span<const std::byte> body) {
   const bool is_named = kind != nullptr && kind->type_names.contains(type);
   return {is_named ? kind->type_names.at(type) : type,
-          body.size() > printed_size_max ? "" : node.actors->print_message(type, body)};
+          body.size() > printed_size_max ? "" : node.actors->print_message(type, body, kind)};
 }
 
 http::typed_json in_words(const node_context& node, const actor_kind* kind, const envelope_ptr& message) {
@@ -192,7 +193,7 @@ std::vector<http::typed_json> node_durable::list_forms(std::string_view kind) co
   if (const auto found = node == nullptr ? nullptr : addressable_kind(*node, kind)) {
     for (const auto& [name, form] : found->forms) {
       const auto* const served = manifest_of_message(*found, name);
-      out.push_back({name, served != nullptr ? http::fields_of_json_schema(served->schema) : form.fields});
+      out.push_back({name, served != nullptr ? http::fields_of_json_schema(served->schema) : form.schema ? describe_fields(*form.schema) : "[]"});
     }
   }
   return out;
@@ -203,7 +204,7 @@ std::optional<http::kind_description> node_durable::describe_kind(std::string_vi
   const auto found = node == nullptr ? nullptr : addressable_kind(*node, kind);
   if (!found) return std::nullopt;
   http::kind_description out{found->name, found->is_workflow};
-  out.served = found->served;
+  if (found->reads_only_json()) out.served = found->served;
   out.input = found->workflow_input;
   out.is_activity = found->is_activity();
   for (const auto& [name, form] : found->forms) {

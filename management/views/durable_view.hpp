@@ -68,7 +68,7 @@ struct kind_description {
   std::vector<message> messages{};
   std::vector<std::string> indexes{};
   std::vector<std::string> signals{};           // only a workflow has them
-  std::shared_ptr<const served_kind> served{};  // null unless workers run the kind
+  std::shared_ptr<const served_kind> served{};  // null unless it is a kind of workers in JSON
   std::vector<std::string> updates{};
   std::string input{};  // the message that starts a run
   bool is_activity = false;

@@ -108,7 +108,9 @@ class durable {
 public:
   // `name` is the prefix of the actors' names. It must not be empty or contain '/'.
   explicit durable(std::string name)
-      : kind_{detail::make_kind(std::move(name), capnp::Schema::from<State>())} {}
+      : kind_{detail::make_kind(std::move(name), capnp::Schema::from<State>())} {
+    (void)type_of<State>();
+  }
   // Copies instead of moving, so that a named kind stays usable after a setter has returned it.
   durable(const durable&) = default;
   // The same.

@@ -1,0 +1,69 @@
+#include "durable/turns/typed_kind.hpp"
+
+#include "durable/encoding/equal_values.hpp"
+#include "durable/encoding/known_types.hpp"
+#include "durable/encoding/message_tree.hpp"
+#include "durable/turns/json_bodies.hpp"
+
+#include <capnp/compat/json.h>
+#include <capnp/dynamic.h>
+#include <capnp/serialize.h>
+
+#include <algorithm>
+#include <climits>
+
+namespace posthorn {
+
+namespace {
+
+// Copies the root of a flat message into `to`. Without bytes, the root has the defaults of its schema.
+capnp::DynamicStruct::Reader load_struct(capnp::StructSchema schema, capnp::MessageBuilder& to,
+                                         std::span<const std::byte> stored) {
+  if (stored.empty()) return to.initRoot<capnp::DynamicStruct>(schema).asReader();
+  auto words = kj::heapArray<capnp::word>(stored.size() / sizeof(capnp::word));
+  std::copy_n(stored.data(), words.asBytes().size(), reinterpret_cast<std::byte*>(words.begin()));
+  capnp::FlatArrayMessageReader reader{words, {UINT64_MAX, INT_MAX}};
+  to.setRoot(reader.getRoot<capnp::DynamicStruct>(schema));
+  return to.getRoot<capnp::DynamicStruct>(schema).asReader();
+}
+
+actor_kind::printer json_printer(capnp::StructSchema schema) {
+  return [schema](std::span<const std::byte> stored) -> std::string {
+    if (const auto checked = stored.empty() ? result<void>{} : check_tree(stored, json_nesting_max); !checked)
+      throw unreadable_message{"it " + checked.error().text};
+    capnp::MallocMessageBuilder builder;
+    const capnp::DynamicValue::Reader root = load_struct(schema, builder, stored);
+    return capnp::JsonCodec{}.encode(root, capnp::Type{schema}).cStr();
+  };
+}
+
+}  // namespace
+
+void set_state_schema(actor_kind& kind, capnp::StructSchema state) {
+  kind.state_type = state.getProto().getId();
+  kind.print_state = json_printer(state);
+  kind.journal.load_state = [state](capnp::MessageBuilder& to, std::span<const std::byte> stored) {
+    load_struct(state, to, stored);
+  };
+  kind.journal.same_state = [state](std::span<const std::byte> a, std::span<const std::byte> b) {
+    if (std::ranges::equal(a, b)) return true;
+    capnp::MallocMessageBuilder of_a;
+    capnp::MallocMessageBuilder of_b;
+    return equal_values(load_struct(state, of_a, a), load_struct(state, of_b, b));
+  };
+}
+
+void add_printed_type(actor_kind& kind, const std::string& type, capnp::StructSchema schema) {
+  kind.type_names[type] = struct_name(schema);
+  kind.message_printers[type] = json_printer(schema);
+}
+
+actor_kind::form form_of(const std::shared_ptr<const capnp::StructSchema>& schema) {
+  const auto check = [schema](std::span<const std::byte> body) {
+    capnp::MallocMessageBuilder unused;
+    decode_json_body(*schema, body, unused);
+  };
+  return {check, schema};
+}
+
+}  // namespace posthorn
