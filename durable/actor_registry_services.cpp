@@ -12,6 +12,8 @@
 #include "durable/timers/reminders.hpp"
 #include "durable/workers/worker_hub.hpp"
 
+#include <algorithm>
+
 namespace posthorn {
 namespace {
 
@@ -100,7 +102,9 @@ void actor_registry::announce_kinds(const kind_map& changed, const ports& awake)
   std::unique_lock held{mutex_};
   const auto listener = on_kinds_added_;
   held.unlock();
-  if (listener) listener();
+  // Only a kind that a program can have affects the choice of leaders.
+  const auto is_json = [](const auto& one) { return one.second->reads_only_json(); };
+  if (listener && !std::ranges::all_of(changed, is_json)) listener();
   for (const auto& port : awake) {
     port->post(change_rules{});
     port->post(arrived{});

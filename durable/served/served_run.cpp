@@ -2,6 +2,7 @@
 
 #include "broker/interfaces/requests.hpp"
 #include "durable/encoding/known_types.hpp"
+#include "durable/kinds/served_kind.hpp"
 #include "durable/served/actor_items.hpp"
 #include "durable/served/function_attempts.hpp"
 #include "durable/served/run_questions.hpp"
@@ -33,7 +34,7 @@ capnp::StructSchema schema_of_message(const actor_kind& kind, const std::string&
   std::uint64_t id = 0;
   if (type.starts_with("0x")) std::from_chars(type.data() + 2, type.data() + type.size(), id, 16);
   const auto& named = *kind.forms.at(kind.type_names.at(type)).schema;
-  return id == named.getProto().getId() ? named : find_type(id).value_or(named);
+  return id == named.getProto().getId() ? named : find_type(kind, id).value_or(named);
 }
 
 // Runs the handler that the kind would have in the node's program.

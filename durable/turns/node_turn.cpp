@@ -105,7 +105,7 @@ envelope_ptr node_turn::make(std::string_view exchange, std::string_view key, co
   properties.content_type = std::string{m.format == body_format::json ? json_content : capnp_content};
   properties.delivery_mode = persistent_mode;
   // A worker may publish without a type.
-  if (!m.type.empty() || !p_.kind.served) properties.type = m.type;
+  if (!m.type.empty() || !p_.kind.reads_only_json()) properties.type = m.type;
   if (m.format == body_format::json && p_.kind.reads_only_json() && !m.type.starts_with("posthorn."))
     properties.app_id = std::string{requests::turn_app_id};
   if (!with.correlation.empty()) properties.correlation_id = std::string{with.correlation};
@@ -270,10 +270,10 @@ void node_turn::on_stash() {
                      "' is not in the mailbox and cannot be stashed: set the timer again"};
   }
   if (p_.when.stashed < p_.kind.stash_max) return;
-  const std::string limit = p_.kind.served ? "stashMax" : "stash_max";
+  const std::string limit = p_.kind.reads_only_json() ? "stashMax" : "stash_max";
   throw turn_error{"actor '" + p_.name + "' has stashed " + std::to_string(p_.when.stashed) +
                    " messages, and its kind's " + limit + " is " + std::to_string(p_.kind.stash_max) +
-                   (p_.kind.served ? ": unstash them" : ": call turn.unstash_all()") +
+                   (p_.kind.reads_only_json() ? ": unstash them" : ": call turn.unstash_all()") +
                    ", reject messages instead, or raise " + limit};
 }
 

@@ -3,6 +3,7 @@
 #include "access/service_manifest.hpp"
 #include "base/letter_case.hpp"
 #include "durable/encoding/known_types.hpp"
+#include "durable/kinds/served_kind.hpp"
 #include "durable/turns/json_bodies.hpp"
 
 #include <cstdlib>
@@ -45,7 +46,7 @@ std::optional<translated_message> translate(const actor_kind& sender, const acto
     return translated_message{std::move(type),
                               {reinterpret_cast<const char*>(message.body.data()), message.body.size()}};
   }
-  const auto schema = find_type(std::strtoull(message.type.c_str(), nullptr, 16));
+  const auto schema = find_type(sender, std::strtoull(message.type.c_str(), nullptr, 16));
   auto type = schema ? handler_name_for(*receiver, struct_name(*schema), role) : std::string{};
   if (type.empty()) return std::nullopt;
   try {

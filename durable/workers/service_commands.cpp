@@ -4,6 +4,9 @@
 #include "broker/interfaces/catalog_port.hpp"
 #include "durable/actor_registry.hpp"
 #include "durable/workers/worker_hub.hpp"
+#include "durable/kinds/served_kind.hpp"
+#include "broker/queues/vhost.hpp"
+#include "mailbox/routing/queue_arguments.hpp"
 
 namespace posthorn::workers {
 namespace {
@@ -29,6 +32,38 @@ void warn_of_kept_shards(const node_context& node, const access_registry& access
                "`posthorn actors reshard` splits them");
 }
 
+// The catalog cannot see the kinds of this node's program, or its queues.
+result<void> check_fits_node(const node_context& node, const kind_manifest& kind) {
+  if (!kind.is_capnp) return {};
+  if (const auto own = node.actors->find_kind(kind.name); own && !own->served) return check_same_type(*own, kind);
+  const auto vhost = kind.has_worker_queue ? node.actors_vhost.lock() : nullptr;
+  if (!vhost) return {};
+  const auto where = vhost->snapshot();
+  const auto* const queue = where->find_queue(kind.name);
+  if (queue == nullptr || (*queue)->rules.dead_letter_routing_key == kind.name + "/0") return {};
+  return refused("the activity " + in_quotes(kind.name) + " needs a queue of its name, and one with other arguments exists: delete it, or rename the activity");
+}
+
+// A call that finds no queue is retried, and each worker that connects declares the queues again.
+void declare_worker_queues(const node_context& node, const service_manifest& release) {
+  const auto vhost = node.actors_vhost.lock();
+  const auto declare = [&vhost](std::string name, const mailbox_rules& rules) {
+    declare_queue command;
+    command.name = std::move(name);
+    command.durable = true;
+    std::string table;
+    encode_table(arguments_of(rules), table);
+    command.arguments = table.substr(sizeof(std::uint32_t));
+    vhost->post(topology_request{{}, 0, std::move(command)});
+  };
+  for (const auto& described : release.kinds) {
+    const auto kind = vhost && described.has_worker_queue ? node.actors->find_kind(described.name) : nullptr;
+    if (!kind || !kind->worker_queue) continue;
+    declare(kind->name, *kind->worker_queue);
+    declare(kind->dead_letter_queue(), {});
+  }
+}
+
 }  // namespace
 
 void register_release(node_context& node, std::shared_ptr<const service_manifest> manifest,
@@ -36,6 +71,9 @@ void register_release(node_context& node, std::shared_ptr<const service_manifest
   // A manifest that was not parsed might make a record that no node can read.
   auto stored = parse_manifest(manifest_text(*manifest));
   if (!stored) return done(stored.error());
+  for (const auto& kind : stored->kinds) {
+    if (const auto fits = check_fits_node(node, kind); !fits) return done(fits);
+  }
   put_release command{std::make_shared<const service_manifest>(std::move(*stored)), node.clock.date()};
   const auto access = node.access->snapshot();
   if (const auto* const service = access->find_service(manifest->service)) {
@@ -45,7 +83,10 @@ void register_release(node_context& node, std::shared_ptr<const service_manifest
         command.in_use.insert(one.manifest->release);
     }
   }
-  change_services(node, std::move(command), std::move(done));
+  change_services(node, std::move(command), [&node, manifest = std::move(manifest), done = std::move(done)](const result<void>& how) {
+    if (how) declare_worker_queues(node, *manifest);
+    if (done) done(how);
+  });
 }
 
 void use_release(node_context& node, std::string service, std::string release, command_outcome done,

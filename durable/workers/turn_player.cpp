@@ -1,6 +1,7 @@
 #include "durable/workers/turn_player.hpp"
 
 #include "durable/encoding/known_types.hpp"
+#include "durable/kinds/served_kind.hpp"
 #include "durable/turns/turn.hpp"
 #include "mailbox/message/properties.hpp"
 #include "persist/tables/actor_records.hpp"
@@ -92,7 +93,7 @@ private:
 
   void send_or_reply(const fields& effect) {
     const auto message = message_of(effect);
-    const auto schema = find_type(std::strtoull(message.type.c_str(), nullptr, 16));
+    const auto schema = find_type(turn_.context().kind, std::strtoull(message.type.c_str(), nullptr, 16));
     if (!schema) throw invalid_item{"this node has no schema for the type " + in_quotes(message.type)};
     if (message.format != body_format::capnp) throw invalid_item{"its message must be Cap'n Proto"};
     turn_.send_or_reply(effect.text("to"), *schema, message, short_text(effect, "correlation"));

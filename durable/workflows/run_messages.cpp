@@ -4,6 +4,7 @@
 #include "broker/node_context.hpp"
 #include "durable/actor_registry.hpp"
 #include "durable/encoding/known_types.hpp"
+#include "durable/kinds/served_kind.hpp"
 #include "durable/kinds/kind_stats.hpp"
 #include "durable/turns/json_bodies.hpp"
 #include "durable/workflows/run_turn.hpp"
@@ -109,7 +110,7 @@ void run_turn::reply_with(const reply_address& caller, const value_ptr& result, 
   if (!result) return turn_.reply_status(caller, requests::done_type, way);
   if (!result->json_type.empty())
     return turn_.reply_raw(caller, {result->json_type, result->body, body_format::json}, way);
-  if (const auto schema = find_type(result->type))
+  if (const auto schema = find_type(turn_.context().kind, result->type))
     return reply_in_format(turn_, caller, *schema, result->body, way);
   turn_.reply_error(caller, "the result of the run has a type that this program does not know", way);
 }

@@ -5,6 +5,7 @@
 #include "base/readable_text.hpp"
 #include "broker/interfaces/requests.hpp"
 #include "durable/encoding/known_types.hpp"
+#include "durable/kinds/served_kind.hpp"
 #include "durable/turns/json_bodies.hpp"
 #include "durable/workflows/run_turn.hpp"
 #include "durable/workflows/step_heartbeats.hpp"
@@ -33,7 +34,7 @@ std::uint64_t number_field(const json::value& from, std::string_view name, std::
 }
 
 // The body is null if it is large or deeply nested, or if this program does not know its type.
-json::value shown_value(const value_ptr& what) {
+json::value shown_value(const actor_kind& kind, const value_ptr& what) {
   if (!what) return nullptr;
   json::object out{{"type", what->type == 0 ? "value" : readable_type(type_text(what->type))},
                    {"body", nullptr}};
@@ -43,7 +44,7 @@ json::value shown_value(const value_ptr& what) {
     out["body"] = parsed_body(what->body);
   } else if (what->type == 0) {
     out["body"] = std::string_view{reinterpret_cast<const char*>(what->body.data()), what->body.size()};
-  } else if (const auto schema = find_type(what->type)) {
+  } else if (const auto schema = find_type(kind, what->type)) {
     try {
       const auto text = json_body_of(*schema, what->body);
       out["body"] = parsed_body(std::as_bytes(std::span{text}));
@@ -86,7 +87,7 @@ std::string shown_name(const step_spec& spec) {
   return spec.kind == step_kind::child && !spec.receiver.empty() ? spec.receiver : spec.name;
 }
 
-json::object shown_start(const history_entry& entry) {
+json::object shown_start(const actor_kind& kind, const history_entry& entry) {
   const bool waits = has_outcome(entry.spec.kind);
   const bool is_value = entry.spec.kind == step_kind::run || entry.spec.kind == step_kind::version ||
                         entry.spec.kind == step_kind::answer;
@@ -99,8 +100,8 @@ json::object shown_start(const history_entry& entry) {
   out["ended_at"] = time_or_null(waits ? 0 : entry.at);
   out["due_at"] =
       time_or_null(waits && entry.spec.limit.count() > 0 ? entry.at + entry.spec.limit.count() : 0);
-  out["input"] = shown_value(is_value ? nullptr : entry.spec.input);
-  out["result"] = shown_value(is_value ? entry.spec.input : nullptr);
+  out["input"] = shown_value(kind, is_value ? nullptr : entry.spec.input);
+  out["result"] = shown_value(kind, is_value ? entry.spec.input : nullptr);
   out["failure"] = text_or_null(entry.spec.refusal);
   if (entry.spec.until != 0) out["due_at"] = out["until"] = entry.spec.until;
   if (entry.spec.answers != 0) out["answers"] = entry.spec.answers;
@@ -108,8 +109,8 @@ json::object shown_start(const history_entry& entry) {
   return out;
 }
 
-json::object shown_step(const step_state& step) {
-  auto out = shown_start(*step.start);
+json::object shown_step(const actor_kind& kind, const step_state& step) {
+  auto out = shown_start(kind, *step.start);
   out["late_outcome"] = step.is_closing() ? json::value("pending") : json::value(nullptr);
   for (const auto* const entry : {step.end, step.late}) {
     if (entry == nullptr) continue;
@@ -118,7 +119,7 @@ json::object shown_step(const step_state& step) {
         is_late && entry->outcome.end == step_end::withdrawn ? "ended" : to_string(entry->outcome.end);
     // A turn that waits for a worker fixes the time of its events before that of its starts.
     if (!is_late) out["ended_at"] = std::max(entry->at, step.start->at);
-    if (entry->outcome.result) out["result"] = shown_value(entry->outcome.result);
+    if (entry->outcome.result) out["result"] = shown_value(kind, entry->outcome.result);
     if (entry->outcome.reason.empty()) continue;
     const auto* const earlier = out["failure"].if_string();
     out["failure"] = (earlier != nullptr ? std::string{*earlier} + "; " : "") + entry->outcome.reason;
@@ -127,11 +128,11 @@ json::object shown_step(const step_state& step) {
 }
 
 // Returns the first steps that match, whichever page they are on.
-json::array first_steps(const std::vector<step_state>& steps, std::size_t count_max,
+json::array first_steps(const actor_kind& kind, const std::vector<step_state>& steps, std::size_t count_max,
                         const std::function<bool(const step_state&)>& matches) {
   json::array out;
   for (const auto& step : steps) {
-    if (out.size() < count_max && matches(step)) out.push_back(shown_step(step));
+    if (out.size() < count_max && matches(step)) out.push_back(shown_step(kind, step));
   }
   return out;
 }
@@ -154,6 +155,7 @@ std::uint32_t step_field(std::span<const std::byte> body) {
 }
 
 std::string report_of_run(raw_turn& turn, std::span<const std::byte> query) {
+  const auto& kind = turn.context().kind;
   const run_history history{turn};
   const auto& run = history.record;
   const auto problem = run_turn::stop_reason(turn);
@@ -168,7 +170,7 @@ std::string report_of_run(raw_turn& turn, std::span<const std::byte> query) {
   const auto all = states_of(entries);
   json::array steps, unread;
   for (auto at = after; at < last && at < all.size(); ++at) {
-    auto step = shown_step(all[at]);
+    auto step = shown_step(kind, all[at]);
     if (run.is_cleaning_up() && all[at].end != nullptr && all[at].end->is_hidden())
       step["failure"] = run.failure;
     if (history.unsent.find(all[at].start->step)) {
@@ -181,8 +183,8 @@ std::string report_of_run(raw_turn& turn, std::span<const std::byte> query) {
   constexpr std::size_t listed_max = 100, awaited_max = 10;
   if (run.state != run_state::running) {
     for (const auto* const inbox : {&history.signals, &history.updates})
-      inbox->each(listed_max - unread.size(), [&unread](const std::string&, const kept_message& one) {
-        unread.push_back(shown_value(one.content));
+      inbox->each(listed_max - unread.size(), [&](const std::string&, const kept_message& one) {
+        unread.push_back(shown_value(kind, one.content));
       });
   }
   json::object out;
@@ -204,17 +206,17 @@ std::string report_of_run(raw_turn& turn, std::span<const std::byte> query) {
   out["step_count"] = run.step_count;
   out["queued_signals"] = run.signal_count;
   out["unread_signals"] = std::move(unread);
-  out["waits_for"] = first_steps(all, awaited_max, [&run](const step_state& step) {
+  out["waits_for"] = first_steps(kind, all, awaited_max, [&run](const step_state& step) {
     if (step.start->spec.kind == step_kind::on_cancel) return false;
     return step.is_open() || (run.state == run_state::compensating && step.is_closing());
   });
-  out["failed_compensations"] = first_steps(all, listed_max, &step_state::is_failed_compensation);
-  out["unknown_outcomes"] = first_steps(all, listed_max, &step_state::is_unknown);
-  out["late_successes"] = first_steps(all, listed_max, &step_state::is_late_success);
-  out["input"] = shown_value(entries.empty() ? nullptr : entries.front().spec.input);
-  out["result"] = shown_value(run.result);
+  out["failed_compensations"] = first_steps(kind, all, listed_max, &step_state::is_failed_compensation);
+  out["unknown_outcomes"] = first_steps(kind, all, listed_max, &step_state::is_unknown);
+  out["late_successes"] = first_steps(kind, all, listed_max, &step_state::is_late_success);
+  out["input"] = shown_value(kind, entries.empty() ? nullptr : entries.front().spec.input);
+  out["result"] = shown_value(kind, run.result);
   out["failure"] = text_or_null(run.failure);
-  out["progress"] = shown_value(run.progress);
+  out["progress"] = shown_value(kind, run.progress);
   out["steps"] = std::move(steps);
   add_heartbeats(turn, run, out);
   out["next"] = last < run.step_count ? json::value(last) : json::value(nullptr);

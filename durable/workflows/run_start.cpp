@@ -66,7 +66,7 @@ bool run_turn::admit_start(const value& input, id_reuse policy, std::uint64_t pa
   const bool is_parent = is_from_parent();
   const auto asked = requests::options::of(turn_.message().properties());
   const auto first = history_.first_input();
-  const bool is_other = first && !are_equal(*first, input);
+  const bool is_other = first && !are_equal(turn_.context().kind, *first, input);
   const bool is_later = is_parent && parent_continuations != run_.parent_continuations;
   // A parent that was retried or reset repeats its step, which is no reuse.
   if (is_parent && (asked.undone_at > run_.parent_undone_at || (asked.is_retried && !is_other && !is_later)))

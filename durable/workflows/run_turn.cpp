@@ -5,6 +5,7 @@
 #include "broker/interfaces/requests.hpp"
 #include "broker/node_context.hpp"
 #include "durable/encoding/known_types.hpp"
+#include "durable/kinds/served_kind.hpp"
 #include "durable/encoding/message_tree.hpp"
 #include "durable/kinds/actor_command.hpp"
 #include "durable/kinds/kind_stats.hpp"
@@ -252,7 +253,7 @@ step_outcome run_turn::outcome_of_reply(const step_spec& spec) const {
   if (spec.result_type == 0) return {};
   if (type == requests::done_type)
     return failed(in_quotes(spec.name) + " handled the request, but did not reply");
-  const auto schema = find_type(spec.result_type).value();
+  const auto schema = find_type(turn_.context().kind, spec.result_type).value();
   if (!type.empty() && type != requests::result_type && type != type_text(spec.result_type) &&
       type != struct_name(schema)) {
     return failed(in_quotes(spec.name) + " replied with " + in_quotes(readable_type(type)) + ", not with " +

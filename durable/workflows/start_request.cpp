@@ -7,6 +7,7 @@
 #include "durable/encoding/equal_values.hpp"
 #include "durable/encoding/flat_records.hpp"
 #include "durable/encoding/known_types.hpp"
+#include "durable/kinds/served_kind.hpp"
 #include "durable/encoding/message_tree.hpp"
 #include "durable/turns/json_bodies.hpp"
 #include "mailbox/message/properties.hpp"
@@ -85,12 +86,12 @@ start_request start_request::of(const actor_kind& kind, std::span<const std::byt
   return out;
 }
 
-bool are_equal(const value& a, const value& b) {
+bool are_equal(const actor_kind& kind, const value& a, const value& b) {
   if (a.type != b.type || a.body == b.body) return a.type == b.type;
   if (!a.json_type.empty())
     return parse_json(start_text(a.body), json_nesting_max).value ==
            parse_json(start_text(b.body), json_nesting_max).value;
-  const auto schema = find_type(a.type);
+  const auto schema = find_type(kind, a.type);
   auto left = record_reader(a.body), right = record_reader(b.body);
   return schema && equal_values(left.getRoot<capnp::DynamicStruct>(*schema),
                                 right.getRoot<capnp::DynamicStruct>(*schema));

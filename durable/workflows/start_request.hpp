@@ -29,6 +29,6 @@ struct start_request {
 };
 
 // Compares by value, so neither the order of JSON fields nor the layout of a flat message counts.
-[[nodiscard]] bool are_equal(const value& a, const value& b);
+[[nodiscard]] bool are_equal(const actor_kind& kind, const value& a, const value& b);
 
 }  // namespace posthorn::workflows
