@@ -65,11 +65,13 @@ result<void> check_kind_continues(const service_manifest& stored, const service_
   }
   if (before.has_worker_queue != kind.has_worker_queue)
     return refused(start + " cannot change between a callback and by_workers(): use a new kind name");
-  return check_same_shard_key(kind.name, stored.shard_rule_of(before).key, next.shard_rule_of(kind).key, "release");
+  return check_same_shard_key(kind.name, stored.shard_rule_of(before).key, next.shard_rule_of(kind).key,
+                              "release");
 }
 
 // Workers can take over the kind of a C++ program if they store the same bytes in the same shards.
-result<void> check_kind_leaves_program(const access_registry& access, const service_manifest& next, const kind_manifest& kind) {
+result<void> check_kind_leaves_program(const access_registry& access, const service_manifest& next,
+                                       const kind_manifest& kind) {
   if (!kind.is_capnp) {
     return refused("the kind " + in_quotes(kind.name) +
                    " belongs to a C++ program, whose states have another format: use another kind name");
@@ -77,7 +79,8 @@ result<void> check_kind_leaves_program(const access_registry& access, const serv
   const auto* const placed = access.placement_of(kind.name);
   const auto rule = access.shard_rule_of(kind.name);
   if (!(placed != nullptr ? placed->is_sharded() : rule.is_sharded())) return {};
-  return check_same_shard_key(kind.name, placed != nullptr ? placed->key : rule.key, next.shard_rule_of(kind).key, "release");
+  return check_same_shard_key(kind.name, placed != nullptr ? placed->key : rule.key,
+                              next.shard_rule_of(kind).key, "release");
 }
 
 result<void> check_members_support(const kind_manifest& kind, const service_host& host) {
@@ -129,7 +132,9 @@ std::set<std::string> access_registry::worker_kinds() const {
 result<void> access_registry::check_program_kind(const std::string& kind, const shard_rule& rule) const {
   if (const auto* const stored = manifest_of_kind(kind)) {
     if (const auto& own = *stored->find_kind(kind); own.is_capnp) {
-      return rule.is_sharded() ? check_same_shard_key(kind, stored->shard_rule_of(own).key, rule.key, "program") : result<void>{};
+      return rule.is_sharded()
+                 ? check_same_shard_key(kind, stored->shard_rule_of(own).key, rule.key, "program")
+                 : result<void>{};
     }
     return refused("the kind " + in_quotes(kind) + " was registered by workers of the service " +
                    in_quotes(stored->service) + ", and its states are JSON: use another kind name");

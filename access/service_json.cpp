@@ -23,11 +23,14 @@ constexpr std::int64_t option_day = 86'400'000, option_century = 36'525 * option
 constexpr unsigned of_json_actor = 1, of_json_workflow = 2, of_json_activity = 4, of_capnp_actor = 8,
                    of_capnp_workflow = 16, of_capnp_activity = 32;
 constexpr unsigned of_json = of_json_actor | of_json_workflow | of_json_activity,
-                   of_capnp = of_capnp_actor | of_capnp_workflow | of_capnp_activity, of_any_kind = of_json | of_capnp,
-                   of_activity = of_json_activity | of_capnp_activity, of_stateful = of_any_kind & ~of_activity;
+                   of_capnp = of_capnp_actor | of_capnp_workflow | of_capnp_activity,
+                   of_any_kind = of_json | of_capnp, of_activity = of_json_activity | of_capnp_activity,
+                   of_stateful = of_any_kind & ~of_activity;
 
 bool is_option_of(const kind_manifest& kind, unsigned kinds) {
-  const auto type = kind.is_activity ? of_activity : kind.is_workflow ? of_json_workflow | of_capnp_workflow : of_json_actor | of_capnp_actor;
+  const auto type = kind.is_activity   ? of_activity
+                    : kind.is_workflow ? of_json_workflow | of_capnp_workflow
+                                       : of_json_actor | of_capnp_actor;
   return (kinds & type & (kind.is_capnp ? of_capnp : of_json)) != 0;
 }
 
@@ -83,10 +86,12 @@ std::uint64_t read_schema_id(const manifest_part& from, const char* field) {
 
 capnp_types read_capnp_types(const manifest_part& kind) {
   capnp_types out{read_schema_id(kind, "state")};
-  for (const auto& id : kind.array("stateAliases")) out.state_aliases.insert(read_schema_id(kind, "stateAliases", id));
+  for (const auto& id : kind.array("stateAliases"))
+    out.state_aliases.insert(read_schema_id(kind, "stateAliases", id));
   for (const auto& id : kind.array("events")) out.events.insert(read_schema_id(kind, "events", id));
   const auto aliases = kind.object("aliases");
-  for (const auto& one : aliases.all()) out.aliases[std::string{one.key()}] = read_schema_id(kind, "aliases", one.value());
+  for (const auto& one : aliases.all())
+    out.aliases[std::string{one.key()}] = read_schema_id(kind, "aliases", one.value());
   return out;
 }
 
@@ -101,7 +106,8 @@ kind_manifest::message_map read_message_map(const manifest_part& from) {
   kind_manifest::message_map out;
   for (const auto& one : from.all()) {
     const manifest_part message{one.value(), in_quotes(shortened(one.key())) + " in " + from.place()};
-    out[std::string{one.key()}] = {read_json_schema(message, "schema"), read_json_schema(message, "reply"), read_schema_id(message, "id"), read_schema_id(message, "replyId")};
+    out[std::string{one.key()}] = {read_json_schema(message, "schema"), read_json_schema(message, "reply"),
+                                   read_schema_id(message, "id"), read_schema_id(message, "replyId")};
   }
   return out;
 }
@@ -160,7 +166,8 @@ kind_manifest read_kind_manifest(const json::value& value) {
   out.is_activity = from.text("type") == "activity";
   if (from.text("type") != out.type_name()) from.fail("type", "must be 'actor', 'workflow' or 'activity'");
   out.is_capnp = from.text_or_empty("format") == "capnp";
-  if (!out.is_capnp && from.has("format") && from.text("format") != "json") from.fail("format", "must be 'json' or 'capnp'");
+  if (!out.is_capnp && from.has("format") && from.text("format") != "json")
+    from.fail("format", "must be 'json' or 'capnp'");
   out = out.defaults();
   if (out.is_capnp) out.types = read_capnp_types(from);
   from.read_number("version", out.version, 0, UINT32_MAX);
@@ -270,7 +277,8 @@ result<service_manifest> read_manifest(const json::value& from) try {
   std::sort(out.kinds.begin(), out.kinds.end(), [](const auto& a, const auto& b) { return a.name < b.name; });
   if (whole.has("schemas")) {
     // A definitions file may be much larger than a manifest.
-    if (auto checked = check_manifest_extent(json_text(whole.at("schemas"))); !checked) return checked.error();
+    if (auto checked = check_manifest_extent(json_text(whole.at("schemas"))); !checked)
+      return checked.error();
     auto loaded = service_schemas::load(whole.at("schemas"));
     if (!loaded) return loaded.error();
     out.schemas.loaded = std::move(*loaded);
@@ -290,7 +298,8 @@ json::object manifest_as_json(const service_manifest& manifest) {
                    {"replicas", std::int64_t{manifest.replicas}}};
   auto& kinds = out["kinds"].emplace_array();
   for (const auto& kind : manifest.kinds) kinds.emplace_back(kind_manifest_as_json(kind));
-  if (const auto& schemas = manifest.schemas.loaded) out["schemas"] = parse_json(schemas->description()).value;
+  if (const auto& schemas = manifest.schemas.loaded)
+    out["schemas"] = parse_json(schemas->description()).value;
   return out;
 }
 

@@ -84,8 +84,9 @@ result<void> check_entry_names(const kind_manifest& kind) {
 result<void> check_input(const kind_manifest& kind) {
   const auto input = kind.is_workflow ? kind_manifest::start_type : kind_manifest::call_type;
   if (kind.messages.size() != 1 || (!kind.is_capnp && !kind.messages.contains(input))) {
-    return refused(kind.is_workflow ? "a workflow has exactly one message, 'start': use signals for the others"
-                                    : "an activity has exactly one message, 'call'");
+    return refused(kind.is_workflow
+                       ? "a workflow has exactly one message, 'start': use signals for the others"
+                       : "an activity has exactly one message, 'call'");
   }
   if (kind.is_activity && (!kind.shard_by.empty() || !kind.subscriptions.empty()))
     return refused("an activity has neither 'shardBy' nor subscriptions: remove them");
@@ -104,17 +105,18 @@ result<void> check_parts_apply(const kind_manifest& kind) {
     if (!kind.is_activity) return {};
   }
   if (auto checked = check_input(kind); !checked) return checked;
-  const std::pair<const char*, bool> parts[] = {{"queries", !kind.queries.empty() && !(kind.is_capnp && kind.is_workflow)},
-                                                {"indexes", !kind.indexes.empty()},
-                                                {"maps", !kind.maps.empty()},
-                                                {"version", kind.version != 0},
-{"state", kind.types.state != 0},
-{"stateAliases", !kind.types.state_aliases.empty()},
-{"events", !kind.types.events.empty()},
-{"aliases", !kind.types.aliases.empty()},
-                                                {"changes", !kind.changes.empty()},
-                                                {"forgetAfter", kind.forget_after != 0},
-                                                {"stashMax", kind.stash_max != defaults.stash_max}};
+  const std::pair<const char*, bool> parts[] = {
+      {"queries", !kind.queries.empty() && !(kind.is_capnp && kind.is_workflow)},
+      {"indexes", !kind.indexes.empty()},
+      {"maps", !kind.maps.empty()},
+      {"version", kind.version != 0},
+      {"state", kind.types.state != 0},
+      {"stateAliases", !kind.types.state_aliases.empty()},
+      {"events", !kind.types.events.empty()},
+      {"aliases", !kind.types.aliases.empty()},
+      {"changes", !kind.changes.empty()},
+      {"forgetAfter", kind.forget_after != 0},
+      {"stashMax", kind.stash_max != defaults.stash_max}};
   for (const auto& [name, is_set] : parts) {
     if (is_set) return refused("only an actor has " + in_quotes(name) + ": remove it");
   }
@@ -128,9 +130,12 @@ result<void> check_kind_options(const kind_manifest& kind) {
   }
   if (kind.shard_by.size() > 1) return refused("'shardBy' must be one ASCII character, such as '.'");
   // The default exchange would return a dead letter to its actor.
-  if (kind.dead_letter_exchange == "" && !kind.dead_letter_key) return refused("'deadLetterExchange' is empty: name an exchange");
-  if (kind.dead_letter_key && (!kind.is_capnp || !kind.dead_letter_exchange || kind.dead_letter_key->size() > manifest_address_size_max))
-    return refused("'deadLetterKey' has at most 255 bytes, and needs 'deadLetterExchange' and the format 'capnp'");
+  if (kind.dead_letter_exchange == "" && !kind.dead_letter_key)
+    return refused("'deadLetterExchange' is empty: name an exchange");
+  if (kind.dead_letter_key && (!kind.is_capnp || !kind.dead_letter_exchange ||
+                               kind.dead_letter_key->size() > manifest_address_size_max))
+    return refused(
+        "'deadLetterKey' has at most 255 bytes, and needs 'deadLetterExchange' and the format 'capnp'");
   if (std::max(kind.changes.size(), kind.dead_letter_exchange.value_or("").size()) >
       manifest_address_size_max)
     return refused("'changes' and 'deadLetterExchange' have at most 255 bytes");
@@ -184,8 +189,10 @@ result<void> check_struct_names(const kind_manifest& kind, const service_schemas
     for (const auto& [name, message] : *all) {
       const bool may_be_unnamed = all != &kind.messages || (!kind.is_workflow && !kind.is_activity);
       const std::string own = schemas.structs().at(message.id).getShortDisplayName().cStr();
-      const bool is_taken = kind.messages.contains(own) || kind.queries.contains(own) || kind.signals.contains(own) || kind.updates.contains(own);
-      if (!seen.insert(message.id).second || (name != own && !(name.starts_with("0x") && may_be_unnamed && is_taken)))
+      const bool is_taken = kind.messages.contains(own) || kind.queries.contains(own) ||
+                            kind.signals.contains(own) || kind.updates.contains(own);
+      if (!seen.insert(message.id).second ||
+          (name != own && !(name.starts_with("0x") && may_be_unnamed && is_taken)))
         return refused("the struct " + in_quotes(own) + " must be listed once, under its name");
     }
   }
@@ -214,8 +221,7 @@ result<void> check_kind_manifest(const kind_manifest& kind, const service_schema
   const auto invalid = "the kind " + in_quotes(name) + " is invalid: ";
   for (const auto check : {check_parts_apply, check_handler_names, check_entry_names, check_kind_options,
                            check_kind_subscriptions}) {
-    if (const auto checked = check(kind); !checked)
-      return with_context(invalid, checked.error());
+    if (const auto checked = check(kind); !checked) return with_context(invalid, checked.error());
   }
   const auto checked = check_kind_structs(kind, schemas);
   return checked ? checked : with_context(invalid, checked.error());
@@ -228,13 +234,15 @@ const char* kind_manifest::type_name() const noexcept {
 }
 
 kind_manifest kind_manifest::defaults() const {
-  kind_manifest out{.name = name, .is_workflow = is_workflow, .is_activity = is_activity, .is_capnp = is_capnp};
+  kind_manifest out{
+      .name = name, .is_workflow = is_workflow, .is_activity = is_activity, .is_capnp = is_capnp};
   if (is_activity) out.timeout = 0;
   return out;
 }
 
 bool shared_schemas::operator==(const shared_schemas& other) const {
-  return loaded == other.loaded || (loaded && other.loaded && loaded->description() == other.loaded->description());
+  return loaded == other.loaded ||
+         (loaded && other.loaded && loaded->description() == other.loaded->description());
 }
 
 result<void> check_manifest(const service_manifest& manifest) {

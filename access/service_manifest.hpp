@@ -20,7 +20,7 @@ namespace posthorn {
 class service_schemas;
 
 struct message_manifest {
-  std::string schema{}, reply{};  // JSON Schemas as text; empty if unknown
+  std::string schema{}, reply{};       // JSON Schemas as text; empty if unknown
   std::uint64_t id = 0, reply_id = 0;  // the structs of a kind in Cap'n Proto; 0 if unknown
   friend bool operator==(const message_manifest&, const message_manifest&) = default;
 };

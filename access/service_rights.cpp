@@ -7,7 +7,9 @@ namespace posthorn {
 namespace {
 
 refusal missing_right(const vhost_permissions& given, permission which, const std::string& what) {
-  return {refusal::kind::access_refused, std::string{to_string(which)} + " access to " + what + " in vhost " + in_quotes(given.vhost()) + " refused for user " + in_quotes(given.user())};
+  return {refusal::kind::access_refused, std::string{to_string(which)} + " access to " + what + " in vhost " +
+                                             in_quotes(given.vhost()) + " refused for user " +
+                                             in_quotes(given.user())};
 }
 
 vhost_access::answer check_kind_right(const vhost_access& may, permission which, const std::string& kind) {
@@ -59,13 +61,15 @@ vhost_access::answer check_right_to_feed(const vhost_access& may, const kind_man
                                                     in_quotes(kind.changes)};
 }
 
-vhost_access::answer check_right_to_dead_letter(const vhost_access& may, const kind_manifest& kind, const topology& where) {
+vhost_access::answer check_right_to_dead_letter(const vhost_access& may, const kind_manifest& kind,
+                                                const topology& where) {
   if (!kind.dead_letter_exchange) return std::nullopt;
   const auto& exchange = *kind.dead_letter_exchange;
   if (!kind.dead_letter_key) return check_right_to_publish(may, kind.name, exchange, where);
   const auto& key = *kind.dead_letter_key;
   if (auto no = may.publish(exchange)) return no;
-  if (!exchange.empty()) return may_be_topic_exchange(where, exchange) ? may.publish_topic(exchange, key) : std::nullopt;
+  if (!exchange.empty())
+    return may_be_topic_exchange(where, exchange) ? may.publish_topic(exchange, key) : std::nullopt;
   if (may_write_actor(may.permissions(), key)) return std::nullopt;
   return missing_right(may.permissions(), permission::write, in_quotes(key));
 }

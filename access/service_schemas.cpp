@@ -26,7 +26,8 @@ std::string checked_identifier(const manifest_part& in, std::string_view name, b
            (is_scoped && (c == '.' || c == '$'));
   };
   const auto last = name.substr(name.rfind('.') + 1);
-  if (last.empty() || last.front() <= '9' || name.size() > size_max || !std::all_of(name.begin(), name.end(), fits))
+  if (last.empty() || last.front() <= '9' || name.size() > size_max ||
+      !std::all_of(name.begin(), name.end(), fits))
     in.fail(name, "must be an identifier of at most " + std::to_string(size_max) + " characters");
   return std::string{name};
 }
@@ -40,7 +41,8 @@ void select_union_member(capnp::DynamicStruct::Builder of, std::size_t which) {
 void set_field_default(const manifest_part& from, capnp::schema::Field::Slot::Builder to) {
   if (!from.has("default")) return select_union_member(to.initDefaultValue(), to.getType().which());
   const auto bytes = octets_of_base64(from.text("default"), base64_form::strict).value_or("");
-  if (bytes.empty() || bytes.size() % sizeof(capnp::word) != 0) from.fail("default", "must be a flat message in Base64");
+  if (bytes.empty() || bytes.size() % sizeof(capnp::word) != 0)
+    from.fail("default", "must be a flat message in Base64");
   auto words = kj::heapArray<capnp::word>(bytes.size() / sizeof(capnp::word));
   std::memcpy(words.asBytes().begin(), bytes.data(), bytes.size());
   capnp::FlatArrayMessageReader reader{words, {.traversalLimitInWords = 2 * words.size()}};
@@ -74,7 +76,8 @@ public:
 private:
   using pointer_set = std::bitset<struct_fields_max>;
 
-  static capnp::schema::Node::Builder new_node(capnp::MessageBuilder& in, std::uint64_t id, const std::string& name) {
+  static capnp::schema::Node::Builder new_node(capnp::MessageBuilder& in, std::uint64_t id,
+                                               const std::string& name) {
     auto node = in.initRoot<capnp::schema::Node>();
     node.setId(id);
     node.setDisplayName(name.c_str());
@@ -115,7 +118,8 @@ private:
       field.setCodeOrder(index++);
       const auto own = set_field(given, field, depth);
       const bool is_in_union = given.flag("union");
-      if ((own & (is_in_union ? outside_union : used)).any()) given.fail("offset", "belongs to another field");
+      if ((own & (is_in_union ? outside_union : used)).any())
+        given.fail("offset", "belongs to another field");
       used |= own;
       if (is_in_union) {
         field.setDiscriminantValue(union_size++);
@@ -165,7 +169,8 @@ private:
     if (const auto* const found = std::find(plain.begin(), plain.end(), name); found != plain.end())
       return select_union_member(to, static_cast<std::size_t>(found - plain.begin()));
     const auto id = parse_schema_id(name);
-    if (!id || !all_.has(name.c_str())) from.fail("type", "must be a built-in type, or the id of one of the schemas");
+    if (!id || !all_.has(name.c_str()))
+      from.fail("type", "must be a built-in type, or the id of one of the schemas");
     all_.object(name.c_str()).has("values") ? to.initEnum().setTypeId(*id) : to.initStruct().setTypeId(*id);
   }
 
@@ -181,7 +186,8 @@ private:
 
 }  // namespace
 
-result<std::shared_ptr<const service_schemas>> service_schemas::load(const boost::json::value& description) try {
+result<std::shared_ptr<const service_schemas>> service_schemas::load(
+    const boost::json::value& description) try {
   const manifest_part all{description, "the schemas"};
   if (all.all().size() > types_max)
     return refused("the manifest has more than " + std::to_string(types_max) + " schemas: split the service");

@@ -8,8 +8,8 @@
 
 #include "base/result.hpp"
 
-#include <boost/json/value.hpp>
 #include <capnp/schema-loader.h>
+#include <boost/json/value.hpp>
 
 #include <array>
 #include <cstdint>
@@ -25,11 +25,14 @@ class service_schemas {
 public:
   static constexpr std::size_t types_max = 4096;
   // They are in the order of capnp::schema::Type::Which.
-  static constexpr std::array<std::string_view, 14> plain_types{"Void", "Bool", "Int8", "Int16", "Int32", "Int64", "UInt8", "UInt16", "UInt32", "UInt64", "Float32", "Float64", "Text", "Data"};
+  static constexpr std::array<std::string_view, 14> plain_types{
+      "Void",   "Bool",   "Int8",   "Int16",   "Int32",   "Int64", "UInt8",
+      "UInt16", "UInt32", "UInt64", "Float32", "Float64", "Text",  "Data"};
   using struct_map = std::map<std::uint64_t, capnp::StructSchema>;
 
   // Returns `refused` if the description is invalid.
-  [[nodiscard]] static result<std::shared_ptr<const service_schemas>> load(const boost::json::value& description);
+  [[nodiscard]] static result<std::shared_ptr<const service_schemas>> load(
+      const boost::json::value& description);
 
   // The schemas live as long as this object.
   [[nodiscard]] const struct_map& structs() const noexcept { return structs_; }

@@ -51,7 +51,8 @@ actor_state state_in_store(const queue_port& port, const actor_kind& kind) {
   auto& node = port.origin->node;
   auto stored = node.store.read_state(port.path);
   if (!stored) {
-    node.on_store_failure("cannot read from the store: the state of " + port.path + ": " + stored.error().text);
+    node.on_store_failure("cannot read from the store: the state of " + port.path + ": " +
+                          stored.error().text);
   } else if (*stored && (*stored)->mailbox == port.id) {
     return std::move(**stored);
   }
@@ -222,10 +223,12 @@ std::unique_ptr<message_handler> actor_registry::make_handler(queue_port& port) 
   const std::lock_guard guard{mutex_};
   const auto* const of = kind_of(port.origin->name);
   const auto lead = leads_.find(port.group);
-  if (of == nullptr || (port.lead && (lead == leads_.end() || lead->second.writes != port.lead))) return nullptr;
+  if (of == nullptr || (port.lead && (lead == leads_.end() || lead->second.writes != port.lead)))
+    return nullptr;
   auto figures = of->figures;
   if (port.lead) figures.count_turns_in(group_turns_[port.group]);
-  return make_durable_actor(node_, port, of->kind, figures, port.origin->name, state_in_store(port, *of->kind), of->threads,
+  return make_durable_actor(node_, port, of->kind, figures, port.origin->name,
+                            state_in_store(port, *of->kind), of->threads,
                             epochs_for(*of->kind, port.lead.get()));
 }
 
@@ -553,7 +556,8 @@ std::string printed(const actor_kind::printer& print, std::span<const std::byte>
 
 }  // namespace
 
-std::string actor_registry::print_message(std::string_view type, std::span<const std::byte> body, const actor_kind* receiver) const {
+std::string actor_registry::print_message(std::string_view type, std::span<const std::byte> body,
+                                          const actor_kind* receiver) const {
   if (receiver != nullptr) {
     const auto own = receiver->message_printers.find(type);
     if (own != receiver->message_printers.end()) return printed(own->second, body);
@@ -561,7 +565,8 @@ std::string actor_registry::print_message(std::string_view type, std::span<const
   const std::lock_guard guard{mutex_};
   for (const auto& [name, entry] : kinds_) {
     const auto found = entry.kind->message_printers.find(type);
-    if (found != entry.kind->message_printers.end() && !entry.kind->served) return printed(found->second, body);
+    if (found != entry.kind->message_printers.end() && !entry.kind->served)
+      return printed(found->second, body);
   }
   // The program may send it, for example as the result of a workflow, or a stored service may describe it.
   std::uint64_t id = 0;

@@ -123,7 +123,8 @@ public:
   // Returns nullopt if the actor does not exist or is forgotten.
   [[nodiscard]] result<std::optional<actor_state>> state_of(std::string_view name) const;
   // A message, or the state of an actor, as JSON; empty: no kind of this program can read it.
-  [[nodiscard]] std::string print_message(std::string_view type, std::span<const std::byte> body, const actor_kind* receiver = nullptr) const;
+  [[nodiscard]] std::string print_message(std::string_view type, std::span<const std::byte> body,
+                                          const actor_kind* receiver = nullptr) const;
   // With the journal, the events that came since the state was written are applied first.
   [[nodiscard]] std::string print_state(const actor_state& of, bool with_journal = true) const;
 

@@ -141,7 +141,8 @@ void actor_registry::put_stored_kind(const std::shared_ptr<const actor_kind>& ki
 }
 
 // The caller holds the lock. A kind keeps its supervisor and its counters through all changes.
-actor_registry::kind_entry& actor_registry::put_kind(const std::shared_ptr<const actor_kind>& kind, bool is_deleted) {
+actor_registry::kind_entry& actor_registry::put_kind(const std::shared_ptr<const actor_kind>& kind,
+                                                     bool is_deleted) {
   const auto& name = kind->name;
   auto& to = is_deleted ? deleted_kinds_ : kinds_;
   to.insert((is_deleted ? kinds_ : deleted_kinds_).extract(name));

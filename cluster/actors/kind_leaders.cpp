@@ -139,7 +139,8 @@ bool kind_leaders::look_at(const group_record& group, const group_figures& figur
   }
   groups_.prefer(group.id, std::move(able));
   // Workers take over from the last node that has the kinds in its program.
-  const bool any_node_inherits = kinds.empty() || (heirs.empty() && are_on_every_node(*network_->node.access->snapshot(), group.kinds));
+  const bool any_node_inherits =
+      kinds.empty() || (heirs.empty() && are_on_every_node(*network_->node.access->snapshot(), group.kinds));
   groups_.name_heirs(group.id, any_node_inherits ? std::nullopt : std::optional{std::move(heirs)});
   const auto now = network_->way.now();
   own.lacks_since = lacks ? std::optional{own.lacks_since.value_or(now)} : std::nullopt;
@@ -200,7 +201,8 @@ bool kind_leaders::is_shard_target(group_id shard, node_number leader, node_numb
     return found != others_.end() ? restricted_to(found->second, kinds) : program_kinds{};
   };
   const auto has_any = [&](const auto& other) { return !program_of(other.first).empty(); };
-  if (are_on_every_node(*access, kinds) && program_of(network_->node.number).empty() && std::ranges::none_of(others_, has_any))
+  if (are_on_every_node(*access, kinds) && program_of(network_->node.number).empty() &&
+      std::ranges::none_of(others_, has_any))
     return true;
   const auto its = program_of(target);
   return !its.empty() && is_up_to_date(its, program_of(leader));

@@ -11,21 +11,25 @@ namespace posthorn {
 
 namespace {
 
-bool same_value(const capnp::DynamicValue::Reader& a, const capnp::DynamicValue::Reader& b, bool is_in_default);
+bool same_value(const capnp::DynamicValue::Reader& a, const capnp::DynamicValue::Reader& b,
+                bool is_in_default);
 
 // A struct may contain itself, and then has defaults at every depth. So two missing pointers are equal unseen, and an
 // explicit default inside of another counts as a difference.
-bool same_field(const capnp::DynamicStruct::Reader& a, const capnp::DynamicStruct::Reader& b, capnp::StructSchema::Field field, bool is_in_default) {
+bool same_field(const capnp::DynamicStruct::Reader& a, const capnp::DynamicStruct::Reader& b,
+                capnp::StructSchema::Field field, bool is_in_default) {
   const auto proto = field.getProto();
   if (proto.isSlot() && (proto.getSlot().getType().isStruct() || proto.getSlot().getType().isList())) {
     const bool has_a = a.has(field), has_b = b.has(field);
     if (!has_a && !has_b) return true;
-    if (has_a != has_b && proto.getSlot().getHadExplicitDefault() && std::exchange(is_in_default, true)) return false;
+    if (has_a != has_b && proto.getSlot().getHadExplicitDefault() && std::exchange(is_in_default, true))
+      return false;
   }
   return same_value(a.get(field), b.get(field), is_in_default);
 }
 
-bool same_struct(const capnp::DynamicStruct::Reader& a, const capnp::DynamicStruct::Reader& b, bool is_in_default) {
+bool same_struct(const capnp::DynamicStruct::Reader& a, const capnp::DynamicStruct::Reader& b,
+                 bool is_in_default) {
   const auto schema = a.getSchema();
   for (const auto field : schema.getNonUnionFields()) {
     if (!same_field(a, b, field, is_in_default)) return false;
@@ -51,7 +55,8 @@ bool same_list(const capnp::DynamicList::Reader& a, const capnp::DynamicList::Re
   return true;
 }
 
-bool same_value(const capnp::DynamicValue::Reader& a, const capnp::DynamicValue::Reader& b, bool is_in_default) {
+bool same_value(const capnp::DynamicValue::Reader& a, const capnp::DynamicValue::Reader& b,
+                bool is_in_default) {
   using value = capnp::DynamicValue;
   if (a.getType() != b.getType()) return false;
   switch (a.getType()) {
@@ -68,7 +73,8 @@ bool same_value(const capnp::DynamicValue::Reader& a, const capnp::DynamicValue:
     case value::DATA: return a.as<capnp::Data>() == b.as<capnp::Data>();
     case value::LIST: return same_list(a.as<capnp::DynamicList>(), b.as<capnp::DynamicList>(), is_in_default);
     case value::ENUM: return a.as<capnp::DynamicEnum>().getRaw() == b.as<capnp::DynamicEnum>().getRaw();
-    case value::STRUCT: return same_struct(a.as<capnp::DynamicStruct>(), b.as<capnp::DynamicStruct>(), is_in_default);
+    case value::STRUCT:
+      return same_struct(a.as<capnp::DynamicStruct>(), b.as<capnp::DynamicStruct>(), is_in_default);
     case value::CAPABILITY: return true;
     case value::ANY_POINTER: return a.as<capnp::AnyPointer>() == b.as<capnp::AnyPointer>();
   }

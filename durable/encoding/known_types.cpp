@@ -89,9 +89,7 @@ std::string struct_name(capnp::StructSchema schema) {
   return std::string{display.substr(display.find_last_of(":.") + 1)};
 }
 
-std::string type_text(std::uint64_t id) {
-  return schema_id_text(id);
-}
+std::string type_text(std::uint64_t id) { return schema_id_text(id); }
 
 std::string readable_type(std::string_view type) {
   const auto id = parse_schema_id(type);

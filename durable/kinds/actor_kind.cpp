@@ -36,7 +36,8 @@ result<void> check_same_type(const actor_kind& of_program, const kind_manifest& 
     if (is_activity) return has_queue ? "an activity with by_workers()" : "an activity";
     return is_workflow ? "a workflow" : "an actor";
   };
-  const auto own = in_words(of_program.is_workflow, of_program.is_activity(), of_program.worker_queue.has_value());
+  const auto own =
+      in_words(of_program.is_workflow, of_program.is_activity(), of_program.worker_queue.has_value());
   const auto other = in_words(of_workers.is_workflow, of_workers.is_activity, of_workers.has_worker_queue);
   if (own == other) return {};
   return refused("the kind '" + of_program.name + "' is " + own + " in the node's program, and " + other +

@@ -4,9 +4,9 @@
 #include "base/base64.hpp"
 #include "mailbox/message/outbox_ids.hpp"
 
-#include <boost/json/array.hpp>
 #include <capnp/message.h>
 #include <capnp/serialize.h>
+#include <boost/json/array.hpp>
 
 #include <map>
 #include <vector>
@@ -25,7 +25,8 @@ class schema_writer {
 public:
   // The uses of a generic struct share one id, so all but the first get another.
   std::string id_of(capnp::Schema schema) {
-    for (auto id = schema.getProto().getId();; id = lasting_hash(schema_id_text(id)) | std::uint64_t{1} << 63U) {
+    for (auto id = schema.getProto().getId();;
+         id = lasting_hash(schema_id_text(id)) | std::uint64_t{1} << 63U) {
       const auto [known, is_new] = by_id_.emplace(id, schema);
       if (is_new) order_.push_back(id);
       if (known->second == schema) return schema_id_text(id);
@@ -37,7 +38,8 @@ public:
     boost::json::object out;
     for (std::size_t index = 0; index < order_.size(); ++index) {
       if (index == service_schemas::types_max)
-        return refused("the program has more than " + std::to_string(index) + " structs and enums: split the service");
+        return refused("the program has more than " + std::to_string(index) +
+                       " structs and enums: split the service");
       const auto id = order_[index];
       out[schema_id_text(id)] = describe_type(by_id_.at(id));
     }
@@ -50,7 +52,8 @@ private:
     boost::json::object out{{"name", display.substr(display.rfind(':') + 1)}};
     if (schema.getProto().isEnum()) {
       auto& values = out["values"].emplace_array();
-      for (const auto one : schema.asEnum().getEnumerants()) values.emplace_back(one.getProto().getName().cStr());
+      for (const auto one : schema.asEnum().getEnumerants())
+        values.emplace_back(one.getProto().getName().cStr());
       return out;
     }
     out["dataWords"] = std::int64_t{schema.getProto().getStruct().getDataWordCount()};
@@ -82,7 +85,9 @@ private:
       to["type"] = "AnyPointer";
       return;
     }
-    to["type"] = type.isStruct() ? id_of(type.asStruct()) : type.isEnum() ? id_of(type.asEnum()) : std::string{service_schemas::plain_types.at(type.which())};
+    to["type"] = type.isStruct() ? id_of(type.asStruct())
+                 : type.isEnum() ? id_of(type.asEnum())
+                                 : std::string{service_schemas::plain_types.at(type.which())};
     if (lists != 0) to["lists"] = lists;
     if (slot.getHadExplicitDefault()) to["default"] = default_as_text(slot.getDefaultValue());
   }

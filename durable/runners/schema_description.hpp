@@ -5,8 +5,8 @@
 
 #include "base/result.hpp"
 
-#include <boost/json/object.hpp>
 #include <capnp/schema.h>
+#include <boost/json/object.hpp>
 
 #include <span>
 

@@ -16,14 +16,17 @@ namespace {
 // The node supervises only the mailbox, and a function cannot be sent to it.
 result<void> check_supervision_is_portable(const child_spec& given) {
   const auto usual = actor_kind{}.supervision;
-  const std::pair<const char*, bool> rules[] = {{"restart", given.restart != usual.restart},
-                                                {"shutdown", given.shutdown != usual.shutdown},
-                                                {"significant", given.significant},
-                                                {"start_deadline", given.start_deadline != usual.start_deadline},
-                                                {"decide", static_cast<bool>(given.decide)},
-                                                {"budget", given.budget != usual.budget}};
+  const std::pair<const char*, bool> rules[] = {
+      {"restart", given.restart != usual.restart},
+      {"shutdown", given.shutdown != usual.shutdown},
+      {"significant", given.significant},
+      {"start_deadline", given.start_deadline != usual.start_deadline},
+      {"decide", static_cast<bool>(given.decide)},
+      {"budget", given.budget != usual.budget}};
   for (const auto& [name, is_set] : rules) {
-    if (is_set) return refused("its supervision sets " + in_quotes(name) + ": keep only 'back_off' and 'handler_limit'");
+    if (is_set)
+      return refused("its supervision sets " + in_quotes(name) +
+                     ": keep only 'back_off' and 'handler_limit'");
   }
   return {};
 }
@@ -73,7 +76,8 @@ result<void> describe_handlers(const actor_kind& kind, kind_manifest& to) {
 
 void describe_mailboxes(const actor_kind& kind, kind_manifest& to) {
   const auto& pause = kind.worker_queue ? kind.activity.worker_back_off : kind.supervision.back_off;
-  const auto retries = kind.worker_queue ? kind.activity.worker_retries : kind.rules.delivery_limit.value_or(UINT32_MAX);
+  const auto retries =
+      kind.worker_queue ? kind.activity.worker_retries : kind.rules.delivery_limit.value_or(UINT32_MAX);
   if (!kind.is_workflow) to.attempts = std::int64_t{retries} + 1;
   to.retry_min = pause.minimum.count();
   to.retry_max = pause.maximum.count();
@@ -91,8 +95,10 @@ void describe_mailboxes(const actor_kind& kind, kind_manifest& to) {
 void describe_actor(const actor_kind& kind, kind_manifest& to) {
   to.version = kind.schema_version;
   to.types = {kind.state_type, kind.former_state_types};
-  for (const auto& [type, applier] : kind.journal.appliers) to.types.events.insert(parse_schema_id(type).value_or(0));
-  for (const auto& [earlier, type] : kind.aliases) to.types.aliases[earlier] = parse_schema_id(type).value_or(0);
+  for (const auto& [type, applier] : kind.journal.appliers)
+    to.types.events.insert(parse_schema_id(type).value_or(0));
+  for (const auto& [earlier, type] : kind.aliases)
+    to.types.aliases[earlier] = parse_schema_id(type).value_or(0);
   for (const auto& [name, indexer] : kind.indexes) to.indexes.insert(name);
   to.snapshot_every = kind.journal.snapshot_every;
   to.keeps_events = kind.journal.keep_events;
@@ -114,7 +120,10 @@ void describe_activity(const actor_kind& kind, kind_manifest& to) {
 }
 
 result<kind_manifest> describe_served_kind(const actor_kind& kind) {
-  kind_manifest out{.name = kind.name, .is_workflow = kind.is_workflow, .is_activity = kind.is_activity(), .is_capnp = true};
+  kind_manifest out{.name = kind.name,
+                    .is_workflow = kind.is_workflow,
+                    .is_activity = kind.is_activity(),
+                    .is_capnp = true};
   if (kind.shards.key.from == shard_key::part::position && !out.is_activity)
     return refused("only an activity is sharded by position");
   if (auto checked = check_rules_are_portable(kind); !checked) return checked.error();
@@ -131,13 +140,16 @@ result<kind_manifest> describe_served_kind(const actor_kind& kind) {
 
 }  // namespace
 
-result<service_manifest> describe_service(std::span<const std::shared_ptr<const actor_kind>> kinds, std::string release) {
+result<service_manifest> describe_service(std::span<const std::shared_ptr<const actor_kind>> kinds,
+                                          std::string release) {
   if (kinds.empty()) return refused("the service has no kinds: add them with with(…)");
   const auto& rule = kinds.front()->shards;
   service_manifest out{rule.service, std::move(release), rule.count, rule.replicas};
   for (const auto& kind : kinds) {
     auto described = describe_served_kind(*kind);
-    if (!described) return with_context("the kind " + in_quotes(kind->name) + " cannot run in a worker: ", described.error());
+    if (!described)
+      return with_context("the kind " + in_quotes(kind->name) + " cannot run in a worker: ",
+                          described.error());
     out.kinds.push_back(std::move(*described));
   }
   const auto description = describe_schemas(registered_types());

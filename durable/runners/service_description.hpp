@@ -13,6 +13,7 @@
 namespace posthorn::workers {
 
 // `kinds` are those of one `service`. Returns `refused` if one has a name or a setting that a manifest cannot carry.
-[[nodiscard]] result<service_manifest> describe_service(std::span<const std::shared_ptr<const actor_kind>> kinds, std::string release);
+[[nodiscard]] result<service_manifest> describe_service(
+    std::span<const std::shared_ptr<const actor_kind>> kinds, std::string release);
 
 }  // namespace posthorn::workers

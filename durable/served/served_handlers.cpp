@@ -4,8 +4,8 @@
 #include "base/readable_text.hpp"
 #include "broker/interfaces/requests.hpp"
 #include "durable/encoding/known_types.hpp"
-#include "durable/served/served_activity.hpp"
 #include "durable/kinds/served_kind.hpp"
+#include "durable/served/served_activity.hpp"
 #include "durable/served/served_actor.hpp"
 #include "durable/served/served_run.hpp"
 #include "durable/turns/typed_kind.hpp"
@@ -68,15 +68,17 @@ void make_workflow(actor_kind& kind) {
   kind.signals = accept_types(kind, manifest.signals);
   kind.updates = accept_types(kind, manifest.updates);
   for (const auto& [name, query] : manifest.queries) {
-    kind.handlers[name] = kind.handlers[type_text(query.id)] = workflows::progress_handler(*declared_struct(kind, query.reply_id));
+    kind.handlers[name] = kind.handlers[type_text(query.id)] =
+        workflows::progress_handler(*declared_struct(kind, query.reply_id));
   }
   if (!manifest.is_capnp) {
     kind.queries = accept_types(kind, {{std::string{kind_manifest::progress_type}, {}}});
     kind.handlers[std::string{kind_manifest::progress_type}] = reply_with_progress;
   }
   set_state_schema(kind, workflows::run_schema());
-  workflows::add_run_handlers(kind, std::make_shared<const workflows::workflow_definition>(workflows::workflow_definition{
-      input.id, {}, std::chrono::milliseconds{manifest.retention}, nullptr, manifest.reuse}));
+  workflows::add_run_handlers(
+      kind, std::make_shared<const workflows::workflow_definition>(workflows::workflow_definition{
+                input.id, {}, std::chrono::milliseconds{manifest.retention}, nullptr, manifest.reuse}));
   kind.make_remote = make_served_run;
 }
 

@@ -14,9 +14,9 @@ template <class Visit>
 void each_declared_type(const kind_manifest& kind, const Visit& visit) {
   for (const auto* const all : {&kind.messages, &kind.queries, &kind.signals, &kind.updates}) {
     for (const auto& [type, message] : *all) {
- visit(type);
- if (message.id != 0) visit(type_text(message.id));
-}
+      visit(type);
+      if (message.id != 0) visit(type_text(message.id));
+    }
   }
 }
 
@@ -36,7 +36,8 @@ std::vector<shared_schemas> schemas_of_service(const stored_service* service, co
   };
   add(first.schemas);
   if (service == nullptr) return out;
-  std::for_each(service->releases.rbegin(), service->releases.rend(), [&add](const auto& one) { add(one.manifest->schemas); });
+  std::for_each(service->releases.rbegin(), service->releases.rend(),
+                [&add](const auto& one) { add(one.manifest->schemas); });
   return out;
 }
 
@@ -85,10 +86,12 @@ std::shared_ptr<const actor_kind> make_stored_kind(const access_registry& access
 
 std::vector<std::shared_ptr<const service_schemas>> stored_schemas(const access_registry& access) {
   std::multimap<std::int64_t, const stored_service*> by_age;
-  for (const auto& [name, service] : access.services()) by_age.emplace(service.releases.front().registered_at, &service);
+  for (const auto& [name, service] : access.services())
+    by_age.emplace(service.releases.front().registered_at, &service);
   std::vector<std::shared_ptr<const service_schemas>> out;
   for (const auto& [date, service] : by_age) {
-    for (auto& one : schemas_of_service(service, *service->find_release(service->current))) out.push_back(std::move(one.loaded));
+    for (auto& one : schemas_of_service(service, *service->find_release(service->current)))
+      out.push_back(std::move(one.loaded));
   }
   return out;
 }

@@ -8,7 +8,7 @@
 namespace posthorn {
 class access_registry;
 class service_schemas;
-}
+}  // namespace posthorn
 
 namespace posthorn::workers {
 
@@ -17,6 +17,7 @@ namespace posthorn::workers {
                                                                  const std::string& name,
                                                                  std::shared_ptr<const actor_kind> present);
 // Returns the schemas of all releases. The older service comes first, and within it the current release.
-[[nodiscard]] std::vector<std::shared_ptr<const service_schemas>> stored_schemas(const access_registry& access);
+[[nodiscard]] std::vector<std::shared_ptr<const service_schemas>> stored_schemas(
+    const access_registry& access);
 
 }  // namespace posthorn::workers

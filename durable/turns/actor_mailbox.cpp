@@ -369,7 +369,7 @@ private:
   std::int64_t held_until_ = 0;
   bool is_idle_armed_ = false;
   bool is_outdated_ = false;  // its handler has to be replaced
-  bool has_served_ = false;  // it has had a turn, a query or an order since it woke
+  bool has_served_ = false;   // it has had a turn, a query or an order since it woke
 };
 
 }  // namespace

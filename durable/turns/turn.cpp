@@ -73,9 +73,10 @@ void raw_turn::check_message(std::string_view exchange, std::string_view key, co
 
 void raw_turn::check_handled(const typed_message& m, const std::string& what) const {
   if (facts_.kind.find_handler(m.type) != nullptr) return;
-  throw turn_error{what + " would send a message of type '" + readable_type(m.type) + "', which the kind '" +
-                   facts_.kind.name + "' does not handle: " +
-                   (facts_.kind.reads_only_json() ? "add a handler of that name" : "add it with on<Message>(…)")};
+  throw turn_error{
+      what + " would send a message of type '" + readable_type(m.type) + "', which the kind '" +
+      facts_.kind.name + "' does not handle: " +
+      (facts_.kind.reads_only_json() ? "add a handler of that name" : "add it with on<Message>(…)")};
 }
 
 result<void> raw_turn::check_stored(std::span<const std::byte> value) const {

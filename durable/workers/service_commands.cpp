@@ -2,10 +2,10 @@
 
 #include "base/readable_text.hpp"
 #include "broker/interfaces/catalog_port.hpp"
-#include "durable/actor_registry.hpp"
-#include "durable/workers/worker_hub.hpp"
-#include "durable/kinds/served_kind.hpp"
 #include "broker/queues/vhost.hpp"
+#include "durable/actor_registry.hpp"
+#include "durable/kinds/served_kind.hpp"
+#include "durable/workers/worker_hub.hpp"
 #include "mailbox/routing/queue_arguments.hpp"
 
 namespace posthorn::workers {
@@ -35,13 +35,16 @@ void warn_of_kept_shards(const node_context& node, const access_registry& access
 // The catalog cannot see the kinds of this node's program, or its queues.
 result<void> check_fits_node(const node_context& node, const kind_manifest& kind) {
   if (!kind.is_capnp) return {};
-  if (const auto own = node.actors->find_kind(kind.name); own && !own->served) return check_same_type(*own, kind);
+  if (const auto own = node.actors->find_kind(kind.name); own && !own->served)
+    return check_same_type(*own, kind);
   const auto vhost = kind.has_worker_queue ? node.actors_vhost.lock() : nullptr;
   if (!vhost) return {};
   const auto where = vhost->snapshot();
   const auto* const queue = where->find_queue(kind.name);
   if (queue == nullptr || (*queue)->rules.dead_letter_routing_key == kind.name + "/0") return {};
-  return refused("the activity " + in_quotes(kind.name) + " needs a queue of its name, and one with other arguments exists: delete it, or rename the activity");
+  return refused(
+      "the activity " + in_quotes(kind.name) +
+      " needs a queue of its name, and one with other arguments exists: delete it, or rename the activity");
 }
 
 // A call that finds no queue is retried, and each worker that connects declares the queues again.
@@ -83,10 +86,11 @@ void register_release(node_context& node, std::shared_ptr<const service_manifest
         command.in_use.insert(one.manifest->release);
     }
   }
-  change_services(node, std::move(command), [&node, manifest = std::move(manifest), done = std::move(done)](const result<void>& how) {
-    if (how) declare_worker_queues(node, *manifest);
-    if (done) done(how);
-  });
+  change_services(node, std::move(command),
+                  [&node, manifest = std::move(manifest), done = std::move(done)](const result<void>& how) {
+                    if (how) declare_worker_queues(node, *manifest);
+                    if (done) done(how);
+                  });
 }
 
 void use_release(node_context& node, std::string service, std::string release, command_outcome done,

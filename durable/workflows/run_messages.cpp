@@ -4,8 +4,8 @@
 #include "broker/node_context.hpp"
 #include "durable/actor_registry.hpp"
 #include "durable/encoding/known_types.hpp"
-#include "durable/kinds/served_kind.hpp"
 #include "durable/kinds/kind_stats.hpp"
+#include "durable/kinds/served_kind.hpp"
 #include "durable/turns/json_bodies.hpp"
 #include "durable/workflows/run_turn.hpp"
 

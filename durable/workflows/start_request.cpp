@@ -7,8 +7,8 @@
 #include "durable/encoding/equal_values.hpp"
 #include "durable/encoding/flat_records.hpp"
 #include "durable/encoding/known_types.hpp"
-#include "durable/kinds/served_kind.hpp"
 #include "durable/encoding/message_tree.hpp"
+#include "durable/kinds/served_kind.hpp"
 #include "durable/turns/json_bodies.hpp"
 #include "mailbox/message/properties.hpp"
 

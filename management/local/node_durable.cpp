@@ -193,7 +193,9 @@ std::vector<http::typed_json> node_durable::list_forms(std::string_view kind) co
   if (const auto found = node == nullptr ? nullptr : addressable_kind(*node, kind)) {
     for (const auto& [name, form] : found->forms) {
       const auto* const served = manifest_of_message(*found, name);
-      out.push_back({name, served != nullptr ? http::fields_of_json_schema(served->schema) : form.schema ? describe_fields(*form.schema) : "[]"});
+      out.push_back({name, served != nullptr ? http::fields_of_json_schema(served->schema)
+                           : form.schema     ? describe_fields(*form.schema)
+                                             : "[]"});
     }
   }
   return out;
