@@ -1,0 +1,1 @@
+"""Workflows and activities: their definitions, their replay, and the tasks that run them."""

@@ -1,0 +1,36 @@
+"""Recognizes the two functions of asyncio that would not replay on a plain event loop."""
+
+from __future__ import annotations
+
+import asyncio
+import sys
+from collections.abc import Coroutine, Mapping, MappingView, Sequence
+from types import FrameType
+from typing import Any
+
+_WAITING = ("wait_for", "_cancel_and_wait") if sys.version_info < (3, 12) else ()
+_ITERATING = ("as_completed", "_AsCompletedIterator.__init__")
+
+
+def is_for_wait_for(caller: FrameType) -> bool:
+    """Returns true for the task and the futures that `wait_for` makes only in Python 3.11."""
+    return bool(_WAITING) and _find(caller, _WAITING) is not None
+
+
+def coroutines_of_as_completed(caller: FrameType) -> list[Coroutine[Any, Any, Any]]:
+    """Returns the coroutines that `as_completed` is about to start in the order of their addresses."""
+    frame = _find(caller, _ITERATING)
+    if frame is None:
+        return []
+    given = frame.f_locals.get("fs") or frame.f_locals.get("aws")
+    if not isinstance(given, Sequence | Mapping | MappingView):
+        raise TypeError("in a workflow, asyncio.as_completed needs its coroutines in a list, which fixes their order")
+    return [one for one in dict.fromkeys(given) if isinstance(one, Coroutine)]  # type: ignore[arg-type]
+
+
+def _find(frame: FrameType | None, names: tuple[str, ...]) -> FrameType | None:
+    while frame is not None and frame.f_globals is vars(asyncio.tasks):
+        if frame.f_code.co_qualname in names:
+            return frame
+        frame = frame.f_back
+    return None

@@ -1,0 +1,69 @@
+"""Keeps the executions of waiting runs, so that an event needs no replay."""
+
+from __future__ import annotations
+
+from collections import OrderedDict
+from dataclasses import dataclass
+
+from .._worker.options import WorkerSettings
+from .execution import Execution
+
+
+@dataclass(slots=True)
+class _Cached:
+    execution: Execution
+    size: int
+    grants: set[str]
+    """The grants of all tasks that have advanced the execution."""
+    head: str | None
+    """The last of those grants. There is none while a task advances the execution."""
+
+
+class ExecutionCache:
+    """Holds the most recently used executions, at most one for each run."""
+
+    def __init__(self, settings: WorkerSettings) -> None:
+        self.size = 0
+        self._runs: OrderedDict[str, _Cached] = OrderedDict()
+        self._runs_max = settings.cached_runs
+        self._bytes_max = settings.cached_bytes
+
+    @property
+    def runs(self) -> int:
+        return len(self._runs)
+
+    def claim(self, run: str, previous: str | None) -> Execution | None:
+        """Returns the execution as the grant `previous` left it, to one caller only."""
+        cached = self._runs.get(run)
+        if cached is None or cached.head is None or cached.head != previous:
+            return None
+        cached.head = None
+        return cached.execution
+
+    def find(self, run: str, previous: str | None) -> Execution | None:
+        """Returns the execution if it has passed the grant `previous`, even while it is claimed."""
+        cached = self._runs.get(run)
+        return cached.execution if cached and previous in cached.grants else None
+
+    def keep(self, execution: Execution, grant: str) -> None:
+        """Adds an execution that the caller holds."""
+        before = self._runs.get(execution.name)
+        self.drop(execution.name)
+        if execution.size > self._bytes_max:
+            return
+        grants = before.grants if before and before.execution is execution else set()
+        grants.add(grant)
+        execution.hold()
+        self._runs[execution.name] = _Cached(execution, execution.size, grants, grant)
+        self.size += execution.size
+        while self.runs > self._runs_max or self.size > self._bytes_max:
+            self.drop(next(iter(self._runs)))
+
+    def drop(self, run: str) -> None:
+        if cached := self._runs.pop(run, None):
+            self.size -= cached.size
+            cached.execution.release()
+
+    def clear(self) -> None:
+        for run in list(self._runs):
+            self.drop(run)

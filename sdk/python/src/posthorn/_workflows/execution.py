@@ -1,0 +1,270 @@
+"""One pass through the code of a run."""
+
+from __future__ import annotations
+
+import asyncio
+from collections.abc import Awaitable, Callable
+from contextvars import Context
+from dataclasses import dataclass
+from typing import TYPE_CHECKING, Any, Literal, Self
+
+from .._environment import Environment
+from .._scope import running
+from .._source_lines import describe_error, line_of_function, with_line
+from .._wire.items import check_size
+from ..errors import TooLargeError
+from .blocking_io import watch_blocking_io
+from .cursor import Cursor, Mismatch, OpenStep
+from .failures import decisive_error, failure_reason
+from .history import Entry
+from .lines import running_line, waiting_lines
+from .loop import WorkflowLoop
+
+if TYPE_CHECKING:
+    from .attempt import Call
+    from .workflow import Workflow
+
+Code = Callable[[], Awaitable[bytes | None]]
+
+_STEPS_MAX = 100_000
+_EVENTS_PER_SLICE = 1000
+
+
+@dataclass(frozen=True, slots=True)
+class Ending:
+    verdict: Literal["done", "continued", "failed", "stopped"]
+    body: bytes | None = None
+    reason: str | None = None
+
+
+class Misuse(RuntimeError):
+    """Code outside of a workflow has used its steps."""
+
+
+class Execution:
+    """Belongs to the worker's event loop. Each user holds it in a `with` block, and the last one closes it."""
+
+    of = "workflow"
+    is_open = True
+    traceparent = None
+
+    def __init__(
+        self, workflow: Workflow[..., Any], name: str, history: list[Entry], body_max: int, environment: Environment
+    ) -> None:
+        watch_blocking_io()
+        self.workflow = workflow
+        self.name = name
+        self.history = history
+        self.body_max = body_max
+        self.environment = environment
+        self.cursor = Cursor(history)
+        self.loop = WorkflowLoop(self)  # type: ignore[abstract]
+        self.functions: dict[int, Call] = {}
+        """The functions of open steps and of compensations."""
+        self.versions: dict[str, int] = {}
+        """The guards that the code has asked for, with the numbers that it got."""
+        self.now = 0
+        self.progress: bytes | None = None
+        self.attributes: dict[str, str | None] = {}
+        """The changes since the last result."""
+        self.ending: Ending | None = None
+        self.misuse: str | None = None
+        """Describes a use of `w` from outside. Any thread may set it."""
+        self.may_log = False
+        self.has_code_ended = False
+        self.is_cleaning_up = False
+        self.is_making_value = False
+        self._holders = 0
+        self._context = Context()
+        self._context.run(running.set, self)
+
+    def __enter__(self) -> Self:
+        self.hold()
+        return self
+
+    def __exit__(self, *_: object) -> None:
+        self.release()
+
+    def hold(self) -> None:
+        self._holders += 1
+
+    def release(self) -> None:
+        self._holders -= 1
+        if self._holders == 0:
+            self.may_log = False
+            self.stop("it has left the worker's memory")
+            self.functions.clear()
+            self._context.run(self.loop.close)
+
+    @property
+    def size(self) -> int:
+        return self.cursor.size
+
+    @property
+    def stop_reason(self) -> str | None:
+        return self.ending.reason if self.ending and self.ending.verdict == "stopped" else None
+
+    async def replay(self) -> None:
+        """Runs the code through its history. The worker's other tasks go on during a long replay."""
+        while self.replay_slice():
+            await asyncio.sleep(0)
+
+    def replay_slice(self) -> bool:
+        """Returns true if the replay is not complete yet."""
+        if self.cursor.matched == 0:
+            self._begin()
+        try:
+            return all(not self.stop_reason and self._replay_event() for _ in range(_EVENTS_PER_SLICE))
+        except Mismatch as mismatch:
+            self.ending = None
+            self.stop_here(str(mismatch))
+            return False
+
+    def deliver(self, event: Entry) -> None:
+        """Ends an open step, and lets the code run until it waits."""
+        step = self._close(event)
+        self.now = event.at or self.now
+        self._run(lambda: step.on_event(event))
+
+    def may_record(self) -> bool:
+        """Returns false if the execution is over. Raises `Misuse` for a caller that is not its workflow code."""
+        if self.loop.is_closed():
+            return False
+        if not self.loop.is_running():
+            reason = "its code uses `w` or its futures inside a step, or from another thread"
+            self.misuse = with_line(reason, running_line(self.workflow.module))
+            raise Misuse(self.misuse)
+        if self.is_making_value:
+            self.stop_here("the function of `w.run` uses `w`")
+        return self.ending is None
+
+    def start(self, start: Entry) -> Entry | None:
+        """Returns the entry of a step's start, which is the recorded one in a replay. `None` if the run is over."""
+        if not self.may_record():
+            return None
+        if self.cursor.step_count == _STEPS_MAX:
+            self.stop_here(f"it has {_STEPS_MAX} steps: use `w.continue_as_new` to bound its history")
+            return None
+        try:
+            if start.body and not self.cursor.has_next(start):
+                check_size(start.body, self.body_max, "the value")
+            return self.cursor.start(start)
+        except (Mismatch, TooLargeError) as error:
+            self.stop_here(str(error))
+            return None
+
+    def start_waiting(self, step: OpenStep) -> Entry | None:
+        if recorded := self.start(step.start):
+            self.cursor.open[recorded.step] = step
+        return recorded
+
+    def withdraw(self, step: int) -> None:
+        if self.may_record() and step in self.cursor.open:
+            self.functions.pop(step, None)
+            try:
+                self.cursor.withdraw(step)
+            except Mismatch as mismatch:
+                self.stop_here(str(mismatch))
+
+    def version(self, change: str, newest: int) -> int:
+        """Returns the number of a guard. After a rollback, the recorded one may exceed `newest`."""
+        if change not in self.versions:
+            passed = self.cursor.passed
+            recorded = passed.versions[change] if change in passed.versions else self._record_version(change, newest)
+            passed.is_from_other_code |= recorded > newest
+            self.versions[change] = min(recorded, newest)
+        return self.versions[change]
+
+    def clean_up(self, code: Code) -> None:
+        """Abandons the workflow's code, whose open steps the node has withdrawn, and runs `code` instead."""
+        self.is_cleaning_up = True
+        while self.cursor.open:
+            self.functions.pop(self.cursor.open.popitem()[0], None)
+        self.loop.create_task(self._run_code(code))
+
+    def finish(self, ending: Ending) -> None:
+        """The first ending counts. Afterwards, the code's steps are ignored and never end."""
+        if self.ending is None:
+            self.ending = ending
+            self.has_code_ended = True
+
+    def stop(self, reason: str) -> None:
+        self.ending = self.ending or Ending("stopped", reason=reason)
+
+    def stop_here(self, reason: str) -> None:
+        """Names the line at which the code runs, or else those at which it waits."""
+        if self.ending is None:
+            module = self.workflow.module
+            line = (self.loop.is_running() and running_line(module)) or waiting_lines(self.loop, module)
+            self.stop(with_line(reason, line or line_of_function(self.workflow)))
+
+    def stop_at(self, error: BaseException) -> None:
+        if self.ending is None:
+            described = describe_error(decisive_error(error), self.workflow)
+            self.stop(f"its code raised an exception after step {self.cursor.step_count}: {described}")
+
+    def stop_if_stalled(self) -> None:
+        if self._first_awaited() is None:
+            self.stop_here("its code waits for something that is not a step, and no step is open that could wake it")
+
+    def _first_awaited(self) -> str | None:
+        starts = (step.start for step in self.cursor.open.values())
+        return next((start.step_in_words() for start in starts if start.kind != "on_cancel"), None)
+
+    def _begin(self) -> None:
+        begun = self.cursor.expected
+        if begun is None or begun.e != "begun":
+            self.stop("its history does not begin with its input")
+            return
+        self.now = self.cursor.advance(begun).at or 0
+        self._run(lambda: self.loop.create_task(self._run_code(lambda: self.workflow.execute(self, begun.body))))
+
+    def _replay_event(self) -> bool:
+        event = self.cursor.seek(self.cursor.is_awaited, is_idle=True)
+        if self.ending is None:
+            self.cursor.check_withdrawals()
+        if event is None:
+            return False
+        if not self.cursor.is_awaited(event):
+            awaited = self._first_awaited() or "something that is not a step"
+            raise Mismatch(event, "ends" if self.ending else f"waits for {awaited}")
+        if self.ending is None:
+            self.deliver(event)
+        # A run whose code has ended stays open until its sends have left, and records outcomes meanwhile.
+        elif self._close(event).start.kind == "on_cancel":
+            self.ending = Ending("done")
+        return True
+
+    def _close(self, event: Entry) -> OpenStep:
+        self.functions.pop(self.cursor.advance(event).step, None)
+        return self.cursor.open.pop(event.step)
+
+    def _run(self, first: Callable[[], object]) -> None:
+        self.loop.failed_tasks.clear()
+        try:
+            self._context.run(self.loop.run, first)
+        except Exception as error:
+            self.stop_at(error)
+
+    async def _run_code(self, code: Code) -> None:
+        # Clean-up code may wake the abandoned code. The end of that code does not count.
+        is_clean_up = self.is_cleaning_up
+        try:
+            body = await code()
+            if is_clean_up == self.is_cleaning_up:
+                self.finish(Ending("done", body and check_size(body, self.body_max, "the result")))
+        except BaseException as error:
+            if self.loop.is_closed() or isinstance(error, KeyboardInterrupt):
+                raise
+            if is_clean_up == self.is_cleaning_up and self.ending is None:
+                self.has_code_ended = True
+                if reason := failure_reason(error):
+                    self.finish(Ending("failed", reason=reason))
+                else:
+                    self.stop_at(error)
+
+    def _record_version(self, change: str, newest: int) -> int:
+        start = Entry(kind="version", name=change, body=b"%d" % newest)
+        if self.may_record() and not self.cursor.has_next(start) and self.cursor.is_replaying:
+            return 0
+        return int((self.start(start) or start).body or newest)

@@ -1,0 +1,66 @@
+"""Sends the heartbeats of one attempt."""
+
+from __future__ import annotations
+
+import asyncio
+import threading
+
+from .._codec import ANY
+from .._wire.items import Bodies
+from .._worker.task import Task
+from ..errors import AbortedError, RefusedError
+
+_PROGRESS_SIZE_MAX = 4096
+_INTERVAL_MAX = 200
+
+
+class Heartbeats:
+    """Of the heartbeats within one interval, only the last is sent. Any thread may call `add`."""
+
+    def __init__(self, task: Task) -> None:
+        self._task = task
+        self._loop = asyncio.get_running_loop()
+        self._timer: asyncio.TimerHandle | None = None
+        self._lock = threading.Lock()
+        self._unsent: list[bytes] | None = None
+
+    def add(self, progress: object) -> None:
+        task = self._task
+        if task.is_aborted:
+            raise AbortedError(task.abort_reason)
+        if "heartbeatTimeout" not in task.item:
+            raise RefusedError("heartbeats are not available until all nodes of the cluster are upgraded")
+        bodies = Bodies(_PROGRESS_SIZE_MAX)
+        bodies.add(ANY.encode_result(progress, "progress"), "the progress")
+        with self._lock:
+            is_first = self._unsent is None
+            self._unsent = bodies.all or self._unsent or []
+        if asyncio._get_running_loop() is self._loop:
+            self._send_unless_paused()
+        elif is_first:
+            task.host.threads.post(self._send_unless_paused)
+
+    def close(self) -> None:
+        """Call it before the result, so that the next attempt gets the last progress."""
+        if self._timer:
+            self._timer.cancel()
+        self._send()
+
+    def _send_unless_paused(self) -> None:
+        # A test node has no real timers, and gets each heartbeat.
+        if self._timer is None and self._send() and self._task.host.environment.is_real_time:
+            interval = min(self._task.item["heartbeatTimeout"] / 4 or _INTERVAL_MAX, _INTERVAL_MAX)
+            self._timer = self._loop.call_later(interval / 1000, self._end_pause)
+
+    def _end_pause(self) -> None:
+        self._timer = None
+        self._send_unless_paused()
+
+    def _send(self) -> bool:
+        with self._lock:
+            bodies, self._unsent = self._unsent, None
+        task = self._task
+        if bodies is None or task.has_ended:
+            return False
+        task.host.send({"t": "progress", "grant": task.item["grant"], "body": 0 if bodies else None, "b": bodies})
+        return True

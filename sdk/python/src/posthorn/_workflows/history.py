@@ -1,0 +1,83 @@
+"""The entries of a run's history."""
+
+from __future__ import annotations
+
+from dataclasses import dataclass, fields
+from typing import Any
+
+from .._wire.items import Bodies, Item, body_at, without_none
+from .._worker.task import Task
+
+
+@dataclass(slots=True)
+class Entry:
+    """Has the fields of docs/worker-protocol.md. A start has the `step` 0 until it is recorded."""
+
+    e: str = "started"
+    step: int = 0
+    kind: str | None = None
+    name: str | None = None
+    type: str | None = None
+    body: bytes | None = None
+    within: int | None = None
+    until: int | None = None
+    routingKey: str | None = None
+    policy: dict[str, Any] | None = None
+    undoes: int | None = None
+    reuse: str | None = None
+    answers: int | None = None
+    at: int | None = None
+    end: str | None = None
+    reason: str | None = None
+    rejected: bool | None = None
+
+    @staticmethod
+    def of(received: Item, body: bytes | None) -> Entry:
+        return Entry(**{name: value for name, value in received.items() if name in _FIELDS}, body=body)
+
+    def for_result(self, bodies: Bodies) -> Item:
+        sent = {name: getattr(self, name) for name in _FIELDS}
+        return without_none({**sent, "body": bodies.add(self.body, "the value")})
+
+    @property
+    def is_event(self) -> bool:
+        """Is true for an outcome that comes from outside, and resumes the code."""
+        return self.e == "ended" and self.end in ("done", "failed", "timed_out")
+
+    def is_same_start(self, other: Entry) -> bool:
+        return (
+            other.e == "started"
+            and other.kind == self.kind
+            and (other.name or "") == (self.name or "")
+            and (other.type or "") == (self.type or "")
+        )
+
+    def step_in_words(self) -> str:
+        return f"{self.kind}" + (f" '{self.name}'" if self.name else "") + (f" with {self.type}" if self.type else "")
+
+    def in_words(self) -> str:
+        if self.e == "started":
+            return f"{self.step_in_words()} as step {self.step}"
+        if self.is_event:
+            return f"the end of step {self.step}"
+        if self.end == "withdrawn":
+            return f"the withdrawal of step {self.step}"
+        return f"the unknown entry '{self.end or self.e}'"
+
+
+_FIELDS = dict.fromkeys(field.name for field in fields(Entry) if field.name != "body")
+
+
+def entry_in(item: Item, received: Item) -> Entry:
+    return Entry.of(received, body_at(item, received.get("body")))
+
+
+async def read_history(task: Task) -> list[Entry]:
+    """Returns the history of a task with all its pages."""
+    entries: list[Entry] = []
+    page = task.item
+    while True:
+        entries += (entry_in(page, received) for received in page["history"])
+        if not page.get("more"):
+            return entries
+        page = await task.read({"what": "history"})

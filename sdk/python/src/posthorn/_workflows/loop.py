@@ -1,0 +1,235 @@
+"""The event loop of one execution. It has no I/O, and its timers are durable sleeps."""
+
+from __future__ import annotations
+
+import asyncio
+import inspect
+import itertools
+import math
+import sys
+import traceback
+import warnings
+from collections import deque
+from collections.abc import Awaitable, Callable, Coroutine, Iterator
+from contextlib import contextmanager, suppress
+from contextvars import Context, copy_context
+from typing import TYPE_CHECKING, Any, NoReturn, cast
+
+from .asyncio_quirks import coroutines_of_as_completed, is_for_wait_for
+from .futures import WorkflowFuture, WorkflowTask
+from .history import Entry
+
+if TYPE_CHECKING:
+    from .execution import Execution
+
+CALLBACKS_MAX = 1_000_000
+_THROWS_MAX = 1000
+_NO_RUNTIME_WARNINGS = ("ignore", None, RuntimeWarning, None, 0)
+
+
+class Abandoned(BaseException):
+    """Unwinds workflow code whose execution has stopped, or leaves memory."""
+
+
+class _Timer(asyncio.TimerHandle):
+    start: Entry
+
+    def on_event(self, event: Entry) -> None:
+        self._run()
+
+
+class WorkflowLoop(asyncio.AbstractEventLoop):
+    """Runs callbacks in the order of asyncio's own loop, and only during `run`."""
+
+    def __init__(self, execution: Execution) -> None:
+        self.execution = execution
+        self.tasks: dict[WorkflowTask, None] = {}
+        """The tasks that have not ended, the oldest first."""
+        self.failed_tasks: list[WorkflowTask] = []
+        self._numbers = itertools.count(1)
+        self._ready: deque[asyncio.Handle] = deque()
+        # The callbacks of hidden futures run first, so that other code runs as if these futures did not exist.
+        self._urgent: list[asyncio.Handle] = []
+        self._started_early: dict[object, WorkflowTask] = {}
+        self._is_closed = False
+
+    def run(self, first: Callable[[], object]) -> None:
+        """Calls `first`, and then all callbacks that follow from it, until the execution waits or has ended."""
+        with self._entered():
+            first()
+            for _ in range(CALLBACKS_MAX):
+                if self.execution.ending or not (self._urgent or self._ready):
+                    return
+                handle = self._urgent.pop(0) if self._urgent else self._ready.popleft()
+                if not handle.cancelled():
+                    # A task stores this exception, and then raises it again.
+                    with suppress(SystemExit):
+                        handle._run()
+            self.execution.stop_here("its code keeps running without waiting for a step")
+
+    def close(self) -> None:
+        """Unwinds the waiting tasks. The garbage collector would run their `finally` blocks on any loop or thread."""
+        self._is_closed = True
+        with self._entered(), _ignoring_unawaited_coroutines():
+            while self.tasks:
+                _unwind(self.tasks.popitem()[0].get_coro())
+            for held in (self._ready, self._urgent, self._started_early, self.failed_tasks):
+                held.clear()
+
+    @contextmanager
+    def _entered(self) -> Iterator[None]:
+        outer = asyncio._get_running_loop()
+        # Python 3.14 has one current task for each thread, not for each loop.
+        task = None if outer is None else asyncio.current_task(outer)
+        hooks = sys.get_asyncgen_hooks()
+        if task is not None:
+            asyncio._leave_task(task.get_loop(), task)
+        asyncio._set_running_loop(self)
+        # The time at which a dropped generator is collected differs between replays, so its code must not run then.
+        sys.set_asyncgen_hooks(None, _ignore)
+        try:
+            yield
+        finally:
+            sys.set_asyncgen_hooks(*hooks)
+            asyncio._set_running_loop(outer)
+            if task is not None:
+                asyncio._enter_task(task.get_loop(), task)
+
+    def call_soon(self, callback: Callable[..., object], *args: Any, context: Context | None = None) -> asyncio.Handle:  # type: ignore[override]
+        handle = asyncio.Handle(callback, args, self, context)
+        if self.execution.may_record():
+            is_urgent = args and isinstance(args[0], _HiddenFuture | _HiddenTask)
+            (self._urgent if is_urgent else self._ready).append(handle)
+        return handle
+
+    def call_later(  # type: ignore[override]
+        self, delay: float, callback: Callable[..., object], *args: Any, context: Context | None = None
+    ) -> asyncio.TimerHandle:
+        timer = _Timer(self.time() + delay, callback, args, self, context)
+        timer.start = Entry(kind="sleep")
+        if delay != math.inf:
+            timer.start.within = round(max(delay, 0) * 1000)
+            self.execution.start_waiting(timer)
+        return timer
+
+    def call_at(  # type: ignore[override]
+        self, when: float, callback: Callable[..., object], *args: Any, context: Context | None = None
+    ) -> asyncio.TimerHandle:
+        return self.call_later(when - self.time(), callback, *args, context=context)
+
+    def _timer_handle_cancelled(self, timer: _Timer) -> None:
+        self.execution.withdraw(timer.start.step)
+
+    def time(self) -> float:
+        return self.execution.now / 1000
+
+    def create_future(self) -> asyncio.Future[Any]:
+        future: WorkflowFuture[Any] = (_HiddenFuture if is_for_wait_for(sys._getframe(1)) else WorkflowFuture)(
+            loop=self
+        )
+        future.numbers = self._numbers
+        return future
+
+    def create_task(self, coro: Any, *, eager_start: bool | None = None, **options: Any) -> asyncio.Task[Any]:
+        if eager_start:
+            raise TypeError("workflow code cannot start a task eagerly")
+        caller = sys._getframe(1)
+        if is_for_wait_for(caller) and not self.execution.ending:
+            task = self._keep(_HiddenTask(coro, loop=self))
+            self._urgent.append(self._ready.pop())
+            return task
+        if not self._started_early:
+            self._started_early = {one: self._start(one) for one in coroutines_of_as_completed(caller)}
+        return self._started_early.pop(coro, None) or self._start(coro, **options)
+
+    def _start(self, work: Any, **options: Any) -> WorkflowTask:
+        is_step = asyncio.isfuture(work)
+        task = WorkflowTask(_result_of(work) if is_step else work, loop=self, **options)
+        task.number = next(self._numbers)
+        if is_step:
+            # A task that is cancelled before its first line has not awaited the step yet.
+            task.add_done_callback(lambda _: work.cancel())
+        return self._keep(task)
+
+    def _keep(self, task: WorkflowTask) -> WorkflowTask:
+        self.tasks[task] = None
+        task.add_done_callback(self._forget)
+        return task
+
+    def _forget(self, task: WorkflowTask) -> None:
+        del self.tasks[task]
+        if task.has_unseen_error:
+            self.failed_tasks.append(task)
+
+    def call_exception_handler(self, context: dict[str, Any]) -> None:
+        # The other reports come from the garbage collector, about errors that the code never awaited.
+        if "handle" in context:
+            self.execution.stop_at(context["exception"])
+
+    def get_debug(self) -> bool:
+        return False
+
+    def get_task_factory(self) -> None:
+        return None
+
+    def is_running(self) -> bool:
+        return asyncio._get_running_loop() is self
+
+    def is_closed(self) -> bool:
+        return self._is_closed
+
+    def refuse(self, what: str) -> NoReturn:
+        """Stops the run, whatever its code catches."""
+        if self.execution.may_record():
+            self.execution.stop_here(f"its code calls {what}: do I/O in `w.step`, and wait with `w.sleep`")
+        raise Abandoned
+
+
+class _HiddenFuture(WorkflowFuture[Any]):
+    pass
+
+
+class _HiddenTask(WorkflowTask):
+    pass
+
+
+def _refusal(name: str) -> Callable[..., NoReturn]:
+    return lambda loop, *_, **__: WorkflowLoop.refuse(loop, f"`{name}` of the event loop")
+
+
+for _name, _ in inspect.getmembers(asyncio.AbstractEventLoop, inspect.isfunction):
+    if _name not in vars(WorkflowLoop):
+        setattr(WorkflowLoop, _name, _refusal(_name))
+
+
+async def _result_of(step: Awaitable[Any]) -> Any:
+    return await step
+
+
+def _ignore(_: object) -> None:
+    pass
+
+
+def _unwind(code: object) -> None:
+    # `close` would fail at the first `await` in a `finally` block.
+    throw = cast("Coroutine[Any, Any, Any]", code).throw
+    context = copy_context()
+    try:
+        for _ in range(_THROWS_MAX):
+            context.run(throw, Abandoned())
+    except KeyboardInterrupt:
+        raise
+    except BaseException as error:
+        traceback.clear_frames(error.__traceback__)
+
+
+@contextmanager
+def _ignoring_unawaited_coroutines() -> Iterator[None]:
+    # `catch_warnings` would undo the changes of other threads, and make Python repeat the warnings that it has shown.
+    filters = cast("list[object]", warnings.filters)
+    filters.insert(0, _NO_RUNTIME_WARNINGS)
+    try:
+        yield
+    finally:
+        with suppress(ValueError):
+            filters.remove(_NO_RUNTIME_WARNINGS)

@@ -1,0 +1,103 @@
+"""Waits for signals and updates, and answers updates."""
+
+from __future__ import annotations
+
+import inspect
+from collections.abc import Callable
+from typing import Any, Generic, TypeVar
+
+from .._worker.task import REASON_SIZE_MAX
+from ..errors import DecodeError, Reject
+from .execution import Execution
+from .failures import failure_reason
+from .history import Entry
+from .messages import RunMessage, Update
+from .run_logger import RunLogger
+from .step import Wait
+
+T = TypeVar("T")
+R = TypeVar("R")
+
+
+class UpdateRequest(Generic[T, R]):
+    """An update that the code has taken. Its caller waits for one answer, which may follow further steps.
+
+    Attributes:
+        value: The value that the caller has sent.
+    """
+
+    def __init__(self, execution: Execution, update: Update[T, R], step: int, value: T) -> None:
+        self.value = value
+        self._execution = execution
+        self._update = update
+        self._step = step
+        self._is_answered = False
+
+    def reply(self, value: R) -> None:
+        """Answers the caller."""
+        self._answer(self._update.reply_codec.encode_result(value, "reply"), None)
+
+    def refuse(self, reason: str) -> None:
+        """Raises a `RejectedError` in the caller. The run goes on."""
+        self._answer(None, (str(reason) or "the update was refused")[:REASON_SIZE_MAX])
+
+    def _answer(self, body: bytes | None, reason: str | None) -> None:
+        name = self._update.name
+        if self._execution.may_record() and self._is_answered:
+            self._execution.stop_here(f"its code answers the update '{name}' twice")
+        self._is_answered = True
+        self._execution.start(Entry(kind="answer", name=name, answers=self._step, body=body, reason=reason))
+
+
+class Receive(Wait):
+    def __init__(self, execution: Execution, message: RunMessage[Any], within: int | None = None) -> None:
+        kind, name = message.kind, message.name
+        if name not in execution.workflow.accepted[f"{kind}s"]:
+            raise TypeError(
+                f"the workflow does not accept the {kind} '{name}': define it before serve(), or list it in '{kind}s'"
+            )
+        super().__init__(execution, Entry(kind=kind, name=name, within=within))
+        self._message = message
+
+    def settle(self, event: Entry) -> None:
+        is_flag = self._message.kind == "signal" and self._message.type is None
+        if event.end == "failed":
+            self.fail(event)
+        elif is_flag:
+            self.set_result(event.end == "done")
+        elif event.end == "timed_out":
+            self.set_result(None)
+        else:
+            self._take(event)
+
+    def _take(self, event: Entry) -> None:
+        execution, message = self.execution, self._message
+        try:
+            value = message.codec.decode(event.body, message.kind)
+        except (DecodeError, Reject) as error:
+            # A sender's mistake must not fail the run. The invalid message stays in the history, and the wait goes on.
+            if isinstance(message, Update):
+                UpdateRequest(execution, message, event.step, None).refuse(str(error))
+            else:
+                RunLogger(execution).warning("skipped a signal '%s': %s", message.name, error)
+            self.restart()
+        else:
+            self.set_result(
+                UpdateRequest(execution, message, event.step, value) if isinstance(message, Update) else value
+            )
+
+
+async def answer_all(first: Receive, update: Update[Any, Any], handler: Callable[..., Any]) -> None:
+    """Answers one update after the other. A bug in the handler stops the run."""
+    execution, step = first.execution, first
+    while True:
+        request = await step
+        try:
+            reply = handler() if update.type is None else handler(request.value)
+            request.reply(await reply if inspect.isawaitable(reply) else reply)
+        except BaseException as error:
+            if not (reason := failure_reason(error)):
+                execution.stop_at(error)
+                raise
+            request.refuse(reason)
+        step = Receive(execution, update)

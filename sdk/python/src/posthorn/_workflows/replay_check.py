@@ -1,0 +1,54 @@
+"""Finds nondeterminism in workflow code by running it a second time."""
+
+from __future__ import annotations
+
+from operator import attrgetter
+
+from .._source_lines import line_of_function, with_line
+from .execution import Execution
+from .history import Entry
+
+# Up to this many entries, a history is checked at every event.
+_SHORT_HISTORY = 512
+
+_arguments_of = attrgetter("body", "within", "until", "routingKey", "answers", "reason")
+
+
+class _StrictReplay(Execution):
+    """Also compares the messages and durations of the entries from `first` on."""
+
+    def __init__(self, original: Execution, first: int) -> None:
+        super().__init__(original.workflow, original.name, [*original.history], original.body_max, original.environment)
+        self._first = first
+
+    def start(self, start: Entry) -> Entry | None:
+        recorded = super().start(start)
+        is_compared = self.cursor.matched > self._first and start.kind != "run"
+        if recorded and is_compared and _arguments_of(recorded) != _arguments_of(start):
+            self.stop_here(f"{start.step_in_words()} has other arguments")
+        return recorded
+
+
+async def find_nondeterminism(original: Execution, first: int) -> str | None:
+    """Returns how a replay differs from `original`, whose entries from `first` on are new."""
+    length = len(original.history)
+    # A longer history is checked 16 times while it doubles, and at its end, so that the total cost stays linear.
+    shift = length.bit_length() - 5
+    if length > _SHORT_HISTORY and not original.ending and (first - 1) >> shift == length >> shift:
+        return None
+    with _StrictReplay(original, first) as replay:
+        await replay.replay()
+        difference = replay.stop_reason or _difference(original, replay)
+    return difference and (
+        "its code is not deterministic. Take times and random values from `w`, and let steps return their results. "
+        f"In a replay, {difference}"
+    )
+
+
+def _difference(original: Execution, replay: Execution) -> str | None:
+    extra = replay.history[len(original.history) :]
+    first, second = (one.ending and (one.ending.verdict, one.ending.body) for one in (original, replay))
+    if not extra and first == second:
+        return None
+    difference = f"it adds {extra[0].in_words()}" if extra else "it has another result"
+    return with_line(difference, line_of_function(original.workflow))

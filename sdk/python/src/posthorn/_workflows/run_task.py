@@ -1,0 +1,113 @@
+"""Runs a task `run`: finds or replays the execution, delivers the event, and reports the new entries."""
+
+from __future__ import annotations
+
+from typing import TYPE_CHECKING, Any
+
+from .._source_lines import describe_error
+from .._wire.items import Bodies, Item
+from .._worker.task import Task
+from ..errors import TooLargeError
+from .cache import ExecutionCache
+from .execution import Ending, Execution
+from .failures import failure_reason
+from .history import Entry, entry_in, read_history
+from .loop import Abandoned
+from .replay_check import find_nondeterminism
+
+if TYPE_CHECKING:
+    from .workflow import Workflow
+
+
+async def new_execution(workflow: Workflow[..., Any], task: Task) -> Execution:
+    return Execution(workflow, task.item["actor"], await read_history(task), task.body_max, task.host.environment)
+
+
+async def advance_run(workflow: Workflow[..., Any], task: Task) -> None:
+    item, cache = task.item, task.host.shared(ExecutionCache)
+    execution = (
+        await new_execution(workflow, task) if "history" in item else cache.claim(item["actor"], item.get("previous"))
+    )
+    if execution is None:
+        task.miss()
+        return
+    with execution:
+        known = await _run_code(task, execution)
+        if known is None:
+            task.miss()
+            return
+        is_checked = task.host.settings.check_replay and not item.get("probe") and not execution.stop_reason
+        if is_checked and (reason := await find_nondeterminism(execution, known)):
+            _discard_new_entries(execution, known, reason)
+        if not task.is_aborted:
+            _report(task, execution, known)
+            if not item.get("probe"):
+                _retain(task, execution, cache)
+
+
+async def _run_code(task: Task, execution: Execution) -> int | None:
+    """Returns the number of entries that the node knows, or `None` if the code has gone beyond them too early."""
+    item, known = task.item, len(execution.history)
+    if "history" in item:
+        execution.may_log = not item.get("probe") and "event" not in item
+        await execution.replay()
+    if execution.misuse:
+        execution.stop(execution.misuse)
+    if "event" in item and not execution.cursor.expected:
+        if len(execution.history) > known or execution.has_code_ended:
+            return None
+        execution.may_log = not item.get("probe")
+        _deliver(execution, entry_in(item, item["event"]))
+        known += 1
+    execution.stop_if_stalled()
+    return known
+
+
+def _deliver(execution: Execution, event: Entry) -> None:
+    if execution.ending is None and execution.cursor.is_awaited(event):
+        execution.deliver(event)
+    else:
+        execution.stop(f"its code does not wait for {event.in_words()}")
+
+
+def _discard_new_entries(execution: Execution, known: int, reason: str) -> None:
+    del execution.history[known:]
+    execution.progress, execution.attributes = None, {}
+    execution.ending = Ending("stopped", reason=reason)
+
+
+def _report(task: Task, execution: Execution, known: int) -> None:
+    try:
+        task.result(_result_of(execution, known))
+    except TooLargeError as error:
+        _discard_new_entries(execution, known, describe_error(error, execution.workflow))
+        task.result(_result_of(execution, known))
+    execution.progress, execution.attributes = None, {}
+
+
+def _result_of(execution: Execution, known: int) -> Item:
+    ending, matched, bodies = execution.ending, execution.cursor.matched, Bodies(execution.body_max)
+    return {
+        "verdict": ending.verdict if ending else "waiting",
+        "reason": ending.reason if ending else None,
+        "entries": [entry.for_result(bodies) for entry in execution.history[known:]],
+        "body": bodies.add(ending.body if ending else None, "the result"),
+        "progress": bodies.add(execution.progress, "the progress"),
+        "attributes": execution.attributes or None,
+        "matched": matched if matched < known else None,
+        "ended": (execution.stop_reason and execution.has_code_ended) or None,
+        "b": bodies.all,
+    }
+
+
+def _retain(task: Task, execution: Execution, cache: ExecutionCache) -> None:
+    for failed in execution.loop.failed_tasks:
+        error = failed.exception() if failed.has_unseen_error else None
+        if error and not failure_reason(error) and not isinstance(error, Abandoned):
+            task.log("a task that the workflow does not await yet has raised an exception", error)
+    if execution.stop_reason:
+        task.log(f"the run has stopped: {execution.stop_reason}")
+    if execution.ending:
+        cache.drop(execution.name)
+    else:
+        cache.keep(execution, task.item["grant"])

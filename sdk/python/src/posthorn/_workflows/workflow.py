@@ -1,0 +1,111 @@
+"""The definition of a workflow."""
+
+from __future__ import annotations
+
+import inspect
+from collections.abc import Callable, Coroutine, Sequence
+from functools import cached_property
+from typing import Any, Concatenate, Generic, ParamSpec, TypeAlias, TypeVar, Unpack
+
+from .._duration import Duration
+from .._kind import KindOptions, manifest_options
+from .._worker.task import Task
+from ..errors import DecodeError, PosthornError, Reject
+from .context import WorkflowContext
+from .execution import Execution
+from .function_kind import FunctionKind, check_name
+from .messages import Signal, Update
+from .options import IdReuse, check_reuse
+from .run_task import advance_run
+from .step_task import attempt_step
+
+__all__ = ["IdReuse", "Workflow", "WorkflowOptions", "check_reuse", "remote_workflow", "workflow"]
+
+P = ParamSpec("P")
+R = TypeVar("R")
+
+Code: TypeAlias = Callable[Concatenate[WorkflowContext, P], Coroutine[Any, Any, R]]
+
+
+class WorkflowOptions(KindOptions, total=False):
+    """The options of a workflow.
+
+    Attributes:
+        signals: The signals that the runs accept. Default: all that the program has defined.
+        updates: The updates that the runs accept. Default: all that the program has defined.
+        reuse: Applies to a start whose id already has a run. Default: `refuse`.
+        retention: An ended run is then forgotten, and its id can start a new one. Default: 7 days.
+    """
+
+    signals: Sequence[Signal[Any]]
+    updates: Sequence[Update[Any, Any]]
+    reuse: IdReuse
+    retention: Duration
+
+
+class Workflow(FunctionKind, Generic[P, R]):
+    """A kind of runs, which `posthorn.workflow` makes. Calling it runs its code as a part of the caller's run."""
+
+    def __init__(self, name: str, function: Code[P, R], options: WorkflowOptions, *, is_remote: bool = False) -> None:
+        super().__init__(name, function, "start", 1, is_remote)
+        if not inspect.iscoroutinefunction(inspect.unwrap(function)) or not inspect.signature(function).parameters:
+            raise TypeError(f"the workflow '{name}' must be an `async def` whose first parameter is its context")
+        self.reuse: IdReuse | None = None if is_remote else check_reuse(options.get("reuse")) or "refuse"
+        self._function = function
+        self._options = manifest_options(name, {**options, "reuse": self.reuse}, WorkflowOptions)
+        self._signals = self._options.pop("signals", None)
+        self._updates = self._options.pop("updates", None)
+
+    def __call__(self, w: WorkflowContext, /, *args: P.args, **kwargs: P.kwargs) -> Coroutine[Any, Any, R]:
+        if self.is_remote:
+            raise TypeError(f"the code of '{self.name}' is in another program: use `w.child` or a client")
+        return self._function(w, *args, **kwargs)
+
+    @cached_property
+    def accepted(self) -> dict[str, Any]:
+        """The first manifest fixes the defaults."""
+        return {"signals": Signal.forms(self._signals), "updates": Update.forms(self._updates)}
+
+    def manifest(self) -> dict[str, Any]:
+        messages = {"start": self.signature.form()}
+        return {"name": self.name, "type": "workflow", "messages": messages, **self.accepted, "options": self._options}
+
+    async def run(self, task: Task) -> None:
+        if task.item["do"] == "run":
+            await advance_run(self, task)
+        elif task.item["do"] == "step":
+            await attempt_step(self, task)
+        else:
+            raise PosthornError(f"a workflow cannot run a task '{task.item['do']}'")
+
+    async def execute(self, execution: Execution, body: bytes | None) -> bytes | None:
+        try:
+            args, kwargs = self.signature.decode(body, "input")
+        except DecodeError as error:
+            # A run that has steps got its input under other hints, so it must stop instead of failing.
+            if execution.cursor.is_replaying:
+                raise
+            raise Reject(str(error)) from None
+        result = await self._function(WorkflowContext(execution, {}), *args, **kwargs)
+        return self.signature.result.encode_result(result, "result")
+
+
+def workflow(name: str, /, **options: Unpack[WorkflowOptions]) -> Callable[[Code[P, R]], Workflow[P, R]]:
+    """Defines a function that survives crashes, because the outcomes of its steps are recorded and replayed.
+
+    Its code must depend only on its arguments and these outcomes, and does its I/O in steps.
+
+    Example:
+        @posthorn.workflow("trial")
+        async def trial(w: posthorn.WorkflowContext, email: str) -> None:
+            await w.sleep(timedelta(days=14))
+            await w.step(send_reminder, email)
+    """
+    check_name(name, "workflow")
+    return lambda function: Workflow(name, function, options)
+
+
+def remote_workflow(name: str, /) -> Callable[[Code[P, R]], Workflow[P, R]]:
+    """Declares a workflow of another program by its signature. It can be started, but not served."""
+    check_name(name, "remote_workflow")
+    return lambda function: Workflow(name, function, {}, is_remote=True)
