@@ -19,7 +19,7 @@ const counter = actor('counter', { state: { count: 0 }, on });
 const rows = Array.from({ length: 1000 }, (_, id) => ({ id, text: 'x'.repeat(79) }));
 const large = actor('large', { state: { count: 0, rows }, on });
 // counter_node.cpp has the handler of this kind.
-const native = actor('native', { state: {}, on: { Ask() {} } });
+const native = actor('native', { state: {}, on: { Ask() {}, Tick() {} } });
 const probe = actor('probe', { state: {}, on: {}, queries: { cache: () => app.cache } });
 const three = workflow('three', async (w, { n }) => {
   for (let step = 0; step < 3; step++) n = await w.step('step', async () => n + 1);
@@ -105,6 +105,21 @@ async function overhead() {
   return { in_process_ms, in_worker_ms, overhead_ms: in_worker_ms - in_process_ms };
 }
 
+/** 10,000 messages go round 1,000 actors for ever. Reading the counters adds one turn to each. */
+async function ring() {
+  const ids = Array.from({ length: 1000 }, (_, id) => String(id));
+  await Promise.all(ids.flatMap(id => Array.from({ length: 10 }, () => app.send(native, id).Tick())));
+  const sampleAfter = async seconds => {
+    await new Promise(resolve => setTimeout(resolve, 1000 * seconds));
+    const answers = await Promise.all(ids.map(id => app.call(native, id).Ask()));
+    return { turns: answers.reduce((sum, { count }) => sum + Number(count), 0), at: performance.now(), cpu: cpuTimes() };
+  };
+  const [before, after] = [await sampleAfter(warmUpSeconds), await sampleAfter(amount)];
+  const turns = after.turns - before.turns;
+  const [server_cpu_us, app_cpu_us] = after.cpu.map((time, at) => (time - before.cpu[at]) / turns);
+  return { per_s: (1000 * turns) / (after.at - before.at), server_cpu_us, app_cpu_us };
+}
+
 async function memory() {
   const results = {};
   let opened = 0;
@@ -130,6 +145,8 @@ const cases = {
   single: () => measure(1, counting(counter, 1000), 1000),
   large: () => measure(64, counting(large, 100), 100),
   workflow: () => measure(64, running()),
+  cpp_calls: () => measure(64, counting(native, 1000), 1000),
+  cpp_ring: ring,
   overhead,
   memory,
 };

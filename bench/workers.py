@@ -7,10 +7,13 @@
     single     one caller                                  large     100 counters with a state of 100 kB each
     workflow   64 callers await runs of three steps        memory    the worker's peak memory with many open runs
     overhead   a single call in a worker against one in process, on one node and with one client
+    cpp_calls  `counter` in a C++ worker against the same service in process
+    cpp_ring   the same comparison for 10,000 messages that 1,000 actors pass on, so that no client limits the rate
 
 Each run has a new store. The systems alternate, and the results are medians of the rounds. The exit code is 1 if a target is missed.
 """
 import argparse
+import functools
 import json
 import pathlib
 import re
@@ -21,11 +24,14 @@ import sys
 
 import launcher
 
-import typescript_sdk  # type: ignore[import]  # launcher.py puts it on the import path.
+import cpp_worker  # type: ignore[import]  # launcher.py puts these on the import path.
+import harness  # type: ignore[import]
+import typescript_sdk  # type: ignore[import]
 
 SCRIPT = pathlib.Path(__file__).resolve().with_suffix(".mjs")
 PEER_CASES = ("counter", "hot", "single", "workflow")
-CASES = (*PEER_CASES, "large", "overhead", "memory")
+CPP_CASES, CPP_SHARE_MIN = ("cpp_calls", "cpp_ring"), 0.5
+CASES = (*PEER_CASES, *CPP_CASES, "large", "overhead", "memory")
 RATIO_MIN, OVERHEAD_MS_MAX = 8, 0.3
 Results = dict[str, float]
 
@@ -57,6 +63,10 @@ def medians_of(case: str, options: argparse.Namespace) -> list[Results]:
     for _ in range(options.rounds):
         rounds.append([measure(case, options), *(measure_peer(case, command) for command in peers)])
         print(f"  {case}:", " | ".join(map(line_of, rounds[-1])), file=sys.stderr, flush=True)
+    return medians_in(rounds)
+
+
+def medians_in(rounds: list[list[Results]]) -> list[Results]:
     return [{name: statistics.median(one[name] for one in runs) for name in runs[0]} for runs in zip(*rounds)]
 
 
@@ -72,10 +82,28 @@ def report(case: str, options: argparse.Namespace) -> bool:
     return bool(own.get("overhead_ms", 0) <= OVERHEAD_MS_MAX and own.get("cached_runs", 0) <= options.cached_runs)
 
 
+def measure_cpp(case: str, options: argparse.Namespace, in_worker: bool) -> Results:
+    program = options.counter_node
+    kind = functools.partial(harness.node, environment={"COUNTER_IN_WORKER": "1"} if in_worker else {})
+    with launcher.node(program, kind=kind) as node, launcher.scenario(program) as context:
+        app = cpp_worker.cpp_worker(context, node, "serve", program=program).serving() if in_worker else node
+        callers = typescript_sdk.script(context, node, SCRIPT, case, options.seconds, node.process.pid, app.process.pid)
+        results = json.loads(callers.finish(600 + options.seconds).splitlines()[-1])
+        return {name: value for name, value in results.items() if in_worker or name != "app_cpu_us"}
+
+
+def report_cpp(case: str, options: argparse.Namespace) -> bool:
+    """Returns False if the worker misses its share of the rate in process."""
+    native, worker = medians_in([[measure_cpp(case, options, in_worker) for in_worker in (False, True)] for _ in range(options.rounds)])
+    worker["share"] = worker["per_s"] / native["per_s"]
+    print(f"{case:9} in node   {line_of(native)}\n{case:9} worker    {line_of(worker)}", flush=True)
+    return worker["share"] >= CPP_SHARE_MIN
+
+
 def main() -> int:
     parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
     parser.add_argument("--posthornd", required=True)
-    parser.add_argument("--counter-node", help="the case `overhead` needs it")
+    parser.add_argument("--counter-node", help="`overhead` and the C++ cases need it")
     parser.add_argument("--peer", action="append", default=[], metavar="COMMAND",
                         help=f"runs another system. It gets one of {', '.join(PEER_CASES)}, and prints per_s=N. Repeat it for further settings")
     parser.add_argument("--only", nargs="+", choices=CASES, default=CASES)
@@ -84,9 +112,9 @@ def main() -> int:
     parser.add_argument("--open-runs", type=int, default=100_000)
     parser.add_argument("--cached-runs", type=int, default=10_000)
     options = parser.parse_args()
-    if "overhead" in options.only and not options.counter_node:
-        parser.error("the case `overhead` needs --counter-node")
-    missed = [case for case in options.only if not report(case, options)]
+    if {"overhead", *CPP_CASES} & set(options.only) and not options.counter_node:
+        parser.error("`overhead` and the C++ cases need --counter-node")
+    missed = [case for case in options.only if not (report_cpp if case in CPP_CASES else report)(case, options)]
     if missed:
         print("missed targets:", ", ".join(missed))
     return 1 if missed else 0

@@ -40,7 +40,7 @@ def test_a_stopping_worker_finishes_its_turn(t):
     held = start_request(client, "tally/a", "Hold", file=str(file))
     worker.wait_for("holding")
     worker.process.terminate()
-    poll("the worker drains", lambda: s.api("GET", "workers")[0]["draining"], WITHIN)
+    poll("the worker drains", lambda: s.api("GET", "workers")[0]["state"] == "draining", WITHIN)
     client.tell("tally/b", "Add")
     file.touch()
     equal(json.loads(client.reply(held)["body"])["count"], 1)
