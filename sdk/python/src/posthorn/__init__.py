@@ -1,5 +1,18 @@
 """Durable actors and workflows for Posthorn."""
 
+from ._actors.answer import Answer as Answer
+from ._actors.decorators import ActorOptions as ActorOptions
+from ._actors.decorators import actor as actor
+from ._actors.decorators import index as index
+from ._actors.decorators import on_reply as on_reply
+from ._actors.decorators import query as query
+from ._actors.decorators import remote_actor as remote_actor
+from ._actors.decorators import subscribe as subscribe
+from ._actors.maps import Map as Map
+from ._actors.turn import LATER as LATER
+from ._actors.turn import Envelope as Envelope
+from ._actors.turn import Turn as Turn
+from ._actors.turn import turn as turn
 from ._codec import JsonName as JsonName
 from ._duration import Duration as Duration
 from ._kind import Message as Message

@@ -4,7 +4,7 @@ import asyncio
 import signal
 import threading
 from collections.abc import Callable, Iterable, Iterator
-from contextlib import contextmanager, suppress
+from contextlib import ExitStack, contextmanager, suppress
 from typing import Self, Unpack, cast
 
 from ._wire.settings import ConnectionOptions
@@ -111,9 +111,12 @@ def _on_first_signal(callback: Callable[[], None]) -> Iterator[None]:
             signal.signal(number, signal.SIG_DFL)
         loop.call_soon_threadsafe(callback)
 
-    previous = {number: signal.signal(number, on_signal) for number in numbers}
-    try:
+    with ExitStack() as stack:
+        for number in numbers:
+            stack.callback(signal.signal, number, signal.getsignal(number) or signal.SIG_DFL)
+            # The loop's handler wakes it even if another thread gets the signal. Ours also runs while it is blocked.
+            with suppress(NotImplementedError):
+                loop.add_signal_handler(number, callback)
+                stack.callback(loop.remove_signal_handler, number)
+            signal.signal(number, on_signal)
         yield
-    finally:
-        for number, handler in previous.items():
-            signal.signal(number, handler or signal.SIG_DFL)

@@ -39,6 +39,10 @@ def resolve(hint: Any, module: dict[str, Any], names: Mapping[str, Any]) -> Any:
         raise TypeError(f"{error}: define or import the type at the top level of its module") from None
 
 
+def resolve_in(cls: type, hint: Any) -> Any:
+    return resolve(hint, getattr(sys.modules.get(cls.__module__), "__dict__", {}), names_in(cls))
+
+
 def names_in(owner: object) -> dict[str, Any]:
     """Returns the names that the hints in a class or function can use, besides those of its module."""
     names = {parameter.__name__: parameter for parameter in getattr(owner, "__type_params__", ())}
@@ -55,8 +59,7 @@ def field_hint(owner: Any, name: str) -> Any:
     if not isinstance(cls, type):
         return Any
     if name in getattr(cls, "__annotations__", ()):
-        module = getattr(sys.modules.get(cls.__module__), "__dict__", {})
-        return substitute(resolve(cls.__annotations__[name], module, names_in(cls)), owner)
+        return substitute(resolve_in(cls, cls.__annotations__[name]), owner)
     inherited = (field_hint(base, name) for base in vars(cls).get("__orig_bases__", cls.__bases__))
     return substitute(next((hint for hint in inherited if hint is not Any), Any), owner)
 

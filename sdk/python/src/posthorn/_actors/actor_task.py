@@ -1,0 +1,154 @@
+"""Runs a task of the sort `turns`, `query` or `index`."""
+
+from __future__ import annotations
+
+from collections.abc import Callable
+from functools import partial
+from typing import TYPE_CHECKING, Any
+
+from .._scope import running
+from .._source_lines import describe_error
+from .._wire.items import Bodies, Item, body_at
+from .._worker.task import Task
+from ..errors import Reject, TooLargeError
+from .answer import handler_of_ask
+from .method import Method
+from .recorder import Recorder
+from .turn import LATER
+
+if TYPE_CHECKING:
+    from .actor_kind import ActorKind
+
+
+class ActorTask:
+    """Consecutive `def` handlers run in one visit to a thread. Each result leaves as soon as it exists."""
+
+    def __init__(self, kind: ActorKind, task: Task) -> None:
+        item = task.item
+        self._kind = kind
+        self._task = task
+        # This is the state after the last successful turn. Each turn parses it, so a rejected one leaves no trace.
+        self._state = body_at(item, item.get("state")) or None
+        self._version: int = item.get("version", 0)
+        self._messages: list[Item] = item.get("messages", [])
+        self._at = 0
+        self._is_over = False
+
+    async def run(self) -> None:
+        task = self._task
+        try:
+            if task.item["do"] == "index":
+                await task.in_thread(self._refresh)
+            elif task.item["do"] not in ("turns", "query"):
+                raise LookupError(f"an actor cannot run a task '{task.item['do']}'")
+            while method := self._next_method():
+                await (self._await_turn(method) if method.awaits else task.in_thread(self._block_for_turns))
+        except Exception as error:
+            self._send(*self._failure(error))
+
+    def _next_method(self) -> Method | None:
+        if self._is_over or self._task.is_aborted:
+            return None
+        message = self._messages[self._at]
+        method = self._kind.method_for(message)
+        if method is None:
+            name = handler_of_ask(message["answers"]) if "answers" in message else message["type"]
+            raise LookupError(f"the kind '{self._kind.name}' has no handler '{name}' in this release")
+        return method
+
+    def _block_for_turns(self) -> None:
+        while (method := self._next_method()) and not method.awaits:
+            turn = self._open(method)
+            try:
+                state, call = self._prepare(method)
+                outcome = self._success(method, turn, state, call())
+            except Exception as error:
+                outcome = self._failure(error, method)
+            finally:
+                turn.is_open = False
+            self._task.host.threads.post(self._send, *outcome)
+
+    async def _await_turn(self, method: Method) -> None:
+        turn = self._open(method)
+        try:
+            state, call = self._prepare(method)
+            outcome = self._success(method, turn, state, await self._task.call(call))
+        except Exception as error:
+            outcome = self._failure(error, method)
+        finally:
+            turn.is_open = False
+        self._send(*outcome)
+
+    def _refresh(self) -> None:
+        format, body = self._kind.state, self._state
+        if body is not None and self._version != format.version:
+            body = format.dump(format.parse(body, self._version))
+        bodies = Bodies(self._task.body_max)
+        fields = {"verdict": "done", "b": bodies.all, **self._store(body, bodies)}
+        self._task.host.threads.post(self._send, *self._advance(fields, True))
+
+    def _open(self, method: Method) -> Recorder:
+        turn = Recorder(self._kind, self._task, self._at, "query" if method.role == "query" else "turn")
+        running.set(turn)
+        return turn
+
+    def _prepare(self, method: Method) -> tuple[object, Callable[[], Any]]:
+        message = self._messages[self._at]
+        args, kwargs = method.arguments(message, body_at(self._task.item, message.get("body")))
+        state = self._kind.state.parse(self._state, self._version)
+        return state, partial(method.function, state, *args, **kwargs)
+
+    def _success(self, method: Method, turn: Recorder, state: object, result: object) -> tuple[Item, bool]:
+        turn.is_open = False
+        reply = turn.bodies.add(_reply_of(method, turn, result), "the result")
+        fields = {"verdict": "done", "reply": reply, "effects": turn.effects or None, "b": turn.bodies.all}
+        if method.role != "query":
+            fields |= self._store(self._kind.state.dump(state), turn.bodies)
+        return self._advance(fields, turn.ends_task)
+
+    def _store(self, body: bytes | None, bodies: Bodies) -> Item:
+        kind = self._kind
+        fields: Item = {"version": kind.state.version}
+        if body != self._state or self._version != kind.state.version:
+            fields["state"] = bodies.add(body, "the state")
+        if kind.indexes:
+            fields["indexes"] = kind.index_values(body)
+        self._state, self._version = body, kind.state.version
+        return fields
+
+    def _failure(self, error: Exception, method: Method | None = None) -> tuple[Item, bool]:
+        if isinstance(error, Reject):
+            return self._advance({"verdict": "rejected", "reason": str(error)}, False)
+        return self._advance(self._report(self._at, error, method), True)
+
+    def _report(self, at: int, error: Exception, method: Method | None) -> Item:
+        if not self._task.is_aborted:
+            self._task.log(f"'{self._messages[at]['type'] if self._messages else 'index'}' failed", error)
+        return {"at": at, "verdict": "failed", "reason": describe_error(error, method and method.function)}
+
+    def _advance(self, fields: Item, ends_task: bool) -> tuple[Item, bool]:
+        fields["at"] = self._at
+        self._at += 1
+        self._is_over = ends_task or self._at >= len(self._messages)
+        return fields, self._is_over
+
+    def _send(self, fields: Item, end: bool) -> None:
+        task = self._task
+        if task.is_aborted:
+            return
+        try:
+            task.result(fields, end)
+        except TooLargeError as error:
+            # A thread may already run the next turn, which builds on this one.
+            task.result(self._report(fields["at"], error, None), False)
+            task.abort("an earlier turn has failed")
+
+
+def _reply_of(method: Method, turn: Recorder, result: object) -> bytes | None:
+    if turn.replies_later:
+        if result is not None and result is not LATER:
+            raise TypeError("a handler that defers or stashes cannot also return a reply: return posthorn.LATER")
+        return None
+    if result is LATER:
+        raise TypeError("a handler may return posthorn.LATER only after defer() or stash()")
+    return method.signature.result.encode_result(result, "result")

@@ -1,0 +1,133 @@
+"""The decorators that define actors."""
+
+import dataclasses
+from collections.abc import Callable, Mapping
+from typing import Any, TypeVar, Unpack, dataclass_transform, overload
+
+from .._arguments import check_string
+from .._duration import Duration
+from .._kind import KindOptions, manifest_options
+from .actor_kind import ROLE, SUBSCRIPTIONS, ActorKind
+from .state_format import Migration, StateFormat
+
+T = TypeVar("T")
+F = TypeVar("F", bound=Callable[..., Any])
+IndexFunction = TypeVar("IndexFunction", bound=Callable[[Any], str | None])
+
+
+class ActorOptions(KindOptions, total=False):
+    """The options of an actor, besides those of `KindOptions`.
+
+    Attributes:
+        attempts: A message whose handler raises is dead-lettered after this many attempts. Default: 101.
+        retry_min: The delay after the first failure. It doubles with each further one. Default: 5 ms.
+        retry_max: The longest delay. Default: 10 minutes.
+        strict_order: Makes later messages wait for one that has failed. By default, they overtake it.
+        forget_after: An actor is erased after this long without a turn. Default: never.
+        stash_max: The most messages that one actor may stash. Default: 1,000.
+        changes: The exchange or queue that gets each new state.
+    """
+
+    attempts: int
+    retry_min: Duration
+    retry_max: Duration
+    strict_order: bool
+    forget_after: Duration
+    stash_max: int
+    changes: str
+
+
+@dataclass_transform(kw_only_default=True, field_specifiers=(dataclasses.field,))
+def actor(
+    name: str,
+    /,
+    *,
+    version: int = 0,
+    migrations: Mapping[int, Migration] | None = None,
+    **options: Unpack[ActorOptions],
+) -> Callable[[type[T]], type[T]]:
+    """Defines a kind of durable actors. Each id has its own state, and handles one message at a time.
+
+    The class becomes a dataclass. Its fields are the state, and its public methods handle the messages.
+
+    Args:
+        name: The name of the kind.
+        version: The schema version of the state. Raise it when the state's meaning changes.
+        migrations: For each version, the function that makes its state from the JSON of the version before.
+        **options: See `ActorOptions`.
+
+    Example:
+        @posthorn.actor("counter")
+        class Counter:
+            count: int = 0
+
+            def add(self, by: int) -> int:
+                self.count += by
+                return self.count
+    """
+    checked = manifest_options(check_string(name, 'the name in @posthorn.actor("name")'), options, ActorOptions)
+
+    def define(cls: type[T]) -> type[T]:
+        ActorKind(name, cls, StateFormat(cls, version, migrations or {}), checked)
+        return cls
+
+    return define
+
+
+def remote_actor(name: str, /) -> Callable[[type[T]], type[T]]:
+    """Describes a kind that another program serves, in any language. Only the signatures of the methods count."""
+    check_string(name, 'the name in @posthorn.remote_actor("name")')
+
+    def define(cls: type[T]) -> type[T]:
+        ActorKind(name, cls, StateFormat(cls, 0, {}), {}, is_remote=True)
+        return cls
+
+    return define
+
+
+def query(method: F, /) -> F:
+    """Marks a handler that only reads. It does not wait for a slow turn, and its changes of the state are discarded."""
+    return _with_role(method, "query")
+
+
+def index(method: IndexFunction, /) -> IndexFunction:
+    """Marks a method by whose result a client can `find` actors. With `None`, the actor is not in the index."""
+    return _with_role(method, "index")
+
+
+def on_reply(method: F, /) -> F:
+    """Marks a handler for the outcomes of `Turn.ask`. Its parameter is an `Answer`. Clients cannot call it."""
+    return _with_role(method, "reply")
+
+
+@overload
+def subscribe(exchange: str, pattern: str) -> Callable[[F], F]: ...
+@overload
+def subscribe(*, topic: str) -> Callable[[F], F]: ...
+def subscribe(exchange: str | None = None, pattern: str | None = None, *, topic: str | None = None) -> Callable[[F], F]:
+    """Makes a turn of this handler from each published message. A handler may have several subscriptions.
+
+    Args:
+        exchange: The name of an exchange.
+        pattern: A binding key, in which the word `{id}` stands for the actor's id.
+        topic: A Kafka topic, in place of the other two. The key of a record is the actor's id.
+    """
+    if topic is None:
+        source = {"exchange": check_string(exchange, "the exchange"), "pattern": check_string(pattern, "the pattern")}
+    elif exchange is None and pattern is None:
+        source = {"topic": check_string(topic, "the topic")}
+    else:
+        raise TypeError("a subscription has either an exchange and a pattern, or a topic")
+
+    def mark(method: F) -> F:
+        setattr(method, SUBSCRIPTIONS, (source, *getattr(method, SUBSCRIPTIONS, ())))
+        return method
+
+    return mark
+
+
+def _with_role(method: F, role: str) -> F:
+    if hasattr(method, ROLE):
+        raise TypeError(f"{method.__qualname__}() can have only one of the decorators query, index and on_reply")
+    setattr(method, ROLE, role)
+    return method

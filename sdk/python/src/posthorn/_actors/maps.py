@@ -1,0 +1,162 @@
+"""A map as one turn sees it: the node's entries, overlaid with the turn's own writes."""
+
+from collections.abc import AsyncIterator, Collection, Iterator
+from functools import cached_property
+from typing import Any, Generic, TypeVar, get_args, overload
+
+from .._arguments import check_integer, check_string
+from .._codec import Codec, codec_of
+from .._codec.hints import resolve_in
+from .._wire.items import body_at
+from .recorder import MapWrites, Recorder, current_recorder
+
+V = TypeVar("V")
+D = TypeVar("D")
+
+_KEY_SIZE_MAX = 200
+_PAGE_SIZE = 100
+_READ_COUNT_MAX = 1000
+
+
+class Map(Generic[V]):
+    """A collection of an actor that is stored entry by entry, and so may be large.
+
+    Keys are strings of 1 to 200 bytes, in sorted order. Writes are committed with the turn, and its own reads see them
+    at once. A read returns a copy, so assign a changed value again. It waits for the node, so an `async def` handler
+    uses `aget`, `apage` and `aitems`.
+
+    Example:
+        @posthorn.actor("cart")
+        class Cart:
+            lines = posthorn.Map[int]()
+
+            def put(self, sku: str) -> None:
+                self.lines[sku] = self.lines.get(sku, 0) + 1
+    """
+
+    def __set_name__(self, owner: type, name: str) -> None:
+        self._owner = owner
+        self._name = name
+        self._what = f"value of the map '{name}'"
+
+    def __setitem__(self, key: str, value: V) -> None:
+        body = self._codec.encode(value, self._what)
+        self._turn.record("put", body, map=self._name, key=_check_key(key))
+        self._writes.entries[key] = body
+
+    def __delitem__(self, key: str) -> None:
+        """Does nothing if the key is missing."""
+        self._turn.record("erase", map=self._name, key=_check_key(key))
+        self._writes.entries[key] = None
+
+    def clear(self) -> None:
+        """Removes all entries."""
+        self._turn.record("clear", map=self._name)
+        self._turn.maps[self._name] = MapWrites(is_cleared=True)
+
+    def __getitem__(self, key: str) -> V:
+        body = self._turn.wait(self._find(key))
+        if body is None:
+            raise KeyError(key)
+        return self._codec.decode(body, self._what)
+
+    def __contains__(self, key: str) -> bool:
+        return self._turn.wait(self._find(key)) is not None
+
+    def __iter__(self) -> Iterator[str]:
+        return (key for key, _ in self.items())
+
+    def __bool__(self) -> bool:
+        return bool(self.page(count=1))
+
+    @overload
+    def get(self, key: str) -> V | None: ...
+    @overload
+    def get(self, key: str, default: V | D) -> V | D: ...
+    def get(self, key: str, default: object = None) -> object:
+        """Returns the value, or `default` if the key is missing."""
+        return self._turn.wait(self.aget(key, default))
+
+    @overload
+    async def aget(self, key: str) -> V | None: ...
+    @overload
+    async def aget(self, key: str, default: V | D) -> V | D: ...
+    async def aget(self, key: str, default: object = None) -> object:
+        """Like `get`, for `async def` handlers."""
+        body = await self._find(key)
+        return default if body is None else self._codec.decode(body, self._what)
+
+    def page(self, *, after: str = "", count: int = _PAGE_SIZE) -> dict[str, V]:
+        """Returns the `count` entries that follow the key `after`. Only the last page has fewer."""
+        return self._turn.wait(self.apage(after=after, count=count))
+
+    async def apage(self, *, after: str = "", count: int = _PAGE_SIZE) -> dict[str, V]:
+        """Like `page`, for `async def` handlers."""
+        check_string(after, "'after'", _KEY_SIZE_MAX)
+        check_integer(count, "'count'")
+        own = {key: body for key, body in self._writes.entries.items() if key > after}
+        entries = {} if self._writes.is_cleared else await self._stored_entries(after, count, own)
+        entries |= {key: body for key, body in own.items() if body is not None}
+        return {key: self._codec.decode(entries[key], self._what) for key in sorted(entries)[:count]}
+
+    def items(self) -> Iterator[tuple[str, V]]:
+        """Yields all entries, which it reads page by page."""
+        after: str | None = ""
+        while after is not None:
+            page = self.page(after=after)
+            after = _next_start(page)
+            yield from page.items()
+
+    async def aitems(self) -> AsyncIterator[tuple[str, V]]:
+        """Like `items`, for `async def` handlers."""
+        after: str | None = ""
+        while after is not None:
+            page = await self.apage(after=after)
+            after = _next_start(page)
+            for entry in page.items():
+                yield entry
+
+    @cached_property
+    def _codec(self) -> Codec[V]:
+        (hint,) = get_args(getattr(self, "__orig_class__", None)) or [Any]
+        return codec_of(resolve_in(self._owner, hint), keeps_unknown=True)
+
+    @property
+    def _turn(self) -> Recorder:
+        turn = current_recorder("a map")
+        if self not in turn.kind.maps.values():
+            raise RuntimeError(f"the map does not belong to the kind '{turn.kind.name}'")
+        return turn
+
+    @property
+    def _writes(self) -> MapWrites:
+        return self._turn.maps.setdefault(self._name, MapWrites())
+
+    async def _find(self, key: str) -> bytes | None:
+        writes = self._writes
+        if _check_key(key) in writes.entries or writes.is_cleared:
+            return writes.entries.get(key)
+        value = await self._turn.read("get", map=self._name, key=key)
+        return body_at(value, value.get("body"))
+
+    async def _stored_entries(self, after: str, count: int, hidden: Collection[str]) -> dict[str, bytes]:
+        """Returns at least `count` entries that are not hidden, if there are as many."""
+        entries: dict[str, bytes] = {}
+        while len(entries) < count:
+            wanted = min(count - len(entries) + len(hidden), _READ_COUNT_MAX)
+            value = await self._turn.read("page", map=self._name, after=after or None, count=wanted)
+            entries |= {key: value["b"][index] for index, key in enumerate(value["keys"]) if key not in hidden}
+            if not (value.get("more") and value["keys"]):
+                break
+            after = value["keys"][-1]
+        return entries
+
+
+def _check_key(key: str) -> str:
+    if not check_string(key, "the key", _KEY_SIZE_MAX):
+        raise ValueError("the key must not be empty")
+    return key
+
+
+def _next_start(page: Collection[str]) -> str | None:
+    return max(page) if len(page) == _PAGE_SIZE else None

@@ -1,0 +1,92 @@
+"""Reads and writes the states of one kind, with their defaults and migrations."""
+
+import copy
+import dataclasses
+import inspect
+from collections.abc import Callable, Mapping
+from functools import cached_property, partial
+from typing import Any, TypeAlias
+
+from .._arguments import check_integer
+from .._codec import ANY, Codec, codec_of
+from .._codec.records import UNKNOWN_FIELDS
+from .maps import Map
+
+Migration: TypeAlias = Callable[[dict[str, Any]], dict[str, Any]]
+
+
+class StateFormat:
+    def __init__(self, cls: type, version: int, migrations: Mapping[int, Migration]) -> None:
+        self.version = check_integer(version, "the version", 0)
+        for target in migrations:
+            if check_integer(target, "the version of a migration") > version:
+                raise ValueError(f"there is a migration to version {target}, but the kind has version {version}")
+        if "__dataclass_fields__" not in vars(cls):
+            _make_dataclass(cls)
+        _check_fields(cls)
+        caches = [name for name, value in members_of(cls).items() if isinstance(value, cached_property)]
+        self._class = cls
+        self._migrations = migrations
+        self._attributes = {UNKNOWN_FIELDS, *caches, *(field.name for field in dataclasses.fields(cls))}
+
+    @cached_property
+    def _codec(self) -> Codec[Any]:
+        return codec_of(self._class, keeps_unknown=True)
+
+    def parse(self, body: bytes | None, version: int | None = None) -> Any:
+        """Returns a new object in the current version. It keeps the fields that this program does not know."""
+        if not body:
+            return self._class()
+        if version is None or version == self.version:
+            return self._codec.decode(body, "state")
+        if version > self.version:
+            raise ValueError(f"the state has version {version}, but the code has only {self.version}")
+        data = ANY.decode(body, "state")
+        for target in range(version + 1, self.version + 1):
+            if target not in self._migrations:
+                raise LookupError(f"the state has version {version}: add a migration to version {target}")
+            data = codec_of(dict).to_json(self._migrations[target](data), f"result of the migration to {target}")
+        return self._codec.from_json(data, "state")
+
+    def dump(self, state: object) -> bytes:
+        if not vars(state).keys() <= self._attributes:
+            name = min(vars(state).keys() - self._attributes)
+            raise TypeError(f"self.{name} would be lost: declare it in {self._class.__name__} with a type hint")
+        return self._codec.encode(state, "state")
+
+
+def members_of(cls: type) -> dict[str, Any]:
+    """Returns the attributes of a class and its bases, in the order of their definitions."""
+    return {name: value for base in reversed(cls.__mro__[:-1]) for name, value in vars(base).items()}
+
+
+def _make_dataclass(cls: type) -> None:
+    if any("__init__" in vars(base) and "__dataclass_fields__" not in vars(base) for base in cls.__mro__[:-1]):
+        raise TypeError(f"the actor {cls.__name__} cannot have or inherit __init__: give its fields defaults")
+    for name, hint in inspect.get_annotations(cls).items():
+        default = vars(cls).get(name)
+        if default is not None and default.__hash__ is None and not _is_class_variable(hint):
+            setattr(cls, name, dataclasses.field(default_factory=partial(copy.deepcopy, default)))
+    dataclasses.dataclass(cls, kw_only=True)
+
+
+def _check_fields(cls: type) -> None:
+    if not cls.__dictoffset__:
+        raise TypeError(f"the actor {cls.__name__} cannot have slots")
+    for field in dataclasses.fields(cls):
+        name = f"{cls.__name__}.{field.name}"
+        if isinstance(field.default, Map):
+            raise TypeError(f"{name} is a map, which has no hint: write {field.name} = posthorn.Map[TYPE]()")
+        if inspect.isfunction(getattr(cls, field.name, None)):
+            raise TypeError(f"{name} is both a field and a method")
+        if field.init and field.default is field.default_factory is dataclasses.MISSING:
+            raise TypeError(f"{name} needs a default, which is its value in a new actor")
+    for base in cls.__mro__:
+        for name, value in vars(base).items():
+            is_constant = name.isupper() or name.startswith("__") or not isinstance(value, list | dict | set)
+            if not is_constant and not _is_class_variable(inspect.get_annotations(base).get(name)):
+                raise TypeError(f"all actors would share {base.__name__}.{name}: make it a field, or a ClassVar")
+
+
+def _is_class_variable(hint: object) -> bool:
+    return str(hint).partition("[")[0].endswith("ClassVar")

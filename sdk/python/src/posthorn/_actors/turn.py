@@ -1,0 +1,251 @@
+"""What a handler can do besides changing its state."""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Mapping
+from dataclasses import dataclass
+from datetime import datetime
+from typing import TYPE_CHECKING, Any, Concatenate, Final, ParamSpec, TypeVar, overload
+
+from .._arguments import check_integer, check_string
+from .._codec import ANY
+from .._duration import Duration, date_of, datetime_of, milliseconds, time_limit
+from .._kind import Message, handler_of, kind_of, message_json, publication, untyped_message
+from .._wire.items import body_at
+from .answer import ask_id
+from .recorder import Recorder, current_recorder
+
+if TYPE_CHECKING:
+    from .._workflows.messages import Signal
+
+P = ParamSpec("P")
+T = TypeVar("T")
+
+LATER: Final[Any] = object()
+"""A handler returns this after `defer` or `stash`, in place of the reply that its return hint promises."""
+
+
+@dataclass(frozen=True)
+class Envelope:
+    """How a message was published. `content_type` is empty if the sender gave none, and `body` is as it was sent."""
+
+    type: str
+    content_type: str
+    exchange: str | None
+    routing_key: str | None
+    headers: Mapping[str, Any]
+    traceparent: str | None
+    body: bytes
+
+
+class Turn:
+    """One call of a handler. Its state and effects are committed together when it returns, and discarded if it raises.
+
+    The methods copy their arguments. They raise `RuntimeError` in a query, and after the turn has ended.
+    """
+
+    def __init__(self, recorder: Recorder) -> None:
+        self._recorder = recorder
+        self._item = recorder.task.item
+
+    @property
+    def id(self) -> str:
+        """The actor's id."""
+        return self.name.partition("/")[2]
+
+    @property
+    def name(self) -> str:
+        """The actor's name, `kind/id`."""
+        return str(self._item["actor"])
+
+    @property
+    def now(self) -> datetime:
+        """The node's time, in UTC."""
+        return datetime_of(self._item["now"])
+
+    @property
+    def attempts(self) -> int:
+        """How often this message has failed before."""
+        return int(self._recorder.message.get("attempts", 0))
+
+    @property
+    def is_aborted(self) -> bool:
+        """Whether the result can no longer count, as after a timeout. An `async def` handler is then cancelled."""
+        return self._recorder.task.is_aborted
+
+    @property
+    def envelope(self) -> Envelope:
+        """How the message was published."""
+        message = self._recorder.message
+        return Envelope(
+            type=message["type"],
+            content_type=message.get("contentType", "application/json"),
+            exchange=message.get("exchange"),
+            routing_key=message.get("routingKey"),
+            headers=message.get("headers", {}),
+            traceparent=message.get("traceparent"),
+            body=body_at(self._item, message.get("body")) or b"",
+        )
+
+    @overload
+    def send(
+        self, handler: Callable[Concatenate[Any, P], object], id: str, /, *args: P.args, **kwargs: P.kwargs
+    ) -> None: ...
+    @overload
+    def send(self, to: str, type: str, message: object = None, /) -> None: ...
+    def send(self, to: object, id_or_type: str, /, *args: Any, **kwargs: Any) -> None:
+        """Sends a message to an actor or a queue, or starts a run.
+
+        Example:
+            turn.send(Stock.add, "lamp", count=1)
+            turn.send(order, "7", sku="lamp")
+            turn.send("audit", "sold", {"sku": "lamp"})
+        """
+        if isinstance(to, str):
+            address, message = check_string(to, "the receiver"), untyped_message(id_or_type, *args, **kwargs)
+        else:
+            handler = handler_of(to)
+            address, message = handler.kind.address(id_or_type), handler.message(args, kwargs)
+        self._recorder.record("send", message.body, to=address, type=message.type)
+
+    @overload
+    def signal(self, workflow: Callable[..., object], id: str, signal: Signal[None], /) -> None: ...
+    @overload
+    def signal(self, workflow: Callable[..., object], id: str, signal: Signal[T], value: T, /) -> None: ...
+    def signal(self, workflow: object, id: str, signal: Signal[Any], value: object = None, /) -> None:
+        """Sends a signal to a run."""
+        self._recorder.record("send", signal.encode(value), to=kind_of(workflow).address(id), type=signal.name)
+
+    def ask(self, message: Message, id: str, /, *, timeout: Duration, on_reply: Callable[..., object]) -> str:
+        """Sends a request to the actor `id`, and returns the id of the request. Its outcome is a later turn.
+
+        Args:
+            message: The request.
+            id: The id of the receiver.
+            timeout: The outcome is a `CallTimeoutError` after this time.
+            on_reply: A method of this actor with the decorator `posthorn.on_reply`.
+
+        Example:
+            turn.ask(posthorn.message(Stock.take, count=1), "lamp", timeout=5, on_reply=self.taken)
+        """
+        recorder = self._recorder
+        if not isinstance(message, Message) or message.kind is None or timeout is None:
+            raise TypeError("an ask needs a timeout and a message such as posthorn.message(Stock.take, count=1)")
+        ask = ask_id(self._item["askPrefix"], recorder.task.next_number(), recorder.kind.reply_name(on_reply))
+        to = message.kind.address(id)
+        recorder.record("ask", message.body, to=to, type=message.type, within=time_limit(timeout), id=ask)
+        return ask
+
+    def publish(self, exchange: str, routing_key: str, message: object, *, type: str | None = None) -> None:
+        """Publishes JSON to an exchange, for consumers in any protocol."""
+        self._recorder.record("publish", message_json(message), **publication(exchange, routing_key, type))
+
+    def defer(self) -> str:
+        """Lets the caller wait for `reply` in a later turn, and returns its address.
+
+        Example:
+            self.waiting.append(turn.defer())
+            return posthorn.LATER
+        """
+        self._recorder.record("defer")
+        return str(self._recorder.message.get("caller", ""))
+
+    def reply(self, caller: str, value: object = None) -> None:
+        """Replies to a deferred caller, which may have gone."""
+        if check_string(caller, "the caller"):
+            self._recorder.record("reply", ANY.encode_result(value, "reply"), caller=caller)
+
+    def reply_error(self, caller: str, reason: str) -> None:
+        """Fails the call of a deferred caller."""
+        if check_string(caller, "the caller"):
+            self._recorder.record("reply", caller=caller, error=str(reason))
+
+    def remind(
+        self,
+        name: str,
+        message: Message,
+        *,
+        after: Duration | None = None,
+        at: datetime | None = None,
+        every: Duration | None = None,
+        cron: str | None = None,
+    ) -> None:
+        """Sets a durable reminder, which replaces one of the same name.
+
+        Args:
+            name: The name of the reminder.
+            message: The message that this actor then gets.
+            after: The delay.
+            at: The instant, in place of `after`.
+            every: The period. It is also the default of `after`.
+            cron: A schedule in UTC, such as `"30 3 * * 1-5"`, in place of all the above.
+
+        Example:
+            turn.remind("abandoned", posthorn.message(Cart.expire), after=timedelta(days=7))
+        """
+        if after is None and at is None:
+            after = every
+        if [after, at, cron].count(None) != 2:
+            raise TypeError("a reminder needs one of 'after', 'at', 'every' and 'cron'")
+        date = None if at is None else max(date_of(at), 0)
+        schedule = None if cron is None else check_string(cron, "'cron'")
+        self._later("remind", name, message, every, after=milliseconds(after), at=date, cron=schedule)
+
+    def cancel_reminder(self, name: str) -> None:
+        """Removes a reminder, if it exists."""
+        self._recorder.record("cancelReminder", name=check_string(name, "the name"))
+
+    def timer(
+        self, name: str, message: Message, *, after: Duration | None = None, every: Duration | None = None
+    ) -> None:
+        """Like `remind`, but costs no write, and is lost when the actor restarts."""
+        if (after is None) == (every is None):
+            raise TypeError("a timer needs either 'after' or 'every'")
+        self._later("timer", name, message, every, after=milliseconds(after))
+
+    def cancel_timer(self, name: str) -> None:
+        """Removes a timer, if it exists."""
+        self._recorder.record("cancelTimer", name=check_string(name, "the name"))
+
+    def stash(self) -> None:
+        """Postpones this message until `unstash`. Its caller keeps waiting, so return `posthorn.LATER`."""
+        self._recorder.record("stash")
+
+    def unstash(self) -> None:
+        """Delivers the stashed messages again, in order and before newer ones."""
+        self._recorder.record("unstash")
+
+    def forget(self) -> None:
+        """Erases the actor's state, maps and reminders. This turn's reply and messages are still sent."""
+        self._recorder.record("forget")
+
+    def key(self) -> str:
+        """Returns an idempotency key that is the same in every attempt at this message.
+
+        Call it before an effect on another system: it also waits until all earlier turns are durable.
+        """
+        return self._recorder.wait(self.akey())
+
+    async def akey(self) -> str:
+        """Like `key`, for `async def` handlers."""
+        if self._recorder.of == "query":
+            raise RuntimeError("a query has no idempotency key")
+        return str((await self._recorder.read("key"))["key"])
+
+    def _later(self, do: str, name: str, message: Message, every: Duration | None, **when: object) -> None:
+        kind = self._recorder.kind
+        is_own = isinstance(message, Message) and (message.kind or kind).name == kind.name
+        if not is_own or message.type not in kind.messages:
+            raise TypeError(f"reminders and timers go to the actor itself: pass a posthorn.message for '{kind.name}'")
+        if every is not None:
+            when["every"] = check_integer(milliseconds(every), "'every' in milliseconds")
+        self._recorder.record(do, message.body, name=check_string(name, "the name"), type=message.type, **when)
+
+
+def turn() -> Turn:
+    """Returns the turn or query that is running.
+
+    Raises:
+        RuntimeError: No handler of an actor is running.
+    """
+    return Turn(current_recorder("posthorn.turn()"))
