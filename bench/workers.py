@@ -9,6 +9,7 @@
     overhead   a single call in a worker against one in process, on one node and with one client
     cpp_calls  `counter` in a C++ worker against the same service in process
     cpp_ring   the same comparison for 10,000 messages that 1,000 actors pass on, so that no client limits the rate
+    py_CASE    `counter`, `hot`, `single` or `workflow` in a Python worker against the TypeScript worker, with the same callers
 
 Each run has a new store. The systems alternate, and the results are medians of the rounds. The exit code is 1 if a target is missed.
 """
@@ -26,20 +27,25 @@ import launcher
 
 import cpp_worker  # type: ignore[import]  # launcher.py puts these on the import path.
 import harness  # type: ignore[import]
+import python_sdk  # type: ignore[import]
 import typescript_sdk  # type: ignore[import]
 
 SCRIPT = pathlib.Path(__file__).resolve().with_suffix(".mjs")
 PEER_CASES = ("counter", "hot", "single", "workflow")
 CPP_CASES, CPP_SHARE_MIN = ("cpp_calls", "cpp_ring"), 0.5
-CASES = (*PEER_CASES, *CPP_CASES, "large", "overhead", "memory")
+PYTHON_CASES, PYTHON_RATE_MIN, PYTHON_SHARE_MIN = tuple(f"py_{case}" for case in PEER_CASES), 10_000, 1 / 3
+CASES = (*PEER_CASES, *CPP_CASES, *PYTHON_CASES, "large", "overhead", "memory")
 RATIO_MIN, OVERHEAD_MS_MAX = 8, 0.3
 Results = dict[str, float]
 
 
-def measure(case: str, options: argparse.Namespace) -> Results:
+def measure(case: str, options: argparse.Namespace, in_python: bool = False) -> Results:
     program = options.counter_node if case == "overhead" else options.posthornd
     with launcher.node(program) as node, launcher.scenario(program) as context:
-        worker = typescript_sdk.worker(context, node, SCRIPT, "serve", options.cached_runs)
+        if in_python:
+            worker = python_sdk.program(context, node, SCRIPT.with_name("workers_app.py")).wait_for("serving")
+        else:
+            worker = typescript_sdk.worker(context, node, SCRIPT, "serve", options.cached_runs)
         amount = options.open_runs if case == "memory" else options.seconds
         callers = typescript_sdk.script(context, node, SCRIPT, case, amount, node.process.pid, worker.process.pid)
         return dict(json.loads(callers.finish(600 + options.seconds).splitlines()[-1]))
@@ -100,6 +106,15 @@ def report_cpp(case: str, options: argparse.Namespace) -> bool:
     return worker["share"] >= CPP_SHARE_MIN
 
 
+def report_python(case: str, options: argparse.Namespace) -> bool:
+    """Returns False if the counters miss both the rate and the share of TypeScript's rate."""
+    load = case.removeprefix("py_")
+    typescript, python = medians_in([[measure(load, options, in_python) for in_python in (False, True)] for _ in range(options.rounds)])
+    python["share"] = python["per_s"] / typescript["per_s"]
+    print(f"{case:11} TypeScript {line_of(typescript)}\n{case:11} Python     {line_of(python)}", flush=True)
+    return load != "counter" or python["per_s"] >= PYTHON_RATE_MIN or python["share"] >= PYTHON_SHARE_MIN
+
+
 def main() -> int:
     parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
     parser.add_argument("--posthornd", required=True)
@@ -114,7 +129,8 @@ def main() -> int:
     options = parser.parse_args()
     if {"overhead", *CPP_CASES} & set(options.only) and not options.counter_node:
         parser.error("`overhead` and the C++ cases need --counter-node")
-    missed = [case for case in options.only if not (report_cpp if case in CPP_CASES else report)(case, options)]
+    reports = dict.fromkeys(CPP_CASES, report_cpp) | dict.fromkeys(PYTHON_CASES, report_python)
+    missed = [case for case in options.only if not reports.get(case, report)(case, options)]
     if missed:
         print("missed targets:", ", ".join(missed))
     return 1 if missed else 0

@@ -103,7 +103,7 @@ class Compiler:
             return enum_converter(cls)
         if _is_record(cls):
             return self._named.get(hint) or self._record(hint, cls)
-        if cls is tuple and arguments and second is not Ellipsis:
+        if cls is tuple and arguments and Ellipsis not in arguments:
             return FixedArray([self.compile(argument) for argument in arguments])
         if cls in _ARRAYS:
             return Array(_ARRAYS[cls], self.compile(first))

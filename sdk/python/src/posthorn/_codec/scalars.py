@@ -148,7 +148,7 @@ def _bytes_converter(cls: type) -> Converter:
         return cls(data)
 
     items = {"type": "integer", "minimum": 0, "maximum": 255}
-    return Converted(cls, "an array of bytes", list, parse, type="array", items=items)
+    return Converted(cls, "an array of bytes", list, parse, type="array", format="bytes", items=items)
 
 
 def _iso_converter(cls: type[date | time], format: str) -> Converter:

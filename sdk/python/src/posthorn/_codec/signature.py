@@ -68,6 +68,9 @@ class Signature:
             value = args[0] if args else self.parameters[0].default
             if kwargs or value is inspect.Parameter.empty:
                 raise TypeError(f"{self._name}() takes its message as one positional argument")
+            # A stub has this default.
+            if value is Ellipsis:
+                return b"{}"
         else:
             value = dict(zip(self._positional, args, strict=False), **kwargs)
             if len(value) < len(args) + len(kwargs):

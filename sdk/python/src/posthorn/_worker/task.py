@@ -116,7 +116,7 @@ class Task:
         future = self._reads[number] = asyncio.get_running_loop().create_future()
         self._unsent_reads.append({"t": "read", "grant": self.item["grant"], "id": number, **fields})
         self._send_next_read()
-        value = await future
+        value: Item = await future
         if "error" in value:
             raise PosthornError(value["error"])
         return value
