@@ -100,14 +100,13 @@ class Threads:
     def __init__(self, environment: Environment) -> None:
         self._environment = environment
         self._loop = asyncio.get_running_loop()
-        self._loop_thread = threading.get_ident()
         self._pools = {lane: ThreadPool(f"posthorn-{lane}") for lane in ("turns", "queries", "steps")}
         self._posted: deque[tuple[Callable[..., object], tuple[Any, ...]]] = deque()
         self._is_loop_woken = False
 
     @property
     def is_on_loop(self) -> bool:
-        return threading.get_ident() == self._loop_thread
+        return asyncio._get_running_loop() is self._loop
 
     def run(self, lane: str, context: Context, function: Callable[[], T]) -> asyncio.Future[T]:
         future: asyncio.Future[T] = self._loop.create_future()

@@ -1,0 +1,83 @@
+"""The options of clients and of single calls."""
+
+import asyncio
+import math
+from typing import Any, TypedDict, cast
+
+from .._arguments import check_integer, check_options, check_string
+from .._duration import Duration, time_limit
+from .._environment import REAL_ENVIRONMENT
+from .._wire.settings import ConnectionOptions
+from .._wire.socket_transport import SocketTransport
+from .._workflows.workflow import IdReuse, check_reuse
+from .calls import CallLimits, Calls
+
+
+class ClientOptions(ConnectionOptions, total=False):
+    """The options of a client, beside those of its connection. Here, `connect_timeout` is 10 s by default.
+
+    Attributes:
+        timeout: The default timeout of a call. `None` sets no limit. Default: 60 s.
+        open_calls_max: Further calls raise `OverloadedError`. Default: 100,000.
+        open_bytes_max: The same for the total size of their messages. Default: 64 MiB.
+    """
+
+    timeout: Duration | None
+    open_calls_max: int
+    open_bytes_max: int
+
+
+class CallOptions(TypedDict, total=False):
+    """The arguments of `with_options`.
+
+    Attributes:
+        timeout: How long to wait, across all reconnects. `None` sets no limit. The message may still be handled later.
+        key: An idempotency key. For 24 hours, the actor answers repetitions with its first reply.
+        traceparent: The W3C trace context that the turn continues.
+        reuse: Applies to a start whose id already has a run. Default: the policy of the workflow.
+    """
+
+    timeout: Duration | None
+    key: str | None
+    traceparent: str | None
+    reuse: IdReuse | None
+
+
+def timeout_of(duration: Duration | None) -> float:
+    return math.inf if duration is None else time_limit(duration)
+
+
+def check_call_options(options: CallOptions) -> None:
+    check_options(options, CallOptions.__annotations__, "a call")
+    timeout_of(options.get("timeout"))
+    check_reuse(options.get("reuse"))
+    for name in ("key", "traceparent"):
+        if (value := options.get(name)) is not None and not check_string(value, f"'{name}'"):
+            raise ValueError(f"'{name}' must not be empty")
+
+
+class ClientSettings:
+    """The checked options of a client."""
+
+    def __init__(self, options: ClientOptions) -> None:
+        check_options(options, ClientOptions.__annotations__, "a client")
+        rest: dict[str, Any] = {"connect_timeout": 10, **options}
+        self.timeout = timeout_of(rest.pop("timeout", 60))
+        self._limits = CallLimits(
+            check_integer(rest.pop("open_calls_max", CallLimits.count), "'open_calls_max'"),
+            check_integer(rest.pop("open_bytes_max", CallLimits.size), "'open_bytes_max'"),
+        )
+        self._connection = cast(ConnectionOptions, rest)
+        # This reports an invalid URL where the client is created.
+        self._new_transport()
+
+    def new_calls(self, loop: asyncio.AbstractEventLoop) -> Calls:
+        return Calls(
+            self._new_transport,
+            self._limits,
+            REAL_ENVIRONMENT,
+            lambda delay, action: loop.call_later(delay / 1000, action).cancel,
+        )
+
+    def _new_transport(self) -> SocketTransport:
+        return SocketTransport(self._connection)

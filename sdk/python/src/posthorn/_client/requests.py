@@ -1,0 +1,97 @@
+"""Builds the `call` items of a client, and turns the errors in their replies into exceptions."""
+
+from collections.abc import Container
+from typing import Any, Unpack
+
+from .. import errors
+from .._codec import ANY
+from .._kind import Message
+from .._scope import current_scope
+from .._wire.items import Item, body_at, without_none
+from .calls import Call, Nature
+from .channel import Channel
+from .options import CallOptions, check_call_options, timeout_of
+
+_ADVICE = {
+    "turn": "inside a turn, a client can only query: use send, ask or publish of posthorn.turn()",
+    "query": "a query cannot use a client: it may read only its own state and maps",
+    "workflow": "workflow code cannot use a client, because it is replayed: use w.call, w.send or w.step",
+}
+_ERRORS: dict[str, type[errors.PosthornError]] = {
+    "conflict": errors.ConflictError,
+    "forbidden": errors.ForbiddenError,
+    "invalid": errors.InvalidError,
+    "not_found": errors.NotFoundError,
+    "timeout": errors.CallTimeoutError,
+}
+
+
+class Requests:
+    """A channel with the options of `with_options`."""
+
+    def __init__(self, channel: Channel, **options: Unpack[CallOptions]) -> None:
+        check_call_options(options)
+        self.channel = channel
+        self.options = options
+        self.timeout = timeout_of(options["timeout"]) if "timeout" in options else channel.timeout
+
+    def with_options(self, **options: Unpack[CallOptions]) -> "Requests":
+        return Requests(self.channel, **(self.options | options))
+
+    async def request(self, to: str, message: Message, nature: Nature) -> bytes | None:
+        """Returns the body of the actor's reply."""
+        reply = await self._deliver("request", to, message, nature)
+        match reply.get("type"):
+            case "posthorn.done":
+                return None
+            case "posthorn.error":
+                raise errors.RejectedError(json_of(reply))
+            case "posthorn.conflict":
+                raise errors.ConflictError("the idempotency key was already used for another message")
+        return body_at(reply, reply.get("body"))
+
+    async def send(self, to: str, message: Message, nature: Nature) -> None:
+        await self._deliver("send", to, message, nature)
+
+    async def control(self, op: str, nature: Nature, /, **arguments: object) -> Any:
+        """Runs an operation on schedules, limits, searches or jobs."""
+        return json_of(await self.make({"do": "control", "op": op, "body": 0, "b": [object_of(arguments)]}, nature))
+
+    async def all_pages(self, subject: str) -> list[Any]:
+        entries, after = [], ""
+        while after is not None:
+            page = await self.control(f"{subject}.list", "query", after=after)
+            entries += page[subject]
+            after = page["next"]
+        return entries
+
+    async def make(self, item: Item, nature: Nature) -> Item:
+        scope = current_scope()
+        if scope and scope.of in _ADVICE and (scope.of, nature) != ("turn", "query"):
+            raise RuntimeError(_ADVICE[scope.of])
+        self._refuse_unused(item)
+        item["traceparent"] = self.options.get("traceparent") or (scope.traceparent if scope else None)
+        reply = await self.channel.make(Call(item, nature, self.timeout))
+        if "error" in reply:
+            raise _ERRORS.get(reply["error"], errors.PosthornError)(reply.get("text"))
+        return reply
+
+    async def _deliver(self, verb: str, to: str, message: Message, nature: Nature) -> Item:
+        item: Item = {"do": verb, "to": to, "type": message.type, "body": 0, "b": [message.body]}
+        if nature != "query":
+            item["key"] = self.options.get("key")
+        return await self.make(item, nature)
+
+    def _refuse_unused(self, used: Container[str]) -> None:
+        for name in ("key", "reuse"):
+            if name not in used and self.options.get(name) is not None:
+                raise TypeError(f"the option '{name}' does not apply to this call")
+
+
+def object_of(fields: dict[str, Any]) -> bytes:
+    """Encodes the fields that are not None."""
+    return ANY.encode(without_none(fields), "arguments")
+
+
+def json_of(reply: Item) -> Any:
+    return ANY.decode(body_at(reply, reply.get("body")), "reply")
