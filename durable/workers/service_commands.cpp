@@ -41,7 +41,9 @@ result<void> check_fits_node(const node_context& node, const kind_manifest& kind
   if (!vhost) return {};
   const auto where = vhost->snapshot();
   const auto* const queue = where->find_queue(kind.name);
-  if (queue == nullptr || (*queue)->rules.dead_letter_routing_key == kind.name + "/0") return {};
+  if (queue == nullptr) return {};
+  const auto arguments = decode_table(std::as_bytes(std::span{(*queue)->arguments}));
+  if (arguments && rules_of(*arguments).dead_letter_routing_key == kind.name + "/0") return {};
   return refused(
       "the activity " + in_quotes(kind.name) +
       " needs a queue of its name, and one with other arguments exists: delete it, or rename the activity");
