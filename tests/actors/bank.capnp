@@ -22,3 +22,25 @@ struct Announce { exchange @0 :Text; key @1 :Text; }
 struct Script { json @0 :Text; }
 struct Line { text @0 :Text; }
 struct Notes { text @0 :Text; caller @1 :Text; }
+
+# It has every sort of field, for the schemas in manifests.
+struct Folder {
+  enum Colour { red @0; blue @1; }
+  struct Box(T) { content @0 :T; }
+  struct Ask {}
+
+  title @0 :Text = "new";
+  size @1 :Int64 = -7;
+  isOpen @2 :Bool = true;
+  colour @3 :Colour = blue;
+  union {
+    owner :group { name @6 :Text; share @7 :Float32 = 0.5; }
+    nobody @4 :Void;
+    token @5 :Data;
+  }
+  parent @8 :Folder;
+  rows @9 :List(List(UInt8)) = [[1], []];
+  label @10 :Box(Text);
+  first @11 :Box(Deposit) = (content = (amount = 3));
+  other @12 :AnyPointer;
+}

@@ -10,16 +10,20 @@
 // With LEDGER_NOTES=N, the node has only the kind "note", in N shards. It has a query and an index, and the number 0 forgets it.
 // With LEDGER_BOOKINGS=N, it has only the service of bookings.cpp, in N shards.
 // With LEDGER_DIARIES=1, it has only that of diaries.cpp.
+//
+// `ledger_node serve bookings|diaries|ledger` runs a service as a worker instead.
 #include "broker/broker.hpp"
 #include "durable/actor_registry.hpp"
 #include "node/daemon.hpp"
 #include "posthorn/durable.hpp"
 #include "posthorn/lease.hpp"
+#include "posthorn/serve.hpp"
 #include "posthorn/service.hpp"
 #include "tests/ledger_node/bookings.hpp"
 #include "tests/ledger_node/diaries.hpp"
 #include "tests/ledger_node/ledger.capnp.h"
 
+#include <cstdio>
 #include <cstdlib>
 #include <stdexcept>
 #include <string>
@@ -155,6 +159,21 @@ posthorn::result<void> add_kinds(posthorn::broker& node) {
   return node.context().actors->add(std::move(kinds));
 }
 
+int serve_as_worker(std::string_view name) {
+  const auto all =
+      name == "bookings" ? booking_service(3, 1)
+      : name == "diaries"
+          ? diary_service()
+          : posthorn::service("ledger").with(
+                kind_named("first").on<ledger::Add>(on_add).on<ledger::Later>(on_later), second());
+  const auto served = posthorn::serve({}, all);
+  if (!served) (void)std::fprintf(stderr, "ledger_node: %s\n", served.error().text.c_str());
+  return served ? 0 : 1;
+}
+
 }  // namespace
 
-int main(int argc, char** argv) { return posthorn::run_daemon(argc, argv, {}, add_kinds); }
+int main(int argc, char** argv) {
+  if (argc == 3 && std::string_view{argv[1]} == "serve") return serve_as_worker(argv[2]);
+  return posthorn::run_daemon(argc, argv, {}, add_kinds);
+}

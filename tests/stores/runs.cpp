@@ -2,6 +2,8 @@
 //
 //   stored_runs make DIR     starts them during an outage, and writes the keys of the open calls to DIR/keys
 //   stored_runs go_on DIR    ends the outage, and prints what the activity then does
+//
+// With IN_WORKER=1, the code runs in a worker: tests/simulated_worker/.
 #include "tests/stores/actors.capnp.h"
 
 #include <posthorn/slim/testing.hpp>
