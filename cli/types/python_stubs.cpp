@@ -166,8 +166,8 @@ private:
   void write_run_message(const kind& of, const operation& one, std::string_view type,
                          const std::string& types) {
     out_ << "\n\n"
-         << take_variable(of.name + ' ' + one.name) << ": " << type << '[' << types << "] = " << type << '('
-         << string_literal(one.name) << ", " << types << ")\n"
+         << take_variable(of.name + ' ' + one.name) << ": " << type << '[' << types << "] = " << type
+         << ".remote(" << string_literal(one.name) << ", " << types << ")\n"
          << python_docstring("", one.description);
   }
 

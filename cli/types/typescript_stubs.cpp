@@ -54,8 +54,8 @@ private:
       case shape::integer:
       case shape::number: return "number";
       case shape::string: return "string";
-      case shape::int64: return is_input ? "`${bigint}` | number" : "`${bigint}`";
-      case shape::bytes: return "number[]";
+      case shape::int64: return is_input ? "`${bigint}` | bigint | number" : "`${bigint}`";
+      case shape::bytes: return is_input ? "number[] | Uint8Array" : "number[]";
       case shape::literal: return type.literal;
       case shape::list: return "Array<" + parts.front() + '>';
       case shape::map: return "{ [key: string]: " + parts.front() + " }";
