@@ -52,7 +52,9 @@ def configure(t, *tables):
 
 
 def node_with(t, *tables, **arguments):
-    return t.node(options=["--config", configure(t, *tables)], **arguments)
+    node = t.node(options=["--config", configure(t, *tables)], **arguments)
+    logged(node, "the node is ready")
+    return node
 
 
 def python_worker(t, **keys):
@@ -197,7 +199,7 @@ def test_a_stop_reaches_the_child_of_a_script_and_kills_a_deaf_process(t):
 
 
 def test_output_and_memory_are_bounded(t):
-    hostile = r"printf 'a\033[2J\377\0\t\"b\r\n%05000d\nlast' 0; exec sleep 600".replace(r'\"', '"')
+    hostile = r"printf 'a\033[2J\377\0\t\42b\r\n%05000d\nlast' 0; exec sleep 600"
     node = node_with(t, table("text", hostile), table("flood", "seq 100000; exec sleep 600"),
                      table("leak", [sys.executable, "-c", "import time; kept = b'x' * 40_000_000; time.sleep(600)"], max_memory="30 MB"),
                      environment={"POSTHORN_LOG_FORMAT": "json"})
@@ -292,8 +294,8 @@ def answer_to_run(token, secret, user=None):
 
 def test_a_program_needs_both_the_token_and_the_user_of_the_node(t):
     token = json.loads(pathlib.Path(t.node().data_dir, "admin-token").read_text(encoding="utf-8"))
-    contains(answer_to_run(token, token["secret"]), "command is missing")
+    contains(answer_to_run(token, token["token"]), "command is missing")
     equal(answer_to_run(token, "0" * 64), "")
     if os.geteuid() != 0:
         raise skip("only root can connect as another user")
-    contains(answer_to_run(token, token["secret"], user=65534), "only the user that runs the node")
+    contains(answer_to_run(token, token["token"], user=65534), "only the user that runs the node")

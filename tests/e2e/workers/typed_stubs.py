@@ -177,7 +177,7 @@ def test_a_new_python_project_passes_its_test_and_serves(t):
     node, folder = t.node(), pathlib.Path(t.directory, "shop")
     contains(t.posthorn("new", "--lang", "python", folder).stdout, "python -m posthorn dev app.py")
     # Only an installed package registers its plugin.
-    succeeds(t, node, folder, sys.executable, "-m", "pytest", "-p", "posthorn.testing.plugin")
+    succeeds(t, node, folder, sys.executable, "-m", "pytest", "-p", "posthorn.testing.pytest_plugin")
     python_sdk.program(t, node, folder / "app.py")
     wait_for_workers(node, 1)
     equal(request(node.http_port, "/actors/counter/a/add", {"amount": 1}), (200, 1))

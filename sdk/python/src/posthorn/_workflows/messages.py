@@ -87,6 +87,11 @@ class Signal(RunMessage[T]):
     def __init__(self, name: str, type: object = None) -> None:
         super().__init__(name, type)
 
+    @staticmethod
+    def remote(name: str, type: object = None) -> Signal[Any]:
+        """Refers to a signal of another service. This program's workflows do not accept it."""
+        return _RemoteSignal(name, type)
+
 
 class Update(RunMessage[T], Generic[T, R]):
     """A signal that has a reply. Define it at the top level of a module.
@@ -117,6 +122,11 @@ class Update(RunMessage[T], Generic[T, R]):
         super().__init__(name, type)
         self.reply = reply
 
+    @staticmethod
+    def remote(name: str, type: object = None, reply: object = None) -> Update[Any, Any]:
+        """Refers to an update of another service. This program's workflows do not accept it."""
+        return _RemoteUpdate(name, type, reply)
+
     @cached_property
     def reply_codec(self) -> Codec[R]:
         return codec_of(self.reply)
@@ -126,3 +136,11 @@ class Update(RunMessage[T], Generic[T, R]):
 
     def form(self) -> dict[str, Any]:
         return without_none({**super().form(), "reply": None if self.reply is None else self.reply_codec.schema()})
+
+
+class _RemoteSignal(Signal[Any]):
+    defined = {}
+
+
+class _RemoteUpdate(Update[Any, Any]):
+    defined = {}
