@@ -156,6 +156,7 @@ actor_registry::kind_entry& actor_registry::put_kind(const std::shared_ptr<const
     tree_->add(std::move(child));
   }
   auto& entry = to.at(name);
+  if (kind->is_workflow && !entry.kind->is_workflow) entry.figures.add_run_counters(node_.system, name);
   entry.kind = kind;
   entry.rules = kind->mailbox();
   sweeps_->replace(kind, is_deleted);

@@ -36,7 +36,8 @@ void actor_handler::open_calls(std::shared_ptr<activity_threads> threads) {
 bool actor_handler::is_outdated() const {
   const auto next = kind_->served ? node_.actors->find_kind(kind_->name) : nullptr;
   // The handlers of an activity with a queue run in the node, and contain its options.
-  return next && next != kind_ && (!next->served || next->worker_queue);
+  return next && next != kind_ && next->is_activity() == kind_->is_activity() &&
+         (!next->served || next->worker_queue);
 }
 
 bool actor_handler::update_kind() {

@@ -27,23 +27,7 @@ kind_stats::kind_stats(caf::actor_system& system, const std::string& kind, bool 
                            .counter_family("posthorn", "actor-requests-repeated", {"kind"},
                                            "Requests whose idempotency key was known.", "1", true)
                            ->get_or_add({{"kind", kind}});
-  if (is_workflow) {
-    auto* runs = registry.counter_family("posthorn", "workflow-runs", {"kind", "event"},
-                                         "Runs of workflows that started or ended.", "1", true);
-    auto counter = runs_.begin();
-    for (const std::string event : {"started", "completed", "failed", "cancelled", "terminated"})
-      *counter++ = runs->get_or_add({{"kind", kind}, {"event", event}});
-    auto* incidents = registry.counter_family(
-        "posthorn", "workflow-incidents", {"kind", "incident"},
-        "Starts, steps, signals and compensations that did not go as planned.", "1", true);
-    for (const std::string what : {"compensation_failed", "compensation_skipped", "unknown_outcome",
-                                   "unread_signal", "other_input", "cleanup_failed", "reset"})
-      *counter++ = incidents->get_or_add({{"kind", kind}, {"incident", what}});
-    auto* updates = registry.counter_family("posthorn", "workflow-updates", {"kind", "outcome"},
-                                            "Updates that runs have received.", "1", true);
-    for (const std::string outcome : {"answered", "refused", "unanswered"})
-      *counter++ = updates->get_or_add({{"kind", kind}, {"outcome", outcome}});
-  }
+  if (is_workflow) add_run_counters(system, kind);
   auto* queries = registry.counter_family("posthorn", "actor-queries", {"kind", "outcome"},
                                           "Queries that durable actors served without a write.", "1", true);
   queries_ = {queries->get_or_add({{"kind", kind}, {"outcome", "answered"}}),
@@ -54,6 +38,25 @@ kind_stats::kind_stats(caf::actor_system& system, const std::string& kind, bool 
        {death_reason::rejected, death_reason::expired, death_reason::maxlen, death_reason::delivery_limit}) {
     deaths_[static_cast<std::size_t>(why)] = deaths->get_or_add({{"kind", kind}, {"reason", to_string(why)}});
   }
+}
+
+void kind_stats::add_run_counters(caf::actor_system& system, const std::string& kind) {
+  auto& registry = system.metrics();
+  auto* runs = registry.counter_family("posthorn", "workflow-runs", {"kind", "event"},
+                                       "Runs of workflows that started or ended.", "1", true);
+  auto counter = runs_.begin();
+  for (const std::string event : {"started", "completed", "failed", "cancelled", "terminated"})
+    *counter++ = runs->get_or_add({{"kind", kind}, {"event", event}});
+  auto* incidents = registry.counter_family(
+      "posthorn", "workflow-incidents", {"kind", "incident"},
+      "Starts, steps, signals and compensations that did not go as planned.", "1", true);
+  for (const std::string what : {"compensation_failed", "compensation_skipped", "unknown_outcome",
+                                 "unread_signal", "other_input", "cleanup_failed", "reset"})
+    *counter++ = incidents->get_or_add({{"kind", kind}, {"incident", what}});
+  auto* updates = registry.counter_family("posthorn", "workflow-updates", {"kind", "outcome"},
+                                          "Updates that runs have received.", "1", true);
+  for (const std::string outcome : {"answered", "refused", "unanswered"})
+    *counter++ = updates->get_or_add({{"kind", kind}, {"outcome", outcome}});
 }
 
 }  // namespace posthorn

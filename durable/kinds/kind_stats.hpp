@@ -44,6 +44,8 @@ enum class run_event : std::uint8_t {
 class kind_stats {
 public:
   kind_stats(caf::actor_system& system, const std::string& kind, bool is_workflow = false);
+  // The name of a deleted kind may return as that of a workflow.
+  void add_run_counters(caf::actor_system& system, const std::string& kind);
 
   void on_turn(std::chrono::nanoseconds took, bool has_failed) const noexcept {
     seconds_->observe(std::chrono::duration<double>(took).count());
