@@ -61,7 +61,9 @@ def test_an_invalid_manifest_is_refused_with_its_reason(t):
             (actor("..", "add"), "must not start"), (actor("k"), "no handlers"), (actor("k", "posthorn.cancel"), "reserved"),
             (actor("k", "0x12"), "reserved"), (actor("k", "add", queries=["add"]), "both a message and a query"),
             (workflow("w", "progress"), "reserved"), (workflow("w", "start"), "reserved"), (workflow("w", maps=["m"]), "only an actor"),
-            ({**STOCK, "format": "capnp"}, "must be 'json'"), ({**STOCK, "version": -1}, "whole number"),
+            ({**STOCK, "format": "xml"}, "must be 'json'"), ({**STOCK, "version": -1}, "whole number"),
+            ({**STOCK, "format": "capnp"}, "lacks its 'state'"), ({**STOCK, "options": {"keepEvents": True}}, "does not apply"),
+            ({**STOCK, "type": "activity"}, "one message, 'call'"), ({**actor("k", "call", maps=["m"]), "type": "activity"}, "only an actor"),
             ({**STOCK, "indexes": ["i" * 33]}, "1 to 32"), ({**STOCK, "options": {"timeot": 1}}, "did you mean 'timeout'"),
             ({**STOCK, "options": {"attempts": 0}}, "from 1 to"), ({**STOCK, "options": {"retryMax": 1}}, "must not exceed"),
             ({**STOCK, "options": {"shardBy": "/"}}, "no id contains"), ({**STOCK, "options": {"retention": 1}}, "only a workflow"),
@@ -85,7 +87,7 @@ def test_a_release_that_contradicts_the_stored_ones_is_refused(t):
     equal(releases(node), ("1", ["1"]))
 
 
-def test_workers_and_cpp_programs_share_no_kind(t):
+def test_json_workers_and_cpp_programs_share_no_kind(t):
     (name, _), = stored.each_store(t, formats="17")
     require_refused(t, t.node(name), shop(kinds=[actor("plain", "add")]), "C++ program")
     node = standalone(t)
