@@ -32,7 +32,8 @@ programs = [
 
 recorded_tests = ['[#turn_recorder_test]', '[#durable_test]', '[#lifecycle_test]', '[#history_test]', '[#timers_test]',
   '[#conversation_test]', '[#replies_test]', '[#stash_test]']
-worker_tests = ['[workflow]']
+worker_tests = ['[#lifecycle_test]', '[#conversation_test]', '[#failing_test]', '[#key_epochs_test]', '[#lease_test]',
+  '[workflow]']
 
 unit_tests = []
 concurrency_tests = []
