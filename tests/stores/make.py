@@ -10,7 +10,7 @@ protocols-N.tar.gz has what protocols_content.py describes, and links-N.tar.gz w
 topics_content.py describes topics-N.tar.gz, and amqp10_content.py amqp10-N.tar.gz.
 encrypted-N.tar.gz is like format-N.tar.gz, but encrypted, and both kinds of keys were rotated afterwards. encrypted_topics-N.tar.gz has the topics.
 runs-N.tar.gz has the workflows of runs.cpp, whose program must be beside ACTORS. workers_content.py describes workers-N.tar.gz,
-and controls_content.py controls-N.tar.gz.
+and controls_content.py controls-N.tar.gz. capnp_content.py describes capnp-N.tar.gz, which needs ledger_node in the build of ACTORS.
 """
 import json
 import os
@@ -21,6 +21,7 @@ import tarfile
 import tempfile
 
 import amqp10_content
+import capnp_content
 import content
 import controls_content
 import links_content
@@ -87,6 +88,7 @@ def make_whole(prefix, actors, directory, target, is_encrypted=False):
 
 def main():
     prefix, actors, target = sys.argv[1:]
+    ledger_node = os.path.join(os.path.dirname(actors), "..", "ledger_node", "ledger_node")
     directory = tempfile.mkdtemp(prefix="posthorn-store-")
     try:
         make_whole(prefix, actors, directory, target)
@@ -97,7 +99,8 @@ def main():
         subprocess.run([os.path.join(os.path.dirname(actors), "stored_runs"), "make", os.path.join(directory, "runs")], check=True)
         pack(os.path.join(directory, "runs"), target.replace("format-", "runs-"))
         for kind, fill in (("protocols", protocols_content.fill), ("links", links_content.fill), ("amqp10", amqp10_content.fill),
-                           ("workers", workers_content.fill), ("controls", controls_content.fill)):
+                           ("workers", workers_content.fill), ("controls", controls_content.fill),
+                           ("capnp", lambda running: capnp_content.fill(ledger_node, running))):
             make_filled(prefix, os.path.join(directory, kind), target.replace("format-", f"{kind}-"), fill)
         os.environ.update(sample_keys.credential(directory, sample_keys.OLD))
         make_whole(prefix, actors, os.path.join(directory, "encrypted"), target.replace("format-", "encrypted-"), is_encrypted=True)

@@ -7,13 +7,16 @@ import subprocess
 import sys
 import tarfile
 
+from cpp_worker import cpp_worker
 from harness import equal, require, skip
 from subjects import ROOT
+from turn_ledger import ledger_node
 
 RELEASED_FORMATS = {"5f52802": "5", "113004a": "10", "45b50b7f": "17"}
 STORES = os.path.join(ROOT, "tests", "stores")
 sys.path.append(STORES)
 import amqp10_content  # noqa: E402
+import capnp_content  # noqa: E402
 import content  # noqa: E402
 import controls_content  # noqa: E402
 import links_content  # noqa: E402
@@ -111,6 +114,16 @@ def test_stored_updates_schedules_and_limits_go_on(t):
         controls_content.check(t, t.node(name))
 
 
+def test_a_stored_cpp_service_is_readable_and_goes_on(t):
+    for name, directory in each_store(t, "capnp"):
+        verified = t.posthorn("verify", directory)
+        equal(verified.returncode, 0, verified.stdout + verified.stderr)
+        node = t.node(name)
+        capnp_content.check_stored(node)
+        cpp_worker(t, node, "serve", "diaries", program=ledger_node(t)).serving()
+        capnp_content.check(node)
+
+
 def test_encrypted_stores_open_with_their_last_master_key(t):
     key = sample_keys.credential(t.directory, sample_keys.CURRENT)
     for name, directory in each_store(t, "encrypted"):
@@ -133,10 +146,18 @@ def test_durable_actors_go_on_from_what_older_programs_have_stored(t):
 
 
 def test_stored_runs_replay_and_their_calls_keep_their_keys(t):
+    continue_stored_runs(t)
+
+
+def test_stored_runs_of_a_program_go_on_in_a_worker(t):
+    continue_stored_runs(t, IN_WORKER="1")
+
+
+def continue_stored_runs(t, **environment):
     if not t.suite.options.stored_actors:
         raise skip("no --stored-actors given")
     program = os.path.join(os.path.dirname(t.suite.options.stored_actors), "stored_runs")
     for name, directory in each_store(t, "runs"):
-        done = subprocess.run([program, "go_on", directory], capture_output=True, text=True, timeout=60, check=False)
+        done = subprocess.run([program, "go_on", directory], capture_output=True, text=True, timeout=60, env={**os.environ, **environment}, check=False)
         equal(done.stdout.splitlines(), ["run/auction slow close, with its key", "run/child charge", "run/compensating slow refund, with its key",
                                          "run/parent ship", "run/stopped refund", "3 completed", "1 failed", "1 cancelled"], f"{name}: {done.stderr}")
