@@ -10,6 +10,7 @@
 #include <capnp/serialize.h>
 
 #include <limits>
+#include <stdexcept>
 
 namespace posthorn {
 
@@ -35,6 +36,49 @@ void hide_null_fields(capnp::JsonValue::Builder value, capnp::Type type) {  // N
       hide_null_fields(member.getValue(), field->getType());
     }
   }
+}
+
+// With a wide struct, a few bytes in one format become kilobytes in the other.
+constexpr std::size_t conversion_memory_max = std::size_t{256} << 20U;
+
+class bounded_builder final : public capnp::MallocMessageBuilder {
+public:
+  kj::ArrayPtr<capnp::word> allocateSegment(capnp::uint words_min) override {
+    if ((words_ + words_min) * sizeof(capnp::word) > conversion_memory_max)
+      throw std::length_error{"it needs too much memory"};
+    auto segment = MallocMessageBuilder::allocateSegment(words_min);
+    words_ += segment.size();
+    return segment;
+  }
+
+private:
+  std::size_t words_ = 0;
+};
+
+// Adds an estimate of the memory that the codec needs for the value, and throws beyond the limit.
+void add_json_memory(const capnp::DynamicValue::Reader& value, std::size_t& sum) {
+  constexpr std::size_t per_value = 32;
+  sum += per_value;
+  if (value.getType() == capnp::DynamicValue::DATA) {
+    sum += value.as<capnp::Data>().size() * per_value;
+  } else if (value.getType() == capnp::DynamicValue::ENUM) {
+    KJ_IF_MAYBE (known, value.as<capnp::DynamicEnum>().getEnumerant())
+      sum += known->getProto().getName().size();
+  } else if (value.getType() == capnp::DynamicValue::LIST) {
+    for (const auto element : value.as<capnp::DynamicList>()) add_json_memory(element, sum);
+  } else if (value.getType() == capnp::DynamicValue::STRUCT) {
+    const auto all = value.as<capnp::DynamicStruct>();
+    for (const auto field : all.getSchema().getFields()) {
+      sum += field.getProto().getName().size();
+      if (all.has(field)) add_json_memory(all.get(field), sum);
+    }
+  }
+  if (sum > conversion_memory_max) throw turn_error{"a message needs too much memory in JSON"};
+}
+
+// The name of a compiled struct starts with its file.
+bool is_from_manifest(capnp::StructSchema schema) {
+  return schema.getProto().getDisplayName().findFirst(':') == nullptr;
 }
 
 }  // namespace
@@ -69,7 +113,7 @@ void decode_json_body(capnp::StructSchema schema, std::span<const std::byte> bod
 std::vector<std::byte> flat_body(capnp::StructSchema schema, std::span<const std::byte> body,
                                  body_format format, unknown_fields unknown) {
   if (format == body_format::json) {
-    capnp::MallocMessageBuilder builder;
+    bounded_builder builder;
     decode_json_body(schema, body, builder, unknown);
     const auto words = capnp::messageToFlatArray(builder);
     const auto bytes = std::as_bytes(std::span{words.begin(), words.size()});
@@ -94,6 +138,7 @@ std::string json_body_of(capnp::StructSchema schema, std::span<const std::byte> 
     throw turn_error{"a reply of type '" + struct_name(schema) + "' in JSON " + checked.error().text};
   auto reader = checked_reader(aligned);
   const capnp::DynamicValue::Reader root = reader.getRoot<capnp::DynamicStruct>(schema);
+  if (std::size_t memory = 0; is_from_manifest(schema)) add_json_memory(root, memory);
   return capnp::JsonCodec{}.encode(root, capnp::Type{schema}).cStr();
 }
 

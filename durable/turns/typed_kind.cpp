@@ -2,10 +2,8 @@
 
 #include "durable/encoding/equal_values.hpp"
 #include "durable/encoding/known_types.hpp"
-#include "durable/encoding/message_tree.hpp"
 #include "durable/turns/json_bodies.hpp"
 
-#include <capnp/compat/json.h>
 #include <capnp/dynamic.h>
 #include <capnp/serialize.h>
 
@@ -29,11 +27,9 @@ capnp::DynamicStruct::Reader load_struct(capnp::StructSchema schema, capnp::Mess
 
 actor_kind::printer json_printer(capnp::StructSchema schema) {
   return [schema](std::span<const std::byte> stored) -> std::string {
-    if (const auto checked = stored.empty() ? result<void>{} : check_tree(stored, json_nesting_max); !checked)
-      throw unreadable_message{"it " + checked.error().text};
-    capnp::MallocMessageBuilder builder;
-    const capnp::DynamicValue::Reader root = load_struct(schema, builder, stored);
-    return capnp::JsonCodec{}.encode(root, capnp::Type{schema}).cStr();
+    if (!stored.empty()) return json_body_of(schema, stored);
+    return json_body_of(
+        schema, flat_body(schema, std::as_bytes(std::span{std::string_view{"{}"}}), body_format::json));
   };
 }
 
@@ -60,8 +56,7 @@ void add_printed_type(actor_kind& kind, const std::string& type, capnp::StructSc
 
 actor_kind::form form_of(const std::shared_ptr<const capnp::StructSchema>& schema) {
   const auto check = [schema](std::span<const std::byte> body) {
-    capnp::MallocMessageBuilder unused;
-    decode_json_body(*schema, body, unused);
+    (void)flat_body(*schema, body, body_format::json);
   };
   return {check, schema};
 }

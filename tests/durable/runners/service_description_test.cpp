@@ -125,6 +125,24 @@ TEST_CASE("a schema that is unsafe to use is refused", "[manifest]") {
   }
 }
 
+TEST_CASE("a wide struct cannot make a conversion exhaust the memory", "[manifest]") {
+  std::string fields = R"({"name":"all","type":"0x8000000000000001","lists":1})";
+  for (int at = 0; at < 500; ++at)
+    fields += R"(,{"type":"Void","name":")" + std::string(190, 'a') + std::to_string(at) + "\"}";
+  const auto text =
+      R"({"0x8000000000000001":{"name":"S","dataWords":512,"pointers":1,"fields":[)" + fields + "]}}";
+  const auto all = service_schemas::load(posthorn::parse_json(text).value).value();
+  const auto wide = all->structs().begin()->second;
+  const auto list_of = [wide](int count) {
+    std::string json = R"({"all":[{})";
+    while (--count != 0) json += ",{}";
+    return flat(wide, json + "]}");
+  };
+  CHECK_THROWS_WITH(list_of(70'000), ContainsSubstring("too much memory"));
+  const auto bytes = list_of(3000);
+  CHECK_THROWS_WITH(posthorn::json_body_of(wide, bytes), ContainsSubstring("too much memory in JSON"));
+}
+
 template <class Map>
 std::vector<std::string> keys_of(const Map& all) {
   std::vector<std::string> out;
