@@ -5,23 +5,29 @@ from __future__ import annotations
 from collections.abc import Callable, Mapping
 from dataclasses import dataclass
 from datetime import datetime
-from typing import TYPE_CHECKING, Any, Concatenate, Final, ParamSpec, TypeVar, overload
+from typing import Any, Concatenate, Final, ParamSpec, TypeVar, overload
 
 from .._arguments import check_integer, check_string
 from .._codec import ANY
 from .._duration import Duration, date_of, datetime_of, milliseconds, time_limit
-from .._kind import Message, handler_of, kind_of, message_json, publication, untyped_message
+from .._kind import Message, message_json, publication
 from .._wire.items import body_at
+from .._workflows.activity import Activity
+from .._workflows.messages import Signal
+from .._workflows.steps import message_entry
 from .answer import ask_id
 from .recorder import Recorder, current_recorder
-
-if TYPE_CHECKING:
-    from .._workflows.messages import Signal
 
 P = ParamSpec("P")
 T = TypeVar("T")
 
-LATER: Final[Any] = object()
+
+# A class that derives from `Any` matches each return hint, and causes no warning about returning `Any`.
+class _Later(Any):  # type: ignore[misc]
+    pass
+
+
+LATER: Final = _Later()
 """A handler returns this after `defer` or `stash`, in place of the reply that its return hint promises."""
 
 
@@ -88,33 +94,28 @@ class Turn:
         )
 
     @overload
+    def send(self, activity: Activity[P, Any], /, *args: P.args, **kwargs: P.kwargs) -> None: ...
+    @overload
     def send(
         self, handler: Callable[Concatenate[Any, P], object], id: str, /, *args: P.args, **kwargs: P.kwargs
     ) -> None: ...
     @overload
+    def send(self, run: str, signal: Signal[None], /) -> None: ...
+    @overload
+    def send(self, run: str, signal: Signal[T], value: T, /) -> None: ...
+    @overload
     def send(self, to: str, type: str, message: object = None, /) -> None: ...
-    def send(self, to: object, id_or_type: str, /, *args: Any, **kwargs: Any) -> None:
-        """Sends a message to an actor or a queue, or starts a run.
+    def send(self, target: object, /, *args: Any, **kwargs: Any) -> None:
+        """Sends a message to an actor, an activity or a queue, or starts or signals a run.
 
         Example:
             turn.send(Stock.add, "lamp", count=1)
             turn.send(order, "7", sku="lamp")
+            turn.send("order/7", approve, Approval(by="anna"))
             turn.send("audit", "sold", {"sku": "lamp"})
         """
-        if isinstance(to, str):
-            address, message = check_string(to, "the receiver"), untyped_message(id_or_type, *args, **kwargs)
-        else:
-            handler = handler_of(to)
-            address, message = handler.kind.address(id_or_type), handler.message(args, kwargs)
-        self._recorder.record("send", message.body, to=address, type=message.type)
-
-    @overload
-    def signal(self, workflow: Callable[..., object], id: str, signal: Signal[None], /) -> None: ...
-    @overload
-    def signal(self, workflow: Callable[..., object], id: str, signal: Signal[T], value: T, /) -> None: ...
-    def signal(self, workflow: object, id: str, signal: Signal[Any], value: object = None, /) -> None:
-        """Sends a signal to a run."""
-        self._recorder.record("send", signal.encode(value), to=kind_of(workflow).address(id), type=signal.name)
+        entry, _ = message_entry("send", target, args, kwargs)
+        self._recorder.record("send", entry.body, to=entry.name, type=entry.type)
 
     def ask(self, message: Message, id: str, /, *, timeout: Duration, on_reply: Callable[..., object]) -> str:
         """Sends a request to the actor `id`, and returns the id of the request. Its outcome is a later turn.

@@ -1,6 +1,7 @@
 """Leaves Pydantic's types to Pydantic 2. It is imported only when a hint needs it."""
 
 import importlib
+from contextlib import suppress
 from types import UnionType
 from typing import Any, Union, get_args, get_origin
 
@@ -32,14 +33,25 @@ class PydanticType(Converter):
             self.expected = f"a {hint.__name__} object"
 
     def encode(self, value: Any) -> Any:
-        try:
-            dumped = self._adapter.dump_python(value, mode="json", by_alias=True, round_trip=True, warnings=False)
-        except ValueError as error:
-            raise Mismatch(str(error)) from None
-        data = self._untyped.encode(dumped)
-        # Pydantic does not check assignments, so this finds a value that could be stored but not read.
+        """Reads the data back, because Pydantic does not check assignments, and may write aliases that it ignores."""
+        for by_alias in (True, False):
+            data = self._dump(value, by_alias)
+            with suppress(Mismatch):
+                if self.decode(data) == value:
+                    return data
+        # A valid value may also differ, as with NaN, private attributes or a validator that converts.
+        data = self._dump(value, True)
+        if b'"**********"' in dump_json(data):
+            raise Mismatch("Pydantic masks a secret, so it would be lost: give its field a serializer")
         self.decode(data)
         return data
+
+    def _dump(self, value: object, by_alias: bool) -> Any:
+        try:
+            dumped = self._adapter.dump_python(value, mode="json", by_alias=by_alias, round_trip=True, warnings=False)
+        except ValueError as error:
+            raise Mismatch(str(error)) from None
+        return self._untyped.encode(dumped)
 
     def decode(self, data: Any) -> Any:
         try:

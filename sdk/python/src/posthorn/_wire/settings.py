@@ -70,7 +70,7 @@ def urls_of(options: ConnectionOptions) -> list[Url]:
 def _parse_url(text: str) -> Url:
     with suppress(ValueError):
         url = urlsplit(re.sub("^http", "ws", text) if "://" in text else f"ws://{text}")
-        if url.scheme in ("ws", "wss") and url.hostname and url.port != 0:
+        if url.scheme in ("ws", "wss") and url.hostname and url.port != 0 and text.count("@") == url.netloc.count("@"):
             return Url(
                 origin=f"{url.scheme}://{url.netloc.rpartition('@')[2]}",
                 resource=("/ws" if url.path in ("", "/") else url.path) + (url.query and f"?{url.query}"),

@@ -1,0 +1,149 @@
+"""Workers on a real node: signals, kills and TLS."""
+
+import asyncio
+import signal
+import subprocess
+from concurrent.futures import ThreadPoolExecutor
+
+import pytest
+
+import posthorn
+from real_node import until
+
+PROGRAM = """
+    import os, posthorn, threading
+
+    @posthorn.actor(os.environ["KIND"], timeout=600)
+    class Counter:
+        count: int = 0
+
+        def add(self) -> int:
+            self.count += 1
+            return self.count
+
+        def hold(self) -> int:
+            print("holding")
+            os.read(0, 1)
+            return self.add()
+
+        def die(self) -> None:
+            os._exit(7)
+
+    # Forks start faster than new interpreters. Each ends with the test, which closes its input.
+    for _ in range(int(os.environ.get("RESTARTS", 0))):
+        if os.fork() == 0:
+            threading.Thread(target=lambda: os.read(0, 1) or os._exit(0), daemon=True).start()
+            break
+        print(os.waitstatus_to_exitcode(os.wait()[1]))
+
+    posthorn.serve(os.environ["KIND"], [Counter], drain_timeout=int(os.environ.get("DRAIN", 600)))
+"""
+
+
+def counter(name):
+    @posthorn.actor(name)
+    class Counter:
+        count: int = 0
+
+        def add(self) -> int:
+            self.count += 1
+            return self.count
+
+    return Counter
+
+
+@pytest.fixture
+def call(real_node):
+    """Starts a call as soon as the node knows its kind."""
+
+    def start(kind, type):
+        until(lambda: real_node.http(f"/api/services/{kind}")[0] == 200)
+        return pool.submit(client.call, f"{kind}/a", type)
+
+    with ThreadPoolExecutor() as pool, posthorn.Client(url=real_node.url, connect_timeout=60) as client:
+        yield start
+
+
+def test_sigterm_lets_a_running_handler_finish(real_node, call):
+    with real_node.spawn(PROGRAM, KIND="drained") as worker:
+        reply = call("drained", "hold")
+        assert worker.stdout.readline() == "holding\n"
+        worker.terminate()
+        until(lambda: "'draining': True" in str(real_node.http("/api/workers")))
+        worker.stdin.close()
+        assert (reply.result(), worker.wait(60)) == (1, 0)
+
+
+@pytest.mark.parametrize(("number", "code"), [(signal.SIGKILL, -signal.SIGKILL), (signal.SIGINT, 0)])
+def test_the_turn_of_a_killed_or_stuck_worker_moves_to_the_next(real_node, call, number, code):
+    with real_node.spawn(PROGRAM, KIND=number.name, DRAIN="0") as worker:
+        reply = call(number.name, "hold")
+        assert worker.stdout.readline() == "holding\n"
+        worker.send_signal(number)
+        assert worker.wait(60) == code
+    with real_node.spawn(PROGRAM, KIND=number.name) as worker:
+        worker.stdin.close()
+        assert reply.result() == 1
+
+
+def test_a_poison_message_costs_four_workers(real_node, call):
+    with real_node.spawn(PROGRAM, KIND="poisoned", RESTARTS="4") as workers:
+        assert isinstance(call("poisoned", "die").exception(), posthorn.RejectedError)
+        assert [workers.stdout.readline() for _ in range(4)] == ["7\n"] * 4
+        assert call("poisoned", "add").result() == 1
+
+
+def test_each_call_counts_once_across_a_kill_of_the_node(real_node):
+    kind, replies = counter("exact"), []
+
+    def restart():
+        until(lambda: len(replies) > 100)
+        real_node.kill()
+        real_node.start()
+
+    async def keep_calling(client, restarted):
+        while not restarted.done():
+            replies.append(await client.call(kind.add, "a"))
+
+    async def main():
+        async with (
+            posthorn.Worker("exact", [kind], url=real_node.url),
+            posthorn.AsyncClient(url=real_node.url) as client,
+        ):
+            restarted = asyncio.create_task(asyncio.to_thread(restart))
+            await asyncio.gather(restarted, *(keep_calling(client, restarted) for _ in range(16)))
+
+    asyncio.run(main())
+    assert sorted(replies) == list(range(1, len(replies) + 1))
+
+
+def test_serve_tries_each_url_raises_a_refusal_and_restores_the_signals(real_node):
+    before = signal.getsignal(signal.SIGINT)
+    with pytest.raises(posthorn.RefusedError):
+        posthorn.serve("refused", [counter("refused")], url=[f"{real_node.url}/wrong", real_node.url], password="wrong")
+    assert signal.getsignal(signal.SIGINT) is before
+
+
+def test_tls_verifies_the_node(real_node, tmp_path, monkeypatch, caplog):
+    key, certificate = str(tmp_path / "key.pem"), str(tmp_path / "node.pem")
+    request = "openssl req -x509 -newkey ec -pkeyopt ec_paramgen_curve:P-256 -nodes -subj /CN=node"
+    files = ["-addext", "subjectAltName=IP:127.0.0.1", "-keyout", key, "-out", certificate]
+    subprocess.run([*request.split(), *files], check=True, capture_output=True)
+    real_node.kill()
+    real_node.start("--tls-key", key, "--tls-certificate", certificate)
+    kind, url = counter("secure"), real_node.url.replace("ws", "wss")
+
+    def trust_after_a_failure():
+        until(lambda: "CERTIFICATE_VERIFY_FAILED" in caplog.text)
+        monkeypatch.setenv("POSTHORN_CA", certificate)
+
+    async def main():
+        trusting = asyncio.create_task(asyncio.to_thread(trust_after_a_failure))
+        async with (
+            posthorn.Worker("secure", [kind], url=url, connect_timeout=60),
+            posthorn.AsyncClient(url=url) as client,
+        ):
+            await trusting
+            assert await client.call(kind.add, "a") == 1
+
+    asyncio.run(main())
