@@ -69,7 +69,7 @@ def test_sigterm_lets_a_running_handler_finish(real_node, call):
         reply = call("drained", "hold")
         assert worker.stdout.readline() == "holding\n"
         worker.terminate()
-        until(lambda: "'draining': True" in str(real_node.http("/api/workers")))
+        until(lambda: "'state': 'draining'" in str(real_node.http("/api/workers")))
         worker.stdin.close()
         assert (reply.result(), worker.wait(60)) == (1, 0)
 

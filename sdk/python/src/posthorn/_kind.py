@@ -64,6 +64,10 @@ class Kind(ABC):
     async def run(self, task: Task) -> None:
         """Runs a task on the worker's event loop. The worker then ends the task, or fails it after an exception."""
 
+    def start_in_thread(self, task: Task) -> bool:
+        """Returns true if a thread runs and ends the task. That costs less than `run`, which is then not called."""
+        return False
+
     def address(self, id: str) -> str:
         if not check_string(id, "the id"):
             raise ValueError(f"the id of a '{self.name}' must not be empty")

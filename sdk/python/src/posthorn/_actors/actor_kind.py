@@ -62,6 +62,15 @@ class ActorKind(Kind):
     async def run(self, task: Task) -> None:
         await ActorTask(self, task).run()
 
+    def start_in_thread(self, task: Task) -> bool:
+        if task.item["do"] not in ("turns", "query"):
+            return False
+        for method in map(self.method_for, task.item["messages"]):
+            if method is None or method.awaits:
+                return False
+        task.host.threads.submit(task.lane, ActorTask(self, task).run_blocking)
+        return True
+
     def method_for(self, message: Item) -> Method | None:
         if "answers" in message:
             return self.replies.get(handler_of_ask(message["answers"]))

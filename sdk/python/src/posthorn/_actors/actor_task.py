@@ -46,6 +46,12 @@ class ActorTask:
         except Exception as error:
             self._send(*self._failure(error))
 
+    def run_blocking(self) -> None:
+        try:
+            self._block_for_turns()
+        finally:
+            self._task.host.threads.post(self._task.end)
+
     def _next_method(self) -> Method | None:
         if self._is_over or self._task.is_aborted:
             return None
@@ -62,7 +68,7 @@ class ActorTask:
             try:
                 state, call = self._prepare(method)
                 outcome = self._success(method, turn, state, call())
-            except Exception as error:
+            except BaseException as error:
                 outcome = self._failure(error, method)
             finally:
                 turn.is_open = False
@@ -116,12 +122,12 @@ class ActorTask:
         self._state, self._version = body, kind.state.version
         return fields
 
-    def _failure(self, error: Exception, method: Method | None = None) -> tuple[Item, bool]:
+    def _failure(self, error: BaseException, method: Method | None = None) -> tuple[Item, bool]:
         if isinstance(error, Reject):
             return self._advance({"verdict": "rejected", "reason": str(error)}, False)
         return self._advance(self._report(self._at, error, method), True)
 
-    def _report(self, at: int, error: Exception, method: Method | None) -> Item:
+    def _report(self, at: int, error: BaseException, method: Method | None) -> Item:
         if not self._task.is_aborted:
             self._task.log(f"'{self._messages[at]['type'] if self._messages else 'index'}' failed", error)
         return {"at": at, "verdict": "failed", "reason": describe_error(error, method and method.function)}

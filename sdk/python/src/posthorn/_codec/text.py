@@ -9,7 +9,7 @@ def _refuse_constant(name: str) -> NoReturn:
 
 
 _encode = json.JSONEncoder(ensure_ascii=False, check_circular=False, allow_nan=False, separators=(",", ":")).encode
-_decode = json.JSONDecoder(parse_constant=_refuse_constant).decode
+_decode = json.JSONDecoder(parse_constant=_refuse_constant).raw_decode
 
 
 def dump_json(data: object) -> bytes:
@@ -23,7 +23,11 @@ def dump_json(data: object) -> bytes:
 
 def parse_json(body: bytes) -> Any:
     """Raises `ValueError` if the body is not JSON."""
+    text = body.decode().strip(" \t\r\n")
     try:
-        return _decode(body.decode())
+        data, end = _decode(text)
     except RecursionError:
         raise ValueError("it is nested too deeply") from None
+    if end < len(text):
+        raise ValueError("there is more after its first value")
+    return data

@@ -7,6 +7,7 @@ from typing import Any, TypeVar, cast
 
 from .._codec import dump_json
 from .._environment import REAL_ENVIRONMENT, Environment
+from .._kind import Kind
 from .._source_lines import describe_error
 from .._wire.items import FEATURES, Item
 from .._wire.transport import Transport
@@ -88,8 +89,7 @@ class Dispatcher:
         elif session is None:
             return
         elif name == "task":
-            task = session.add(item)
-            self._running[task] = asyncio.create_task(self._run(task))
+            self._begin(session.add(item))
         elif name == "value" and item["grant"] in session.tasks:
             session.tasks[item["grant"]].on_value(item)
         elif name == "abort" and item["grant"] in session.tasks:
@@ -107,9 +107,13 @@ class Dispatcher:
         logger.info("serving '%s', release %s", self.service.name, self.service.release)
         self._answered.set()
 
-    async def _run(self, task: Task) -> None:
+    def _begin(self, task: Task) -> None:
+        kind = self.service.kinds.get(task.item["actor"].partition("/")[0])
+        if kind is None or not kind.start_in_thread(task):
+            self._running[task] = asyncio.create_task(self._run(kind, task))
+
+    async def _run(self, kind: Kind | None, task: Task) -> None:
         try:
-            kind = self.service.kinds.get(task.item["actor"].partition("/")[0])
             if kind is None:
                 raise LookupError(f"this worker does not serve the kind of '{task.item['actor']}'")
             await kind.run(task)

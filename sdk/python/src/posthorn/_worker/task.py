@@ -1,7 +1,6 @@
 """One grant: its reads, its results, its abort and its end."""
 
 import asyncio
-import contextvars
 import inspect
 import itertools
 import logging
@@ -49,6 +48,7 @@ class Task:
         self.item = item
         self.host = host
         self.body_max = host.body_max
+        self.lane = _LANES.get(item["do"], "turns")
         self.has_ended = False
         self.is_aborted = False
         self.abort_reason = ""
@@ -70,7 +70,7 @@ class Task:
 
     def in_thread(self, function: Callable[[], T]) -> asyncio.Future[T]:
         """Runs a function in the pool of this task's lane, with the caller's context variables."""
-        return self.host.threads.run(_LANES.get(self.item["do"], "turns"), contextvars.copy_context(), function)
+        return self.host.threads.run(self.lane, function)
 
     async def until_aborted(self, awaitable: Awaitable[T]) -> T:
         """Awaits the user's code. An abort cancels that code, and its cancellation becomes an `AbortedError`."""

@@ -6,7 +6,8 @@ import threading
 from collections import deque
 from collections.abc import Callable, Coroutine
 from contextlib import suppress
-from contextvars import Context
+from contextvars import copy_context
+from functools import partial
 from typing import Any, TypeVar
 
 from .._environment import Environment
@@ -36,7 +37,8 @@ class ThreadPool:
 
     def submit(self, job: Callable[[], None]) -> None:
         self._jobs.append(job)
-        self._wake_one()
+        if not self._is_waking:
+            self._wake_one()
 
     def close(self) -> None:
         """Ends each thread when it has no job."""
@@ -108,16 +110,20 @@ class Threads:
     def is_on_loop(self) -> bool:
         return asyncio._get_running_loop() is self._loop
 
-    def run(self, lane: str, context: Context, function: Callable[[], T]) -> asyncio.Future[T]:
+    def submit(self, lane: str, job: Callable[[], None]) -> None:
+        """Runs a job with the caller's context variables."""
+        (self._environment.executor or self._pools[lane]).submit(partial(copy_context().run, job))
+
+    def run(self, lane: str, function: Callable[[], T]) -> asyncio.Future[T]:
         future: asyncio.Future[T] = self._loop.create_future()
 
         def job() -> None:
             try:
-                self.post(_settle, future, context.run(function), None)
+                self.post(_settle, future, function(), None)
             except BaseException as error:
                 self.post(_settle, future, None, _as_exception(error))
 
-        (self._environment.executor or self._pools[lane]).submit(job)
+        self.submit(lane, job)
         return future
 
     def post(self, callback: Callable[..., object], *args: Any) -> None:
