@@ -78,7 +78,6 @@ class Cursor:
         if not self._unpaired.pop(step, None):
             expected = self.seek(matches)
             if expected is None:
-                self.check_withdrawals()
                 self.advance(Entry("ended", step, end="withdrawn"))
             elif matches(expected):
                 self.advance(expected)

@@ -161,10 +161,7 @@ class Execution:
     def withdraw(self, step: int) -> None:
         if self.may_record() and step in self.cursor.open:
             self.functions.pop(step, None)
-            try:
-                self.cursor.withdraw(step)
-            except Mismatch as mismatch:
-                self.stop_here(str(mismatch))
+            self.cursor.withdraw(step)
 
     def version(self, change: str, newest: int) -> int:
         """Returns the number of a guard. After a rollback, the recorded one may exceed `newest`."""

@@ -90,7 +90,7 @@ def _result_of(execution: Execution, known: int) -> Item:
     return {
         "verdict": ending.verdict if ending else "waiting",
         "reason": ending.reason if ending else None,
-        "entries": [entry.for_result(bodies) for entry in execution.history[known:]],
+        "entries": [entry.for_result(bodies) for entry in execution.history[known:matched]],
         "body": bodies.add(ending.body if ending else None, "the result"),
         "progress": bodies.add(execution.progress, "the progress"),
         "attributes": execution.attributes or None,

@@ -1,0 +1,20 @@
+"""The command line: `python -m posthorn COMMAND`."""
+
+import argparse
+import sys
+
+from ._check import command as check
+
+_COMMANDS = {"check": check}
+
+
+def main() -> int:
+    parser = argparse.ArgumentParser("python -m posthorn")
+    commands = parser.add_subparsers(dest="command", metavar="COMMAND", required=True)
+    for name, command in _COMMANDS.items():
+        commands.add_parser(name, help=command.SUMMARY)
+    return int(_COMMANDS[parser.parse_args(sys.argv[1:2]).command].main(sys.argv[2:]))
+
+
+if __name__ == "__main__":
+    sys.exit(main())

@@ -1,0 +1,60 @@
+"""Replays an exported history as a worker would, and runs none of its functions."""
+
+from collections.abc import Iterator
+from itertools import takewhile
+from typing import Any
+
+from .._environment import REAL_ENVIRONMENT
+from .._wire.items import Item
+from .._workflows.execution import Execution
+from .._workflows.history import Entry
+from .._workflows.workflow import Workflow
+from .exported_runs import ExportedRun
+
+_BODY_MAX = 16 << 20
+
+
+def replay_run(workflow: Workflow[..., Any], run: ExportedRun) -> tuple[str | None, dict[str, int]]:
+    """Returns why the run would stop, and the number that it has for each guard."""
+    before_compensations = takewhile(lambda entry: entry.get("kind") != "compensate", run.entries)
+    history = [_as_for_worker(entry) for entry in before_compensations if not entry.get("hidden")]
+    guards = {entry.name or "": int(entry.body or 0) for entry in history if entry.kind == "version"}
+    with Execution(workflow, run.name, history, _BODY_MAX, REAL_ENVIRONMENT) as execution:
+        while execution.replay_slice():
+            pass
+        execution.stop_if_stalled()
+        return _stop_reason(execution, run), execution.versions | guards
+
+
+def _stop_reason(execution: Execution, run: ExportedRun) -> str | None:
+    reason = execution.stop_reason
+    # A run that compensates needs its code only for its undo functions.
+    if not run.is_open or (reason and not run.is_compensating):
+        return reason
+    for undo in _pending_undos(run.entries):
+        if undo["step"] not in execution.functions:
+            lost = f"its code does not reach the undo function '{undo.get('name')}' of step {undo['step']}"
+            return f"{lost}: {reason}" if reason else lost
+    return None
+
+
+def _as_for_worker(exported: Item) -> Entry:
+    text = exported.get("json")
+    entry = Entry.of(exported, text.encode() if text else None)
+    if entry.kind in ("run", "version", "sleep", "answer"):
+        entry.type = None
+    return entry
+
+
+def _pending_undos(entries: list[Item]) -> Iterator[Item]:
+    """Yields the registrations of the undo functions that may still have to run."""
+    last_of_step = {entry.get("step"): entry for entry in entries}
+    settled = {
+        entry.get("function")
+        for entry in entries
+        if entry.get("kind") == "compensate" and last_of_step[entry["step"]].get("end") in ("done", "skipped")
+    }
+    for entry in entries:
+        is_pending = entry.get("kind") == "on_failure" and entry.get("function") and entry["step"] not in settled
+        if is_pending and not last_of_step.get(entry.get("undoes"), {}).get("rejected"):
+            yield entry
