@@ -6,6 +6,7 @@ import pytest
 
 from posthorn.testing.pytest_plugin import posthorn_node as posthorn_node
 from real_node import RealNode
+from scripted_run import scripted_run as scripted_run
 
 
 @pytest.fixture(scope="module")

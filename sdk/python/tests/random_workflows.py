@@ -23,7 +23,9 @@ async def gather(w, parts):
 
 
 async def wait(w, parts):
-    _, pending = await asyncio.wait([asyncio.create_task(part()) for part in parts], return_when="FIRST_COMPLETED", timeout=9)
+    _, pending = await asyncio.wait(
+        [asyncio.create_task(part()) for part in parts], return_when="FIRST_COMPLETED", timeout=9
+    )
     for task in pending:
         task.cancel()
 

@@ -66,7 +66,10 @@ def test_a_step_records_its_undo_at_once_and_its_function_runs_only_on_a_task(sc
     assert run.one(do="step", step=2, stepKey="k", stepResult=paid, history=run.history)["verdict"] == "done"
     assert seen == ["k", ("k", Bid(7))]
     assert scripted_run(lambda w: None).one(do="step", step=2, history=run.history)["verdict"] == "stopped"
-    assert "cannot read the result of function 'charge'" in run.one(history=run.history, event={**WOKE, "body": 1}, probe=True)["reason"]
+    assert (
+        "cannot read the result of function 'charge'"
+        in run.one(history=run.history, event={**WOKE, "body": 1}, probe=True)["reason"]
+    )
     assert run.end(1, body=paid)["body"] == 7
 
 

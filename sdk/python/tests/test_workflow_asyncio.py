@@ -89,7 +89,7 @@ def test_as_completed_starts_coroutines_in_the_order_of_their_list(scripted_run)
 
 @pytest.mark.filterwarnings("ignore:coroutine 'part' was never awaited")
 def test_as_completed_refuses_coroutines_without_an_order(scripted_run):
-    run = scripted_run(lambda w: next(asyncio.as_completed(part(w, name) for name in "ab")))
+    run = scripted_run(lambda w: next(asyncio.as_completed({part(w, name) for name in "ab"})))
     assert "needs its coroutines in a list" in run.start()["reason"]
     gc.collect()
 
@@ -230,7 +230,12 @@ def test_an_evicted_execution_leaves_no_entry_warning_or_log(scripted_run, caplo
     with warnings.catch_warnings(record=True) as warned:
         warnings.simplefilter("always")
         for id in "ab":
-            assert words(run.one(actor=f"flow/{id}", history=run.history)) == ["sleep 1000", "sleep 3000", "sleep 2000", "function a"]
+            assert words(run.one(actor=f"flow/{id}", history=run.history)) == [
+                "sleep 1000",
+                "sleep 3000",
+                "sleep 2000",
+                "function a",
+            ]
         run.close()
         assert unwound == ["a", "b"]
         gc.collect()
@@ -239,7 +244,7 @@ def test_an_evicted_execution_leaves_no_entry_warning_or_log(scripted_run, caplo
 
 def test_an_execution_is_not_unwound_while_one_of_its_functions_runs(scripted_run):
     async def count(items):
-        run.cache.clear()
+        run.cache.close()
         return len(items)
 
     @scripted_run

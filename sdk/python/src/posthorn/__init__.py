@@ -13,6 +13,8 @@ from ._actors.turn import LATER as LATER
 from ._actors.turn import Envelope as Envelope
 from ._actors.turn import Turn as Turn
 from ._actors.turn import turn as turn
+from ._check.check_runs import check_runs as check_runs
+from ._check.report import DeployReport as DeployReport
 from ._client.async_client import AsyncClient as AsyncClient
 from ._client.client import Client as Client
 from ._client.jobs import Job as Job

@@ -1,12 +1,14 @@
 """Runs a worker: `serve` for a program of its own, and `Worker` inside an asyncio program."""
 
 import asyncio
+import os
 import signal
 import threading
 from collections.abc import Callable, Iterable, Iterator
 from contextlib import ExitStack, contextmanager, suppress
 from typing import Self, Unpack, cast
 
+from ._check.checked_program import CHECK_VARIABLE, check_instead_of_serving
 from ._wire.settings import ConnectionOptions
 from ._wire.socket_transport import SocketTransport
 from ._worker.dispatcher import Dispatcher
@@ -49,6 +51,9 @@ class Worker:
             RefusedError: The node did not accept the login or the service.
             UnavailableError: No node answered within `connect_timeout`.
         """
+        if os.environ.get(CHECK_VARIABLE):
+            service = self._dispatcher.service
+            await check_instead_of_serving(service.name, service.kinds.values(), self._connection)
         try:
             await self._dispatcher.start()
         except asyncio.CancelledError:

@@ -51,7 +51,9 @@ def _runs_of(source: RunSource, workflows: Iterable[str]) -> Iterator[ExportedRu
 
 class _Checker:
     def __init__(self, kinds: Iterable[object]) -> None:
-        self.workflows = {one.name: one for one in map(kind_of, kinds) if isinstance(one, Workflow) and not one.is_remote}
+        self.workflows = {
+            one.name: one for one in map(kind_of, kinds) if isinstance(one, Workflow) and not one.is_remote
+        }
         self.report = DeployReport()
         self.versions: Counter[tuple[str, str, int]] = Counter()
 

@@ -14,7 +14,9 @@ SUMMARY = "List the runs that a deploy of this code would stop. No step runs."
 
 def main(words: Sequence[str]) -> int:
     parser = argparse.ArgumentParser("python -m posthorn check", description=SUMMARY)
-    parser.add_argument("file", nargs="?", default="app.py", metavar="FILE", help="the program that calls serve() (app.py)")
+    parser.add_argument(
+        "file", nargs="?", default="app.py", metavar="FILE", help="the program that calls serve() (app.py)"
+    )
     parser.add_argument("-m", action="store_true", help="FILE is the name of a module")
     source = parser.add_mutually_exclusive_group()
     source.add_argument("--url", help="check the open runs of this node, not the program's")

@@ -8,7 +8,12 @@ from .exported_runs import ExportedRun, read_export, unreadable
 from .report import Finding
 
 # Runs move through these in this order. A retry or a reset returns a run to the first.
-_OPEN_STATES = [("state", "running"), ("state", "compensating"), ("problem", "compensation_failed"), ("state", "running")]
+_OPEN_STATES = [
+    ("state", "running"),
+    ("state", "compensating"),
+    ("problem", "compensation_failed"),
+    ("state", "running"),
+]
 
 
 def open_runs(client: Client, workflows: Iterable[str]) -> Iterator[ExportedRun | Finding]:

@@ -76,6 +76,11 @@ class Dispatcher:
             self._shared[factory] = factory(self.settings)
         return cast(T, self._shared[factory])
 
+    def close_shared(self) -> None:
+        """Closes the shared objects. Cached workflow code must not be left to the garbage collector."""
+        while self._shared:
+            self._shared.popitem()[1].close()
+
     def abandon(self, reason: str) -> None:
         """Aborts all tasks. They send nothing any more."""
         session, self._session = self._session, None
@@ -133,6 +138,7 @@ class Dispatcher:
             self.abandon("the worker is stopping")
             await self.transport.close()
         finally:
+            self.close_shared()
             if self._threads is not None:
                 self._threads.close()
             self._closed.set()

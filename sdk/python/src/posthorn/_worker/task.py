@@ -33,7 +33,7 @@ class TaskHost(Protocol):
     threads: Threads
 
     def shared(self, factory: Callable[[WorkerSettings], T]) -> T:
-        """Returns the worker's one object from this factory. It outlives connections."""
+        """Returns the worker's one object from this factory. It outlives connections, and needs a method `close`."""
 
     def send(self, item: Item) -> None:
         """Does nothing after the connection has ended."""

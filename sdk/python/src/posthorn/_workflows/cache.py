@@ -64,6 +64,6 @@ class ExecutionCache:
             self.size -= cached.size
             cached.execution.release()
 
-    def clear(self) -> None:
+    def close(self) -> None:
         for run in list(self._runs):
             self.drop(run)

@@ -114,6 +114,7 @@ class Workers:
         for worker in self._all:
             worker.kill()
             worker.dispatcher.abandon(CLOSED)
+            worker.dispatcher.close_shared()
 
     def _new(self, deployment: _Deployment) -> _Worker:
         self._all.append(_Worker(self._network, deployment))
