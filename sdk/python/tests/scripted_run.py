@@ -49,7 +49,7 @@ class ScriptedTransport:
 
 
 class ScriptedRun:
-    def __init__(self, code, **options):
+    def __init__(self, code, *others, **options):
         async def awaiting(w):
             result = code(w)
             return await result if inspect.isawaitable(result) else result
@@ -57,7 +57,9 @@ class ScriptedRun:
         flow = posthorn.workflow("flow")(code if inspect.iscoroutinefunction(code) else awaiting)
         self.history, self.previous = [BEGUN], None
         self._grants, self._transport, self._loop = itertools.count(1), ScriptedTransport(), asyncio.new_event_loop()
-        self._worker = Dispatcher("test", [flow], self._transport, {"release": "1", "check_replay": True, **options})
+        self._worker = Dispatcher(
+            "test", [flow, *others], self._transport, {"release": "1", "check_replay": True, **options}
+        )
         self._loop.run_until_complete(self._worker.start())
         self.cache = self._worker.shared(ExecutionCache)
 
@@ -109,7 +111,7 @@ class ScriptedRun:
 @pytest.fixture
 def scripted_run():
     with ExitStack() as runs:
-        yield lambda code, **options: runs.enter_context(closing(ScriptedRun(code, **options)))
+        yield lambda *kinds, **options: runs.enter_context(closing(ScriptedRun(*kinds, **options)))
 
 
 def named(w, name):

@@ -1,4 +1,4 @@
-"""Named activities on the real engine in virtual time."""
+"""Named activities."""
 
 import asyncio
 from dataclasses import dataclass
@@ -87,3 +87,19 @@ def test_an_activity_keeps_its_progress_when_its_worker_dies_and_ends_with_its_r
     run.cancel()
     node.advance(30)
     assert (starts, run.describe().state) == ([None, 10], "cancelled")
+
+
+def test_a_scripted_call_is_decoded_and_workflow_code_cannot_call_an_activity_directly(scripted_run):
+    @posthorn.activity("mail", retry_min=2)
+    def mail(to: str) -> Receipt:
+        return Receipt(to, posthorn.attempt().attempts)
+
+    assert mail.manifest()["options"] == {"retryMin": 2000}
+    run = scripted_run(lambda w: w.activity(mail, "anna") and mail("anna"), mail)
+    result = run.start()
+    assert result["entries"] == [
+        {"e": "started", "step": 1, "kind": "call", "name": "mail", "type": "call", "body": {"to": "anna"}}
+    ]
+    assert "use `w.activity`" in result["reason"]
+    assert run.one(do="call", actor="mail", body={"to": "anna"}, attempts=3)["body"] == {"to": "anna", "attempts": 3}
+    assert run.one(do="call", actor="mail/1", body={})["verdict"] == "rejected"

@@ -2,8 +2,8 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable
-from typing import Any, Generic, ParamSpec, TypedDict, TypeVar, Unpack
+from collections.abc import Callable, Coroutine
+from typing import Any, Generic, ParamSpec, Protocol, TypedDict, TypeVar, Unpack, cast, overload
 
 from .._duration import Duration
 from .._kind import manifest_options
@@ -23,12 +23,12 @@ class ActivityOptions(TypedDict, total=False):
     """The options of an activity. A workflow can override the first five for one call.
 
     Attributes:
-        attempts: The most attempts of one call.
-        retry_min: The delay after the first failure. It doubles with each further one.
-        retry_max: The longest delay.
+        attempts: The most attempts of one call. Default: 101.
+        retry_min: The delay after the first failure. It doubles with each further one. Default: 5 ms.
+        retry_max: The longest delay. Default: 10 minutes.
         timeout: An attempt fails after this time. Default: no limit.
         heartbeat_timeout: An attempt fails if it sends no heartbeat for this long. Default: no limit.
-        concurrency: The most calls that run at once.
+        concurrency: The most calls that one worker runs at once. Default: its `concurrent_steps`.
         dead_letter_exchange: The exchange for dead letters. By default, they go to the queue `KIND.dead`.
     """
 
@@ -72,7 +72,15 @@ class Activity(FunctionKind, Generic[P, R_co]):
             await run_attempt(task, Call(self._function, args, kwargs, self.signature.result), "the call")
 
 
-def activity(name: str, /, **options: Unpack[ActivityOptions]) -> Callable[[Callable[P, R]], Activity[P, R]]:
+class _Decorator(Protocol):
+    # With `Any` in the coroutine's type, mypy could not choose an overload of `w.activity`.
+    @overload
+    def __call__(self, function: Callable[P, Coroutine[Any, Any, R]], /) -> Activity[P, Coroutine[object, None, R]]: ...
+    @overload
+    def __call__(self, function: Callable[P, R], /) -> Activity[P, R]: ...
+
+
+def activity(name: str, /, **options: Unpack[ActivityOptions]) -> _Decorator:
     """Defines a function that workflows of any service or language can call. It may do I/O, and is retried.
 
     Example:
@@ -81,10 +89,10 @@ def activity(name: str, /, **options: Unpack[ActivityOptions]) -> Callable[[Call
             return mailer.send(to, idempotency_key=posthorn.attempt().key)
     """
     check_name(name, "activity")
-    return lambda function: Activity(name, function, options)
+    return cast(_Decorator, lambda function: Activity(name, function, options))
 
 
-def remote_activity(name: str, /) -> Callable[[Callable[P, R]], Activity[P, R]]:
+def remote_activity(name: str, /) -> _Decorator:
     """Declares an activity of another program by its signature. A workflow can call it, but it cannot be served."""
     check_name(name, "remote_activity")
-    return lambda function: Activity(name, function, {}, is_remote=True)
+    return cast(_Decorator, lambda function: Activity(name, function, {}, is_remote=True))
