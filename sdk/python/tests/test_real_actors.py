@@ -117,6 +117,21 @@ def test_each_call_counts_once_across_a_kill_of_the_node(real_node):
     assert sorted(replies) == list(range(1, len(replies) + 1))
 
 
+def test_a_worker_reports_its_cache(real_node):
+    @posthorn.workflow("sleeper")
+    async def sleeper(w):
+        await w.sleep(3600)
+
+    async def main():
+        worker = posthorn.Worker("cached", [sleeper], url=real_node.url)
+        async with worker, posthorn.AsyncClient(url=real_node.url) as client:
+            assert (worker.cached_runs, worker.cached_bytes) == (0, 0)
+            await client.start(sleeper, "a")
+            await asyncio.to_thread(until, lambda: worker.cached_runs == 1 and worker.cached_bytes > 0)
+
+    asyncio.run(main())
+
+
 def test_serve_tries_each_url_raises_a_refusal_and_restores_the_signals(real_node):
     before = signal.getsignal(signal.SIGINT)
     with pytest.raises(posthorn.RefusedError):

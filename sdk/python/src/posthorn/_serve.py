@@ -13,6 +13,7 @@ from ._wire.settings import ConnectionOptions
 from ._wire.socket_transport import SocketTransport
 from ._worker.dispatcher import Dispatcher
 from ._worker.options import WorkerOptions
+from ._workflows.cache import ExecutionCache
 from .errors import ClosedError
 
 
@@ -43,6 +44,16 @@ class Worker:
     def release(self) -> str:
         """The name of this version of the code."""
         return self._dispatcher.service.release
+
+    @property
+    def cached_runs(self) -> int:
+        """The number of waiting runs that are in memory now."""
+        return self._dispatcher.shared(ExecutionCache).runs
+
+    @property
+    def cached_bytes(self) -> int:
+        """The size of their histories."""
+        return self._dispatcher.shared(ExecutionCache).size
 
     async def start(self) -> None:
         """Returns when a node has accepted the service.
