@@ -12,10 +12,10 @@ constexpr std::chrono::seconds run_patience{1};
 constexpr unsigned unanswered_max = 10;
 
 // The node needs these schemas to read the replies.
-void check_result_types(const run_result& result) {
+void check_result_types(const actor_kind& kind, const run_result& result) {
   for (const auto& entry : result.entries) {
     if (const auto type = entry.spec.result_type;
-        type != 0 && has_effect(entry.spec.kind) && !find_type(type))
+        type != 0 && has_effect(entry.spec.kind) && !find_type(kind, type))
       throw invalid_item{"its manifest lacks the type " + type_text(type) + " of step " +
                          std::to_string(entry.step)};
   }
@@ -83,7 +83,7 @@ void run_questions::on_event(task_event& event) {
 void run_questions::take_result(const task_event& event) {
   try {
     auto result = run_result_in(fields{event.content}, channel_.kind().manifest.is_capnp);
-    check_result_types(result);
+    check_result_types(*channel_.actor.kind, result);
     answers_.emplace(asked_, run_answer{std::move(result), {event.grant, event.worker, event.release}});
   } catch (const invalid_item& invalid) {
     stop(invalid_result(invalid));

@@ -1,8 +1,9 @@
 // A C++ worker whose handlers crash, hang or block on request. It takes its address and login from the environment.
 //
-// usage: cpp_worker [STUCK_LIMIT_MS [SCHEMA_VERSION]]
+// usage: cpp_worker [STUCK_LIMIT_MS [SCHEMA_VERSION] | trips]
 #include "posthorn/serve.hpp"
 #include "tests/cpp_worker/tally.capnp.h"
+#include "tests/cpp_worker/trips.hpp"
 
 #include <sys/resource.h>
 #include <unistd.h>
@@ -93,10 +94,11 @@ auto tallies(std::uint32_t version) {
 
 int main(int argc, char** argv) {
   posthorn::worker_settings settings;
-  if (argc > 1) settings.stuck_limit = std::chrono::milliseconds{std::stoi(argv[1])};
+  const bool has_runs = argc > 1 && std::string_view{argv[1]} == "trips";
+  if (argc > 1 && !has_runs) settings.stuck_limit = std::chrono::milliseconds{std::stoi(argv[1])};
   const auto version = static_cast<std::uint32_t>(argc > 2 ? std::stoi(argv[2]) : 0);
-  const auto served =
-      posthorn::serve(settings, posthorn::service("tallies").shards(3).with(tallies(version)));
+  const auto served = posthorn::serve(
+      settings, has_runs ? trips::service() : posthorn::service("tallies").shards(3).with(tallies(version)));
   if (!served) (void)std::fprintf(stderr, "cpp_worker: %s\n", served.error().text.c_str());
   return served ? 0 : 1;
 }
