@@ -16,6 +16,9 @@ from ._worker.options import WorkerOptions
 from ._workflows.cache import ExecutionCache
 from .errors import ClosedError
 
+start_observers: list[Callable[[str, str], None]] = []
+"""They get the service and the release of each worker that has started."""
+
 
 class ServeOptions(ConnectionOptions, WorkerOptions, total=False):
     """The options of `serve` and `Worker`."""
@@ -70,6 +73,8 @@ class Worker:
         except asyncio.CancelledError:
             await self.close()
             raise
+        for observe in start_observers:
+            observe(self._dispatcher.service.name, self.release)
 
     async def close(self) -> None:
         """Takes no new work, waits up to `drain_timeout` for running handlers, and disconnects."""
