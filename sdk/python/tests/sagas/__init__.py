@@ -1,0 +1,1 @@
+"""The model of sagas, which docs/testing.md describes. Its times are milliseconds."""

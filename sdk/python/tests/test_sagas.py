@@ -1,0 +1,123 @@
+"""The model test of sagas, through a worker: docs/testing.md."""
+
+import logging
+import os
+from collections import Counter
+from types import SimpleNamespace
+
+import pytest
+
+from sagas.history import History
+from sagas.ledger import Ledger, Request
+from sagas.messages import MessageLedger
+from sagas.program import Program, Statement
+
+KINDS_OF_EVENTS = 29
+
+
+@pytest.fixture(autouse=True)
+def quiet_logs(caplog):
+    """Pytest would keep the traceback of each failed attempt."""
+    if "SAGA_SEED" not in os.environ or "SAGA_COUNT" in os.environ:
+        caplog.set_level(logging.CRITICAL, "posthorn")
+
+
+def play_histories(usual_count, nodes):
+    first = int(os.environ.get("SAGA_SEED", 1))
+    count = int(os.environ.get("SAGA_COUNT", 1 if "SAGA_SEED" in os.environ else usual_count))
+    seen = Counter()
+    for seed in range(first, first + count):
+        history = History(seed, nodes)
+        if broken := history.play():
+            pytest.fail("\n".join([f"SAGA_SEED={seed}", *broken, *history.log]), pytrace=False)
+        seen += history.seen
+    print(f"{len(seen)} kinds of events: {dict(seen)}")
+    assert sum(seen[state] for state in ("completed", "failed", "cancelled", "compensation_failed")) == count
+    assert count < 1000 or len(seen) == KINDS_OF_EVENTS
+
+
+def test_generated_sagas_keep_their_promises_on_a_node():
+    play_histories(20, nodes=1)
+
+
+def test_generated_sagas_keep_their_promises_in_a_cluster():
+    play_histories(1, nodes=3)
+
+
+@pytest.mark.parametrize("nodes", [1, 3])
+def test_a_seed_repeats_its_history(nodes):
+    first, second = History(7, nodes), History(7, nodes)
+    assert first.play() == second.play() == []
+    assert first.log == second.log
+
+
+# To save time, each search starts at a seed that has found the defect before.
+@pytest.mark.parametrize(
+    ("defect", "promise", "first"),
+    [
+        ("cancel_forgotten", "neither undone nor named", 44),
+        ("child_not_rerun", "the result of an undone round", 31),
+        ("failed_undo_counts", "neither undone nor named", 31),
+        ("outcome_lost", "neither undone nor named", 4),
+        ("update_unanswered", "an update is never answered", 1),
+        ("cleanup_early", "a step went on during the clean-up", 1),
+        ("reuse_joins", "a start has ignored its policy", 1),
+        ("reset_drops_signals", "a signal is lost", 1),
+    ],
+)
+def test_the_model_finds_a_planted_defect(defect, promise, first):
+    for seed in range(first, first + 500):
+        if any(promise in line for line in History(seed, defect=defect).play()):
+            print(f"seed {seed} finds {defect}")
+            return
+    pytest.fail("no history has found it")
+
+
+def test_the_ledger_finds_wrong_keys_late_attempts_and_double_or_missing_effects():
+    ledger = Ledger(Program([Statement("step", end=1), Statement("actor_call", end=2)]))
+    step, call = Request(0, 1), Request(1, 1)
+    ledger.on_success(step, step)
+    for key in "ab":
+        ledger.decide(key, step, True)
+    ledger.on_attempt("c", step.undo, "d")
+    ledger.on_attempt("c", step)
+    ledger.on_bank_entries([call.undo, call, call])
+    ledger.check_at_end()
+    assert ledger.broken == [
+        "a step succeeded without an effect (statement 0, round 1)",
+        "an effect happened twice (statement 0, round 1)",
+        "an undo has the wrong key of its step (statement 0, round 1)",
+        "a key is shared (statement 0, round 1)",
+        "a call was undone without its effect (statement 1, round 1)",
+        "an effect happened twice (statement 1, round 1)",
+        "an attempt started after its compensation (statement 0, round 1)",
+    ]
+
+
+def test_the_ledgers_find_wrong_clean_ups_signals_and_replies():
+    ledger, body = Ledger(Program([Statement("step", end=1)])), Request(0, 1)
+    ledger.check_cleanup(body, True)
+    ledger.on_attempt("a", body.undo)
+    ledger.on_cleanup(body)
+    ledger.check_cleanup(body, False)
+    messages = MessageLedger(ledger.broken)
+    messages.on_signal(1, False)
+    for reply in ("the run has ended", 7):
+        messages.on_reply(1, reply)
+    result = SimpleNamespace(body={"number": 1})
+    steps = [SimpleNamespace(kind=kind, state="done", result=result) for kind in ("update", "update", "answer")]
+    run = SimpleNamespace(steps=steps, unread_signals=[result, result])
+    messages.check_signals(run)
+    messages.check_updates(run, True)
+    assert [line.partition(" (")[0] for line in ledger.broken] == [
+        "a cancelled run has not cleaned up",
+        "a compensation came before the clean-up",
+        "a run has cleaned up without a cancellation",
+        "an update got two replies",
+        "an update got the wrong reply 7",
+        "a signal came twice",
+        "a refused start has delivered its signal",
+        "an update was read twice",
+        "a reply contradicts the history",
+        "an answer has not reached its caller",
+    ]
