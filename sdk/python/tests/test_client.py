@@ -185,8 +185,8 @@ def test_a_key_repeats_the_first_reply_of_a_typed_or_untyped_call(posthorn_node)
 
 def test_a_handle_has_typed_results_and_not_the_options_of_its_start(posthorn_node):
     node = posthorn_node([bill])
-    run = node.with_options(key="k", reuse="join").start(bill, "a/1", cents=100)
-    assert (run.id, run.started, node.start(bill, "a/1", cents=100).started) == ("a/1", True, False)
+    run = node.with_options(key="k", reuse="join").start(bill, "1", cents=100)
+    assert (run.id, run.started, node.start(bill, "1", cents=100).started) == ("1", True, False)
     assert run.progress(Total) is None
     assert run.update(tip, 5) == run.progress(Total) == Total(105)
     description = run.describe()
@@ -197,7 +197,7 @@ def test_a_handle_has_typed_results_and_not_the_options_of_its_start(posthorn_no
     assert run.result() == Total(105)
     assert json.loads(run.export().splitlines()[-1]) == {"exported": 1}
     assert node.update_with_start(bill, "2", tip, 1, cents=2) == Total(3)
-    assert node.find(bill, "state", "completed") == ["a/1"]
+    assert node.find(bill, "state", "completed") == ["1"]
 
 
 def test_a_call_with_a_mistake_is_not_sent(posthorn_node):

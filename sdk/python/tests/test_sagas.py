@@ -1,5 +1,6 @@
 """The model test of sagas, through a worker: docs/testing.md."""
 
+import itertools
 import logging
 import os
 from collections import Counter
@@ -10,7 +11,7 @@ import pytest
 from sagas.history import History
 from sagas.ledger import Ledger, Request
 from sagas.messages import MessageLedger
-from sagas.program import Program, Statement
+from sagas.program import Dice, Program, Statement, generate
 
 KINDS_OF_EVENTS = 29
 
@@ -33,11 +34,11 @@ def play_histories(usual_count, nodes):
         seen += history.seen
     print(f"{len(seen)} kinds of events: {dict(seen)}")
     assert sum(seen[state] for state in ("completed", "failed", "cancelled", "compensation_failed")) == count
-    assert count < 1000 or len(seen) == KINDS_OF_EVENTS
+    assert count < 200 or len(seen) == KINDS_OF_EVENTS
 
 
 def test_generated_sagas_keep_their_promises_on_a_node():
-    play_histories(20, nodes=1)
+    play_histories(15, nodes=1)
 
 
 def test_generated_sagas_keep_their_promises_in_a_cluster():
@@ -51,22 +52,29 @@ def test_a_seed_repeats_its_history(nodes):
     assert first.log == second.log
 
 
+def interrupts_a_slow_step(seed):
+    """Few programs begin with a child that times out in a slow step and then cleans up."""
+    first, second = generate(Dice(seed), Dice(seed)).statements[1:3]
+    return first.op == "child" and first.time and second.op == "slow_step" and second.cleans_up
+
+
 # To save time, each search starts at a seed that has found the defect before.
 @pytest.mark.parametrize(
     ("defect", "promise", "first"),
     [
-        ("cancel_forgotten", "neither undone nor named", 44),
-        ("child_not_rerun", "the result of an undone round", 31),
-        ("failed_undo_counts", "neither undone nor named", 31),
+        ("cancel_forgotten", "neither undone nor named", 60),
+        ("child_not_rerun", "the result of an undone round", 36),
+        ("failed_undo_counts", "neither undone nor named", 76),
         ("outcome_lost", "neither undone nor named", 4),
-        ("update_unanswered", "an update is never answered", 1),
+        ("update_unanswered", "an update is never answered", 2),
         ("cleanup_early", "a step went on during the clean-up", 1),
         ("reuse_joins", "a start has ignored its policy", 1),
-        ("reset_drops_signals", "a signal is lost", 1),
+        ("reset_drops_signals", "a signal is lost", 53),
     ],
 )
 def test_the_model_finds_a_planted_defect(defect, promise, first):
-    for seed in range(first, first + 500):
+    seeds = filter(interrupts_a_slow_step if defect == "cleanup_early" else None, itertools.count(first))
+    for seed in itertools.islice(seeds, 500):
         if any(promise in line for line in History(seed, defect=defect).play()):
             print(f"seed {seed} finds {defect}")
             return

@@ -78,17 +78,18 @@ def test_a_mistake_in_a_filter_does_not_widen_a_job(node):
     assert node.jobs.list() == JobPage([], None)
 
 
-def test_jobs_cancel_retry_and_terminate(node):
-    start_orders(node, 2)
-    for create, state in (
-        (node.jobs.cancel, "cancelled"),
-        (node.jobs.retry, "running"),
-        (node.jobs.terminate, "terminated"),
-    ):
-        assert outcome(node, create(order, ALL, id=state)) == ("done", 2, 2, 0, 0)
-        assert node.count(order, RunFilter(state=state)) == posthorn.RunCount(2, exact=True)
+def test_jobs_cancel_terminate_and_retry(node):
+    for create, state in ((node.jobs.cancel, "cancelled"), (node.jobs.terminate, "terminated")):
+        run = node.start(order, state, "anna")
+        job = create(order, RunFilter(state="running"), reason="a recall", id=state)
+        assert outcome(node, job) == ("done", 1, 1, 0, 0)
+        assert (run.describe().state, job.reason) == (state, "a recall")
         node.advance(1)
-    assert [job.id for job in node.jobs.list().jobs] == ["terminated", "running", "cancelled"]
+    node.start(order, "open", "anna")
+    node.start("order", "failed", {"customer": None})
+    assert outcome(node, node.jobs.retry(order, RunFilter(state="failed"), id="retried")) == ("done", 1, 1, 0, 0)
+    assert node.run(order, "failed").describe().retries == 1
+    assert [job.id for job in node.jobs.list().jobs] == ["retried", "terminated", "cancelled"]
 
 
 def test_a_job_signals_each_run_once_wherever_the_node_crashes(node):

@@ -86,7 +86,7 @@ class AsyncRun(Generic[R]):
         await self._request("posthorn.cancel", "change", reason=reason)
 
     async def retry(self) -> None:
-        """Continues a failed, stopped or cancelled run, or repeats its failed compensations."""
+        """Continues a failed or stopped run, or repeats failed compensations."""
         await self._request("posthorn.retry", "change")
 
     async def skip(self, step: int | None = None) -> None:
