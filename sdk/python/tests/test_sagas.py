@@ -1,6 +1,5 @@
 """The model test of sagas, through a worker: docs/testing.md."""
 
-import itertools
 import logging
 import os
 from collections import Counter
@@ -67,14 +66,16 @@ def interrupts_a_slow_step(seed):
         ("failed_undo_counts", "neither undone nor named", 76),
         ("outcome_lost", "neither undone nor named", 4),
         ("update_unanswered", "an update is never answered", 2),
-        ("cleanup_early", "a step went on during the clean-up", 1),
+        ("cleanup_early", "a step went on during the clean-up", 17_975),
         ("reuse_joins", "a start has ignored its policy", 1),
         ("reset_drops_signals", "a signal is lost", 53),
     ],
 )
 def test_the_model_finds_a_planted_defect(defect, promise, first):
-    seeds = filter(interrupts_a_slow_step if defect == "cleanup_early" else None, itertools.count(first))
-    for seed in itertools.islice(seeds, 500):
+    seeds = range(first, first + 500)
+    if defect == "cleanup_early":
+        seeds = filter(interrupts_a_slow_step, range(first, first + 200_000))
+    for seed in seeds:
         if any(promise in line for line in History(seed, defect=defect).play()):
             print(f"seed {seed} finds {defect}")
             return

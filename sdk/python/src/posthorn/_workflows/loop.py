@@ -15,6 +15,7 @@ from contextlib import contextmanager, suppress
 from contextvars import Context, copy_context
 from typing import TYPE_CHECKING, Any, NoReturn, cast
 
+from .._running_loop import running_loop
 from .asyncio_quirks import coroutines_of_as_completed, is_for_wait_for
 from .futures import WorkflowFuture, WorkflowTask
 from .history import Entry
@@ -78,22 +79,14 @@ class WorkflowLoop(asyncio.AbstractEventLoop):
 
     @contextmanager
     def _entered(self) -> Iterator[None]:
-        outer = asyncio._get_running_loop()
-        # Python 3.14 has one current task for each thread, not for each loop.
-        task = None if outer is None else asyncio.current_task(outer)
         hooks = sys.get_asyncgen_hooks()
-        if task is not None:
-            asyncio._leave_task(task.get_loop(), task)
-        asyncio._set_running_loop(self)
         # The time at which a dropped generator is collected differs between replays, so its code must not run then.
         sys.set_asyncgen_hooks(None, _ignore)
         try:
-            yield
+            with running_loop(self):
+                yield
         finally:
             sys.set_asyncgen_hooks(*hooks)
-            asyncio._set_running_loop(outer)
-            if task is not None:
-                asyncio._enter_task(task.get_loop(), task)
 
     def call_soon(self, callback: Callable[..., object], *args: Any, context: Context | None = None) -> asyncio.Handle:  # type: ignore[override]
         handle = asyncio.Handle(callback, args, self, context)

@@ -6,11 +6,11 @@ import math
 import selectors
 import threading
 import time
-from collections.abc import Callable, Iterator
+from collections.abc import Callable
 from concurrent.futures import Future
-from contextlib import contextmanager
 from typing import Any
 
+from .._running_loop import running_loop
 from ..errors import AbortedError
 
 CLOSED = "the test node is closed"
@@ -60,7 +60,8 @@ class Lockstep:
         self._is_busy = is_busy
         self._deadline = math.inf if self._patience is None else time.monotonic() + self._patience
         self.loop.call_soon(action, context=contextvars.Context())
-        with _outer_loop_hidden():
+        # An `async def` test has a loop of its own.
+        with running_loop(None):
             self.loop.run_forever()
         return not self._is_stuck
 
@@ -120,14 +121,3 @@ class Lockstep:
             self._is_stuck = True
         self.loop.stop()
         return 0
-
-
-@contextmanager
-def _outer_loop_hidden() -> Iterator[None]:
-    """An `async def` test has a running loop, and asyncio would refuse to run another one."""
-    outer = asyncio._get_running_loop()
-    asyncio._set_running_loop(None)
-    try:
-        yield
-    finally:
-        asyncio._set_running_loop(outer)
