@@ -13,7 +13,7 @@ from harness import equal, poll, require
 # These tests, named by their beginnings, do not run across. A test is never here because it fails.
 LEFT_OUT = {
     "they make clusters of their own": ["cluster_"],
-    "they start their nodes as a page of the manual says": ["manual.", "dev_loop."],
+    "they start their nodes as a page of the manual says": ["manual.", "dev_loop.", "python_package.the_quick_start"],
     "cluster_service_api.py repeats them on three nodes": ["service_api."],
     "they read the log, metrics and files of one process; cluster_run_search.py has three nodes": ["run_search."],
     "they move one broker to another": ["migration."],
@@ -27,7 +27,7 @@ LEFT_OUT = {
     "cluster_http_logins.py runs these logins on three nodes": ["http_logins."],
     "they are about the login back ends of one process": ["token_sessions.", "oauth_logins.", "ldap_logins."],
     "cluster_subscriptions.py runs subscriptions on three nodes": ["subscriptions.", "worker_rights."],
-    "they have no node": ["scheduler."],
+    "they have no node": ["scheduler.", "python_package.the_wheel", "languages.the_web_front"],
     "they are about the settings, the start or the output of one process": [
         "settings.", "commands.", "operating.", "rabbitmq_tools.", "start.", "transport.mistakes_of_tls_settings", "problems.a_certificate_becomes"],
     "they are about the metrics, the traces or the tree of actors of one process, which are each node's own": [
@@ -38,7 +38,7 @@ LEFT_OUT = {
     "they make the actors of one process throw; cluster_exceptions.py has those of several": ["exceptions."],
     "they make one process throw through a pipe, which two would share": ["connection_exceptions."],
     "in a cluster these messages wait in an outbox, which cluster_outbox.py tests": ["delayed.due_messages_wait"],
-    "their node is a part of an example's program": ["bank.", "examples."],
+    "their node is a part of an example's program": ["bank.", "examples.", "languages.each_calls_each_with_cpp_in_the_node"],
     "they are about the HTTP or TLS port of one process, whatever queues there are": ["http_clients.", "http_limits.", "every_route.", "tls.",
                                                                                       "applications.", "send_rights."],
 }

@@ -17,6 +17,10 @@ python_tools_find_faults() {
   ! output=$(run_mypy "$fault") && [[ $output == *no-untyped-def* ]]
 }
 
+python_examples_have_right_types() {
+  python3 sdk/python/tests/manual_examples.py "$install_root/python-examples" && run_mypy "$install_root/python-examples"
+}
+
 # run_pytest PYTHON NAME
 run_pytest() {
   local log=$install_root/pytest-$2.log status=0 passed skipped
@@ -36,6 +40,7 @@ test_python_sdk() {
     check 'ruff finds nothing in the Python SDK and its tests' run_ruff check . "${python_programs[@]}"
     check 'the Python SDK is formatted' run_ruff format --diff . "${python_programs[@]}"
     check 'the types of the Python SDK are right' run_mypy
+    check 'the types of the Python examples in the manual are right' python_examples_have_right_types
     check 'ruff and mypy can fail' python_tools_find_faults
     run_pytest "$current_python/python" current
   else

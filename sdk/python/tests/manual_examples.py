@@ -1,0 +1,30 @@
+"""Makes modules of the code blocks in the manual. `python manual_examples.py FOLDER` writes them for mypy."""
+
+import re
+import sys
+from pathlib import Path
+
+ROOT = Path(__file__).resolve().parents[3]
+
+
+def source_of(*pages: str) -> str:
+    """Joins the blocks, with the definitions first. They then share one namespace, so no block imports `app`."""
+    text = "".join((ROOT / page).read_text("utf-8") for page in pages)
+    blocks = re.findall(r"(?ms)^```python\b.*?\n(.*?)^```", text)
+    assert blocks, f"{pages} have no examples"
+    source = "\n".join(sorted(blocks, key=lambda block: "@posthorn." not in block))
+    source = re.sub(r"(?m)^from app import .*", "", source)
+    typed = source.replace("(posthorn_node):", "(posthorn_node: NodeFactory) -> None:")
+    return f"from posthorn.testing.pytest_plugin import NodeFactory\n{typed}"
+
+
+MODULES = {
+    "manual": source_of("docs/python.md", "docs/python-workflows.md", "docs/python-testing.md"),
+    "quickstart": source_of("docs/quickstart-python.md"),
+    "readme": source_of("sdk/python/README.md"),
+}
+
+if __name__ == "__main__":
+    Path(sys.argv[1]).mkdir(exist_ok=True)
+    for name, source in MODULES.items():
+        Path(sys.argv[1], f"{name}.py").write_text(source, "utf-8")

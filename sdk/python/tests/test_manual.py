@@ -1,0 +1,69 @@
+"""Runs the code blocks of the manual. Their clients are test nodes."""
+
+import sys
+from contextlib import nullcontext
+from datetime import timedelta
+from types import ModuleType
+
+import pytest
+
+import posthorn
+from manual_examples import MODULES
+
+
+@pytest.fixture
+def run_examples(posthorn_node, monkeypatch):
+    # The names of signals and updates are global, and other tests define the same ones.
+    monkeypatch.setattr(posthorn.Signal, "defined", {})
+    monkeypatch.setattr(posthorn.Update, "defined", {})
+
+    def run(name, *kinds):
+        module = ModuleType(name)
+        monkeypatch.setitem(sys.modules, name, module)
+        monkeypatch.setattr(posthorn, "Client", lambda: nullcontext(posthorn_node([vars(module)[k] for k in kinds])))
+        exec(compile(MODULES[name], name, "exec"), vars(module))
+        return module
+
+    return run
+
+
+def test_the_readme(run_examples, capsys):
+    run_examples("readme", "Account", "bonus")
+    assert capsys.readouterr().out == "approved by ben\n"
+
+
+def test_the_quick_start(run_examples, posthorn_node):
+    page = run_examples("quickstart", "Stock", "order")
+    assert page.first.result() == {"receipt": "receipt-995", "by": "sales"}
+    page.test_an_order_without_an_approval_returns_its_lamp(posthorn_node)
+
+
+def test_the_order_its_client_and_its_test(run_examples, posthorn_node):
+    page = run_examples("manual", "Stock", "order")
+    assert page.payments == {page.run.result(): 995}
+    page.client.schedules.run_now("refill")
+    assert page.client.query(page.Stock.left, "lamp") == 9
+    assert page.client.limits.get("charge").at_once == 5
+    page.payments.clear()
+    page.test_an_order_without_an_approval_returns_its_stock(posthorn_node)
+    assert not page.payments
+
+
+def test_the_cart(run_examples):
+    page = run_examples("manual", "Stock", "order", "Cart")
+    node = page.client
+    node.publish("amq.topic", "scanned.anna", {"sku": "desk"})
+    assert node.query(page.Cart.contents, "anna") == {"desk": 1}
+    assert node.find(page.Cart, "problem", "short") == ["anna"]
+    node.advance(timedelta(days=8))
+    assert node.query(page.Cart.contents, "anna") == {}
+
+
+def test_the_auction(run_examples, capsys):
+    page = run_examples("manual", "Stock", "order", "auction", "mail")
+    run = page.client.start(page.auction, "1", seller="ben")
+    assert run.update(page.bid, 5) == "accepted"
+    with pytest.raises(posthorn.RejectedError, match="more than 5"):
+        run.update(page.bid, 5)
+    run.cancel()
+    assert "a letter for ben" in capsys.readouterr().out
