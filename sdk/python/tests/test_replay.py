@@ -452,3 +452,20 @@ def test_the_logger_is_silent_in_replays(scripted_run, caplog):
     run.one(history=run.history, event=WOKE, actor="flow/5%")
     assert caplog.messages == ["flow/1: round 1", "flow/5%: round 2"]
     assert (caplog.records[0].run, caplog.records[0].funcName) == ("flow/1", "code")
+
+
+def test_a_workflow_without_its_context_is_refused():
+    async def code(first: Bid) -> None: ...
+
+    with pytest.raises(TypeError, match="first parameter is its context"):
+        posthorn.workflow("careless")(code)
+
+
+@pytest.mark.parametrize("hint", [int, object])
+def test_a_missing_await_is_named(posthorn_node, hint):
+    @posthorn.workflow("careless")
+    async def careless(w) -> hint:
+        return w.sleep(1)
+
+    with pytest.raises(posthorn.CallTimeoutError, match="is `await` missing"):
+        posthorn_node([careless]).call(careless, "1")

@@ -10,7 +10,7 @@ from types import NoneType, UnionType
 from typing import Any, get_args, get_origin
 
 from .containers import Array, Dictionary, FixedArray
-from .converter import Converter, Mismatch, Reference, Schema, SchemaWriter
+from .converter import Converter, Mismatch, Reference, Schema, SchemaWriter, describe_class
 from .hints import WRAPPERS, field_hint, json_name, layers_of, substitute
 from .pydantic_types import PydanticType, needs_pydantic
 from .records import Field, Instance, Record
@@ -52,7 +52,7 @@ def _converter_of_class(cls: type) -> Converter:
         bases: list[Any] = [*SCALARS, abc.Mapping, abc.Sequence, abc.Set]
         known = [base for base in bases if issubclass(cls, base)]
         if not known:
-            raise Mismatch(f"{cls.__name__} has no form in JSON")
+            raise Mismatch(f"{describe_class(cls)} has no form in JSON")
         cls = known[0]
     try:
         return Compiler().compile(cls)

@@ -1,6 +1,8 @@
 """The compiled form of a type hint."""
 
 from abc import ABC, abstractmethod
+from collections.abc import Awaitable
+from types import NoneType
 from typing import Any, TypeAlias
 
 Schema: TypeAlias = dict[str, Any]
@@ -24,6 +26,12 @@ class Mismatch(Exception):
     def __str__(self) -> str:
         path = "".join(f"[{key}]" if isinstance(key, int) else f".{key}" for key in self.path[:_PATH_LENGTH_MAX])
         return f"{path.removeprefix('.')}: {self.problem}" if path else self.problem
+
+
+def describe_class(cls: type) -> str:
+    if issubclass(cls, Awaitable):
+        return "an awaitable (is `await` missing?)"
+    return "None" if cls is NoneType else cls.__name__
 
 
 class Converter(ABC):
@@ -51,7 +59,7 @@ class Converter(ABC):
         return True
 
     def mismatch(self, found: object) -> Mismatch:
-        return Mismatch(f"expected {self.expected}, got {'None' if found is None else type(found).__name__}")
+        return Mismatch(f"expected {self.expected}, got {describe_class(type(found))}")
 
 
 class Reference(Converter):

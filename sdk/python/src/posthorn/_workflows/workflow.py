@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import inspect
 from collections.abc import Callable, Coroutine, Sequence
+from dataclasses import is_dataclass
 from functools import cached_property
 from typing import Any, Concatenate, Generic, ParamSpec, TypeAlias, TypeVar, Unpack
 
@@ -43,12 +44,17 @@ class WorkflowOptions(KindOptions, total=False):
     retention: Duration
 
 
+def _takes_context(function: Callable[..., object]) -> bool:
+    hint = next(iter(inspect.signature(function).parameters.values())).annotation
+    return not (hint in (str, int, float, bool) or is_dataclass(hint))
+
+
 class Workflow(FunctionKind, Generic[P, R]):
     """A kind of runs, which `posthorn.workflow` makes. Calling it runs its code as a part of the caller's run."""
 
     def __init__(self, name: str, function: Code[P, R], options: WorkflowOptions, *, is_remote: bool = False) -> None:
         super().__init__(name, function, "start", 1, is_remote)
-        if not inspect.iscoroutinefunction(inspect.unwrap(function)) or not inspect.signature(function).parameters:
+        if not inspect.iscoroutinefunction(inspect.unwrap(function)) or not _takes_context(function):
             raise TypeError(f"the workflow '{name}' must be an `async def` whose first parameter is its context")
         self.reuse: IdReuse | None = None if is_remote else check_reuse(options.get("reuse")) or "refuse"
         self._function = function
