@@ -20,7 +20,8 @@ bool is_same_message_name(std::string a, std::string b) {
 
 // Returns an empty text unless exactly one handler fits.
 std::string handler_name_for(const actor_kind& receiver, const std::string& name, message_role role) {
-  if (role == message_role::reply) return name;
+  if (role == message_role::reply || name.starts_with("posthorn.")) return name;
+  if (role == message_role::by_name && receiver.forms.contains(name)) return name;
   if (receiver.is_workflow && (role == message_role::input || http::is_same(name, kind_manifest::start_type)))
     return receiver.workflow_input;
   if (receiver.is_activity() && receiver.forms.size() == 1 && (receiver.reads_only_json() || name == "call"))
