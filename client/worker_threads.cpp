@@ -2,6 +2,7 @@
 
 #include "durable/turns/turn.hpp"
 
+#include <algorithm>
 #include <atomic>
 #include <optional>
 #include <system_error>
@@ -71,6 +72,7 @@ public:
   const std::string_view grant = fields{content_}.text("grant"), actor = fields{content_}.text("actor");
   const bool is_call = fields{content_}.text("do") == "call";
   clock::time_point started_at{};
+  bool is_slow = false;
   std::optional<clock::time_point> aborted_at;
 };
 
@@ -105,10 +107,14 @@ void worker_threads::on_item(item next, const std::shared_ptr<worker_outbox>& ou
 }
 
 worker_threads::status worker_threads::schedule() {
-  constexpr std::chrono::milliseconds computing_time_max{10};
-  const auto slow_since = clock::now() - computing_time_max;
+  constexpr std::chrono::milliseconds computing_time_min{10};
+  constexpr std::size_t doublings_max = 10;
   const std::lock_guard guard{mutex_};
-  std::erase_if(computing_, [slow_since](const task* one) { return one->started_at < slow_since; });
+  // With a fixed time, all of a backlog of slow tasks would share the CPU, and none would end before its timeout.
+  const auto doublings = std::min(slow_count_ / rules_.width, doublings_max);
+  const auto slow_since = clock::now() - computing_time_min * (1U << doublings);
+  for (auto* const one : computing_) one->is_slow = one->started_at < slow_since;
+  slow_count_ += std::erase_if(computing_, [](const task* one) { return one->is_slow; });
   wake_threads();
   return {queued_.size(), running_.size()};
 }
@@ -144,6 +150,7 @@ void worker_threads::work() {
     held.lock();
     std::erase(running_, next.get());
     std::erase(computing_, next.get());
+    if (next->is_slow) --slow_count_;
     if (const auto found = granted_.find(parse_grant(next->grant));
         found != granted_.end() && found->second == next)
       granted_.erase(found);

@@ -1,7 +1,7 @@
 // The open tasks of a C++ worker, and the threads that run them.
 //
 // Only `width` tasks compute at once. A task that waits for the node, that may block, or that has run for a while
-// leaves its place to the next. So no handler delays other actors, and the worker's credit bounds the threads.
+// leaves its place to the next. So a stuck handler does not stop other actors, and the worker's credit bounds the threads.
 //
 // Threads   the connection's thread calls the public functions.
 #pragma once
@@ -66,6 +66,7 @@ private:
   std::unordered_map<grant_id, task_ptr> granted_;  // on the current connection
   std::deque<task_ptr> queued_;
   std::vector<task*> running_, computing_;
+  std::size_t slow_count_ = 0;  // the running tasks that have lost their places because they took too long
   std::vector<std::thread> threads_;
   bool is_ending_ = false;
 };
