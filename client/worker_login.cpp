@@ -37,19 +37,28 @@ result<std::string> environment_secret(const std::string& name) {
   auto text = saved_text(bytes);
   if (!text) return with_context(which + ": ", text.error());
   text->erase(text->find_last_not_of("\r\n") + 1);
+  if (text->empty()) return refused(which + " is empty");
   return text;
 }
 
-result<node_url> parse_node_url(std::string_view text) {
+// A comma or a slash in a password ends the address early, so the start of the password would become a host or a port.
+bool has_split_password(std::string_view text, bool is_first) {
+  const auto scheme = url_scheme(text);
+  if (scheme) text.remove_prefix(scheme->size() + std::string_view{"://"}.size());
+  return text.find('@', scheme || is_first ? text.find('/') : 0) != std::string_view::npos;
+}
+
+result<node_url> parse_node_url(std::string_view text, bool is_first) {
   const auto scheme = url_scheme(text).value_or("ws");
   const bool is_tls = scheme == "wss" || scheme == "https";
   const auto url = parse_url(text);
   const auto is_visible = [](unsigned char c) { return c > ' '; };
   if (!url || (!is_tls && scheme != "ws" && scheme != "http") || url->host.empty() || url->port_or(1) == 0 ||
-      !std::ranges::all_of(url->host + url->path, is_visible)) {
+      !std::ranges::all_of(url->host + url->path, is_visible) || has_split_password(text, is_first)) {
     // A comma in a password splits the URL, so no part of it is safe to show.
     return refused(
-        "the URL of a node is invalid: use ws://HOST:PORT or wss://HOST:PORT, with commas between several");
+        "the URL of a node is invalid: use ws://HOST:PORT or wss://HOST:PORT, with commas between several; "
+        "percent-encode a ',' or '/' in a password");
   }
   return node_url{is_tls,
                   url->host,
@@ -95,7 +104,7 @@ result<std::vector<node_url>> node_urls_of(const worker_settings& settings) {
       text_or(text_or(settings.url, environment_text("POSTHORN_URL")), "ws://127.0.0.1:5672")};
   std::vector<node_url> out;
   for (std::string text; std::getline(list, text, ',');) {
-    auto url = parse_node_url(http::trimmed(text));
+    auto url = parse_node_url(http::trimmed(text), /*is_first=*/out.empty());
     if (!url) return url.error();
     if (!url->is_tls && !(tls.ca.empty() && tls.certificate.empty() && tls.key.empty()))
       return refused("the setting 'tls' needs wss:// URLs");

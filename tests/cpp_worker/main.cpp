@@ -79,6 +79,7 @@ auto tallies(std::uint32_t version) {
                   .on<tally::Hold>(on_hold)
                   .on<tally::Pass>(on_pass)
                   .on<tally::Keep>(on_keep)
+                  .on<tally::Kept>([](tally_turn& turn, tally::Kept::Reader echo) { turn.reply(echo); })
                   .query<tally::Look>(
                       [](posthorn::view<tally::Tally> seen, tally::Look::Reader, tally::Tally::Builder out) {
                         out.setCount(seen.state().getCount());

@@ -17,11 +17,11 @@ def program_of(t):
 class cpp_worker(script):
     """A process that ends with the test. `login` is USER:PASSWORD."""
 
-    def __init__(self, t, nodes, *arguments, login="", program=None):  # pylint: disable=super-init-not-called
+    def __init__(self, t, nodes, *arguments, login="", program=None, environment=None):  # pylint: disable=super-init-not-called
         self.folder = pathlib.Path(tempfile.mkdtemp(prefix="worker-", dir=t.directory))
         self.log_path = self.folder.with_suffix(".log")
         self.command = [os.path.abspath(program or program_of(t)), *map(str, arguments)]
-        self.environment = {**os.environ, "POSTHORN_URL": url_of(nodes, login)}
+        self.environment = {**os.environ, "POSTHORN_URL": url_of(nodes, login), **(environment or {})}
         self.start()
         t.on_exit(self.kill)
 
