@@ -197,6 +197,8 @@ result<void> check_struct_names(const kind_manifest& kind, const service_schemas
     }
   }
   for (const auto& [earlier, id] : kind.types.aliases) {
+    // The replies of TypeScript and Python have this type.
+    if (earlier == "posthorn.result" && !kind.is_workflow && !kind.is_activity) continue;
     if (earlier.starts_with("posthorn.")) return reserved_for_node("an alias", shortened(earlier));
   }
   return {};

@@ -9,7 +9,7 @@ const paid = signal<{ reference: string }>('paid');
 
 const client = await connect();
 
-const routes: Record<string, (id: string, query: URLSearchParams) => Promise<unknown>> = {
+const routes: Partial<Record<string, (id: string, query: URLSearchParams) => Promise<unknown>>> = {
   'GET stock': sku => client.query(stock, sku).Left(),
   'POST stock': (sku, query) => client.call(stock, sku).Add({ count: Number(query.get('count')) }),
   'PUT orders': async (id, query) => {

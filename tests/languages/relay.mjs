@@ -13,7 +13,7 @@ await serve('ts', [
       },
     },
   }),
-  activity('ts-activity', baton => marked(baton, ' ts-activity')),
+  activity('ts-activity', (_call, baton) => marked(baton, ' ts-activity')),
   workflow('ts-child', async (_w, baton) => marked(baton, ' ts-child')),
   workflow('ts-parent', async (w, { language, baton }) => {
     const asked = await w.call(remote(`${language}-actor`), '1').pass_on(marked(baton, ''));
