@@ -20,6 +20,9 @@
 
 namespace posthorn::cluster {
 
+static_assert(schema_protocol_max == member_protocol,
+              "a cluster must be able to reach the protocol of its members");
+
 namespace {
 
 using std::chrono::milliseconds;

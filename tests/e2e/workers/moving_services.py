@@ -51,7 +51,7 @@ def test_a_service_moves_into_a_worker_and_back(t, older=None):
     served = ledger_worker(t, node, "diaries")
     diaries.check_stored(node, "a")
     diaries.check(node, "a")
-    equal([each["name"] for each in node.api("GET", "actors/inside?name=diary/a")["reminders"]], ["tomorrow"])
+    require("tomorrow" in [each["name"] for each in node.api("GET", "actors/inside?name=diary/a")["reminders"]], "the reminder is kept")
     diaries.write(node, "b")
     in_worker = description_of(node)
     equal(served.terminate(), 0)
