@@ -4,6 +4,7 @@
 #include "base/master_keys.hpp"
 #include "broker/broker.hpp"
 #include "broker/interfaces/metadata_log.hpp"
+#include "cluster/consensus/peer_message.hpp"
 #include "cluster/schema/lease_keeper.hpp"
 #include "cluster/schema/protocol_level.hpp"
 #include "cluster/schema/schema_codec.hpp"
