@@ -13,7 +13,7 @@ from worker_rights import add_user
 WITHIN = 60
 
 
-def start_request(client, to, message_type, **fields):
+def start_request(client, to, message_type, /, **fields):
     return client.start("request", to=to, type=message_type, body=body(fields), within=0)
 
 
@@ -86,7 +86,7 @@ def test_a_migration_counts_only_with_a_turn(t):
 def test_a_refused_worker_exits_with_the_reason(t):
     s = one_node(t)
     add_user(s, "mailer", "^mail")
-    for login, reason in (("mailer:wrong-secret", "password"), ("mailer:secret", "'tally/'")):
+    for login, reason in (("mailer:wrong-secret", "the login was refused"), ("mailer:secret", "'tally/'")):
         worker = cpp_worker(t, s.node, login=login)
         equal(worker.process.wait(WITHIN), 1)
         require(reason in worker.output() and "secret" not in worker.output(), worker.output())
