@@ -98,7 +98,7 @@ test('a result that is not JSON or is too large fails its turn, and names the ha
   let value: unknown;
   const node = serving(async () => value); // returns
   for (value of [
-    1n,
+    Symbol(),
     cycle,
     () => 1,
     { a: [new Map()] },
