@@ -201,9 +201,9 @@ def test_a_stop_reaches_the_child_of_a_script_and_kills_a_deaf_process(t):
 def test_output_and_memory_are_bounded(t):
     hostile = r"printf 'a\033[2J\377\0\t\42b\r\n%05000d\nlast' 0; exec sleep 600"
     node = node_with(t, table("text", hostile), table("flood", "seq 100000; exec sleep 600"),
-                     table("leak", [sys.executable, "-c", "import time; kept = b'x' * 40_000_000; time.sleep(600)"], max_memory="30 MB"),
+                     table("leak", [sys.executable, "-c", "import time; kept = b'x' * 40_000_000; time.sleep(600)"], max_memory="30 MiB"),
                      environment={"POSTHORN_LOG_FORMAT": "json"})
-    logged(node, "exceeded its max_memory of 30 MB")
+    logged(node, "exceeded its max_memory of 30 MiB")
     logged(node, "text.1: 0", 2)
     poll("each line is logged or counted",
          lambda: log_of(node).count("flood.1: ") + metric(node, "process_dropped_lines_total", "flood") == 100000, 60, 0.1)
