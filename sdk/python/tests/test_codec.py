@@ -19,6 +19,7 @@ from uuid import UUID
 
 import pytest
 
+import posthorn
 from posthorn import DecodeError, EncodeError, JsonName
 from posthorn._codec import ANY, Signature, codec_of, result_codec
 from posthorn._duration import date_of, datetime_of, milliseconds, time_limit
@@ -119,6 +120,7 @@ FORMS = [
     (Counter[str], Counter("aa"), {"a": 2}),
     (int | str, "12", "12"),
     (float | int, 1, 1),
+    (datetime | date, DAY, "2030-01-02"),
     (Order, Order(7, [Line("a")]), {"orderId": 7, "lines": [{"sku": "a", "count": 1}], "total": 0}),
     (Tree, {"name": "a", "children": [{"name": "b"}]}, {"name": "a", "children": [{"name": "b"}]}),
     (Point, Point(1), {"x": 1, "y": 0}),
@@ -173,6 +175,10 @@ def test_an_error_names_the_field(hint, data, text):
         (Order, Order(1, [Line("a", 0.5)]), "lines[0].count: expected an integer"),
         (Line, Gift("a"), "would lose fields"),
         (Line | Refund, Refund("a", 1), "give them a Literal field"),
+        (list[Line] | list[Gift], [Gift("a")], "another member of its union"),
+        (list[int] | list[str], ["007"], "another member of its union"),
+        (timedelta | float, timedelta(1), "another member of its union"),
+        (deque[int], deque(maxlen=3), "would lose its maxlen"),
         (list[str], "abc", "expected a list"),
         (date, datetime(2030, 1, 2), "expected date"),
         (Tree, {"name": "a", "age": 1}, "age: is unknown"),
@@ -183,6 +189,10 @@ def test_an_error_names_the_field(hint, data, text):
 def test_a_value_that_would_not_come_back_is_not_written(hint, value, text):
     with pytest.raises(EncodeError, match=re.escape(text)):
         codec_of(hint).encode(value, "state")
+
+
+def test_the_order_of_a_union_does_not_depend_on_the_hints_that_were_used_before():
+    assert [decode(hint, ["007"]) for hint in (list[int] | list[str], list[str] | list[int])] == [[7], ["007"]]
 
 
 def test_cycles_and_deep_values_are_errors():
@@ -311,6 +321,34 @@ def test_pydantic_validates_its_own_types():
         count: int = pydantic.Field(0, serialization_alias="Count")
 
     assert decode(Renamed, codec_of(Renamed).to_json(Renamed(count=5), "state")).count == 5
+
+
+def test_a_model_that_would_come_back_as_another_class_is_not_written():
+    model = pytest.importorskip("pydantic", minversion="2").create_model
+    paid, refunded = model("Paid", cents=(int, 0)), model("Refunded", cents=(int, 0))
+    tipped, renamed = model("Tipped", __base__=paid, tip=(int, 0)), model("Renamed", __base__=paid)
+    book = model("Book", days=(dict[str, list[paid]], {}))
+    for hint, value in [(paid, tipped()), (paid | refunded, refunded()), (book, book(days={"a": [tipped()]}))]:
+        with pytest.raises(EncodeError, match="would be read as a Paid"):
+            codec_of(hint).encode(value, "state")
+    assert codec_of(paid).to_json(renamed(), "state") == {"cents": 0}
+
+
+def test_a_model_can_have_bytes_in_the_form_of_other_languages():
+    pydantic = pytest.importorskip("pydantic", minversion="2")
+
+    class File(pydantic.BaseModel, strict=True):
+        data: posthorn.Bytes = pydantic.Field(max_length=2)
+
+    codec, file = codec_of(File), File(data=b"\0\xff")
+    assert (codec.to_json(file, "state"), decode(File, {"data": [0, 255]})) == ({"data": [0, 255]}, file)
+    assert codec.schema()["properties"]["data"].items() >= codec_of(posthorn.Bytes).schema().items()
+    for wrong in ([256], ["a"], [1, 2, 3], 1):
+        with pytest.raises(DecodeError, match="data: "):
+            decode(File, {"data": wrong})
+    plain = pydantic.create_model("Plain", data=(bytes, b""))
+    with pytest.raises(DecodeError, match=r"data: .*posthorn\.Bytes"):
+        decode(plain, {"data": [1]})
 
 
 def test_durations_and_instants_are_rounded_up():

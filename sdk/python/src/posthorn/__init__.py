@@ -44,6 +44,7 @@ from ._client.search import RunFilter as RunFilter
 from ._client.search import RunPage as RunPage
 from ._client.search import RunSummary as RunSummary
 from ._codec import JsonName as JsonName
+from ._codec.pydantic_bytes import Bytes as Bytes
 from ._duration import Duration as Duration
 from ._kind import Message as Message
 from ._kind import message as message

@@ -62,13 +62,15 @@ ANY: Codec[Any] = Codec(UNTYPED)
 
 def codec_of(hint: Any, *, keeps_unknown: bool = False) -> Codec[Any]:
     """Raises `TypeError` if the hint has no form in JSON. Stored values keep their unknown fields."""
+    # Unions are equal in any order, but their order decides how ambiguous data is read.
+    spelling = "" if isinstance(hint, type) else repr(hint)
     try:
         hash(hint)
     except TypeError:
-        return _compile.__wrapped__(hint, keeps_unknown)
-    return _compile(hint, keeps_unknown)
+        return _compile.__wrapped__(hint, keeps_unknown, spelling)
+    return _compile(hint, keeps_unknown, spelling)
 
 
 @lru_cache(maxsize=1024)
-def _compile(hint: Any, keeps_unknown: bool) -> Codec[Any]:
+def _compile(hint: Any, keeps_unknown: bool, _spelling: str) -> Codec[Any]:
     return Codec(Compiler(keeps_unknown).compile(hint))

@@ -1,5 +1,6 @@
 """Converters for lists, sets, tuples and dictionaries."""
 
+from collections import deque
 from collections.abc import Callable, Iterable, Mapping, Sequence, Set
 from itertools import repeat
 from typing import Any
@@ -28,6 +29,8 @@ class Array(Converter):
         self._item = item
 
     def encode(self, value: Any) -> Any:
+        if self.exact is deque and getattr(value, "maxlen", None) is not None:
+            raise Mismatch("a deque would lose its maxlen: remove old items yourself")
         if type(value) is list or (isinstance(value, Sequence) and not isinstance(value, str)):
             return _convert_items(repeat(self._item.encode), value)
         if isinstance(value, Set):

@@ -43,8 +43,25 @@ class PydanticType(Converter):
         data = self._dump(value, True)
         if b'"**********"' in dump_json(data):
             raise Mismatch("Pydantic masks a secret, so it would be lost: give its field a serializer")
-        self.decode(data)
+        self._check_classes(value, self.decode(data))
         return data
+
+    def _check_classes(self, value: Any, read: Any) -> None:
+        """Pydantic drops the fields of a subclass, and reads a union as its first member that fits."""
+        if isinstance(value, self._pydantic.BaseModel) and isinstance(read, self._pydantic.BaseModel):
+            written, other = type(value), type(read)
+            if not issubclass(_unparameterized(written), _unparameterized(other)) or (
+                written.model_fields.keys() - other.model_fields.keys()
+            ):
+                advice = "name it in the hint, and give models with the same fields a Literal field"
+                raise Mismatch(f"a {written.__name__} would be read as a {other.__name__}: {advice}")
+            value, read = vars(value), vars(read)
+        if isinstance(value, dict) and isinstance(read, dict):
+            for key in filter(read.__contains__, value):
+                self._check_classes(value[key], read[key])
+        elif isinstance(value, list | tuple) and isinstance(read, list | tuple):
+            for pair in zip(value, read, strict=False):
+                self._check_classes(*pair)
 
     def _dump(self, value: object, by_alias: bool) -> Any:
         try:
@@ -58,7 +75,10 @@ class PydanticType(Converter):
             return self._adapter.validate_json(dump_json(data))
         except self._pydantic.ValidationError as error:
             first = error.errors()[0]
-            mismatch = Mismatch(first["msg"])
+            is_array = first["type"] == "bytes_type" and isinstance(first["input"], list)
+            mismatch = Mismatch(
+                "an array of bytes needs the hint posthorn.Bytes in a model" if is_array else first["msg"]
+            )
             mismatch.path += first["loc"]
             raise mismatch from None
 
@@ -68,6 +88,10 @@ class PydanticType(Converter):
         except self._pydantic.PydanticUserError:
             return {}
         return dict(self._untyped.encode(_without_references(schema)))
+
+
+def _unparameterized(model: Any) -> Any:
+    return model.__pydantic_generic_metadata__["origin"] or model
 
 
 def _without_references(schema: Schema) -> Any:

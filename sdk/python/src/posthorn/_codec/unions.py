@@ -1,6 +1,8 @@
 """Converters for unions. JSON has no names of types, so the member is chosen by the shape of the data."""
 
 from collections.abc import Callable, Iterable
+from datetime import date
+from itertools import takewhile
 from typing import Any
 
 from .converter import Converter, Mismatch, Schema, SchemaWriter
@@ -27,6 +29,8 @@ class OneOf(Converter):
         self._members = members
         self._records = [member for member in members if isinstance(member, Record)]
         self._others = [member for member in members if not isinstance(member, Record)]
+        # A datetime would also read the form of a date.
+        self._others.sort(key=lambda member: member.exact is not date)
         self.expected = " or ".join(dict.fromkeys(member.expected for member in members))
         self.is_scalar = all(member.is_scalar for member in members)
 
@@ -35,18 +39,26 @@ class OneOf(Converter):
         member, data = self._first(members, value, lambda member: member.encode(value))
         if isinstance(member, Instance) and (closest := self._closest(data)).exact is not member.exact:
             raise Mismatch(f"{member.expected} would be read as {closest.expected}: give them a Literal field")
+        rivals = takewhile(lambda other: other is not member, self._readers(data))
+        reader = next((rival for rival in rivals if rival.accepts(data)), None)
+        if reader and reader.exact is not str and reader.decode(data) != value:
+            raise Mismatch("it would be read as another member of its union: reorder them, or use separate fields")
         return data
 
     def decode(self, data: Any) -> Any:
+        return self._first(self._readers(data), data, lambda member: member.decode(data))[1]
+
+    def schema(self, writer: SchemaWriter) -> Schema:
+        return {"anyOf": [writer.of(member) for member in self._members]}
+
+    def _readers(self, data: Any) -> list[Converter]:
+        """Returns the members in the order in which they try to read the data."""
         members = _exact_first(self._others, data)
         if self._records and isinstance(data, dict):
             # A record ignores unknown fields, so a member that may keep them goes first.
             closest = self._closest(data)
             members.insert(len(members) if members and closest.distance(data)[1] else 0, closest)
-        return self._first(members, data, lambda member: member.decode(data))[1]
-
-    def schema(self, writer: SchemaWriter) -> Schema:
-        return {"anyOf": [writer.of(member) for member in self._members]}
+        return members
 
     def _closest(self, data: dict[str, Any]) -> Record:
         return min(self._records, key=lambda record: record.distance(data))
