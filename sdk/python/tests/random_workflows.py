@@ -30,6 +30,12 @@ async def wait(w, parts):
         task.cancel()
 
 
+async def wait_for_gathers(w, parts):
+    gathers = [asyncio.gather(in_order(w, [part])) for part in parts]
+    for one in (await asyncio.wait(gathers))[0]:
+        w.send(f"gather{gathers.index(one)}", "note")
+
+
 async def wait_for(w, parts):
     await asyncio.wait_for(parts[0](), 5)
 
@@ -73,7 +79,7 @@ async def with_finally(w, parts):
         await parts[1]()
 
 
-TOOLS = [in_order, gather, wait, wait_for, timeout, group, as_completed, locked, caught, with_finally]
+TOOLS = [in_order, gather, wait, wait_for_gathers, wait_for, timeout, group, as_completed, locked, caught, with_finally]
 
 
 def part_of(w, dice, path):

@@ -77,6 +77,38 @@ def test_the_sets_of_wait_have_a_fixed_order(scripted_run):
     assert run.end(3)["body"] == "abdefgh"
 
 
+def test_gathers_shields_and_the_futures_of_the_loop_have_a_fixed_order_too(scripted_run):
+    @scripted_run
+    async def run(w):
+        futures = [asyncio.gather(named(w, name)) for name in "abcdefgh"]
+        futures += [asyncio.shield(futures[0]), asyncio.get_running_loop().create_future()]
+        _, pending = await asyncio.wait(futures, return_when=asyncio.FIRST_COMPLETED)
+        futures[1].cancel()
+        return [futures.index(one) for one in pending]
+
+    run.start()
+    result = run.end(3)
+    assert (words(result), result["body"]) == (["withdrawn 2"], [0, 1, 3, 4, 5, 6, 7, 8, 9])
+
+
+def test_wait_warns_of_a_future_that_has_no_fixed_place(scripted_run):
+    @scripted_run
+    async def run(w):
+        await asyncio.wait([asyncio.Future(), w.sleep(1)])  # unordered
+
+    with pytest.warns(RuntimeWarning, match="create_future") as warned:
+        assert run.start()["verdict"] == "waiting"
+    assert line_of(__file__, "unordered") in [f"{one.filename}:{one.lineno}" for one in warned]
+
+
+def test_a_timer_beyond_the_limit_of_durations_stops_only_its_run(posthorn_node):
+    @posthorn.workflow("endless")
+    async def endless(w):
+        await asyncio.sleep(sys.maxsize)
+
+    assert "from 0 to 100 years" in posthorn_node([endless]).start(endless, "1").describe().problem
+
+
 def test_as_completed_starts_coroutines_in_the_order_of_their_list(scripted_run):
     @scripted_run
     async def run(w):

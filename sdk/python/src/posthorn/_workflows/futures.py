@@ -23,6 +23,10 @@ class WorkflowFuture(asyncio.Future[T]):
         return self._number
 
 
+class WorkflowGather(WorkflowFuture[Any], asyncio.tasks._GatheringFuture):  # type: ignore[name-defined, misc]
+    """The future of `asyncio.gather`."""
+
+
 class WorkflowTask(asyncio.Task[Any]):
     """Gets its number after its constructor, which adds it to asyncio's set of the tasks of all loops."""
 

@@ -15,8 +15,9 @@ from contextlib import contextmanager, suppress
 from contextvars import Context, copy_context
 from typing import TYPE_CHECKING, Any, NoReturn, cast
 
+from .._duration import seconds
 from .._running_loop import running_loop
-from .asyncio_quirks import coroutines_of_as_completed, is_for_wait_for
+from .asyncio_quirks import coroutines_of_as_completed, is_for_wait_for, number_if_gather, warn_if_wait_is_unordered
 from .futures import WorkflowFuture, WorkflowTask
 from .history import Entry
 
@@ -101,7 +102,7 @@ class WorkflowLoop(asyncio.AbstractEventLoop):
         timer = _Timer(self.time() + delay, callback, args, self, context)
         timer.start = Entry(kind="sleep")
         if delay != math.inf:
-            timer.start.within = round(max(delay, 0) * 1000)
+            timer.start.within = round(seconds(max(delay, 0)) * 1000)
             self.execution.start_waiting(timer)
         return timer
 
@@ -117,9 +118,9 @@ class WorkflowLoop(asyncio.AbstractEventLoop):
         return self.execution.now / 1000
 
     def create_future(self) -> asyncio.Future[Any]:
-        future: WorkflowFuture[Any] = (_HiddenFuture if is_for_wait_for(sys._getframe(1)) else WorkflowFuture)(
-            loop=self
-        )
+        caller = sys._getframe(1)
+        warn_if_wait_is_unordered(caller)
+        future: WorkflowFuture[Any] = (_HiddenFuture if is_for_wait_for(caller) else WorkflowFuture)(loop=self)
         future.numbers = self._numbers
         return future
 
@@ -160,6 +161,8 @@ class WorkflowLoop(asyncio.AbstractEventLoop):
             self.execution.stop_at(context["exception"])
 
     def get_debug(self) -> bool:
+        # `gather` does not use `create_future`. This call is all that the loop sees of its future's construction.
+        number_if_gather(sys._getframe(1), self._numbers)
         return False
 
     def get_task_factory(self) -> None:
