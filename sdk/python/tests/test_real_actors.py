@@ -86,6 +86,32 @@ def test_the_turn_of_a_killed_or_stuck_worker_moves_to_the_next(real_node, call,
         assert reply.result() == 1
 
 
+def test_a_signal_for_a_forked_child_ends_only_that_child(real_node, call):
+    source = """
+        import multiprocessing, time, posthorn
+
+        def idle(pipe):
+            pipe.send("ready")
+            time.sleep(120)
+
+        @posthorn.actor("forking", timeout=600)
+        class Forking:
+            def fork(self) -> int:
+                ours, theirs = multiprocessing.Pipe()
+                child = multiprocessing.get_context("fork").Process(target=idle, args=[theirs])
+                child.start()
+                ours.recv()
+                child.terminate()
+                child.join()
+                return child.exitcode
+
+        posthorn.serve("forking", [Forking])
+    """
+    with real_node.spawn(source):
+        for _ in range(2):
+            assert call("forking", "fork").result() == -signal.SIGTERM
+
+
 def test_a_poison_message_costs_four_workers(real_node, call):
     with real_node.spawn(PROGRAM, KIND="poisoned", RESTARTS="4") as workers:
         assert isinstance(call("poisoned", "die").exception(), posthorn.RejectedError)
@@ -108,7 +134,7 @@ def test_each_call_counts_once_across_a_kill_of_the_node(real_node):
     async def main():
         async with (
             posthorn.Worker("exact", [kind], url=real_node.url),
-            posthorn.AsyncClient(url=real_node.url) as client,
+            posthorn.AsyncClient(url=real_node.url, connect_timeout=60) as client,
         ):
             restarted = asyncio.create_task(asyncio.to_thread(restart))
             await asyncio.gather(restarted, *(keep_calling(client, restarted) for _ in range(16)))
@@ -124,7 +150,7 @@ def test_a_worker_reports_its_cache(real_node):
 
     async def main():
         worker = posthorn.Worker("cached", [sleeper], url=real_node.url)
-        async with worker, posthorn.AsyncClient(url=real_node.url) as client:
+        async with worker, posthorn.AsyncClient(url=real_node.url, connect_timeout=60) as client:
             assert (worker.cached_runs, worker.cached_bytes) == (0, 0)
             await client.start(sleeper, "a")
             await asyncio.to_thread(until, lambda: worker.cached_runs == 1 and worker.cached_bytes > 0)
@@ -156,7 +182,7 @@ def test_tls_verifies_the_node(real_node, tmp_path, monkeypatch, caplog):
         trusting = asyncio.create_task(asyncio.to_thread(trust_after_a_failure))
         async with (
             posthorn.Worker("secure", [kind], url=url, connect_timeout=60),
-            posthorn.AsyncClient(url=url) as client,
+            posthorn.AsyncClient(url=url, connect_timeout=60) as client,
         ):
             await trusting
             assert await client.call(kind.add, "a") == 1

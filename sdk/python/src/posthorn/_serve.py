@@ -126,18 +126,27 @@ async def _serve(worker: Worker) -> None:
 def _on_first_signal(callback: Callable[[], None]) -> Iterator[None]:
     loop = asyncio.get_running_loop()
     numbers = (signal.SIGTERM, signal.SIGINT) if threading.current_thread() is threading.main_thread() else ()
+    previous = {number: signal.getsignal(number) or signal.SIG_DFL for number in numbers}
+
+    def restore() -> None:
+        while previous:
+            signal.signal(*previous.popitem())
 
     def on_signal(*_: object) -> None:
         for number in numbers:
             signal.signal(number, signal.SIG_DFL)
         loop.call_soon_threadsafe(callback)
 
+    # A child of `multiprocessing` must still end at `terminate`.
+    if hasattr(os, "register_at_fork"):
+        os.register_at_fork(after_in_child=restore)
     with ExitStack() as stack:
+        stack.callback(restore)
         for number in numbers:
-            stack.callback(signal.signal, number, signal.getsignal(number) or signal.SIG_DFL)
             # The loop's handler wakes it even if another thread gets the signal. Ours also runs while it is blocked.
+            # In Python 3.11, the loop's handler also runs for the signals of forked children, so it must do nothing.
             with suppress(NotImplementedError):
-                loop.add_signal_handler(number, callback)
+                loop.add_signal_handler(number, lambda: None)
                 stack.callback(loop.remove_signal_handler, number)
             signal.signal(number, on_signal)
         yield

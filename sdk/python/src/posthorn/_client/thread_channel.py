@@ -64,6 +64,10 @@ class ThreadChannel(Channel):
             if self._is_closed:
                 raise closed_error()
         try:
+            # Python misses a Ctrl+C that comes just before a wait, or to another thread, until that wait ends.
+            while not reply.done():
+                with suppress(TimeoutError):
+                    reply.exception(timeout=1)
             return reply.result()
         finally:
             if not reply.done():
