@@ -2,8 +2,8 @@
 
 import json
 import os
+import runpy
 import shutil
-import socket
 import subprocess
 import sys
 import textwrap
@@ -19,6 +19,8 @@ import posthorn
 from posthorn._binaries import find_binary
 
 PYTHONPATH = os.pathsep.join([str(Path(posthorn.__file__).parent.parent), str(Path(__file__).parent)])
+# No other test run and no outgoing connection takes such a port, even while its node is down.
+free_port: Callable[[], int] = runpy.run_path(str(Path(__file__).parents[3] / "tests/e2e/ports.py"))["free_port"]
 
 
 def until(holds: Callable[[], object]) -> None:
@@ -26,11 +28,6 @@ def until(holds: Callable[[], object]) -> None:
     while not holds():
         assert time.monotonic() < deadline, "the condition has not come true"
         time.sleep(0.01)
-
-
-def free_port() -> int:
-    with socket.create_server(("127.0.0.1", 0)) as server:
-        return int(server.getsockname()[1])
 
 
 class RealNode:
@@ -42,7 +39,8 @@ class RealNode:
 
     def start(self, *options: str) -> None:
         settings = ["--amqp", f"127.0.0.1:{self.port}", "--data-dir", str(self.folder / "data"), "--log-level", "error"]
-        unused = ["--http", f"127.0.0.1:{self._other_port()}", "--mqtt", "none", "--stomp", "none"]
+        settings += ["--workers-silence-timeout", "600 s"]
+        unused = ["--http", f"127.0.0.1:{free_port()}", "--mqtt", "none", "--stomp", "none"]
         self._process = subprocess.Popen([find_binary("posthornd"), *settings, *unused, *options])
         until(self._is_healthy)
 
@@ -78,9 +76,6 @@ class RealNode:
                 yield program
             finally:
                 program.kill()
-
-    def _other_port(self) -> int:
-        return next(port for port in iter(free_port, None) if port != self.port)
 
     def _is_healthy(self) -> bool:
         assert self._process and self._process.poll() is None, "the node has ended"

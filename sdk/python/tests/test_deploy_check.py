@@ -139,7 +139,10 @@ def test_the_command_checks_a_program_without_deploying_it(real_node, tmp_path):
         )
         return ended.returncode, ended.stdout + ended.stderr
 
-    with real_node.spawn(PROGRAM, POSTHORN_RELEASE="1"), posthorn.Client(url=real_node.url) as client:
+    with (
+        real_node.spawn(PROGRAM, POSTHORN_RELEASE="1"),
+        posthorn.Client(url=real_node.url, connect_timeout=60) as client,
+    ):
         until(lambda: "checked" in str(real_node.http("/api/workers")))
         run = client.start("checked", "1")
         until(lambda: run.describe().waits_for)

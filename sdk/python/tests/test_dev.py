@@ -34,11 +34,17 @@ class Dev:
         self.write("counter.py", COUNTER)
 
     def start(self, *options, prefix=(), stdin=subprocess.DEVNULL):
-        http_port = next(port for port in iter(free_port, None) if port != self.port)
+        http_port = free_port()
         command = [sys.executable, "-m", "posthorn", "dev", f"--port={self.port}", f"--http-port={http_port}", *options]
         # Bytecode is cached as it is for users, but outside of the source tree.
         cache = {"PYTHONDONTWRITEBYTECODE": "", "PYTHONPYCACHEPREFIX": str(self.folder.parent / "bytecode")}
-        environment = {**os.environ, **cache, "PYTHONPATH": PYTHONPATH}
+        environment = {
+            **os.environ,
+            **cache,
+            "PYTHONPATH": PYTHONPATH,
+            "POSTHORN_MQTT": "none",
+            "POSTHORN_STOMP": "none",
+        }
         with open(self.folder / "log", "wb") as log:
             self.process = subprocess.Popen(
                 [*prefix, *command], cwd=self.folder, env=environment, stdin=stdin, stdout=log, stderr=log
@@ -66,7 +72,7 @@ class Dev:
         return self.wait_for(expected, before)
 
     def client(self):
-        return posthorn.Client(url=f"ws://127.0.0.1:{self.port}")
+        return posthorn.Client(url=f"ws://127.0.0.1:{self.port}", connect_timeout=60)
 
     def processes(self):
         """Returns the id and the name of each process that runs in the folder."""

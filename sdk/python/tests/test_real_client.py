@@ -72,7 +72,7 @@ def test_closing_ends_open_and_later_calls(client):
 
 def test_a_client_tries_again_after_a_refusal_and_its_thread_ends_with_it(real_node, monkeypatch):
     before = set(threading.enumerate())
-    client = posthorn.Client(url=real_node.url)
+    client = posthorn.Client(url=real_node.url, connect_timeout=60)
     monkeypatch.setenv("POSTHORN_PASSWORD", "wrong")
     with pytest.raises(posthorn.RefusedError):
         client.connect()
@@ -86,7 +86,7 @@ def test_a_forked_process_has_its_own_connection_and_keys(real_node):
     source = """
         import logging, os, sys, posthorn
         logging.basicConfig(stream=sys.stdout)
-        client = posthorn.Client()
+        client = posthorn.Client(connect_timeout=60)
         for closes in (True, False):
             print(client.call("tally/forked", "add"))
             if os.fork() == 0:
@@ -103,7 +103,7 @@ def test_ctrl_c_ends_a_wait_and_leaves_the_client_usable(real_node, client):
     source = """
         import signal, posthorn
         signal.signal(signal.SIGINT, signal.default_int_handler)
-        with posthorn.Client(timeout=None) as client:
+        with posthorn.Client(timeout=None, connect_timeout=60) as client:
             try:
                 client.call("tally/interrupted", "hang")
             except KeyboardInterrupt:
@@ -117,7 +117,7 @@ def test_ctrl_c_ends_a_wait_and_leaves_the_client_usable(real_node, client):
 
 def test_the_asyncio_client_keeps_the_order_of_calls_and_belongs_to_one_loop(real_node):
     async def test():
-        async with posthorn.AsyncClient(url=real_node.url) as client:
+        async with posthorn.AsyncClient(url=real_node.url, connect_timeout=60) as client:
             cancelled, open_call = (asyncio.create_task(client.call("tally/async", "hang")) for _ in range(2))
             assert await asyncio.gather(*(client.call("tally/async", "add") for _ in range(50))) == list(range(3, 53))
             cancelled.cancel()

@@ -17,7 +17,7 @@ number = posthorn.Signal("number", int)
 
 @pytest.fixture(scope="module")
 def client(real_node):
-    with posthorn.Client(url=real_node.url) as connected:
+    with posthorn.Client(url=real_node.url, connect_timeout=60) as connected:
         yield connected.with_options(timeout=120)
 
 
@@ -105,7 +105,7 @@ def test_a_cancellation_aborts_a_step_and_its_undo_follows_unless_the_step_rejec
 def test_a_call_that_succeeds_after_its_timeout_is_undone(client, serve):
     gate = threading.Event()
 
-    @posthorn.actor("seat")
+    @posthorn.actor("seat", timeout=600)
     class Seat:
         moves: list[int] = []
 

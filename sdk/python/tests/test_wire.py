@@ -6,6 +6,7 @@ import os
 import random
 import ssl
 from contextlib import asynccontextmanager
+from socket import create_server
 
 import pytest
 import websockets
@@ -112,8 +113,7 @@ async def connected(*replies, **options):
 
     async def serve(socket):
         frames.put_nowait(parse_frame(await socket.recv()))
-        if replies:
-            await socket.send(replies.pop(0))
+        await socket.send(replies.pop(0))
         async for frame in socket:
             frames.put_nowait(parse_frame(frame))
 
@@ -169,8 +169,10 @@ def test_a_connection_sends_heartbeats_and_leaves_a_silent_node():
 
 def test_the_first_connection_has_a_time_limit():
     async def main():
-        async with connected(connect_timeout=0.05) as (_, events, _):
-            error, text, is_final = await events.get()
+        with create_server(("127.0.0.1", 0)) as silent:
+            transport = SocketTransport({"url": f"127.0.0.1:{silent.getsockname()[1]}", "connect_timeout": 0.05})
+            transport.open({"t": "hello"}, events := Events())
+            error, text, is_final = await asyncio.wait_for(events.get(), 60)
             assert (error, is_final) == (UnavailableError, True) and text.startswith("cannot connect to ws://")
 
     asyncio.run(main())
