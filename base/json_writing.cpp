@@ -75,8 +75,8 @@ private:
   void text(std::string_view rest) {
     out_ += '"';
     while (!rest.empty()) {
-      const auto plain =
-          static_cast<std::size_t>(std::find_if_not(rest.begin(), rest.end(), is_plain) - rest.begin());
+      const auto plain = static_cast<std::size_t>(
+          std::find_if_not(rest.begin(), rest.end(), [](char c) { return is_plain(c); }) - rest.begin());
       out_.append(rest.substr(0, plain));
       rest.remove_prefix(plain);
       if (rest.empty()) break;

@@ -43,15 +43,15 @@ private:
   }
 
   // Envelopes and stored events add a header to their bodies, so they may exceed the limit of `fields::body`.
-  [[nodiscard]] std::span<const std::byte> large_body(const fields& from, std::string_view name) const {
-    return std::as_bytes(std::span{task_.content().bodies.at(static_cast<std::size_t>(from.number(name)))});
+  [[nodiscard]] std::span<const std::byte> large_body(std::size_t index) const {
+    return std::as_bytes(std::span{task_.content().bodies.at(index)});
   }
 
   item load() {
     stored_.last_event = static_cast<std::uint64_t>(given_.number("lastEvent"));
     std::vector<actor_event> events;
     for (const auto& one : given_.objects("events")) {
-      const auto bytes = large_body(one, "body");
+      const auto bytes = large_body(static_cast<std::size_t>(one.number("body")));
       events.push_back(
           {name_, static_cast<std::uint64_t>(one.number("number")), {bytes.begin(), bytes.end()}});
     }
@@ -66,6 +66,7 @@ private:
 
   void run_messages() {
     const auto messages = given_.objects("messages");
+    first_envelope_ = task_.content().bodies.size() - messages.size();
     const auto abort = task_.abort_token();
     for (std::size_t at = 0; at < messages.size() && !ends_ && !abort.stop_requested(); ++at) {
       // After a handler that waits, the task's time is stale, and other actors may need the thread.
@@ -105,7 +106,7 @@ private:
   }
 
   item run_turn(const fields& from, std::size_t at) {
-    auto read = envelope::read(large_body(from, "envelope"));
+    auto read = envelope::read(large_body(first_envelope_ + at));
     if (!read) throw invalid_item{read.error().text};
     const delivery taken{.message = std::move(*read),
                          .attempts = static_cast<std::uint16_t>(from.number_or("attempts"))};
@@ -163,6 +164,7 @@ private:
   const std::string_view what_ = given_.text("do"), ask_prefix_ = given_.text_or("askPrefix");
   const std::int64_t now_ = given_.number("now");
   actor_state stored_;  // after the turns so far
+  std::size_t first_envelope_ = 0;
   bool exists_ = given_.has("state") || given_.flag("exists");
   bool ends_ = false;  // no further message of the task runs
 };

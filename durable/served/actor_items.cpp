@@ -53,7 +53,7 @@ boost::json::object message_fields(const turn_request& request, item& task) {
 
 boost::json::object envelope_fields(const turn_request& request, item& task) {
   boost::json::object out;
-  out.emplace("envelope", task.add_body(request.message.message->bytes()));
+  task.add_body(request.message.message->bytes());
   if (request.message.attempts != 0) out["attempts"] = request.message.attempts;
   if (request.caller.correlation.starts_with(requests::key_prefix)) out["caller"] = request.caller.text();
   return out;

@@ -24,6 +24,14 @@ std::size_t item::add_body(std::span<const std::byte> body) {
 }
 
 const boost::json::value* fields::find(std::string_view name) const {
+  // Boost's search reads each key of a small object. Comparing the lengths first saves most of those cache misses.
+  constexpr std::size_t small_max = 16;
+  if (object_->size() <= small_max) {
+    for (const auto& field : *object_) {
+      if (std::string_view{field.key()} == name) return field.value().is_null() ? nullptr : &field.value();
+    }
+    return nullptr;
+  }
   const auto* const found = object_->if_contains(name);
   return found == nullptr || found->is_null() ? nullptr : found;
 }

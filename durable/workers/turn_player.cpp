@@ -76,7 +76,7 @@ private:
 
   void start(const fields& effect) {
     turn_.start_raw(
-        effect.text("to"), message_of(effect), short_text(effect, "correlation"),
+        effect.text("to"), message_of(effect), correlation_in(effect),
         {static_cast<std::uint32_t>(std::min<std::int64_t>(effect.number_or("attempts"), UINT32_MAX)),
          effect.number_or("retryMin"), effect.number_or("retryMax"), effect.number_or("timeout"),
          effect.number_or("heartbeatTimeout"), std::string{effect.text_or("limit")},
@@ -86,8 +86,7 @@ private:
   void send(const fields& effect) {
     turn_.post_raw(
         effect.text("to"), message_of(effect),
-        {.correlation = is_cpp_ && effect.has("correlation") ? short_text(effect, "correlation") : "",
-         .with_reply_to = cpp_flag(effect, "replyTo")},
+        {.correlation = is_cpp_ ? correlation_in(effect) : "", .with_reply_to = cpp_flag(effect, "replyTo")},
         !cpp_flag(effect, "optional"));
   }
 
@@ -96,7 +95,7 @@ private:
     const auto schema = find_type(turn_.context().kind, std::strtoull(message.type.c_str(), nullptr, 16));
     if (!schema) throw invalid_item{"this node has no schema for the type " + in_quotes(message.type)};
     if (message.format != body_format::capnp) throw invalid_item{"its message must be Cap'n Proto"};
-    turn_.send_or_reply(effect.text("to"), *schema, message, short_text(effect, "correlation"));
+    turn_.send_or_reply(effect.text("to"), *schema, message, correlation_in(effect));
   }
 
   void publish(const fields& effect) {
@@ -182,6 +181,10 @@ private:
 
   static typed_message result_in(const fields& from, std::string_view name) {
     return {std::string{requests::result_type}, from.json_body(name), body_format::json};
+  }
+
+  static std::string_view correlation_in(const fields& effect) {
+    return effect.has("correlation") ? short_text(effect, "correlation") : "";
   }
 
   static std::string_view short_text(const fields& from, std::string_view name) {

@@ -52,7 +52,11 @@ std::string turn_recorder::idempotency_key() const {
 
 void turn_recorder::send_or_reply(std::string_view to, const capnp::StructSchema&, const typed_message& m,
                                   std::string_view correlation) {
-  add(with_message({{"do", "sendOrReply"}, {"to", text(to)}, {"correlation", text(correlation)}}, m));
+  boost::json::object effect(6);
+  effect.emplace("do", "sendOrReply");
+  effect.emplace("to", text(to));
+  if (!correlation.empty()) effect.emplace("correlation", text(correlation));
+  add(with_message(std::move(effect), m));
 }
 
 void turn_recorder::post_raw(std::string_view to, const typed_message& m, const extras& with,

@@ -11,6 +11,18 @@
 
 namespace posthorn::worker_gateway {
 
+namespace {
+
+// Many effects or entries may name the same body, and the node copies it for each.
+void add_body_size(const workers::fields& part, std::size_t& sum) {
+  for (const auto& one : {part, part.object("late")}) sum += one.has("body") ? one.body("body").size() : 0;
+  if (sum > workers::frame_size_max)
+    throw workers::invalid_item{"its messages have more than " + std::to_string(workers::frame_size_max) +
+                                " bytes together"};
+}
+
+}  // namespace
+
 refusal missing_right(std::string_view right, std::string_view name, std::string_view user) {
   return {refusal::kind::access_refused,
           std::string{right} + " access to " +
@@ -36,14 +48,17 @@ void effect_rights::enforce(workers::item& given) const {
 
 effect_rights::answer effect_rights::check_result(const workers::fields& given) const {
   try {
+    std::size_t size = 0;
     // Only the reason counts in a turn that is rejected or has failed.
     if (given.has("effects") && given.text("verdict") == "done") {
       for (const auto& effect : given.objects("effects")) {
         if (auto no = check_effect(effect)) return no;
+        add_body_size(effect, size);
       }
     }
     for (const auto& entry : given.objects("entries")) {
       if (auto no = check_entry(entry)) return no;
+      add_body_size(entry, size);
     }
   } catch (const workers::invalid_item& wrong) {
     return refusal{refusal::kind::precondition_failed, std::string{"the result is invalid: "} + wrong.what()};
@@ -56,7 +71,7 @@ effect_rights::answer effect_rights::check_effect(const workers::fields& effect)
   if (verb == "send" || verb == "ask") return check_send(effect.text("to"));
   if (verb == "publish") return check_publish(effect.text("exchange"), effect.text("routingKey"));
   if (verb == "start") return check_activity(effect.text("to"));
-  if (verb == "sendOrReply") return check_reply(effect.text("to"), effect.text("correlation"));
+  if (verb == "sendOrReply") return check_reply(effect.text("to"), effect.text_or("correlation"));
   // The turn fails for an invalid address.
   const auto caller = verb == "reply" ? reply_address::parse(effect.text("caller")) : std::nullopt;
   return caller ? check_reply(caller->to, caller->correlation) : std::nullopt;
@@ -99,7 +114,13 @@ effect_rights::answer effect_rights::check_child(std::string_view name) const {
 }
 
 effect_rights::answer effect_rights::check_activity(std::string_view name) const {
-  return check_send(std::string{name} + '/');
+  if (auto no = check_send(std::string{name} + '/')) return no;
+  // A name that is not a kind's leads to the router of that name.
+  const auto router = "routers/" + std::string{name};
+  if (node_.actors->knows(std::string{name} + "/1") ||
+      session_.permissions()->permissions().allows(permission::write, router))
+    return std::nullopt;
+  return missing_right("write", router, session_.user());
 }
 
 effect_rights::answer effect_rights::check_reply(std::string_view to, std::string_view correlation) const {

@@ -95,16 +95,17 @@ def test_a_refused_worker_exits_with_the_reason(t):
 
 def test_each_effect_needs_write_on_its_target(t):
     s = one_node(t)
-    add_user(s, "clerk", "^open$", configure="^tally/")
+    add_user(s, "clerk", "^(open|pool/)$", configure="^tally/")
     channel = s.node.connect().channel()
     for name in ("open", "closed"):
         channel.call("queue.declare", queue=name, durable=True)
     cpp_worker(t, s.node, login="clerk:secret").serving()
     client, sends = caller(t, s.node), ("send", "post", "ask", "reply")
-    refused = [*((how, to) for how in sends for to in ("closed", "tally/other")), ("start", "card"), ("publish", "amq.topic")]
+    refused = [*((how, to) for how in sends for to in ("closed", "tally/other")), ("start", "card"), ("start", "pool"),
+               ("publish", "amq.topic")]
     for number, (how, to) in enumerate(refused):
         reason = client.reply(start_request(client, f"tally/{number}", "Pass", how=how, to=to))["body"].decode()
-        require(f"'{to}" in reason and "refused for user 'clerk'" in reason, f"{how}: {reason}")
+        require(to in reason and "refused for user 'clerk'" in reason, f"{how}: {reason}")
         equal(client.request(f"tally/{number}", "Look")["count"], 0)
     for how in sends:
         client.request("tally/a", "Pass", {"how": how, "to": "open"})

@@ -58,6 +58,7 @@ def test_a_bad_effect_fails_its_turn_with_a_reason_and_leaves_no_trace(t):
         s.fails(text, s.begin(f"lab/{number}"), send, effect, state=b"{}")
     s.fails("JSON", s.begin("lab/a"), send, state=b"[" * 501 + b"]" * 501)
     s.fails("JSON", s.begin("lab/b"), send, reply=b"undefined")
+    s.fails("bytes together", s.begin("lab/c"), {**send, "body": body("x" * 2 ** 20)}, *[{**send, "body": 0}] * 64)
     s.fails("only reply", s.begin(message_type="peek"), send)
     s.fails("only reply", s.begin(message_type="peek"), state=b"{}")
     task = s.begin()
