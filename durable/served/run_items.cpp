@@ -92,7 +92,8 @@ workflows::attribute_changes attributes_in(const fields& given) {
   workflows::attribute_changes out;
   for (const auto& field : given.raw()) {
     auto& text = out[field.key()];
-    if (given.has(field.key())) text = given.text(field.key());
+    // Many fields may name one large body. The turn rejects a text of this length.
+    if (given.has(field.key())) text = given.text(field.key()).substr(0, workflows::attribute_size_max + 1);
   }
   return out;
 }
@@ -185,6 +186,20 @@ void add_entry(const fields& from, bool is_capnp, std::vector<history_entry>& to
   to.push_back({history_entry::event::started, step, at, std::move(spec)});
 }
 
+// Many entries may name the same body, and each gets a copy.
+std::vector<history_entry> new_entries_in(const fields& result, bool is_capnp) {
+  std::vector<history_entry> out;
+  std::size_t size = 0;
+  for (const auto& entry : result.objects("entries")) {
+    add_entry(entry, is_capnp, out);
+    const auto& spec = out.back().spec;
+    size += spec.refusal.size() + (spec.input ? spec.input->body.size() : 0);
+    if (size > frame_size_max)
+      throw invalid_item{"its entries exceed " + std::to_string(frame_size_max) + " bytes"};
+  }
+  return out;
+}
+
 }  // namespace
 
 // The first page is small, because it waits in the task.
@@ -259,8 +274,7 @@ run_result run_result_in(const fields& result, bool is_capnp) {
     return is_capnp && result.has(field) ? flat_message_in(result, field, type_field)
                                          : result_value_in(result, field);
   };
-  run_result out;
-  for (const auto& entry : result.objects("entries")) add_entry(entry, is_capnp, out.entries);
+  run_result out{new_entries_in(result, is_capnp)};
   out.progress = optional_value("progress", "progressTypeId");
   if (result.has("attributes")) out.attributes = attributes_in(result.object("attributes"));
   const auto verdict = result.text("verdict");

@@ -283,7 +283,7 @@ private:
 
   void reset() {
     const auto count_before = describe(0).value().at("step_count").template to_number<unsigned>();
-    const auto step = 1 + random_.below(count_before);
+    const auto step = 1 + random_.below(std::max(count_before, 1U));
     const auto plan = until_decided([&] { return node_.plan_reset("saga/0", step); });
     if (!plan) return count("refused resets");
     audit(/*is_final=*/false);
@@ -428,6 +428,8 @@ private:
       const auto state = state_of(run);
       if (is_active(state)) return is_final ? ledger_.report("a run does not end", {body}) : void();
       if (is_final && body == 0) count(state);
+      // A cancellation may come before the first result of a worker.
+      if (run.at("step_count") == 0 && state == "cancelled") return;
       const auto round = static_cast<unsigned>(
           std::stoul(run.at("steps").at(0).at("result").at("body").as_string().c_str()));
       check_steps({body, round}, run);
@@ -459,6 +461,8 @@ private:
 // A fourth crash could make the node take a message for poison.
 void plan_worker_faults(simulated_worker::mode& workers, std::uint64_t seed) {
   dice random{~seed};
+  // The relay sends `posthorn.error`, which a worker may not.
+  workers.serves = [](const posthorn::actor_kind& kind) { return kind.name != "relay"; };
   workers.crashes_left = random.below(4);
   workers.cached_runs_max = random.one_in(2) ? random.below(2) : 100;
   workers.latency_max = random.one_in(2) ? 20ms : 0ms;

@@ -2,7 +2,7 @@
 from cpp_worker import cpp_worker
 from harness import equal, poll
 from management import door
-from worker_client import caller
+from worker_client import body, caller, manifest, worker, workflow
 
 
 def test_a_cpp_run_survives_its_worker_and_its_node(t):
@@ -38,3 +38,14 @@ def test_a_cpp_step_without_write_stops_its_run(t):
         client.request(name, "posthorn.start", {"input": {"how": how, "to": to}})
         poll(f"the run stops at its {how}", lambda run=name: "write access to" in str(client.request(run, "posthorn.steps")["problem"]))
         equal(client.request(name, "posthorn.steps")["steps"], [])
+
+
+def test_entries_that_share_a_body_count_against_one_limit(t):
+    node = t.node()
+    served, client = worker(t, node, manifest("shop", workflow("order"))), caller(t, node)
+    client.tell("order/1", "start")
+    # The first entry adds the body with the index 0.
+    bodies = [body("x" * 2**20), *[0] * 70]
+    entries = [{"e": "started", "step": at + 1, "kind": "run", "name": "n", "body": each} for at, each in enumerate(bodies)]
+    served.result(served.expect("task"), verdict="waiting", entries=entries)
+    poll("the run stops", lambda: str(64 * 2**20) in str(client.request("order/1", "posthorn.steps")["problem"]))
