@@ -4,11 +4,13 @@ import os
 import pathlib
 import subprocess
 import sys
+import types
 
 import python_sdk
 import typescript_sdk
 from harness import equal, require, skip
 from languages import native, wait_for_workers
+from ports import free_port
 from service_api import command, contains, request
 from worker_client import actor, manifest, worker
 
@@ -39,8 +41,8 @@ add, close = posthorn.Update("add", Item, Item), posthorn.Signal("close", Item)
 @posthorn.workflow("cart")
 async def cart(context: posthorn.WorkflowContext, w: int = 100) -> int:
     added = await context.update(add)
-    added.reply(added.input)
-    return w + added.input.price + (await context.signal(close)).price
+    added.reply(added.value)
+    return w + added.value.price + (await context.signal(close)).price
 
 posthorn.serve("carts", [cart])
 """
@@ -95,9 +97,9 @@ def check(client: posthorn.Client) -> None:
     assert client.call(kinds.Class.list_, "1") == {}
     assert client.call(kinds.Class.init, "1", {"a": 1}) == {"a": 1}
     run = client.start(kinds.cart, "1", w2=10)
-    assert run.update(kinds.cart_add, {"price": 2, "picture": b"7"})["picture"] == b"7"
+    assert run.update(kinds.cart_add, kinds.CartAddInput(price=2, picture=b"7"))["picture"] == b"7"
     client.call(kinds.CartQueries.progress, "1")
-    run.signal(kinds.cart_close, {"price": 3})
+    run.signal(kinds.cart_close, kinds.CartCloseInput(price=3))
     assert typing.assert_type(run.result(), int) == 15
     if typing.TYPE_CHECKING:  # A strict mypy reports an unused `ignore`.
         client.call(kinds.Class.import_, "1", from_="a", list_=[{"from": 1}])  # type: ignore
@@ -126,19 +128,19 @@ def check_with_mypy(t, node, folder, *files):
     succeeds(t, node, folder, CACHE / "python/bin/mypy", "--strict", "--follow-imports=silent", "--cache-dir", CACHE / "stubs-mypy", *files)
 
 
-def project_with_stubs(t, language, source):
-    node, folder = t.node(), typescript_sdk.project(t)
+def project_with_stubs(t, node, language, source, cpp_workers):
+    wait_for_workers(node, cpp_workers)
+    folder = typescript_sdk.project(t)
     (folder / "carts.py").write_text(CART, encoding="utf-8")
     python_sdk.program(t, node, folder / "carts.py")
-    native(t, node, "tests/languages/relay")
     worker(t, node, manifest("odd", *ODD_KINDS)).serve(lambda name, state, message: {"reply": json.loads(message["body"])})
-    wait_for_workers(node, 3)
-    written = t.posthorn("--data-dir", node.data_dir, "types", f"--{language}")
+    wait_for_workers(node, cpp_workers + 2)
+    written = t.posthorn("--url", f"http://127.0.0.1:{node.http_port}", "types", f"--{language}")
     equal((written.returncode, written.stderr), (0, ""))
     require(written.stdout.replace("\n", "").isprintable(), "the stubs have control characters")
     (folder / f"kinds.{language}").write_text(written.stdout, encoding="utf-8")
     (folder / f"use.{language}").write_text(source.replace("HOSTILE", json.dumps(HOSTILE, ensure_ascii=language == "ts")), encoding="utf-8")
-    return node, folder
+    return folder
 
 
 def check_that_no_signal_was_adopted(node):
@@ -147,7 +149,9 @@ def check_that_no_signal_was_adopted(node):
 
 
 def test_typescript_calls_through_its_stubs(t):
-    node, folder = project_with_stubs(t, "ts", TYPESCRIPT)
+    node = t.node()
+    native(t, node, "tests/languages/relay")
+    folder = project_with_stubs(t, node, "ts", TYPESCRIPT, cpp_workers=1)
     tools = typescript_sdk.SDK / "node_modules"
     options = "--noEmit --strict --skipLibCheck --allowImportingTsExtensions --module nodenext --target es2022 --types node --typeRoots"
     succeeds(t, node, folder, tools / ".bin/tsc", *options.split(), tools / "@types", "use.ts")
@@ -156,7 +160,9 @@ def test_typescript_calls_through_its_stubs(t):
 
 
 def test_python_calls_through_its_stubs(t):
-    node, folder = project_with_stubs(t, "py", PYTHON)
+    node = types.SimpleNamespace(port=free_port(), http_port=free_port())
+    native(t, node, "tests/languages/relay", "data", node.port, node.http_port)
+    folder = project_with_stubs(t, node, "py", PYTHON, cpp_workers=0)
     succeeds(t, node, folder, sys.executable, "use.py")
     check_that_no_signal_was_adopted(node)
     equal(t.posthorn("new", "--lang", "python", folder / "shop").returncode, 0)
