@@ -124,7 +124,7 @@ TEST_CASE_METHOD(shop, "cancellations overtake a backlog, and a compensation wai
 }
 
 TEST_CASE_METHOD(shop, "a state that is read from outside includes the events since its snapshot",
-                 "[service]") {
+                 "[service][in-process]") {
   const auto kind =
       posthorn::durable<bank::Account>("payer")
           .on_event<bank::Ask>([](auto state, auto) { state.setBalance(state.getBalance() + 1); })

@@ -71,6 +71,7 @@ struct stage : simulated_worker::mode, test_node {
       : is_in_worker{starts_in_worker} {
     serves = [this](const actor_kind&) { return is_in_worker; };
     declare_queue("replies");
+    declare_queue("account.dead");
     add(service("bank").with(kind));
   }
 
@@ -134,6 +135,9 @@ TEST_CASE("an actor that moves between a worker and its node behaves as it does 
 
 TEST_CASE("a worker rebuilds a state from several pages of events", "[cpp-actors]") {
   stage node{accounts().snapshot_every(0)};
+  // A kind with queries stores the state after its first turn.
+  node.tell("put");
+  node.run();
   node.tell("many");
   node.run();
   const auto before = node.balance();
@@ -150,6 +154,19 @@ TEST_CASE("a worker rebuilds a state from several pages of events", "[cpp-actors
   CHECK(node.history_of("account/1", 1, 5000).size() == 4202);
   node.tell("change");
   CHECK_THAT(node.drain("account.dead"), ContainsSubstring("snapshot_every is 0"));
+}
+
+TEST_CASE("a worker rebuilds an actor that has only events", "[cpp-actors]") {
+  stage node{durable<bank::Account>("account")
+                 .on_event<bank::Deposit>(apply_deposit)
+                 .on<bank::Deposit>(on_deposit)
+                 .snapshot_every(3)
+                 .schema_version(4)};
+  for (const auto expected : {1, 4, 13, 40, 121}) {
+    CHECK(node.ask<bank::Deposit, bank::Balance>("account/1", amount(1))->getAmount() == expected);
+    CHECK(node.has_state("account/1") == (expected >= 13));
+    node.crash_and_restart();
+  }
 }
 
 TEST_CASE("messages wait while a worker cannot migrate their actor's state", "[cpp-actors]") {
@@ -215,6 +232,7 @@ TEST_CASE("an invalid effect of a C++ worker fails only its turn", "[cpp-actors]
     node.advance(5s);
     CHECK_THAT(node.drain("account.dead"), ContainsSubstring(reason));
   }
+  node.on_send = nullptr;
   CHECK(node.balance() == -1);
   CHECK(node.drain("replies").empty());
 }

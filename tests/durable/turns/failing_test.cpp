@@ -143,7 +143,7 @@ TEST_CASE("an actor of which one message in ten fails at first is not given up",
   CHECK(codes(node).empty());
 }
 
-TEST_CASE("a budget counts failures only as long as nothing goes well in between", "[failing]") {
+TEST_CASE("a budget counts failures only as long as nothing goes well in between", "[failing][in-process]") {
   int turns = 0;
   bool all_fail = false;
   test_node node;

@@ -31,7 +31,8 @@ struct keys {
   bool rejects = false, fails = false;
 };
 
-TEST_CASE_METHOD(keys, "the key of a message that a crash has lost is not given again", "[keys]") {
+TEST_CASE_METHOD(keys, "the key of a message that a crash has lost is not given again",
+                 "[keys][in-process]") {
   test_node node;
   send(node.add(kind()));
   node.fail_at("turn.handled");
