@@ -27,6 +27,7 @@ LEFT_OUT = {
     "cluster_http_logins.py runs these logins on three nodes": ["http_logins."],
     "they are about the login back ends of one process": ["token_sessions.", "oauth_logins.", "ldap_logins."],
     "cluster_subscriptions.py runs subscriptions on three nodes": ["subscriptions.", "worker_rights."],
+    "each node starts and supervises its own worker processes": ["supervised_processes."],
     "they have no node": ["scheduler.", "python_package.the_wheel", "languages.the_web_front"],
     "they are about the settings, the start or the output of one process": [
         "settings.", "commands.", "operating.", "rabbitmq_tools.", "start.", "transport.mistakes_of_tls_settings", "problems.a_certificate_becomes"],
