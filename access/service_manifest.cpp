@@ -215,6 +215,32 @@ result<void> check_kind_structs(const kind_manifest& kind, const service_schemas
   return kind.is_capnp && schemas != nullptr ? check_struct_names(kind, *schemas) : result<void>{};
 }
 
+// Estimates the memory of a struct's JSON Schema, in which each field repeats the values of its enum. Stops beyond `limit`.
+void add_json_schema_size(capnp::StructSchema of, std::size_t limit, std::size_t& sum) {
+  constexpr std::size_t per_field = 256, per_value = 24;
+  for (const auto field : of.getFields()) {
+    if ((sum += per_field) > limit) return;
+    auto type = field.getType();
+    if (field.getProto().isGroup()) add_json_schema_size(type.asStruct(), limit, sum);
+    for (; type.isList(); sum += per_field) type = type.asList().getElementType();
+    if (!type.isEnum()) continue;
+    for (const auto value : type.asEnum().getEnumerants())
+      sum += per_value + value.getProto().getName().size();
+  }
+}
+
+// The OpenAPI document may repeat all structs for each kind.
+result<void> check_openapi_size(const service_manifest& manifest) {
+  if (!manifest.schemas.loaded) return {};
+  const auto limit = (std::size_t{128} << 20U) / manifest.kinds.size();
+  std::size_t sum = 0;
+  for (const auto& [id, schema] : manifest.schemas.loaded->structs())
+    add_json_schema_size(schema, limit, sum);
+  if (sum <= limit) return {};
+  return refused(
+      "the OpenAPI document of these kinds could exceed 128 MiB: use smaller enums, or split the service");
+}
+
 result<void> check_kind_manifest(const kind_manifest& kind, const service_schemas* schemas) {
   const auto& name = kind.name;
   if (auto checked = check_manifest_name("a kind", name, kind_names); !checked) return checked;
@@ -260,7 +286,7 @@ result<void> check_manifest(const service_manifest& manifest) {
       return refused("the kind " + in_quotes(kind.name) + " is listed twice");
     if (auto checked = check_shard_rule(kind.name, manifest.shard_rule_of(kind)); !checked) return checked;
   }
-  return {};
+  return check_openapi_size(manifest);
 }
 
 const kind_manifest* service_manifest::find_kind(std::string_view name) const {

@@ -387,6 +387,12 @@ std::vector<std::shared_ptr<queue_port>> actor_registry::route(const topology& w
 result<void> actor_registry::check_type(std::string_view name, std::string_view type) const {
   const std::lock_guard guard{mutex_};
   const auto* kind = kind_of(name);
+  if (kind == nullptr && type.starts_with("0x") && homes_ && name.find('/') != std::string_view::npos &&
+      !kinds_.contains(kind_in_name(name))) {
+    // The catalog routes to a new kind a moment before this registry has it. A message could not be converted for it yet.
+    if (const std::string own{kind_in_name(name)}; node_.access->snapshot()->service_of_kind(own) != nullptr)
+      return overloaded("the kind '" + own + "' is being registered: try again");
+  }
   if (kind == nullptr || kind->kind->find_handler(type) != nullptr) return {};
   const auto& served = kind->kind->served;
   if (served && served->other_types.contains(type)) return {};

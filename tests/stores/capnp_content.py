@@ -5,6 +5,7 @@ import base64
 import json
 import os
 import subprocess
+import urllib.error
 import urllib.request
 from typing import Any
 
@@ -17,8 +18,15 @@ WITHIN = 60
 def http(node: Any, path: str, body: Any = None) -> Any:
     asked = urllib.request.Request(f"http://127.0.0.1:{node.http_port}/{path}", None if body is None else json.dumps(body).encode(),
                                    {"Authorization": "Basic " + base64.b64encode(b"guest:guest").decode(), "Content-Type": "application/json"})
-    with urllib.request.urlopen(asked, timeout=WITHIN) as got:
-        return json.loads(got.read() or "null")
+
+    def attempt() -> list[Any]:
+        try:
+            with urllib.request.urlopen(asked, timeout=WITHIN) as got:
+                return [json.loads(got.read() or "null")]
+        except urllib.error.HTTPError as error:
+            equal(error.code, 503, f"{path}: {error.read()!r}")  # An index may still be incomplete.
+            return []
+    return poll(f"{path} is available", attempt, WITHIN)[0]
 
 
 def write(node: Any, name: str) -> None:

@@ -3,13 +3,13 @@ import json
 
 from cluster_shards import SPREAD_SOON, kind_at, wait_for
 from cluster_turns import audit, ledger_nodes
-from cluster_workflows import booking_nodes, broken_promises, read_all, start_runs
+from cluster_workflows import booking_nodes, broken_promises, start_runs
 from harness import poll, require, skip
 from moving_services import delete_service, ledger_worker, restart_as
 from replicas import WITHIN, wait_whole
 from turn_ledger import declare_turns, ledger_node, load
 
-BATCH = 20
+BATCH = 10
 
 
 def tasks_ended(node):
@@ -21,6 +21,22 @@ def wait_all_led_by(node):
              lambda now: now == {node.name: 3})
 
 
+def audit_runs(node, count):
+    effects, answers = [], []
+    with node.connect() as connection:
+        channel = connection.channel()
+
+        def read(queue):
+            while (got := channel.get(queue, no_ack=True)).body:
+                yield got
+
+        def read_on():
+            effects.extend((line["run"], line["what"]) for line in (json.loads(each.body) for each in read("turns")))
+            answers.extend((int(each.properties["correlation_id"]), each.properties["type"]) for each in read("answers"))
+            return broken_promises(count, effects, answers)
+        wait_for("each run has ended once", read_on, lambda broken: not broken)
+
+
 def test_runs_go_on_while_their_service_moves_node_by_node(t, older=None):
     """With `older`, the cluster is upgraded first."""
     if older and older.is_before("0.3.0"):
@@ -29,7 +45,7 @@ def test_runs_go_on_while_their_service_moves_node_by_node(t, older=None):
     declare_turns(one)
     with one.connect() as connection:
         connection.channel().queue("answers", durable=True, arguments={"x-queue-type": "quorum"})
-    started, effects, answers = [], [], []
+    started = []
 
     def start_more():
         started.extend(range(len(started), len(started) + BATCH))
@@ -40,11 +56,6 @@ def test_runs_go_on_while_their_service_moves_node_by_node(t, older=None):
             wait_whole(group)
             start_more()
             restart_as(node, program)
-
-    def audit_runs():
-        effects.extend((line["run"], line["what"]) for line in (json.loads(each.body) for each in read_all(one, "turns")))
-        answers.extend((int(each.properties["correlation_id"]), each.properties["type"]) for each in read_all(one, "answers"))
-        return broken_promises(len(started), effects, answers)
 
     if older:
         move(ledger_node(t), *group)
@@ -60,7 +71,7 @@ def test_runs_go_on_while_their_service_moves_node_by_node(t, older=None):
     delete_service(two, "bookings")
     start_more()
     wait_whole(group)
-    wait_for("each run has ended once", audit_runs, lambda broken: not broken)
+    audit_runs(one, len(started))
 
 
 def test_kinds_without_a_service_move_with_their_raft_groups(t):

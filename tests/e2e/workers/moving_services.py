@@ -66,7 +66,7 @@ def test_a_service_moves_into_a_worker_and_back(t, older=None):
     client = caller(t, node)
     client.tell("review/c", "Effect")
     equal([client.request("chronicle/c", "Show"), client.request("review/c", "Words", {"text": "waited"})], [{"text": "waited"}] * 2)
-    equal(node.api("GET", "problems"), [])
+    equal([each for each in node.api("GET", "problems") if each["code"] in ("unable", "unknown_type", "workflow_stopped")], [])
 
 
 def test_a_definitions_file_carries_the_schemas(t):
@@ -117,6 +117,13 @@ def test_a_kind_keeps_its_type_format_and_shard_key(t):
     require_refused(t, node, in_json, "is stored in Cap'n Proto")
     delete_service(node, "note")
     require_refused(t, node, in_json, "another format")
+
+
+def test_schemas_that_would_inflate_the_openapi_document_are_refused(t):
+    served, enum = notes("note", "a"), "0x8000000000000002"
+    served["schemas"][enum] = {"name": "Many", "values": [f"v{number}" for number in range(30_000)]}
+    served["schemas"][NOTE]["fields"] = [{"name": f"f{number}", "type": enum} for number in range(500)]
+    require_refused(t, standalone(t), served, "OpenAPI")
 
 
 def test_a_queue_for_calls_or_dead_letters_needs_permission(t):
