@@ -10,7 +10,7 @@ import textwrap
 import time
 from base64 import b64encode
 from collections.abc import Callable, Iterator
-from contextlib import closing, contextmanager
+from contextlib import closing, contextmanager, suppress
 from http.client import HTTPConnection
 from pathlib import Path
 from typing import Any
@@ -63,6 +63,18 @@ class RealNode:
             text = response.read().decode()
         is_json = text and response.headers.get_content_type() == "application/json"
         return response.status, json.loads(text) if is_json else text
+
+    def wait_for_kind(self, kind: str) -> None:
+        """Returns when the node accepts calls for a kind that a new worker serves."""
+
+        def is_known() -> bool:
+            with suppress(posthorn.NotFoundError):
+                client.find(kind)
+                return True
+            return False
+
+        with posthorn.Client(url=self.url, connect_timeout=60) as client:
+            until(is_known)
 
     @contextmanager
     def spawn(self, source: str, **variables: str) -> Iterator[subprocess.Popen[str]]:

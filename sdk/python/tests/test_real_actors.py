@@ -57,7 +57,7 @@ def call(real_node):
     """Starts a call as soon as the node knows its kind."""
 
     def start(kind, type):
-        until(lambda: real_node.http(f"/api/services/{kind}")[0] == 200)
+        real_node.wait_for_kind(kind)
         return pool.submit(client.call, f"{kind}/a", type)
 
     with ThreadPoolExecutor() as pool, posthorn.Client(url=real_node.url, connect_timeout=60) as client:

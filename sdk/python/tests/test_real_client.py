@@ -37,7 +37,7 @@ WORKER = """
 @pytest.fixture(scope="module", autouse=True)
 def worker(real_node):
     with real_node.spawn(WORKER):
-        until(lambda: real_node.http("/api/services/tallies")[0] == 200)
+        real_node.wait_for_kind("tally")
         yield
 
 
