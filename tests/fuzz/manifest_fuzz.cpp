@@ -27,10 +27,12 @@ access_registry reread(const access_registry& from) {
 
 void use_fields(capnp::DynamicStruct::Builder of) {
   for (const auto field : of.getSchema().getFields()) {
-    of.clear(field);
-    if (field.getProto().isGroup()) use_fields(of.get(field).as<capnp::DynamicStruct>());
-    // A default may have another shape than its type says.
-    (void)kj::runCatchingExceptions([&] { (void)kj::str(of.asReader().get(field)); });
+    // Cap'n Proto throws if a default has another shape than its type, or if a field overlaps the tag of its union.
+    (void)kj::runCatchingExceptions([&] {
+      of.clear(field);
+      if (field.getProto().isGroup()) use_fields(of.get(field).as<capnp::DynamicStruct>());
+      (void)kj::str(of.asReader().get(field));
+    });
   }
 }
 

@@ -11,6 +11,7 @@ from typing import Any
 
 import content  # noqa: F401  pylint: disable=unused-import
 from harness import equal, poll
+from worker_client import worker
 
 WITHIN = 60
 
@@ -42,12 +43,12 @@ def write(node: Any, name: str) -> None:
 
 
 def fill(ledger_node: str, node: Any) -> None:
-    with subprocess.Popen([ledger_node, "serve", "diaries"], env={**os.environ, "POSTHORN_URL": f"ws://127.0.0.1:{node.port}"}) as worker:
+    with subprocess.Popen([ledger_node, "serve", "diaries"], env={**os.environ, "POSTHORN_URL": f"ws://127.0.0.1:{node.port}"}) as process:
         try:
             poll("the worker is connected", lambda: http(node, "api/workers"), WITHIN)
             write(node, "a")
         finally:
-            worker.terminate()
+            process.terminate()
 
 
 def check_stored(node: Any, name: str = "a") -> None:
@@ -55,6 +56,14 @@ def check_stored(node: Any, name: str = "a") -> None:
     inside = http(node, f"api/actors/inside?name=diary/{name}")
     equal(inside["state"]["state"], f"state {name}")
     equal(http(node, f"api/workflows/review/{name}")["input"], {"type": "Words", "body": {"text": name}})
+
+
+def retire_release(t: Any, node: Any) -> None:
+    """The run would otherwise wait a minute for a worker of the stored release."""
+    last = worker(t, node, http(node, "api/services/diaries")["releases"][0]["manifest"])
+    last.send({"t": "drain"})
+    poll("the worker drains", lambda: http(node, "api/workers")[0]["state"] == "draining", WITHIN)
+    last.close()
 
 
 def check(node: Any, name: str = "a") -> None:

@@ -120,6 +120,7 @@ def test_a_stored_cpp_service_is_readable_and_goes_on(t):
         equal(verified.returncode, 0, verified.stdout + verified.stderr)
         node = t.node(name)
         capnp_content.check_stored(node)
+        capnp_content.retire_release(t, node)
         cpp_worker(t, node, "serve", "diaries", program=ledger_node(t)).serving()
         capnp_content.check(node)
 
