@@ -13,8 +13,8 @@ from worker_rights import add_user
 WITHIN = 60
 
 
-def start_request(client, to, message_type, /, **fields):
-    return client.start("request", to=to, type=message_type, body=body(fields), within=0)
+def start_request(client, actor, message_type, **fields):
+    return client.start("request", to=actor, type=message_type, body=body(fields), within=0)
 
 
 def test_a_worker_reconnects_and_its_actors_go_on(t):
