@@ -34,7 +34,7 @@ LEFT_OUT = {
     "they are about the metrics, the traces or the tree of actors of one process, which are each node's own": [
         "monitoring.", "opentelemetry_export.", "following.a_trace_has_every_station", "following.a_trace_follows", "live.a_failure_is_seen"],
     "they are about the directory or the disk of one process": ["faults.", "disk.", "powercut.", "backup.", "stored.", "unread.",
-                                                              "many_queues.a_body", "keys.", "encrypted_messages.", "actor_encryption.", "full_disk_controls."],
+                                                              "many_queues.a_body", "keys.", "encrypted_messages.", "actor_encryption.", "full_disk_"],
     "nodes hear of each other's quotas a moment later, which cluster_quotas.py tests": ["quotas."],
     "they make the actors of one process throw; cluster_exceptions.py has those of several": ["exceptions."],
     "they make one process throw through a pipe, which two would share": ["connection_exceptions."],
