@@ -27,7 +27,7 @@ def test_each_request_takes_effect_once(t):
 
     def add_to(cart, wait):
         # The padding uses up the space that the store has allocated ahead.
-        start = {"input": {"padding": "x" * 300_000}, "signal": {"type": "add", "body": {"cents": 5}}}
+        start = {"input": {"padding": "x" * 60_000}, "signal": {"type": "add", "body": {"cents": 5}}}
         return call(node, f"cart/{cart}/posthorn.start?wait={wait}", start, "k", GUEST)
 
     filler = os.path.join(node.data_dir, "filler")

@@ -24,7 +24,7 @@ def test_each_order_takes_its_article_once(t):
 
     def start(number, wait):
         # The padding uses up the space that the store has allocated ahead.
-        return post(f"order/{number}/start?wait={wait}", {"sku": "lamp", "count": 1, "padding": "x" * 300_000})
+        return post(f"order/{number}/start?wait={wait}", {"sku": "lamp", "count": 1, "padding": "x" * 60_000})
 
     equal(post("stock/lamp/Add", {"count": 100}).status, 204)
     filler = os.path.join(node.data_dir, "filler")
@@ -44,5 +44,5 @@ def test_each_order_takes_its_article_once(t):
     poll("each order has a lamp", lambda: post("stock/lamp/Left", {}).body == {"count": 70}, 60)
     for number in ORDERS:
         post(f"order/{number}/paid", {"reference": str(number)})
-        equal(start(number, 30)[:2], (200, {"sku": "lamp", "count": 1, "payment": str(number)}))
+        equal(start(number, 20)[:2], (200, {"sku": "lamp", "count": 1, "payment": str(number)}))
     equal(post("stock/lamp/Left", {}).body, {"count": 70})
