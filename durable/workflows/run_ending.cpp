@@ -322,6 +322,9 @@ void run_turn::rewrite_history(std::vector<history_entry> entries) {
     const bool is_repeated =
         step != nullptr && step->end == nullptr && (step->is_open() || step->late != nullptr);
     if (is_repeated && entry.what == history_entry::event::late) continue;
+    // An earlier attempt with this key may have had its effect, so the step must never count as not started.
+    if (is_repeated && entry.spec.is_function() && entry.spec.call_id != 0)
+      history_.set_attempts(entry.step, {});
     if (is_repeated) steps_.address(entry);
     history_.append(entry);
     if (is_repeated) steps_.send(entry, /*is_retry=*/true);
