@@ -1,5 +1,6 @@
 """The orders of the shop: a workflow that takes an article from the stock, and waits for the payment."""
 
+import argparse
 from dataclasses import dataclass
 from datetime import timedelta
 
@@ -40,4 +41,5 @@ async def order(w: posthorn.WorkflowContext, sku: str, count: int) -> Receipt:
 
 
 if __name__ == "__main__":
+    argparse.ArgumentParser(description=__doc__, epilog="POSTHORN_URL names the node.").parse_args()
     posthorn.serve("orders", [order])

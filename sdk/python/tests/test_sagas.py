@@ -40,6 +40,10 @@ def test_generated_sagas_keep_their_promises_on_a_node():
     play_histories(15, nodes=1)
 
 
+def test_a_step_that_a_reset_repeats_is_undone_although_it_has_not_started_again():
+    assert History(583, 1).play() == []
+
+
 def test_generated_sagas_keep_their_promises_in_a_cluster():
     play_histories(1, nodes=3)
 

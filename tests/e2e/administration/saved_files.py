@@ -1,4 +1,5 @@
 """Files and bodies as editors and PowerShell save them, and commands as people guess them."""
+import os
 import pathlib
 import ssl
 import subprocess
@@ -64,5 +65,6 @@ def test_the_examples_answer_help(t):
     programs = [[program(t, *name.split("/"))] for name in ("bank", "booking", "chat", "cluster/console", "demo/demo_traffic", "orders",
                                                             "payments", "prices", "shop", "telemetry")]
     for command in programs + [[sys.executable, "-B", path] for path in ROOT.glob("examples/*/*.py")]:
-        done = subprocess.run([*command, "--help"], cwd=t.directory, capture_output=True, text=True, timeout=30, check=False)
+        done = subprocess.run([*command, "--help"], cwd=t.directory, capture_output=True, text=True, timeout=30, check=False,
+                              env={**os.environ, "PYTHONPATH": str(ROOT / "sdk/python/src")})
         require(done.returncode == 0 and done.stdout.strip(), f"{command}: {done.stderr}")
