@@ -126,7 +126,8 @@ private:
     if (random_.one_in(6)) throw std::runtime_error{"the reply was lost"};
   }
 
-  // The worker takes requests, and has their effects up to five seconds later.
+  // The worker takes requests, and has their effects up to five seconds later. It acknowledges them at once, so
+  // the node cannot wait for an attempt that has timed out. The worker stops such an attempt, unless it has its retry.
   void work() {
     const auto text = [](const auto& message, posthorn::property which) {
       return std::string{posthorn::text_property(message->properties(), which).value()};
@@ -136,11 +137,19 @@ private:
     };
     using enum posthorn::property;
     while (const auto taken = is_down_ ? nullptr : node_.take("slow")) {
-      begin_attempt(text(taken, message_id), request_in(boost::json::parse(body(taken))));
-      running_.emplace(node_.now() + random_.below(5000), taken);
+      const auto what = request_in(boost::json::parse(body(taken)));
+      begin_attempt(text(taken, message_id), what);
+      const auto duration = random_.below(5000);
+      const auto timeout = code_.statements[what.id].attempt_timeout;
+      running_.emplace(node_.now() + duration, taken);
+      too_slow_[text(taken, message_id)] = timeout != 0 && duration > timeout ? taken : nullptr;
     }
     while (!running_.empty() && running_.begin()->first <= node_.now()) {
       const auto done = running_.begin()->second;
+      if (too_slow_.at(text(done, message_id)) == done) {
+        running_.erase(running_.begin());
+        continue;
+      }
       const bool is_ok = ledger_.decide(text(done, message_id), request_in(boost::json::parse(body(done))),
                                         !random_.one_in(10));
       note("the worker ends " + text(done, message_id));
@@ -455,6 +464,7 @@ private:
   std::string log_;
   bool is_down_ = false, has_fault_ = false;
   std::multimap<std::int64_t, posthorn::envelope_ptr> running_;  // by the time of their effects
+  std::map<std::string, posthorn::envelope_ptr> too_slow_;  // the last attempt of a key, if it will time out
   Node node_;
 };
 

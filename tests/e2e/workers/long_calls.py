@@ -162,6 +162,21 @@ class till:
         self.channel.send("basic.reject", delivery_tag=held.delivery_tag, requeue=False)
 
 
+def test_a_cancelled_run_waits_for_a_held_attempt_that_has_timed_out(t):
+    node = served(t)
+    worker = till(t, node)
+    observer = sagas.worker(t, node)
+    start(node, "slow", "till", attempts=2, heartbeatTimeout=50)
+    held = worker.next()
+    worker.heartbeat(held)
+    poll("the retry waits", lambda: observer.count("till")[0] == 1, WITHIN)
+    cancel(node, "slow")
+    poll("the retry is removed", lambda: observer.count("till")[0] == 0, WITHIN)
+    wait_for_run(node, "job/slow", "compensating")
+    worker.reply(held, "Count", b'{"count": 7}')
+    equal([step["result"]["body"]["count"] for step in wait_for_run(node, "job/slow", "cancelled")["late_successes"]], [7])
+
+
 def test_an_amqp_worker_sends_heartbeats(t):
     node = served(t)
     worker = till(t, node)
