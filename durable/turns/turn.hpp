@@ -86,6 +86,7 @@ struct typed_message {
 [[nodiscard]] body_format body_format_of(const envelope& message);
 // Says what a reader does with a field of a JSON body that its schema lacks.
 enum class unknown_fields : std::uint8_t { refuse, ignore };
+// Returns `ignore` for a message from a turn, whose sender may be newer.
 [[nodiscard]] unknown_fields unknown_fields_of(const envelope& message);
 // Returns what `raw_turn::later_caller` returns for this message. `key` is its idempotency key, or empty.
 [[nodiscard]] reply_address later_caller_of(const std::string& actor, const envelope& message,
