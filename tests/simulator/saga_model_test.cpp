@@ -139,14 +139,15 @@ private:
     while (const auto taken = is_down_ ? nullptr : node_.take("slow")) {
       const auto what = request_in(boost::json::parse(body(taken)));
       begin_attempt(text(taken, message_id), what);
-      const auto duration = random_.below(5000);
+      running_.emplace(node_.now() + random_.below(5000), taken);
+      // The timeout began when the request was published, which was after the previous poll.
       const auto timeout = code_.statements[what.id].attempt_timeout;
-      running_.emplace(node_.now() + duration, taken);
-      too_slow_[text(taken, message_id)] = timeout != 0 && duration > timeout ? taken : nullptr;
+      deadlines_[text(taken, message_id)] = timeout != 0 ? polled_at_ + timeout : INT64_MAX;
     }
+    if (!is_down_) polled_at_ = node_.now();
     while (!running_.empty() && running_.begin()->first <= node_.now()) {
       const auto done = running_.begin()->second;
-      if (too_slow_.at(text(done, message_id)) == done) {
+      if (deadlines_.at(text(done, message_id)) <= node_.now()) {
         running_.erase(running_.begin());
         continue;
       }
@@ -464,7 +465,8 @@ private:
   std::string log_;
   bool is_down_ = false, has_fault_ = false;
   std::multimap<std::int64_t, posthorn::envelope_ptr> running_;  // by the time of their effects
-  std::map<std::string, posthorn::envelope_ptr> too_slow_;  // the last attempt of a key, if it will time out
+  std::map<std::string, std::int64_t> deadlines_;                // of the last attempt of each key
+  std::int64_t polled_at_ = node_.now();
   Node node_;
 };
 
