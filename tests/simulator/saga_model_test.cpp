@@ -466,8 +466,8 @@ private:
   bool is_down_ = false, has_fault_ = false;
   std::multimap<std::int64_t, posthorn::envelope_ptr> running_;  // by the time of their effects
   std::map<std::string, std::int64_t> deadlines_;                // of the last attempt of each key
-  std::int64_t polled_at_ = node_.now();
   Node node_;
+  std::int64_t polled_at_ = node_.now();
 };
 
 // A fourth crash could make the node take a message for poison.
