@@ -188,6 +188,10 @@ class History:
             self._world.break_node()
         with suppress(RejectedError):
             self._run.reset(plan)
+            # The plan has named these as dropped. The run owes them again only when its code has registered them anew.
+            for dropped in plan.dropped_compensations:
+                if dropped.type is None:
+                    self._ledger.call(request_of(dropped)).has_stopped = False
             self._world.count("resets to the beginning" if step == 1 else "resets to a later step", plan)
             if plan.redelivered:
                 self._world.count("resets that redeliver")

@@ -281,6 +281,10 @@ export class History implements World {
         .then(() => '', refusal)
     )
       return;
+    // The plan has named these as dropped. The run owes them again only when its code has registered them anew.
+    for (const { number, type } of plan.dropped_compensations) {
+      if (type === null) this.#ledger.call(requestOf(steps[number - 1]!)).hasStopped = false;
+    }
     this.#count(step === 1 ? 'resets to the beginning' : 'resets to a later step', JSON.stringify(plan));
     if (plan.redelivered > 0) this.#count('resets that redeliver');
     this.#effectsBeforeReset = effects;
