@@ -16,7 +16,7 @@ namespace posthorn::workers {
 
 namespace {
 
-// Of the heartbeats within one interval, it sends only the last. Any thread may add one, also after `close`.
+// This class sends only the last heartbeat of each interval. Any thread may add one, also after `close`.
 class heartbeat_sender {
 public:
   heartbeat_sender(worker_task& task, std::int64_t timeout)

@@ -1,4 +1,4 @@
-// What `posthorn workers run` and its node say on the admin socket, after `admin_token::run_secret`.
+// `posthorn workers run` and its node exchange these lines on the admin socket, after `admin_token::run_secret`.
 //
 // The command sends one line: a table [[workers.process]] in TOML's inline form. The processes run until it
 // sends anything more, or closes the connection. The node sends lines, each of which begins with a `run_reply`.

@@ -1,4 +1,4 @@
-// What only a C++ workflow in a worker can meet. IN_WORKER=1 runs the other tests of workflows there, too.
+// These cases arise only for C++ workflows in a worker. IN_WORKER=1 runs the other tests of workflows there, too.
 #include "durable/workers/item.hpp"
 #include "posthorn/slim/deploy_check.hpp"
 #include "tests/durable/workflows/saga.hpp"
