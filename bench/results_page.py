@@ -189,7 +189,7 @@ def manual_block(results: Results) -> str:
 
 
 def readme_block(results: Results) -> str:
-    return (f"{table(results, 'Benchmark', HEADLINES, with_runs=False)}\n\n{origin(results)}\n"
+    return (f"{table(results, 'Benchmark', HEADLINES, with_runs=False)}\n\n{origin(results)} A timed run lasts {results.seconds:g} s.\n"
             "The load generator shares these cores. [docs/performance.md](docs/performance.md) has the method and all results.")
 
 

@@ -1,13 +1,18 @@
-// The worker and the callers of workers.py. The callers check every reply, and print their results as JSON.
+// The worker and the callers of workers.py and calls.py. The callers check every reply, and print their results as JSON.
 //
 // usage: node workers.mjs serve CACHED_RUNS
 //        node workers.mjs CASE SECONDS_OR_RUNS NODE_PID WORKER_PID
+//
+// With BENCH_HTTP_PORT, the callers use HTTP. With BENCH_LANGUAGE=cpp too, they call the kinds of counter_node.cpp.
 import assert from 'node:assert/strict';
 import { readFileSync } from 'node:fs';
+import { createConnection } from 'node:net';
 import { actor, connect, serve, signal, workflow } from 'posthorn';
 
 const [role, amount, ...pids] = process.argv.slice(2);
 const warmUpSeconds = 3;
+const httpPort = Number(process.env.BENCH_HTTP_PORT ?? 0);
+const inProcess = process.env.BENCH_LANGUAGE === 'cpp';
 
 const on = {
   add(turn, { n }) {
@@ -79,18 +84,61 @@ async function measure(callers, call, keys = 0) {
   return { per_s, p50_ms, p99_ms, server_cpu_us, app_cpu_us, driver_cpu_us };
 }
 
+/** Sends one request at a time. It is minimal, because the callers share the CPU with the node. */
+class HttpConnection {
+  static idle = [];
+  static #headers = `Host: 127.0.0.1:${httpPort}\r\nAuthorization: Basic ${btoa('guest:guest')}\r\nContent-Type: application/json`;
+  #socket = createConnection({ host: '127.0.0.1', port: httpPort, noDelay: true, onread: { buffer: Buffer.alloc(4096), callback: this.#read.bind(this) } });
+  #received = '';
+  #resolve;
+
+  static post(path, body) {
+    let connection = HttpConnection.idle.pop();
+    if (!connection?.#socket.writable) connection = new HttpConnection();
+    connection.#socket.write(`POST /actors/${path} HTTP/1.1\r\n${HttpConnection.#headers}\r\nContent-Length: ${body.length}\r\n\r\n${body}`);
+    return new Promise(resolve => (connection.#resolve = resolve));
+  }
+
+  close() {
+    this.#socket.end();
+  }
+
+  #read(size, buffer) {
+    this.#received += buffer.toString('latin1', 0, size);
+    const [head, body] = this.#received.split('\r\n\r\n');
+    if (body === undefined) return;
+    assert.ok(head.startsWith('HTTP/1.1 200'), this.#received);
+    if (body.length < Number(/^content-length: (\d+)/im.exec(head)[1])) return;
+    this.#received = '';
+    HttpConnection.idle.push(this);
+    this.#resolve(JSON.parse(body));
+  }
+}
+
+function add(kind, id) {
+  if (inProcess) return HttpConnection.post(`native/${id}/Ask`, '{}');
+  if (httpPort) return HttpConnection.post(`${kind.name}/${id}/add`, '{"n":1}');
+  return kind === native ? app.call(kind, id).Ask() : app.call(kind, id).add({ n: 1 });
+}
+
 function counting(kind, keys) {
   let next = 0;
+  const seen = Array.from({ length: keys }, () => ({ calls: 0, sum: 0 }));
+  // Calls on different connections may pass each other, so the replies are checked by their sum.
+  process.on('beforeExit', () => seen.forEach(({ calls, sum }) => assert.equal(sum, (calls * (calls + 1)) / 2)));
   return async () => {
-    const number = next++;
-    const one = app.call(kind, String(number % keys));
-    const { count } = await (kind === native ? one.Ask() : one.add({ n: 1 }));
-    assert.equal(Number(count), Math.floor(number / keys) + 1);
+    const key = next++ % keys;
+    const expected = ++seen[key].calls;
+    const count = Number((await add(kind, String(key))).count);
+    seen[key].sum += count;
+    if (!httpPort) assert.equal(count, expected);
   };
 }
 
 function running() {
   let next = 0;
+  if (inProcess) return async () => assert.equal((await HttpConnection.post(`native_three/${next++}/Job`, '{"steps":1}')).steps, 4);
+  if (httpPort) return async () => assert.equal((await HttpConnection.post(`three/${next++}/start`, '{"n":1}')).n, 4);
   return async () => assert.equal((await app.call(three, String(next++)).start({ n: 1 })).n, 4);
 }
 
@@ -145,6 +193,7 @@ const cases = {
   single: () => measure(1, counting(counter, 1000), 1000),
   large: () => measure(64, counting(large, 100), 100),
   workflow: () => measure(64, running()),
+  sync: async () => ({ run_p50_ms: percentile(await load(1, running(), started => started < 7), 0.5) }),
   cpp_calls: () => measure(64, counting(native, 1000), 1000),
   cpp_ring: ring,
   overhead,
@@ -155,5 +204,6 @@ const kinds = [counter, large, probe, three, waiting];
 const app = await (role === 'serve' ? serve('bench', kinds, { cache: { runs: Number(amount) } }) : connect());
 if (role !== 'serve') {
   console.log(JSON.stringify(await cases[role]()));
+  for (const connection of HttpConnection.idle) connection.close();
   await app.close();
 }

@@ -1,8 +1,20 @@
-"""The Python worker of workers.py. It has the kinds that the callers in workers.mjs use."""
+"""The Python worker of workers.py and calls.py. It has the kinds that the callers in workers.mjs use.
+
+With the arguments CASE SECONDS, it runs callers instead, and prints their results as JSON.
+"""
+import asyncio
 import dataclasses
+import itertools
+import json
 import logging
+import statistics
+import sys
+import time
+from collections.abc import Awaitable, Callable
 
 import posthorn
+
+KEYS, CALLERS, WARM_UP_SECONDS = 1000, 64, 3
 
 
 @dataclasses.dataclass
@@ -30,6 +42,41 @@ async def three(w: posthorn.WorkflowContext, n: int) -> dict[str, int]:
     return {"n": n}
 
 
+async def load(callers: int, call: Callable[[], Awaitable[None]], seconds: float) -> dict[str, float]:
+    times: list[float] = []
+    start = time.perf_counter()
+
+    async def caller() -> None:
+        while (began := time.perf_counter()) < start + seconds:
+            await call()
+            times.append(time.perf_counter() - began)
+
+    await asyncio.gather(*(caller() for _ in range(callers)))
+    return {"per_s": len(times) / (time.perf_counter() - start), "p50_ms": 1000 * statistics.median(times)}
+
+
+async def measure(case: str, seconds: float) -> dict[str, float]:
+    numbers = itertools.count()
+    async with posthorn.AsyncClient() as client:
+        async def count() -> None:
+            earlier, key = divmod(next(numbers), KEYS)
+            total = await client.call(Counter.add, str(key), n=1)
+            assert total.count == earlier + 1
+
+        async def run() -> None:
+            result = await client.execute(three, str(next(numbers)), n=1)
+            assert result == {"n": 4}
+
+        if case == "sync":
+            return {"run_p50_ms": (await load(1, run, WARM_UP_SECONDS))["p50_ms"]}
+        call = run if case == "workflow" else count
+        await load(CALLERS, call, WARM_UP_SECONDS)
+        return await load(1 if case == "single" else CALLERS, call, seconds)
+
+
 if __name__ == "__main__":
-    logging.basicConfig(level=logging.INFO)
-    posthorn.serve("bench", [Counter, three])
+    if len(sys.argv) == 3:
+        print(json.dumps(asyncio.run(measure(sys.argv[1], float(sys.argv[2])))))
+    else:
+        logging.basicConfig(level=logging.INFO)
+        posthorn.serve("bench", [Counter, three])

@@ -1,11 +1,12 @@
-// posthornd with a counter in process. bench/workers.py compares it with the same counter in a worker.
+// posthornd with a counter and a workflow in process. bench/workers.py and bench/calls.py compare it with workers.
 //
-// `counter_node serve` is the C++ worker. With COUNTER_IN_WORKER set, the node leaves the counter to that worker.
+// `counter_node serve` is the C++ worker. With COUNTER_IN_WORKER set, the node leaves its kinds to that worker.
 #include "broker/broker.hpp"
 #include "counter.capnp.h"
 #include "durable/actor_registry.hpp"
 #include "node/daemon.hpp"
 #include "posthorn/serve.hpp"
+#include "posthorn/slim/workflow_kind.hpp"
 
 #include <cstdio>
 #include <cstdlib>
@@ -25,9 +26,26 @@ void on_tick(posthorn::turn<counter::Counter>& turn, counter::Tick::Reader) {
   turn.send<counter::Tick>("native/" + std::to_string((std::stoi(std::string{turn.id()}) + 1) % ring_size));
 }
 
+void count_step(posthorn::activity_call&, counter::Job::Reader before, counter::Job::Builder after) {
+  after.setSteps(before.getSteps() + 1);
+}
+
+posthorn::flow<counter::Job> three_steps(posthorn::workflow& w, counter::Job::Reader job) {
+  auto steps = job.getSteps();
+  const auto fill = [&steps](counter::Job::Builder next) { next.setSteps(steps); };
+  while (steps < job.getSteps() + 3) {
+    auto counted = co_await w.call<counter::Job, counter::Job>("native_step", fill);
+    if (!counted) co_return w.fail(counted.reason());
+    steps = counted->getSteps();
+  }
+  co_return fill;
+}
+
 posthorn::service counters() {
   return posthorn::service("native").with(
-      posthorn::durable<counter::Counter>("native").on<counter::Ask>(on_ask).on<counter::Tick>(on_tick));
+      posthorn::durable<counter::Counter>("native").on<counter::Ask>(on_ask).on<counter::Tick>(on_tick),
+      posthorn::workflow_kind<counter::Job, counter::Job>("native_three", three_steps),
+      posthorn::activity<counter::Job, counter::Job>("native_step", count_step));
 }
 
 posthorn::result<void> add_kind(posthorn::broker& node) {
