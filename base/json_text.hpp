@@ -19,6 +19,8 @@ namespace posthorn {
 [[nodiscard]] std::string json_text(const boost::json::value& value);
 [[nodiscard]] std::string json_text(const boost::json::object& value);
 [[nodiscard]] std::string json_text(const boost::json::array& value);
+// Appends the same text to `out`.
+void append_json_text(const boost::json::object& value, std::string& out);
 
 // A text as it is, for a value of which `json_text` is made.
 [[nodiscard]] inline boost::json::string json_of_text(std::string_view text) {

@@ -125,5 +125,6 @@ std::string written(const Value& value) {
 std::string json_text(const json::value& value) { return written(value); }
 std::string json_text(const json::object& value) { return written(value); }
 std::string json_text(const json::array& value) { return written(value); }
+void append_json_text(const json::object& value, std::string& out) { json_writer{out}.write(value); }
 
 }  // namespace posthorn

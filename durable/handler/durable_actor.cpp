@@ -158,6 +158,10 @@ message_handler::answer actor_handler::run_turn(request& asked, const actor_kind
   } catch (...) {
     return ended(of(verdict::failed, "a handler threw an exception that is not a std::exception"));
   }
+  if (const auto waits = remote_ ? remote_->wait_of_turn() : std::nullopt) {
+    span.discard();
+    return {.what = waits->how, .why = {}, .changed = false};
+  }
   crashes_->note_handled(handling);
   asked.reply = turn.first_reply();
   auto out = ended(commit(asked, turn, has_changed_directly));
@@ -176,6 +180,7 @@ bool actor_handler::run_handler(const request& asked, const actor_kind::handler&
   } else {
     handle(turn, asked.message.message->body(), turn.format());
   }
+  if (remote_ && remote_->wait_of_turn()) return false;
   const bool has_changed_directly = kind_->journal.on() && !turn.forgets() && changed_directly(*kind_, turn);
   if (turn.rejected() || turn.spoilt()) return has_changed_directly;
   if (!kind_->is_query(asked.type)) derive(turn);

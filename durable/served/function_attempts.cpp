@@ -23,20 +23,17 @@ std::string key_of_function(const std::string& run, const workflows::step_spec& 
   return grant_text(lasting_hash(run)) + grant_text(spec.call_id);
 }
 
+// The time that a worker gives for the end of a step may be this many milliseconds old.
+constexpr std::int64_t advance_age_max = 2000;
+
 attempt_result attempt_result_in(const fields& result) {
   using type = attempt_result::type;
-  try {
-    const auto verdict = result.text("verdict");
-    if (verdict == "done") return {type::done, result_value_in(result, "body")};
-    if (verdict != "rejected" && verdict != "failed" && verdict != "stopped")
-      throw invalid_item{"its verdict is unknown"};
-    return {verdict == "rejected" ? type::rejected
-            : verdict == "failed" ? type::failed
-                                  : type::stopped,
-            nullptr, reason_in(result)};
-  } catch (const invalid_item& invalid) {
-    return {type::failed, nullptr, invalid_result(invalid)};
-  }
+  const auto verdict = result.text("verdict");
+  if (verdict == "done") return {type::done, result_value_in(result, "body")};
+  if (verdict == "rejected") return {type::rejected, nullptr, reason_in(result)};
+  if (verdict == "failed") return {type::failed, nullptr, reason_in(result)};
+  if (verdict == "stopped") return {type::stopped, nullptr, reason_in(result)};
+  throw invalid_item{"its verdict is unknown"};
 }
 
 void add_undone_step(const std::string& run, const workflows::step_state& step, item& task) {
@@ -162,6 +159,11 @@ void function_attempts::start(const std::string& id, const request& what) {
       add_undone_step(run, workflows::states_of(*next.pages.entries).at(what.spec.undoes - 1), task);
   }
   if (next.previous != 0) task.head["previous"] = grant_text(next.previous);
+  // Workflow code that ends its worker takes the function's result with it. So later attempts report that first.
+  if (!next.pages.entries && what.earlier == 0) {
+    task.head["mayAdvance"] = true;
+    next.advanced_step = what.spec.function_step;
+  }
   auto spec = channel_.new_spec(lane::steps);
   spec.release = what.place.release;
   spec.preferred = what.place.worker;
@@ -222,7 +224,7 @@ void function_attempts::end_current(function& own, const task_event& event, cons
   own.permit.reset();
   auto& result = own.status.result;
   if (event.what == task_event::type::item) {
-    result = attempt_result_in(fields{event.content});
+    result = result_of(ended, fields{event.content});
   } else if (event.what == task_event::type::timed_out) {
     own.has_timed_out = true;
     result = {
@@ -238,6 +240,24 @@ void function_attempts::end_current(function& own, const task_event& event, cons
   if (result->what != type::done && !ended.failure.empty()) result = {type::failed, nullptr, ended.failure};
   if (result->what != type::stopped || event.content.head.contains("started"))
     own.status.may_have_started = true;
+}
+
+attempt_result function_attempts::result_of(const attempt& ended, const fields& given) {
+  try {
+    if (!given.has("advanced")) return attempt_result_in(given);
+    if (ended.advanced_step == 0) throw invalid_item{"only a task with 'mayAdvance' may advance its run"};
+    const auto end = given.object("advanced");
+    const workflows::history_entry event{workflows::history_entry::event::ended,
+                                         ended.advanced_step,
+                                         end.number("at"),
+                                         {},
+                                         {workflows::step_end::done, result_value_in(end, "body")}};
+    if (const auto age = channel_.actor.node.clock.date() - event.at; age >= 0 && age <= advance_age_max)
+      advance_ = advance{ended.id, ended.previous, event.at, fingerprint_of(ended.previous, event)};
+    return {attempt_result::type::done, event.outcome.result};
+  } catch (const invalid_item& invalid) {
+    return {attempt_result::type::failed, nullptr, invalid_result(invalid)};
+  }
 }
 
 void function_attempts::drop_stopped() {

@@ -10,6 +10,7 @@
 #include "durable/workflows/run_host.hpp"
 
 #include <atomic>
+#include <utility>
 
 namespace posthorn::workers {
 
@@ -21,6 +22,13 @@ public:
     execution_place place;  // without a grant, the worker gets the history
     const workflows::run_history& history;
     const raw_turn& turn;
+  };
+  // A worker has delivered the result of a function to its execution, which saves a `run` task.
+  struct advance {
+    std::string id;
+    grant_id previous = 0;
+    std::int64_t at = 0;
+    std::uint64_t fingerprint = 0;  // of the `run_question` for that delivery
   };
 
   // The messages whose attempts have news go into `unparked`.
@@ -49,6 +57,8 @@ public:
   [[nodiscard]] bool misses_execution(const task_event& event, grant_id previous) const;
   // Returns false if the event is about another task.
   bool on_event(task_event& event);
+  // Returns the advance that the last event has reported, if any.
+  [[nodiscard]] std::optional<advance> take_advance() { return std::exchange(advance_, std::nullopt); }
 
 private:
   struct function {
@@ -67,13 +77,15 @@ private:
     history_pages pages{};
     std::shared_ptr<permits::permit> permit{};
     call_heartbeat last{};
-    std::string failure{};  // is set if the attempt was aborted for an invalid heartbeat
+    std::string failure{};            // is set if the attempt was aborted for an invalid heartbeat
+    std::uint32_t advanced_step = 0;  // is set if the task has "mayAdvance"
   };
 
   [[nodiscard]] history_pages pages_for(const request& what);
   void add_heartbeats(function& own, const request& what, attempt& next, item& task) const;
   void on_progress(function& own, attempt& current, const fields& given);
   void end_current(function& own, const task_event& event, const attempt& ended);
+  [[nodiscard]] workflows::attempt_result result_of(const attempt& ended, const fields& given);
   void unpark(function& own);
   void finish(grant_id grant);
 
@@ -84,6 +96,7 @@ private:
   const std::int64_t woke_at_;
   std::map<std::string, function> functions_;
   std::map<grant_id, attempt> attempts_;
+  std::optional<advance> advance_;
   std::shared_ptr<std::atomic<bool>> has_permit_news_;  // null before the first claim
   // Parallel steps share one copy of the history.
   history_ptr::weak_type shared_history_;

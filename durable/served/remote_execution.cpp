@@ -1,7 +1,7 @@
 #include "durable/served/remote_execution.hpp"
 
 #include "base/readable_text.hpp"
-#include "durable/turns/turn.hpp"
+#include "durable/turns/remote_turns.hpp"
 #include "durable/workflows/step_states.hpp"
 
 #include <algorithm>
@@ -11,30 +11,46 @@ namespace posthorn::workers {
 using workflows::history_entry;
 
 void remote_execution::replay(std::vector<history_entry> history, std::int64_t now) {
+  if (!try_replay(std::move(history), now)) throw turn_waits{};
+}
+
+bool remote_execution::try_replay(std::vector<history_entry> history, std::int64_t now) {
   std::uint64_t fingerprint = is_probe_ ? 1 : 0;
   for (const auto& entry : history) fingerprint = fingerprint_of(fingerprint, entry);
   const auto entries = std::make_shared<const std::vector<history_entry>>(std::move(history));
-  auto answer = ask_({fingerprint, entries, is_probe_});
+  const auto* const answer = ask_({fingerprint, entries, is_probe_});
+  if (answer == nullptr) return false;
   for (const auto& step : workflows::states_of(*entries)) {
     now_.step_count = step.start->step;
     if (step.is_open()) open_.emplace(step.start->step, step.start->spec);
   }
-  matched_ = std::min(answer.result.matched.value_or(SIZE_MAX), entries->size());
-  take(std::move(answer), now);
+  matched_ = std::min(answer->result.matched.value_or(SIZE_MAX), entries->size());
+  take(*answer, now);
+  return true;
 }
 
 void remote_execution::deliver(std::uint32_t step, workflows::step_outcome outcome, std::int64_t now,
                                bool resumes_losers) {
+  if (!try_deliver(step, std::move(outcome), now, resumes_losers)) throw turn_waits{};
+}
+
+bool remote_execution::try_deliver(std::uint32_t step, workflows::step_outcome outcome, std::int64_t now,
+                                   bool resumes_losers) {
   history_entry event{history_entry::event::ended, step, now, {}, std::move(outcome)};
   event.resumes_losers = resumes_losers;
   // Code that has ended may still wait for its sends to leave.
-  if (now_.has_ended) return add(std::move(event));
-  auto answer =
+  if (now_.has_ended) {
+    add(std::move(event));
+    return true;
+  }
+  const auto* const answer =
       ask_({.fingerprint = fingerprint_of(now_.place.grant, event), .event = &event, .previous = now_.place});
+  if (answer == nullptr) return false;
   // The code has not seen the event, so its message has to stay.
-  if (answer.result.matched) throw_stopped(answer.result.stop_reason);
+  if (answer->result.matched) throw_stopped(answer->result.stop_reason);
   add(std::move(event));
-  take(std::move(answer), now);
+  take(*answer, now);
+  return true;
 }
 
 void remote_execution::take(run_answer answer, std::int64_t now) {

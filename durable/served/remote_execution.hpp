@@ -33,8 +33,8 @@ struct run_answer {
 
 class remote_execution final : public workflows::run_code {
 public:
-  // Throws `turn_waits` until a worker has answered.
-  using asker = std::function<run_answer(const run_question&)>;
+  // Returns null or throws `turn_waits` until a worker has answered.
+  using asker = std::function<const run_answer*(const run_question&)>;
 
   remote_execution(std::string name, asker ask, bool is_probe)
       : name_{std::move(name)}, ask_{std::move(ask)}, is_probe_{is_probe} {}
@@ -44,6 +44,9 @@ public:
   void replay(std::vector<workflows::history_entry> history, std::int64_t now) override;
   void deliver(std::uint32_t step, workflows::step_outcome outcome, std::int64_t now,
                bool resumes_losers) override;
+  [[nodiscard]] bool try_replay(std::vector<workflows::history_entry> history, std::int64_t now) override;
+  [[nodiscard]] bool try_deliver(std::uint32_t step, workflows::step_outcome outcome, std::int64_t now,
+                                 bool resumes_losers) override;
   [[nodiscard]] workflows::step_spec* find_open(std::uint32_t step) override;
   [[nodiscard]] std::uint32_t first_open(
       const std::function<bool(const workflows::step_spec&)>& matches) const override;

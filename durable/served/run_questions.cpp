@@ -80,11 +80,23 @@ void run_questions::on_event(task_event& event) {
   channel_.actor.memory.reset();
 }
 
+run_answer run_questions::answer_in(const task_event& event) const {
+  auto result = run_result_in(fields{event.content}, channel_.kind().manifest.is_capnp);
+  check_result_types(*channel_.actor.kind, result);
+  return {std::move(result), {event.grant, event.worker, event.release}};
+}
+
+bool run_questions::add_answer(std::uint64_t fingerprint, const task_event& event) {
+  try {
+    return !is_open() && answers_.emplace(fingerprint, answer_in(event)).second;
+  } catch (const invalid_item&) {
+    return false;  // The result of the `run` task then stops the run, and gives the reason.
+  }
+}
+
 void run_questions::take_result(const task_event& event) {
   try {
-    auto result = run_result_in(fields{event.content}, channel_.kind().manifest.is_capnp);
-    check_result_types(*channel_.actor.kind, result);
-    answers_.emplace(asked_, run_answer{std::move(result), {event.grant, event.worker, event.release}});
+    answers_.emplace(asked_, answer_in(event));
   } catch (const invalid_item& invalid) {
     stop(invalid_result(invalid));
   }

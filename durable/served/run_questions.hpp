@@ -19,6 +19,8 @@ public:
   // Returns null if the turn has to wait. `release` is for a replay.
   [[nodiscard]] const run_answer* ask(const run_question& question, const workflows::run_history& history,
                                       const std::string& release);
+  // Keeps the result of a `step` task as an answer. Returns false if a worker has to be asked all the same.
+  [[nodiscard]] bool add_answer(std::uint64_t fingerprint, const task_event& event);
   // Ignores the events of other tasks.
   void on_event(task_event& event);
   // Ends the grant, and forgets the answers.
@@ -34,6 +36,8 @@ public:
 private:
   void submit(const run_question& question, const workflows::run_history& history,
               const std::string& release);
+  // Throws `invalid_item`.
+  [[nodiscard]] run_answer answer_in(const task_event& event) const;
   void take_result(const task_event& event);
   void stop(std::string why);
 

@@ -59,7 +59,10 @@ public:
     for (auto& event : channel_.take_events()) {
       // One replay then serves all parallel steps. Each would otherwise replay the history for itself.
       if (attempts_.misses_execution(event, last_grant_) && !questions_.is_open()) actor_.memory.reset();
-      if (attempts_.on_event(event)) continue;
+      if (attempts_.on_event(event)) {
+        if (auto ahead = attempts_.take_advance()) take_advance(std::move(*ahead), event);
+        continue;
+      }
       news_.has_any = true;
       event.grant == watch_ ? retry_stopped() : questions_.on_event(event);
     }
@@ -94,6 +97,8 @@ public:
     actor_.kind->updates.contains(type) ? own.on_update(input_in(message, type))
                                         : own.on_signal(input_in(message, type));
   }
+
+  [[nodiscard]] std::optional<turn_waits> wait_of_turn() const override { return now_.waits; }
 
   void on_taken(const delivery& message, const message_handler::answer& how) override {
     using verdict = message_handler::verdict;
@@ -135,6 +140,7 @@ private:
     raw_turn* turn = nullptr;
     workflows::run_history* history = nullptr;
     std::int64_t time = 0;
+    std::optional<turn_waits> waits{};
     bool awaits_attempt = false;
     std::string dropped{}, forgotten{};
   };
@@ -152,20 +158,31 @@ private:
   void keep_order() const override {
     if (questions_.is_slow()) throw turn_waits{message_handler::verdict::parked};
   }
-  void leave_code() override { questions_.clear(); }
+  [[nodiscard]] bool is_waiting() const override { return now_.waits.has_value(); }
+  void leave_code() override {
+    questions_.clear();
+    advance_.reset();
+  }
 
-  run_answer ask(const run_question& question) {
+  const run_answer* ask(const run_question& question) {
     if (!generation_) generation_ = channel_.router->generation(channel_.kind().service);
     auto& run = now_.history->record;
     if (const auto* const answer = questions_.ask(question, *now_.history, own_release())) {
       if (!answer->result.matched && !question.is_probe) run.release = answer->place.release;
       last_grant_ = answer->place.grant;
-      return *answer;
+      return answer;
     }
     if (questions_.is_slow()) throw turn_waits{message_handler::verdict::parked};
     timed_ = at();
     time_ = now_.time;
-    throw turn_waits{};
+    now_.waits = turn_waits{};
+    return nullptr;
+  }
+
+  // The worker has answered the question that the step's turn will ask, unless another event comes first.
+  void take_advance(function_attempts::advance ahead, const task_event& result) {
+    if (ahead.previous == last_grant_ && questions_.add_answer(ahead.fingerprint, result))
+      advance_ = std::move(ahead);
   }
 
   // Returns an empty text for the current release.
@@ -196,6 +213,11 @@ private:
   // --- functions ---
 
   workflows::attempt_status attempts_of(const std::string& id, bool had_overdue) override {
+    if (advance_ && advance_->id == id) {
+      // The history has to get the time that the code has seen.
+      if (advance_->previous == last_grant_) now_.time = advance_->at;
+      advance_.reset();
+    }
     return attempts_.status_of(id, at(), had_overdue);
   }
   void start_attempt(const std::string& id, const workflows::step_spec& spec, std::uint32_t earlier,
@@ -212,7 +234,7 @@ private:
   void await_attempts(const std::string& id) override {
     attempts_.park(id, at());
     now_.awaits_attempt = true;
-    throw turn_waits{message_handler::verdict::parked};
+    now_.waits = turn_waits{message_handler::verdict::parked};
   }
   void drop_result(const std::string& id) override { now_.dropped = id; }
   void forget_attempts(const std::string& id) override { now_.forgotten = id; }
@@ -223,6 +245,7 @@ private:
   run_questions questions_{channel_};
   function_attempts attempts_{channel_, news_.unparked};
   current_turn now_;
+  std::optional<function_attempts::advance> advance_;
   std::vector<sequence_range> behind_code_;  // these messages are parked until a slow question is answered
   sequence timed_{};                         // a worker has got `time_` for the events of this message
   std::int64_t time_ = 0;

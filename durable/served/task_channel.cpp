@@ -15,6 +15,8 @@ public:
 
   bool push(task_event event) override {
     const std::lock_guard guard{mutex_};
+    // A result and the end of its task mostly come together.
+    if (events_.empty()) events_.reserve(2);
     events_.push_back(std::move(event));
     return events_.size() == 1;
   }
@@ -48,7 +50,7 @@ task_channel::task_channel(remote_context context)
 
 item task_channel::new_task(std::string_view what) const {
   item out;
-  out.head.reserve(10);
+  out.head.reserve(12);
   out.head["t"] = "task";
   out.head["do"] = what;
   out.head["actor"] = kind().manifest.is_capnp ? text_value(out, actor.name) : boost::json::value(actor.name);

@@ -78,6 +78,9 @@ public:
   }
   // Takes the place of the kind's handler.
   virtual void run(raw_turn& turn) = 0;
+  // If this has a value after `run`, the turn ends as if it had thrown that. The frequent waits take this way,
+  // because their exceptions cost a quarter of the node's CPU time for a run.
+  [[nodiscard]] virtual std::optional<turn_waits> wait_of_turn() const { return std::nullopt; }
   // Follows each message and each command to forget, whether or not it needed a turn.
   virtual void on_taken(const delivery& message, const message_handler::answer& how) = 0;
   // Ends the grant of the turns, because the actor restarts or its messages went back to the mailbox.

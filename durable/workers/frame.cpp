@@ -22,7 +22,7 @@ error oversized_frame(const std::string& part, std::size_t size_max) {
 
 void frame_builder::add(const item& next) {
   if (!empty()) heads_ += ',';
-  heads_ += json_text(next.head);
+  append_json_text(next.head, heads_);
   if (next.bodies.empty()) return;
   heads_.pop_back();
   heads_ += next.head.empty() ? R"("b":[)" : R"(,"b":[)";
@@ -46,7 +46,13 @@ std::size_t frame_builder::size() const noexcept { return frame_prefix_size + js
 
 void frame_builder::move_to(std::string& out) {
   big_endian::append(out, static_cast<std::uint32_t>(json_size()));
-  out.append(1, '[').append(std::exchange(heads_, {})).append(1, ']').append(std::exchange(bodies_, {}));
+  out.append(1, '[').append(heads_).append(1, ']').append(bodies_);
+  // Small buffers stay, because growing them for each frame took 1.5 % of the node's CPU time.
+  constexpr std::size_t kept_size_max = std::size_t{16} << 10;
+  for (auto* const part : {&heads_, &bodies_}) {
+    if (part->capacity() > kept_size_max) std::string{}.swap(*part);
+    part->clear();
+  }
 }
 
 std::string frame_builder::take() {

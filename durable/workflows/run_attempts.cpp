@@ -70,7 +70,10 @@ void leave_awaited_limit(raw_turn& turn, const std::string& id) {
 void run_turn::on_attempt(std::uint32_t step, const std::string& id) {
   if (ticket_of(id).size() > actor_entry::key_size_max) return;
   if (permits::offer_in(turn_.message())) turn_.map_erase(awaited_limits, ticket_of(id));
-  const auto is_current = [&] { return id == steps_.correlation_of(step); };
+  // A replay in this turn may continue the run as new.
+  const auto is_current = [this, nonce = run_.nonce, was_current = id == steps_.correlation_of(step)] {
+    return was_current && run_.nonce == nonce;
+  };
   // The host has to learn of a message from before a restart, even if this turn waits for the code.
   const auto status = host_->attempts_of(id, /*had_overdue=*/false);
   if (status.heartbeat && is_current() && status.heartbeat != heartbeat_of(turn_, id)) {
@@ -87,9 +90,8 @@ void run_turn::on_attempt(std::uint32_t step, const std::string& id) {
       // Changed code has gone beyond the history, and a turn that is parked would lose that.
       if (run_.entry_count != entry_count) return steps_.ask_for_attempt(step);
       auto outcome = next_attempt(step, *spec, &code);
-      if (!outcome) return;
-      code.deliver(step, std::move(*outcome), event_time(), /*resumes_losers=*/true);
-      advance(code);
+      if (outcome && code.try_deliver(step, std::move(*outcome), event_time(), /*resumes_losers=*/true))
+        advance(code);
     });
     // Otherwise, the replay may have withdrawn the step in this turn.
     if (was_open || history_.closing.find(step) || !stop_reason(turn_).empty()) return;
@@ -111,12 +113,19 @@ std::optional<step_outcome> run_turn::next_attempt(std::uint32_t step, const ste
                                                    const run_code* code) {
   using type = attempt_result::type;
   const auto id = steps_.correlation_of(step);
-  auto so_far = history_.attempts_of(step).value_or(attempt_record{});
-  const auto status = host_->attempts_of(id, so_far.has_overdue);
+  auto status = host_->attempts_of(id, /*had_overdue=*/false);
+  // Earlier attempts do not matter after a success.
+  const bool is_done = status.result && status.result->what == type::done;
+  auto so_far = is_done ? attempt_record{} : history_.attempts_of(step).value_or(attempt_record{});
+  if (so_far.has_overdue) status = host_->attempts_of(id, /*had_overdue=*/true);
+  const auto wait = [&] {
+    host_->await_attempts(id);
+    return std::nullopt;
+  };
   if (!status.result && !status.is_running) {
     using permit_state = permits::permit::state;
     const auto permit = host_->claim_permit(id);
-    if (permit == permit_state::claiming) host_->await_attempts(id);
+    if (permit == permit_state::claiming) return wait();
     if (permit != permit_state::held &&
         permits::is_limited(turn_.context().node, spec.options.limit_or(spec.name))) {
       // The run may sleep now, and must not forget an attempt from before a restart.
@@ -127,19 +136,19 @@ std::optional<step_outcome> run_turn::next_attempt(std::uint32_t step, const ste
     }
     host_->start_attempt(id, spec, so_far.failed + so_far.lost, code);
   }
-  if (!status.result) host_->await_attempts(id);
+  if (!status.result) return wait();
   const auto& last = status.result.value();
   if (last.what == type::stopped) stop_without_code(last.reason);
   add_status(so_far, status);
   if (last.what == type::failed || (last.what == type::lost && ++so_far.lost % losses_per_failure == 0))
     ++so_far.failed;
-  if (last.what != type::done)
+  if (!is_done)
     turn_.note_failed_attempt(id, so_far.failed + so_far.lost + (last.what == type::rejected ? 1 : 0),
                               last.reason);
 
   const bool is_last = last.what <= type::rejected || so_far.failed >= spec.policy.attempts;
   const bool may_be_running = so_far.has_overdue || so_far.unsure_until > turn_.context().node.now();
-  if (is_last && (last.what == type::done || !may_be_running || spec.kind == step_kind::compensate)) {
+  if (is_last && (is_done || !may_be_running || spec.kind == step_kind::compensate)) {
     steps_.mark_settled(step);
     host_->forget_attempts(id);
   } else {
@@ -161,7 +170,7 @@ void run_turn::close_function(const history_entry& closing) {
   const auto last = status.result ? status.result->what : type::lost;
   if (last != type::done && !has_defect("cancel_forgotten")) {
     if (status.is_running) host_->abort_attempt(id);
-    if (status.is_running || status.has_overdue) host_->await_attempts(id);
+    if (status.is_running || status.has_overdue) return host_->await_attempts(id);
     leave_awaited_limit(turn_, id);
     if (const auto left = so_far.unsure_until - turn_.context().node.now(); left > 0) {
       history_.set_attempts(closing.step, so_far);

@@ -24,6 +24,16 @@ public:
   virtual void replay(std::vector<history_entry> history, std::int64_t now) = 0;
   // Ends an open step, and runs the code until it waits again.
   virtual void deliver(std::uint32_t step, step_outcome outcome, std::int64_t now, bool resumes_losers) = 0;
+  // These two may return false instead of throwing `turn_waits`. See `run_host::is_waiting`.
+  [[nodiscard]] virtual bool try_replay(std::vector<history_entry> history, std::int64_t now) {
+    replay(std::move(history), now);
+    return true;
+  }
+  [[nodiscard]] virtual bool try_deliver(std::uint32_t step, step_outcome outcome, std::int64_t now,
+                                         bool resumes_losers) {
+    deliver(step, std::move(outcome), now, resumes_losers);
+    return true;
+  }
   // Returns null if the step is not open.
   [[nodiscard]] virtual step_spec* find_open(std::uint32_t step) = 0;
   // Returns the first open step that matches, or 0.

@@ -42,6 +42,8 @@ public:
   [[nodiscard]] virtual std::int64_t event_time() const = 0;
   // Throws `turn_waits` if earlier messages are parked until the code answers.
   virtual void keep_order() const = 0;
+  // Returns true if the turn has to return now. It leaves no trace, and runs again later.
+  [[nodiscard]] virtual bool is_waiting() const = 0;
   // The run needs no answer from its code any more.
   virtual void leave_code() = 0;
 
@@ -53,7 +55,7 @@ public:
   virtual void start_attempt(const std::string& id, const step_spec& spec, std::uint32_t earlier,
                              const run_code* code) = 0;
   virtual void abort_attempt(const std::string& id) = 0;
-  // Throws `turn_waits`. The turn's message comes again when the status has changed.
+  // Sets `is_waiting`. The turn's message comes again when the status has changed.
   virtual void await_attempts(const std::string& id) = 0;
   // These two take effect if the turn succeeds.
   virtual void drop_result(const std::string& id) = 0;

@@ -70,10 +70,20 @@ void run_turn::with_execution(const std::function<void(run_code&)>& work, bool i
   const auto entry_count = run_.entry_count;
   const auto goes_on = [&] { return run_.state == run_state::running && run_.nonce == nonce; };
   bool has_taken_message = is_new, has_replayed = false, has_checkpoint = false;
+  // A replay that has added nothing need not be repeated when the turn runs again.
+  const auto keep_checkpoint = [&] {
+    if (!has_checkpoint) return;
+    code->restore_checkpoint();
+    *kept = {std::move(code), nonce, entry_count, {}};
+  };
   try {
     if (replays) {
       code = make_code(/*is_probe=*/false);
-      code->replay(history_.read(), turn_.now());
+      if (!code->try_replay(history_.read(), turn_.now())) {
+        // Only the turn that starts a run is sure to end with this call.
+        if (turn_.state_bytes().empty()) return;
+        throw turn_waits{};
+      }
       has_replayed = true;
       if (host_ == nullptr) run_.release.clear();
       advance(*code);
@@ -82,17 +92,14 @@ void run_turn::with_execution(const std::function<void(run_code&)>& work, bool i
     has_checkpoint = run_.entry_count == entry_count;
     has_taken_message = true;
     if (work && goes_on()) work(*code);
+    if (host_ != nullptr && host_->is_waiting()) return keep_checkpoint();
   } catch (const turn_waits& waits) {
     // A run starts without a worker, too, so that operators can list and cancel it.
     if (is_new && !has_replayed && waits.how == message_handler::verdict::parked) {
       history_.save();
       return wake_later();
     }
-    // A replay that has added nothing need not be repeated.
-    if (has_checkpoint) {
-      code->restore_checkpoint();
-      *kept = {std::move(code), nonce, entry_count, {}};
-    }
+    keep_checkpoint();
     throw;
   } catch (const run_stopped& stopped) {
     const bool records = has_taken_message && code->has_stopped() && !has_defect("outcome_lost");
@@ -161,8 +168,8 @@ void run_turn::on_reply() {
                                               : kept_message{};
           kept.content) {
         deliver_kept(code, step, std::move(kept));
-      } else {
-        code.deliver(step, outcome_of_reply(*open), event_time(), turn_.supports_sagas());
+      } else if (!code.try_deliver(step, outcome_of_reply(*open), event_time(), turn_.supports_sagas())) {
+        return;
       }
       advance(code);
     });
