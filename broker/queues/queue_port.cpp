@@ -13,8 +13,8 @@ namespace posthorn {
 namespace {
 
 // Beside what waits in the mailbox, this says how much its actor has to do. Who publishes or acknowledges much at a time is
-// served better by a thread of its own.
-bool is_small(const queue_message& message) noexcept {
+// served better by a thread of its own. The outbox of a proxy port limits its own work.
+bool is_small(const queue_message& message, const queue_port& to) noexcept {
   constexpr std::size_t few = 8;
   if (const auto* publishes = std::get_if<publish_batch>(&message)) return publishes->messages.size() <= few;
   if (const auto* held = std::get_if<answer_held>(&message)) {
@@ -25,7 +25,7 @@ bool is_small(const queue_message& message) noexcept {
     return count <= few && held->grants.empty();
   }
   if (const auto* sent = std::get_if<arrived>(&message))
-    return sent->stored.empty() && !sent->unstored.empty() && sent->unstored.size() <= few;
+    return to.is_proxy() || (sent->stored.empty() && !sent->unstored.empty() && sent->unstored.size() <= few);
   return std::holds_alternative<journal_written>(message);
 }
 
@@ -82,7 +82,7 @@ void queue_port::post(queue_message message) {
   if (retires.load(std::memory_order_relaxed) >= retirement::due && pass_to_successor(*this, message))
       [[unlikely]]
     return;
-  const run_here::brief_ones mark{is_brief.load(std::memory_order_relaxed) && is_small(message)};
+  const run_here::brief_ones mark{is_brief.load(std::memory_order_relaxed) && is_small(message, *this)};
   if (path.empty() ? in.post(std::move(message)) : in.post(std::move(message), merge_messages)) {
     if (!is_wanted.load(std::memory_order_relaxed)) [[unlikely]]
       wake();

@@ -28,10 +28,14 @@ bool is_delivered(queue_port& outbox) {
 
 }  // namespace
 
+journal_outboxes::journal_outboxes(node_context& node, std::shared_ptr<journal> lead, sequence unused)
+    : node_{node},
+      lead_{std::move(lead)},
+      unused_{unused},
+      sender_hash_{lasting_hash(name_of_journal(node, lead_.get()) + " to ")} {}
+
 mailbox_id journal_outboxes::outbox_for_queue(mailbox_id queue) const {
-  return outbox_between(
-      lasting_hash(name_of_journal(node_, lead_.get()) + " to " + std::to_string(queue.value)),
-      outbox_for::queue);
+  return outbox_between(lasting_hash(std::to_string(queue.value), sender_hash_), outbox_for::queue);
 }
 
 mailbox_id journal_outboxes::outbox_for_actor(std::string_view name) const {
@@ -44,7 +48,7 @@ mailbox_id journal_outboxes::outbox_for_actor(std::string_view name) const {
     const auto home = node_.actors->home_of_actor(name);
     to += '/' + (home ? std::to_string(home->value) : std::string{});
   }
-  return outbox_between(lasting_hash(name_of_journal(node_, lead_.get()) + " to " + to), outbox_for::actors);
+  return outbox_between(lasting_hash(to, sender_hash_), outbox_for::actors);
 }
 
 std::vector<mailbox_id> journal_outboxes::line_for(std::string_view actor) const {

@@ -19,8 +19,7 @@ class journal_outboxes {
 public:
   // If `lead` is null, the outboxes belong to the node's own journal. No earlier outbox has used a sequence
   // after `unused`.
-  journal_outboxes(node_context& node, std::shared_ptr<journal> lead, sequence unused)
-      : node_{node}, lead_{std::move(lead)}, unused_{unused} {}
+  journal_outboxes(node_context& node, std::shared_ptr<journal> lead, sequence unused);
 
   // Resumes an outbox that has messages in the store. An outbox of a leader's journal counts them itself.
   void go_on_with(mailbox_id id, const recovered_mailbox& recovered);
@@ -54,6 +53,7 @@ private:
   node_context& node_;
   std::shared_ptr<journal> lead_;
   sequence unused_;
+  std::uint64_t sender_hash_;  // The id of each outbox continues this hash.
   std::map<mailbox_id, outbox> outboxes_;
 };
 

@@ -5,6 +5,7 @@
 #include "broker/journal/batch_work.hpp"
 #include "broker/queues/batch_encryption.hpp"
 #include "broker/queues/outgoing.hpp"
+#include "mailbox/message/outbox_ids.hpp"
 #include "mailbox/queue/parcel_record.hpp"
 #include "persist/replicas/group_change.hpp"
 #include "persist/replicas/replica_writer.hpp"
@@ -19,6 +20,10 @@ namespace {
 
 // One change is written while the next one travels.
 constexpr std::size_t under_way_max = 2;
+// A small change with this many batches of outboxes travels alone. Parcels, receipts and turns come in one by one,
+// and would otherwise make 3.6 times as many changes as turns within a shard.
+constexpr std::ptrdiff_t busy_outbox_count = 4;
+constexpr std::size_t lone_change_size_max = std::size_t{192} << 10U;
 // No batch joins a change that has so many octets.
 constexpr std::size_t change_size_max = std::size_t{1} << 20;
 // Copying more would hold up the heartbeats on the cluster's thread: 500 MB took it over two seconds.
@@ -166,9 +171,11 @@ result<recovered_mailbox> leader_journal::survey(mailbox_id mailbox, recovered_m
 }
 
 void leader_journal::submit_waiting() {
-  while (!is_over_ && under_way_.size() < under_way_max && with_.groups.can_submit(group_)) {
+  while (!is_over_ && under_way_.size() < (travels_alone_ ? 1 : under_way_max) &&
+         with_.groups.can_submit(group_)) {
     std::unique_lock held{mutex_};
     std::vector<waiting_batch> batches;
+    batches.reserve(waiting_.size());
     // Drops go first and alone: a change drops last, and an outbox may have been used again.
     for (std::size_t size = 0; dropped_.empty() && !waiting_.empty() && size < change_size_max;
          waiting_.pop_front()) {
@@ -190,6 +197,7 @@ void leader_journal::submit(std::vector<waiting_batch> batches, std::vector<mail
   std::vector<sent_batch> sent;
   sent.reserve(batches.size());
   std::vector<mailbox_write> writes;
+  writes.reserve(batches.size());
   for (auto& waiting : batches) {
     auto& one = waiting.what;
     const bool goes_back = is_full && one.from;
@@ -212,6 +220,9 @@ void leader_journal::submit(std::vector<waiting_batch> batches, std::vector<mail
       !is_full && dropped.empty() && batches.size() == 1 && !batches.front().change.empty();
   auto change = is_encoded ? std::move(batches.front().change) : change_of(writes, dropped);
   with_.node.counters.bytes_written->inc(static_cast<std::int64_t>(change.size()));
+  const auto is_of_outbox = [](const mailbox_write& one) { return is_outbox_for_actors(one.mailbox); };
+  travels_alone_ = change.size() < lone_change_size_max &&
+                   std::count_if(writes.begin(), writes.end(), is_of_outbox) >= busy_outbox_count;
   under_way_.push_back(std::move(sent));
   with_.groups.submit(group_, std::move(change));
 }

@@ -68,6 +68,7 @@ private:
   const parts with_;
   const group_id group_;
   std::deque<std::vector<sent_batch>> under_way_;
+  bool travels_alone_ = false;  // No change follows the last one until that is committed.
   // Committed batches that are not yet readable in the store. They hold ports, which must be released when
   // the leadership ends, before the broker is destroyed.
   std::deque<std::vector<sent_batch>> unreadable_;

@@ -343,6 +343,8 @@ journal_outboxes& node_leaderships::own_outboxes() {
 
 replication::way node_leaderships::way_to(const journal& from, queue_port& to, const envelope_ptr& message) {
   const bool is_actor = !to.path.empty();
+  if (is_actor && to.lead.get() == &from && !from.is_over() && !to.is_closed())
+    return {to.shared_from_this(), message};
   // Only the courier reserves sequences in a stream, even within a group: see leader_journal::write.
   if (to.group == from.group() && !(to.stream && to.is_proxy())) {
     auto led = is_actor ? with_.node.actors->find_led(to.origin->name) : find(to.group, to.id, {});

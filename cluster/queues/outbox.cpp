@@ -10,6 +10,7 @@
 #include "broker/queues/outgoing.hpp"
 #include "broker/queues/salvaged_state.hpp"
 #include "broker/queues/succession.hpp"
+#include "cluster/queues/outbox_cache.hpp"
 #include "cluster/queues/outbox_relay.hpp"
 #include "durable/actor_registry.hpp"
 #include "durable/kinds/actor_owners.hpp"
@@ -29,7 +30,12 @@ namespace {
 class outbox_actor final : public salvageable_logic {
 public:
   outbox_actor(queue_port& port, const recovered_mailbox& recovered, outbox_relay& by)
-      : port_{port}, node_{port.origin->node}, courier_{by}, stalled_{by.stalled}, writer_{port} {
+      : port_{port},
+        node_{port.origin->node},
+        courier_{by},
+        stalled_{by.stalled},
+        writer_{port},
+        cache_{by.cached_size} {
     if (recovered.count != 0) waiting_.add({recovered.first, recovered.last});
     set_count(recovered.count);
     port_.outbox.size = recovered.size;
@@ -63,11 +69,33 @@ public:
     into.take_over_from(writer_);
     cancel_reservations(moving_);
     end_stall();
+    cache_.clear();
     port_.outbox.is_empty = false;
     courier_.waiting -= std::exchange(count_, 0);
   }
 
   void on_idle() override {
+    // This may be the cluster's thread, which must not read messages from the store. The tick comes on another.
+    if (port_.is_brief && cache_.count() != count_ && !std::exchange(is_resting_, true))
+      self_->delayed_send(self_, std::chrono::milliseconds{1}, tick{rest_tick});
+    forward();
+    // The thread that commits a change then runs its outboxes, so that their parcels share a frame.
+    port_.is_brief.store(uses_cache() && cache_.count() == count_ && cache_.size() <= brief_size_max,
+                         std::memory_order_relaxed);
+  }
+
+private:
+  static constexpr std::uint64_t rest_tick = 2;
+  static constexpr std::chrono::milliseconds rest_min{5}, rest_max{250};
+  // Senders wait through a stall of this many milliseconds, which covers a change of leader.
+  static constexpr std::int64_t watched_stall_max = 1000;
+  static constexpr std::uint64_t unknown = outbox_relay::no_receipt;
+  static constexpr std::size_t brief_size_max = std::size_t{32} << 10U;
+
+  // The key of a queue's message may be deleted while it waits, which only a read from the store notices.
+  [[nodiscard]] bool uses_cache() const { return is_outbox_for_actors(port_.id) && !is_stalled_; }
+
+  void forward() {
     if (is_removed_ || writer_.is_finishing()) return;
     if (port_.is_replaced) return move_to_addressed_outbox();
     if (sent_ && sent_->is_answered) on_receipt(std::exchange(sent_, nullptr)->answer);
@@ -86,13 +114,6 @@ public:
     writer_.write(std::move(batch));
   }
 
-private:
-  static constexpr std::uint64_t rest_tick = 2;
-  static constexpr std::chrono::milliseconds rest_min{5}, rest_max{250};
-  // Senders wait through a stall of this many milliseconds, which covers a change of leader.
-  static constexpr std::int64_t watched_stall_max = 1000;
-  static constexpr std::uint64_t unknown = outbox_relay::no_receipt;
-
   [[nodiscard]] bool expects_messages() const {
     const std::lock_guard guard{port_.reserved_mutex};
     return port_.reserved_count != 0;
@@ -105,6 +126,7 @@ private:
     port_.take_reserved(message.stored);
     for (const auto& one : message.stored) {
       waiting_.add({one.at, one.at});
+      if (uses_cache()) cache_.add(one);
       port_.outbox.size += one.message->body().size();
     }
     set_count(count_ + message.stored.size());
@@ -132,6 +154,7 @@ private:
   void end() {
     is_removed_ = true;
     set_count(0);
+    cache_.clear();
     watches_.clear();
     port_.close_to_others();
     port_.close();
@@ -164,6 +187,7 @@ private:
   // The store may have messages that have not arrived here yet. They stay behind, for an earlier one of their sender may be
   // among them.
   std::vector<loaded_message> oldest() {
+    if (auto cached = cache_.oldest(waiting_, letters_max_); !cached.empty()) return cached;
     const auto known = waiting_.take_ranges(letters_max_);
     const auto ranges = known.ranges();
     waiting_.add(known);
@@ -178,7 +202,9 @@ private:
   parcel next_parcel() {
     parcel next{address_of(port_), 0, {}, port_.id};
     const bool has_addresses = source_of(port_.id) == id_source::outbox;
-    for (auto& one : oldest()) {
+    auto messages = oldest();
+    next.letters.reserve(messages.size());
+    for (auto& one : messages) {
       auto letter = has_addresses ? take_address(*one.message)
                                   : result<addressed_message>{addressed_message{{}, std::move(one.message)}};
       if (letter && has_addresses && !is_outbox_for_actors(port_.id)) {
@@ -268,6 +294,7 @@ private:
     if (waiting_.contains(range.first))
       set_count(count_ - std::min(count_, range.last.value - range.first.value + 1));
     waiting_.remove(range);
+    cache_.remove(range);
     taken_.push_back(range);
   }
 
@@ -279,6 +306,7 @@ private:
       stalled_->add(port_.outbox, addressee_, is_outbox_for_actors(port_.id));
     }
     if (is_waiting_pointless()) release_watches();
+    cache_.clear();
     is_resting_ = true;
     letters_max_ = 1;
     self_->delayed_send(self_, rest_, tick{rest_tick});
@@ -320,6 +348,7 @@ private:
   std::shared_ptr<stalled_outboxes> stalled_;
   worker_actor::pointer self_ = nullptr;
   batch_writer writer_;
+  outbox_cache cache_;
 
   sequence_set waiting_;  // the range from before the start may have gaps
   std::uint64_t count_ = 0;

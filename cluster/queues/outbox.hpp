@@ -5,7 +5,7 @@
 //   idle --send_next--> sent --on_receipt--> erasing --journal_written--> idle
 //                         |----nothing was taken, or the node is down--> resting --tick--> idle
 //
-// Owns      the sequences of the waiting messages. Only the messages of one parcel are in memory.
+// Owns      the sequences of the waiting messages. Only one parcel and the outbox_cache are in memory.
 // Started   by the supervisor of the proxy port, with the first message.
 // Receives  arrived            from the journal; an empty one from the relay, when it has a receipt for it
 //           queue_removed_now  from the virtual host: its messages are erased with the queue

@@ -22,6 +22,8 @@ namespace {
 // A leader that is deposed or frozen may never answer. A parcel is given up then, and after so many looks in any case.
 constexpr std::chrono::milliseconds errand_look_interval{50};
 constexpr unsigned errand_looks_max = 40;
+// A frame of this size leaves at once, so that the link's window counts it.
+constexpr std::size_t shared_frame_size_max = std::size_t{128} << 10U;
 
 // A group keeps a receipt as a record of the queue that has taken the messages.
 mailbox_record record_for(mailbox_id to, node_number from, group_id group) {
@@ -89,32 +91,53 @@ std::shared_ptr<const outbox_relay::errand> outbox_relay::carry(const destinatio
     if (!has_way || is_held) return end_errand(*made, std::nullopt);
     const route way{to, sent.sender()};
     // The outbox of an ended lead may send after its successor has.
-    if (const auto other = std::exchange(under_way_[way], made)) end_errand(*other, std::nullopt);
-    if (group != group_id{}) watch(way, group, made, 0);
-    way_.send_one(to, std::move(sent));
+    if (const auto other = std::exchange(under_way_[way], {made, group}).waiter)
+      end_errand(*other, std::nullopt);
+    if (group != group_id{}) watch_leaders();
+    std::size_t size = 0;
+    for (const auto& one : sent.letters) size += one.message->footprint();
+    add_to_frame(to, std::move(sent), size);
   });
   return made;
 }
 
-void outbox_relay::watch(const route& way, group_id group, const std::weak_ptr<errand>& sent,
-                         unsigned looks) {
-  way_.network.after(errand_look_interval, [this, way, group, sent, looks] {
-    const auto found = under_way_.find(way);
-    if (found == under_way_.end() || found->second != sent.lock()) return;
-    if (looks < errand_looks_max && way_.node.groups->leader_of(group) == way.first)
-      return watch(way, group, sent, looks + 1);
-    end_errand(*under_way_.extract(found).mapped(), std::nullopt);
+void outbox_relay::add_to_frame(node_number to, traffic_item item, std::size_t size) {
+  auto& next = frames_[to];
+  if (next.items.empty()) way_.network.post([this, to] { send_frame(to); });
+  next.items.push_back(std::move(item));
+  next.size += sizeof(traffic_item) + size;
+  if (next.size >= shared_frame_size_max) send_frame(to);
+}
+
+void outbox_relay::send_frame(node_number to) {
+  if (const auto next = frames_.extract(to)) way_.send(to, std::move(next.mapped().items));
+}
+
+void outbox_relay::watch_leaders() {
+  if (std::exchange(is_watching_, true)) return;
+  way_.network.after(errand_look_interval, [this] {
+    is_watching_ = false;
+    for (auto next = under_way_.begin(); next != under_way_.end();) {
+      const auto at = next++;
+      auto& sent = at->second;
+      if (sent.group == group_id{}) continue;
+      watch_leaders();
+      if (sent.check_count++ >= errand_looks_max ||
+          way_.node.groups->leader_of(sent.group) != at->first.first)
+        end_errand(*under_way_.extract(at).mapped().waiter, std::nullopt);
+    }
   });
 }
 
 void outbox_relay::on(node_number from, const receipt& last) {
   if (const auto one = under_way_.extract({from, last.outbox}))
-    end_errand(*one.mapped(), is_held ? std::nullopt : std::optional{last});
+    end_errand(*one.mapped().waiter, is_held ? std::nullopt : std::optional{last});
 }
 
 void outbox_relay::on_down(node_number node) {
+  frames_.erase(node);
   std::erase_if(under_way_, [node](const auto& one) {
-    if (one.first.first == node) end_errand(*one.second, std::nullopt);
+    if (one.first.first == node) end_errand(*one.second.waiter, std::nullopt);
     return one.first.first == node;
   });
 }
@@ -123,55 +146,89 @@ void outbox_relay::on_down(node_number node) {
 
 void outbox_relay::on(node_number from, const parcel& come) {
   auto& node = way_.node;
-  const auto answer = [this, from, outbox = come.sender()](receipt last) {
-    last.outbox = outbox;
-    way_.send_one(from, std::move(last));
-  };
+  const route sender{from, come.sender()};
   // The outbox of a group is the same sender on whichever node it is led.
   const route key{is_between_journals(come.outbox) ? node_number{come.outbox.value} : from, come.to.id};
   const auto group = destination_of(come).group;
   const auto lead = group != group_id{} ? node.groups->journal_of(group) : nullptr;
-  std::erase_if(writing_, [](const auto& one) { return one.second && one.second->is_over(); });
-  if ((group != group_id{} && !lead) || writing_.contains(key)) return answer({{}, {}, no_receipt, {}});
+  if ((group != group_id{} && !lead) || is_writing(key)) return respond(sender, {{}, {}, no_receipt, {}});
   auto& in = lead ? *lead : *node.journal;
-  const auto last = last_receipt(key, in);
-  auto taken = std::make_shared<outgoing>();
-  if (last.number != come.after) return answer(last);
+  if (!lead || !is_last_written(lead, key, come.after)) {
+    if (auto last = last_receipt(key, in); last.number != come.after) return respond(sender, std::move(last));
+  }
   if (encrypt_elsewhere(from, key, come)) return;
+  auto taken = std::make_shared<outgoing>();
   std::optional<std::size_t> accepted;
   if (!node.disk_low && !is_held) {
     accepted = is_outbox_for_actors(come.to.id) ? std::optional{take_for_actors(come, in, *taken)}
                                                 : take_for_queue(come, in, *taken);
   }
   // The sender concludes from an unchanged receipt that the queue is full, so other obstacles get none.
-  if (!accepted) return answer({{}, {}, no_receipt, {}});
+  if (!accepted) return respond(sender, {{}, {}, no_receipt, {}});
   const auto count = *accepted;
-  if (count == 0) return answer(last);
+  if (count == 0) return respond(sender, last_receipt(key, in));
   sequence_set sequences;
   for (std::size_t i = 0; i < count; ++i) sequences.add({come.letters[i].at, come.letters[i].at});
-  const receipt next{key.second, key.first, std::max(last.number, first_receipt_in(node, group)) + 1,
-                     sequences.ranges()};
+  receipt next{key.second, key.first, std::max(come.after, first_receipt_in(node, group)) + 1,
+               sequences.ranges()};
   // The mailboxes of clients end with this process, so their receipts need not outlast it. That saves an `ask` a commit.
   if (!lead && is_outbox_for_actors(come.to.id) && is_name_of_client(come.to.name)) {
     expects(taken->writes.transfers.empty(), "the mailbox of a client stores nothing");
     client_receipts_[key] = next;
     taken->hand_over();
-    return answer(next);
+    return respond(sender, std::move(next));
   }
-  auto mailbox = come.to.id;
-  if (lead) {
-    auto& record = taken->writes.records.emplace_back(record_for(key.second, key.first, group));
+  write(sender, lead, std::move(taken), std::move(next));
+}
+
+void outbox_relay::write(const route& sender, const std::shared_ptr<journal>& leader,
+                         std::shared_ptr<outgoing> taken, receipt next) {
+  const route key{next.from, next.outbox};
+  auto mailbox = next.outbox;
+  if (leader) {
+    auto& record = taken->writes.records.emplace_back(record_for(next.outbox, next.from, leader->group()));
     record.value = receipt_value(next);
     mailbox = record.of;
+    // A queue's receipts are erased with it.
+    if (is_outbox_for_actors(next.outbox)) receipt_numbers(leader)[key] = next.number;
   } else {
     taken->writes.receipts.push_back(next);
   }
-  writing_.emplace(key, lead);
-  const auto on_written = [this, key, answer, next] {
+  writing_[key] = leader;
+  auto on_written = [this, key, sender, written = std::move(next)]() mutable {
     writing_.erase(key);
-    answer(next);
+    respond(sender, std::move(written));
   };
-  in.write({nullptr, mailbox, {}, std::move(taken), [this, on_written] { way_.network.post(on_written); }});
+  auto& in = leader ? *leader : *way_.node.journal;
+  in.write({nullptr, mailbox, {}, std::move(taken), [this, then = std::move(on_written)] {
+              way_.network.post(then);
+            }});
+}
+
+void outbox_relay::respond(const route& to, receipt last) {
+  last.outbox = to.second;
+  const auto size = last.taken.size() * sizeof(sequence_range);
+  add_to_frame(to.first, std::move(last), size);
+}
+
+bool outbox_relay::is_writing(const route& key) const {
+  const auto found = writing_.find(key);
+  return found != writing_.end() && !(found->second && found->second->is_over());
+}
+
+bool outbox_relay::is_last_written(const std::shared_ptr<journal>& leader, const route& key,
+                                   std::uint64_t number) {
+  const auto& numbers = receipt_numbers(leader);
+  const auto found = numbers.find(key);
+  return found != numbers.end() && found->second == number;
+}
+
+std::map<outbox_relay::route, std::uint64_t>& outbox_relay::receipt_numbers(
+    const std::shared_ptr<journal>& leader) {
+  if (auto& known = written_[leader->group()]; known.leader.lock() == leader) return known.numbers;
+  std::erase_if(writing_, [](const auto& one) { return one.second && one.second->is_over(); });
+  std::erase_if(written_, [](const auto& one) { return one.second.leader.expired(); });
+  return (written_[leader->group()] = {leader, {}}).numbers;
 }
 
 bool outbox_relay::encrypt_elsewhere(node_number from, const route& key, const parcel& come) {
@@ -184,7 +241,7 @@ bool outbox_relay::encrypt_elsewhere(node_number from, const route& key, const p
   const auto current =
       keys.current(is_outbox_for_actors(come.to.id) ? default_key_vhost : std::string_view{come.to.vhost});
   if (size < size_min || !current) return false;
-  writing_.emplace(key, nullptr);
+  writing_[key] = nullptr;
   way_.node.readers->post([this, from, key, current, copy = std::make_shared<parcel>(come)] {
     encryptor cipher{current};
     for (auto& one : copy->letters) one.encrypted = encrypt_envelope(*one.message, cipher);
@@ -232,6 +289,8 @@ std::optional<std::size_t> outbox_relay::take_for_queue(const parcel& come, cons
 // added yet is waited for; a client that has gone is not.
 std::size_t outbox_relay::take_for_actors(const parcel& come, const journal& in, outgoing& into) const {
   const auto now = way_.node.now();
+  into.parcels.reserve(come.letters.size());
+  into.writes.transfers.reserve(come.letters.size());
   std::size_t count = 0;
   for (const auto& letter : come.letters) {
     const auto actor = in.group() != group_id{} ? way_.node.actors->find_led(letter.actor)

@@ -5,6 +5,8 @@
 // written in one transaction. The response is always the last receipt, so a lost or duplicated parcel or
 // response changes nothing.
 //
+// The parcels and receipts that are ready for one node at the same time share a frame. Each is handled by itself.
+//
 // Threads   the cluster's, unless a function says otherwise.
 #pragma once
 
@@ -17,6 +19,7 @@
 #include <memory>
 #include <optional>
 #include <utility>
+#include <vector>
 
 namespace posthorn::cluster {
 
@@ -54,13 +57,38 @@ public:
   std::atomic<std::uint64_t> waiting{0};
   // Shared with each outbox, because its port may outlive the relay. Any thread.
   const std::shared_ptr<stalled_outboxes> stalled = std::make_shared<stalled_outboxes>();
+  const std::shared_ptr<std::atomic<std::size_t>> cached_size = std::make_shared<std::atomic<std::size_t>>(0);
   // While a backup sets this, no parcel is sent or accepted, and no receipt reaches its outbox. Any thread.
   std::atomic<bool> is_held{false};
 
 private:
   using route = std::pair<node_number, mailbox_id>;
 
-  void watch(const route& way, group_id group, const std::weak_ptr<errand>& sent, unsigned looks);
+  struct sent_parcel {
+    std::shared_ptr<errand> waiter;
+    group_id group{};
+    unsigned check_count = 0;
+  };
+  struct next_frame {
+    std::vector<traffic_item> items;
+    std::size_t size = 0;
+  };
+  // Only this relay writes receipts during a leadership, so it need not read their numbers back.
+  struct written_receipts {
+    std::weak_ptr<journal> leader;
+    std::map<route, std::uint64_t> numbers;
+  };
+
+  void add_to_frame(node_number to, traffic_item item, std::size_t size);
+  void send_frame(node_number to);
+  void respond(const route& to, receipt last);
+  void watch_leaders();
+  [[nodiscard]] bool is_writing(const route& key) const;
+  [[nodiscard]] bool is_last_written(const std::shared_ptr<journal>& leader, const route& key,
+                                     std::uint64_t number);
+  [[nodiscard]] std::map<route, std::uint64_t>& receipt_numbers(const std::shared_ptr<journal>& leader);
+  void write(const route& sender, const std::shared_ptr<journal>& leader, std::shared_ptr<outgoing> taken,
+             receipt next);
   // Returns true if another thread encrypts the parcel's messages. The parcel then arrives again.
   [[nodiscard]] bool encrypt_elsewhere(node_number from, const route& key, const parcel& come);
   [[nodiscard]] receipt last_receipt(const route& key, const journal& in) const;
@@ -71,7 +99,10 @@ private:
 
   traffic_transport& way_;
   const address_registry& addresses_;
-  std::map<route, std::shared_ptr<errand>> under_way_;
+  std::map<route, sent_parcel> under_way_;
+  bool is_watching_ = false;  // The timer of `watch_leaders` is set.
+  std::map<node_number, next_frame> frames_;
+  std::map<group_id, written_receipts> written_;
   // The routes whose next receipt is being written, each with the journal that writes it: a leader's or the
   // node's own.
   std::map<route, std::shared_ptr<journal>> writing_;

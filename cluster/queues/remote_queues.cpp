@@ -1,6 +1,7 @@
 #include "cluster/queues/remote_queues.hpp"
 
 #include "actors/run_here.hpp"
+#include "actors/woken_together.hpp"
 #include "broker/broker.hpp"
 #include "broker/queues/outgoing.hpp"
 #include "cluster/schema/shared_schema.hpp"
@@ -101,6 +102,7 @@ void remote_queues::on_down(node_number other) {
 
 void remote_queues::take(node_number from, traffic& come) {
   const run_here queues{node.system};
+  std::optional<woken_together> outboxes;
   const bool knows_all = come.schema_index != 0 && come.schema_index <= schema_.followed_index();
   for (auto& any : come.items) {
     std::visit(
@@ -110,6 +112,7 @@ void remote_queues::take(node_number from, traffic& come) {
           } else if constexpr (std::is_same_v<Item, client_news>) {
             proxies_->on(from, item);
           } else if constexpr (std::is_same_v<Item, parcel> || std::is_same_v<Item, receipt>) {
+            if (!outboxes) outboxes.emplace();
             courier_.on(from, item);
           } else if constexpr (std::is_same_v<Item, direct_reply>) {
             if (const auto direct = node.answers.load()) direct->answer(item.address, item.message);

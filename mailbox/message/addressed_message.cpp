@@ -16,6 +16,7 @@ envelope_ptr with_address(std::string_view to, const envelope& message) {
   expects(to.size() <= UINT16_MAX, "an address is a few names long");
   const bool is_long = to.size() > UINT8_MAX;
   std::string properties{'\0', '\0', is_long ? '\0' : static_cast<char>(to.size())};
+  properties.reserve(long_address_at + to.size() + message.properties().size());
   if (is_long) big_endian::append(properties, static_cast<std::uint16_t>(to.size()));
   properties += to;
   properties.append(reinterpret_cast<const char*>(message.properties().data()), message.properties().size());

@@ -9,8 +9,9 @@
 namespace posthorn {
 
 // FNV-1a. Ids derived from this hash are stored, so it must never change.
-[[nodiscard]] constexpr std::uint64_t lasting_hash(std::string_view text) noexcept {
-  std::uint64_t hash = 0xcbf29ce484222325;
+// To continue an earlier text, pass its hash.
+[[nodiscard]] constexpr std::uint64_t lasting_hash(std::string_view text,
+                                                   std::uint64_t hash = 0xcbf29ce484222325) noexcept {
   for (const char c : text) hash = (hash ^ static_cast<unsigned char>(c)) * 0x100000001b3;
   return hash;
 }

@@ -20,7 +20,9 @@ public:
       : envelopes_{envelopes}, shift_{shift} {}
 
   result<void> read(wire::GroupChange::Reader from, decoded_change& out) {
-    for (const auto batch : from.getBatches()) {
+    const auto batches = from.getBatches();
+    out.batches.reserve(batches.size());
+    for (const auto batch : batches) {
       if (auto r = read_batch(batch, out.batches.emplace_back()); !r) return r;
     }
     for (const auto id : from.getDropped()) out.dropped.push_back({id});
@@ -72,9 +74,10 @@ private:
           {{one.getAt()}, one.getAttempts(), one.getReturns(), one.getOut(), std::move(change)});
     }
     if (!from.hasWith()) return {};
-    if (auto r = read_actors(from.getWith(), out.with); !r) return r;
-    if (auto r = read_notes(from.getWith(), out); !r) return r;
-    for (const auto log : from.getWith().getLogs()) {
+    const auto with = from.getWith();
+    if (auto r = read_actors(with, out.with); !r) return r;
+    if (auto r = read_notes(with, out); !r) return r;
+    for (const auto log : with.getLogs()) {
       if (auto r = read_log_change(log, out.logs.emplace_back()); !r) return r;
     }
     return check(out.with);

@@ -9,6 +9,8 @@
 #include <capnp/serialize.h>
 #include <kj/io.h>
 
+#include <algorithm>
+
 namespace posthorn {
 
 namespace {
@@ -35,13 +37,14 @@ void encode_state(wire::GroupChange::State::Builder to, const state_write& write
   to.setType(now.type);
   to.setForget(write.forget);
   to.setLife(static_cast<std::uint8_t>(now.life));
+  if (now.questions.empty()) return;
   auto questions = to.initQuestions(wire_count(now.questions));
   for (unsigned i = 0; i < questions.size(); ++i) questions.set(i, wire_data(now.questions[i]));
 }
 
-void encode_actors(wire::GroupChange::Writes::Builder to, const atomic_writes& with) {
-  for (std::size_t i = 0; auto state : to.initStates(wire_count(with.states)))
-    encode_state(state, with.states[i++]);
+// Most batches have none of these. Their empty lists would take a word each, which every replica has to check.
+void encode_timers_and_events(wire::GroupChange::Writes::Builder to, const atomic_writes& with) {
+  if (with.timers.empty() && with.events.empty() && with.prune_events.empty()) return;
   for (std::size_t i = 0; auto timer : to.initTimers(wire_count(with.timers))) {
     const auto& [from, cancel] = with.timers[i++];
     timer.setPath(wire_data(from.path));
@@ -62,6 +65,12 @@ void encode_actors(wire::GroupChange::Writes::Builder to, const atomic_writes& w
     event.setPath(wire_data(path));
     event.setNumber(last);
   }
+}
+
+void encode_actors(wire::GroupChange::Writes::Builder to, const atomic_writes& with) {
+  for (std::size_t i = 0; auto state : to.initStates(wire_count(with.states)))
+    encode_state(state, with.states[i++]);
+  encode_timers_and_events(to, with);
   if (with.entries.empty()) return;
   for (std::size_t i = 0; auto entry : to.initEntries(wire_count(with.entries))) {
     const auto& from = with.entries[i++];
@@ -74,6 +83,7 @@ void encode_actors(wire::GroupChange::Writes::Builder to, const atomic_writes& w
 
 void encode_writes(wire::GroupChange::Writes::Builder to, const atomic_writes& with) {
   encode_actors(to, with);
+  if (with.uses.empty() && with.binned.empty() && with.unbinned.empty() && with.records.empty()) return;
   for (std::size_t i = 0; auto use : to.initUses(wire_count(with.uses))) {
     const auto& from = with.uses[i++];
     use.setPath(wire_data(from.path));
@@ -99,6 +109,7 @@ void encode_writes(wire::GroupChange::Writes::Builder to, const atomic_writes& w
 // A mailbox that stops also says which messages were never delivered. That ends with the next leader's first delivery, so only
 // its counts are kept.
 void encode_counts(wire::GroupChange::Batch::Builder to, const journal_batch& batch) {
+  if (batch.counts.empty() && !batch.deliveries) return;
   auto all = batch.counts;
   if (batch.deliveries)
     all.insert(all.end(), batch.deliveries->returned.begin(), batch.deliveries->returned.end());
@@ -175,7 +186,9 @@ void encode_batch(wire::GroupChange::Batch::Builder to, const mailbox_write& wri
 std::string encoded(const group_change& change) { return encoded_slice(change, {}, {}); }
 
 std::string encoded_slice(const group_change& content, std::string_view from, std::string_view to) {
-  capnp::MallocMessageBuilder head{256};
+  // A reader takes a lock for each pointer into a further segment. The batch of a small turn fits into these words.
+  constexpr unsigned batch_words = 56;
+  capnp::MallocMessageBuilder head{std::max(256U, batch_words * wire_count(content.mailboxes))};
   auto root = head.initRoot<wire::GroupChange>();
   root.setClockAhead(content.clock_ahead);
   if (!from.empty()) root.setSliceFrom(wire_data(from));
