@@ -211,12 +211,14 @@ struct queue_removed_now {
 struct queue_not_removed {
   refusal why;
 };
+class result_offer;
 // Messages from other actors. The store has some of them already, under the sequence numbers that they were given.
 struct arrived {
   std::vector<loaded_message> stored;
   std::vector<arrival> unstored;
   std::shared_ptr<void> claim{};  // on room in the queue: see `claim_room` in queue_port.hpp
   bool is_admitted = false;  // The sender has checked the limits, so the queue rejects none of `unstored`.
+  std::shared_ptr<result_offer> offer{};  // Only a run gets one: see durable/turns/result_offers.hpp.
 };
 // The rules in the queue's port have changed.
 struct change_rules {};

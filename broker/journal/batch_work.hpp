@@ -32,4 +32,10 @@ void each_message(const write_batch& b, Visit visit) {
 inline constexpr std::size_t parts_at_once = commit_share::work_max / (4096 + commit_share::record_work);
 [[nodiscard]] std::size_t part_count_of(const write_batch& b) noexcept;
 
+// Appends a write for each erasure that the batch makes in another mailbox.
+inline void add_foreign_erasures(const write_batch& batch, std::vector<mailbox_write>& to) {
+  if (!batch.with) return;
+  for (auto& one : batch.with->erasures) to.push_back({one.mailbox, &one.batch});
+}
+
 }  // namespace posthorn

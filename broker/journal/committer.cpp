@@ -295,6 +295,7 @@ private:
       writes.back().is_removed = removed_partitions_.contains(b.mailbox);
       if (writes.back().is_removed) node_.store.take_back(b.with->writes.logs);
     }
+    for (auto& w : writing_) add_foreign_erasures(w.batch, writes);
     std::vector<store::topology_write> topologies;
     topologies.reserve(topologies_.size());
     for (const auto& t : topologies_) topologies.push_back({t.from->name(), t.changes, t.erased_later});
@@ -489,6 +490,11 @@ private:
       if (defined) forget_removed();
     }
     stop_unless_room(node_.store.erase_unfinished(unfinished()));
+    // A request must not be erased without the turn that has its result, and that turn may not fit.
+    writes.resize(writing_.size());
+    for (auto& w : writing_) {
+      if (w.batch.with) w.batch.with->erasures.clear();
+    }
     for (auto& w : writes) {
       w.parts_are_there = false;
       // That something was seen is written with what was seen, or a second try would be taken for a repetition.

@@ -146,6 +146,7 @@ void outgoing::append(outgoing&& later) {
   move_all(writes.records, later.writes.records);
   move_all(writes.entries, later.writes.entries);
   move_all(writes.logs, later.writes.logs);
+  move_all(erasures, later.erasures);
   move_all(parcels, later.parcels);
   move_all(passed, later.passed);
   move_all(answers, later.answers);
@@ -164,6 +165,7 @@ void outgoing::note_passage(const std::shared_ptr<vhost_port>& vhost,
 
 void outgoing::hand_over() {
   flows.commit();
+  for (const auto& one : erasures) one.when_written();
   for (const auto& trace : traces) trace();
   traces.clear();
   for (auto& p : parcels) p.to->post(std::move(p.messages));

@@ -41,7 +41,15 @@ struct outgoing {
     capacity_claim* claimed = nullptr;  // `messages.claim` owns it.
   };
 
+  // It erases messages of another mailbox of the same journal. On a full disk, a journal may drop it unwritten.
+  struct foreign_erasure {
+    mailbox_id mailbox{};
+    journal_batch batch;
+    std::function<void()> when_written;
+  };
+
   atomic_writes writes;
+  std::vector<foreign_erasure> erasures;
   std::vector<parcel> parcels;
   // Messages that passed exchanges with a recent history; these exchanges belong to `histories`.
   std::vector<remember::passage_of> passed;
@@ -56,7 +64,8 @@ struct outgoing {
     return parcels.empty() && passed.empty() && answers.empty() && traces.empty() && writes.states.empty() &&
            writes.timers.empty() && writes.events.empty() && writes.prune_events.empty() &&
            writes.uses.empty() && writes.seen.empty() && writes.binned.empty() && writes.unbinned.empty() &&
-           writes.receipts.empty() && writes.records.empty() && writes.entries.empty() && writes.logs.empty();
+           writes.receipts.empty() && writes.records.empty() && writes.entries.empty() && writes.logs.empty() &&
+           erasures.empty();
   }
   // False: the mailbox is closed. `now` in milliseconds since 1970. `from` is the journal that will write this; a message
   // for a mailbox of another journal goes into an outbox.

@@ -213,11 +213,13 @@ void leader_journal::submit(std::vector<waiting_batch> batches, std::vector<mail
       std::erase_if(what.with->writes.records,
                     [](const auto& record) { return record.key != parcel_record_key; });
     writes.push_back(write_of(what));
+    add_foreign_erasures(what, writes);
   }
   // Damage may have ended the journal meanwhile. Its ports close then, although their queues were not removed.
   if (is_over_ || (writes.empty() && dropped.empty())) return;
   const bool is_encoded =
-      !is_full && dropped.empty() && batches.size() == 1 && !batches.front().change.empty();
+      !is_full && dropped.empty() && batches.size() == 1 && writes.size() == 1 &&
+      !batches.front().change.empty();
   auto change = is_encoded ? std::move(batches.front().change) : change_of(writes, dropped);
   with_.node.counters.bytes_written->inc(static_cast<std::int64_t>(change.size()));
   const auto is_of_outbox = [](const mailbox_write& one) { return is_outbox_for_actors(one.mailbox); };

@@ -38,6 +38,7 @@ public:
   result<void> begin() override;
   [[nodiscard]] bool prepares() const override { return calls_ != nullptr; }
   [[nodiscard]] bool has_independent_messages() const override { return kind_->is_activity(); }
+  [[nodiscard]] bool accepts_offers() const override { return kind_->is_workflow; }
   bool prepare(const delivery& message) override;
   std::optional<answer> take_due_work(outgoing& sent, const occasion& when) override;
   [[nodiscard]] std::optional<std::int64_t> next_work_due() const override { return calls_->next_due(); }
@@ -66,7 +67,7 @@ public:
   [[nodiscard]] bool is_outdated() const override;
   [[nodiscard]] bool is_query(const envelope& message) const override;
   void answer_query(const envelope_ptr& query, outgoing& sent, std::int64_t now) override;
-  [[nodiscard]] bool may_sleep_at_once() const override { return !exists() || !was_asked_; }
+  [[nodiscard]] bool may_sleep_at_once() const override { return !exists() || !was_asked_ || has_run_ended_; }
   [[nodiscard]] bool is_removable(std::int64_t now) const override {
     return state_.life == actor_life::forgotten && end_.is_removable(now);
   }
@@ -199,6 +200,7 @@ private:
   bool was_asked_ = false;        // it has had more than orders since it woke
   bool is_listed_ = exists();     // the state that was saved last shows a living actor
   bool has_given_key_ = false;    // since `used` was saved
+  bool has_run_ended_ = false;
   bool recovered_ = false;
   bool changed_ = false;
   bool to_be_written_ = false;  // the state itself, whatever the journal has

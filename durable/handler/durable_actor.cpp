@@ -81,7 +81,10 @@ result<void> actor_handler::begin() {
       return refused("the state of actor '" + name_ + "' " + checked.error().text +
                      "; its messages are kept, and nothing was changed");
     }
-    const auto last = port_.is_new.exchange(false) ? result<std::uint64_t>{0U}
+    const bool is_new = port_.is_new.exchange(false);
+    if (is_new) entries_.mark_empty();
+    has_run_ended_ = kind_->is_workflow && has_run_ended(state_.state);
+    const auto last = is_new                       ? result<std::uint64_t>{0U}
                       : is_loaded_by_worker()      ? last_event_of(node_, name_, state_.last_event)
                                                    : replay_events(node_, *kind_, name_, state_);
     if (!last) return last.error();
@@ -244,6 +247,7 @@ message_handler::answer actor_handler::commit(const request& asked, raw_turn& tu
   to_be_written_ =
       to_be_written_ || has_changed_directly || (!kind_->journal.on() && next && *next != state_.state);
   if (next) state_.state = std::move(*next);
+  if (kind_->is_workflow) has_run_ended_ = has_run_ended(state_.state);
   return out;
 }
 
@@ -375,11 +379,11 @@ void actor_handler::derive(raw_turn& turn) {
   if (kind_->indexes.empty() && kind_->changes.name.empty()) return;
   const auto& next = turn.new_state();
   const bool has_changed = next && !kind_->journal.same_state(*next, state_.state);
-  if ((has_changed || !is_indexed_) && supports_orders(node_))
-    update_indexes(*kind_, next ? *next : state_.state, entries_, state_owner());
-  if (kind_->is_workflow && (has_changed || !is_indexed_) && node_.members_support_controls()) {
-    const auto run = facts_of_run(next ? *next : state_.state);
-    if (!is_indexed_ || run != facts_of_run(state_.state)) update_run_index(run, entries_);
+  const auto& state = next ? *next : state_.state;
+  // Most steps change nothing by which a run is found.
+  if (!is_indexed_ || (has_changed && !(kind_->is_workflow && are_indexed_alike(state, state_.state)))) {
+    if (supports_orders(node_)) update_indexes(*kind_, state, entries_, state_owner());
+    if (kind_->is_workflow && node_.members_support_controls()) update_run_index(facts_of_run(state), entries_);
   }
   if (has_changed) publish_change(*kind_, *next, turn);
 }

@@ -42,6 +42,9 @@ message_handler::answer actor_handler::take_call(const delivery& message, outgoi
   entries_.discard_turn();
   if (out.what == verdict::failed) plan_retry(asked, out);
   if (!order) after_call(asked, out);
+  // An offer delays the next write of the actor's state.
+  out.may_offer = call && out.what == verdict::done && out.changed && !to_be_written_ &&
+                  asked.correlation.starts_with(requests::step_prefix);
   return out;
 }
 

@@ -18,6 +18,7 @@ void actor_entries::changes::erase_prefix(const std::string& prefix) {
 void actor_entries::changes::add(changes&& later) {
   if (later.erased_prefixes.empty() && later.values.empty()) return;
   for (const auto& prefix : later.erased_prefixes) erase_prefix(prefix);
+  values.merge(later.values);
   for (auto& [key, one] : later.values) values.insert_or_assign(key, std::move(one));
   later = {};
 }
@@ -36,7 +37,7 @@ std::vector<actor_entry> actor_entries::stored(const std::string& prefix, const 
 }
 
 std::optional<actor_entries::value> actor_entries::get(const std::string& key) const {
-  for (const auto* layer : {&turn_, &open_, &under_way_}) {
+  for (const auto* layer : {&turn_, &open_, &under_way_, &written_}) {
     if (const auto found = layer->values.find(key); found != layer->values.end()) return found->second;
     if (layer->erases(key)) return std::nullopt;
   }
@@ -57,7 +58,7 @@ std::vector<actor_entry> actor_entries::page(const std::string& prefix, const st
     // The newest change of a key comes first, and `emplace` keeps it.
     std::map<std::string, std::optional<value>> merged;
     bool is_erased = false;
-    for (const auto* layer : {&turn_, &open_, &under_way_}) {
+    for (const auto* layer : {&turn_, &open_, &under_way_, &written_}) {
       auto at = layer->values.lower_bound(first);
       const auto has_more = [&] { return at != layer->values.end() && at->first.starts_with(prefix); };
       for (std::size_t count = 0; count < window && has_more(); ++count) merged.emplace(*at++);
@@ -91,6 +92,14 @@ bool actor_entries::writes_hashes() const { return node_.store.keys().current(de
 
 std::optional<std::string> actor_entries::hashed_key(std::string_view idempotency_key) const {
   return hashed_request_key(node_.store.keys(), path_, idempotency_key);
+}
+
+void actor_entries::on_batch_written() {
+  constexpr std::size_t count_max = 8, size_max = 256;
+  if (!written_.erased_prefixes.empty()) written_.add(std::move(under_way_));
+  under_way_ = {};
+  const auto is_large = [](const auto& one) { return one.second && one.second->size() > size_max; };
+  if (written_.values.size() > count_max || std::ranges::any_of(written_.values, is_large)) written_ = {};
 }
 
 void actor_entries::commit_turn(atomic_writes& writes) {

@@ -38,11 +38,13 @@ public:
   // Returns nullopt if the store has no key.
   [[nodiscard]] std::optional<std::string> hashed_key(std::string_view idempotency_key) const;
 
+  // The store has no entry of this actor.
+  void mark_empty() { written_.erased_prefixes = {""}; }
   void discard_turn() { turn_ = {}; }
   // Appends the changes of the current turn to `writes`.
   void commit_turn(atomic_writes& writes);
   void on_batch_taken() { under_way_.add(std::move(open_)); }
-  void on_batch_written() { under_way_ = {}; }
+  void on_batch_written();
 
 private:
   // The prefixes are erased first.
@@ -61,6 +63,9 @@ private:
 
   node_context& node_;
   const std::string& path_;
+  // It has all stored entries of a new actor while they are few, and hides the store by erasing the empty prefix.
+  // Otherwise it is empty. Reading them took 4 % of the CPU time of a short run.
+  changes written_;
   changes under_way_, open_, turn_;  // from the oldest to the newest
 };
 

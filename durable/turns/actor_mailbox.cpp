@@ -69,6 +69,7 @@ public:
     mailbox_actor::salvage(into);
     port_.in_turn = nullptr;
     replies_.reject_all();
+    turns_.cancel_offers();
     close_remote();
     end_problems();
   }
@@ -83,8 +84,10 @@ private:
       replace_handler(now);
     if (turns_.remote() != nullptr || turns_.calls_in_workers() != nullptr) [[unlikely]]
       poll_workers(now);
+    turns_.settle_offers(fx(), next_, now);
     share_.watch(fx().deliveries, arrivals_, now);
     if (turns_.take(fx(), next_, now)) last_used_ = now;
+    if (writer_.is_finishing()) turns_.settle_offers(fx(), next_, INT64_MAX);
     share_.on_turns(turns_.count() - before, turns_.has_failed(), box_);
     if (turns_.count() != before) last_turn_in_ = batches_taken_ + 1;
     if (const auto done = turns_.count() - before; done != 0) {
@@ -262,6 +265,7 @@ private:
     mailbox_actor::handle(message);
   }
   void handle(arrived& message) {
+    if (message.offer) turns_.take_offer(std::move(message.offer), fx(), node_.now());
     if (!message.unstored.empty()) expect_messages();
     mailbox_actor::handle(message);
   }
@@ -348,6 +352,7 @@ private:
     timers_under_way_.reset();
     end_problems();
     replies_ = {};
+    turns_.cancel_offers();
     close_remote();
     share_.report(port_, 0);
     mailbox_actor::handle(message);

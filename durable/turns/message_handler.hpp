@@ -65,6 +65,7 @@ public:
     // A handler that `prepares` applies the delivery limit itself, by these two.
     bool is_last_attempt = false;
     std::int64_t retry_delay = 0;  // milliseconds; 0: the mailbox's rules decide
+    bool may_offer = false;        // The turn has ended a step's call: see result_offers.hpp.
   };
 
   virtual ~message_handler() = default;
@@ -79,6 +80,8 @@ public:
   // Like a turn without a message, for a handler that `prepares`. It cannot fail. Returns nullopt if nothing is due.
   virtual std::optional<answer> take_due_work(outgoing&, const occasion&) { return std::nullopt; }
   [[nodiscard]] virtual std::optional<std::int64_t> next_work_due() const { return std::nullopt; }
+  // Returns true if it ignores a repeated reply to a step.
+  [[nodiscard]] virtual bool accepts_offers() const { return false; }
   // Returns the number of running calls that have stored a heartbeat.
   [[nodiscard]] virtual std::size_t long_call_count() const { return 0; }
   // Returns null unless workers run the code.
@@ -112,7 +115,7 @@ public:
   [[nodiscard]] virtual bool is_query(const envelope&) const { return false; }
   // Puts the reply into `sent`, which is not to be written.
   virtual void answer_query(const envelope_ptr&, outgoing&, std::int64_t) {}
-  // Returns true if the actor is forgotten or was never created, or if it only woke for an order.
+  // Returns true if the actor is forgotten, was never created or is a finished run, or if it only woke for an order.
   [[nodiscard]] virtual bool may_sleep_at_once() const { return false; }
   // Returns true if the actor is forgotten, and its last records are no longer needed.
   [[nodiscard]] virtual bool is_removable(std::int64_t) const { return false; }

@@ -19,6 +19,17 @@ run_facts facts_of_run(std::span<const std::byte> record) {
   return out;
 }
 
+bool has_run_ended(std::span<const std::byte> record) {
+  return !record.empty() && workflows::record_reader(record).getRoot<stored_workflow::Run>().getState() >=
+                                stored_workflow::Run::State::COMPLETED;
+}
+
+bool are_indexed_alike(std::span<const std::byte> one, std::span<const std::byte> other) {
+  const auto run = facts_of_run(one);
+  // A failed compensation hides the state, which has an index of its own.
+  return run.state != indexed_run_states.size() - 1 && run == facts_of_run(other);
+}
+
 void update_run_index(const run_facts& run, actor_entries& entries) {
   indexed_run indexed{run.state, run.started_at, run.ended_at};
   for (const auto& [name, text] : run.attributes)

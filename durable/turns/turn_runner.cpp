@@ -88,6 +88,7 @@ void turn_runner::replace_handler(std::unique_ptr<message_handler> next, effects
   fx.deliveries.clear();
   to_take_.clear();
   preparing_.clear();
+  offered_.reset();
   give_back_unknown(fx);
   for (const auto holder : {aside_, parked_, own_}) box_.release(holder, fx, blame::no);
   box_.end_delays();
@@ -175,7 +176,7 @@ bool turn_runner::poll_workers(effects& fx) {
 
 bool turn_runner::at_rest() const {
   return to_take_.empty() && timers_.empty() && (remote_ == nullptr || remote_->at_rest()) &&
-         (calls_ == nullptr || calls_->at_rest());
+         (calls_ == nullptr || calls_->at_rest()) && (!offers_ || !offers_->next_due());
 }
 
 bool turn_runner::take(effects& fx, outgoing& to, std::int64_t now) {
@@ -225,6 +226,45 @@ bool turn_runner::take(effects& fx, outgoing& to, std::int64_t now) {
   node_.reached("turn.finished");
   arm_timers(now);
   return true;
+}
+
+bool turn_runner::make_offer(const delivery& request, outgoing& sent, std::int64_t now) {
+  if (!offers_) offers_ = std::make_unique<result_offers>(port_, box_);
+  return offers_->offer(request, sent, now);
+}
+
+void turn_runner::settle_offers(effects& fx, outgoing& to, std::int64_t now) {
+  if (!offers_ || !offers_->settle(fx, to, now)) return;
+  changed_ = true;
+  box_.demand_batch();
+  save(to);
+}
+
+void turn_runner::cancel_offers() {
+  offered_.reset();
+  if (offers_) offers_->cancel();
+}
+
+void turn_runner::take_offer(std::shared_ptr<result_offer> offer, effects& fx, std::int64_t now) {
+  // The reply must not overtake a message, such as the step's timeout.
+  if (!handler_->accepts_offers() || !offer->is_open() || box_.whole_count() != 0 || !to_take_.empty() ||
+      !may_take(now))
+    return;
+  fx.deliveries.push_back({own_, offer->reply().at, offer->reply().message});
+  offered_ = std::move(offer);
+}
+
+// A reply whose turn has not succeeded comes again through the mailbox, which can keep it and count its failures.
+turn_runner::turn_end turn_runner::end_offered_turn(outgoing& sent, message_handler::answer& answer,
+                                                    outgoing& to, effects& fx) {
+  auto offer = std::exchange(offered_, nullptr);
+  expects(answer.what != message_handler::verdict::stashed, "a run stashes no reply");
+  if (answer.what != message_handler::verdict::done || !answer.changed) return turn_end::parked;
+  node_.counters.published->inc();
+  port_.figures().add(queue_event::published, 1);
+  result_offer::accept(std::move(offer), to);
+  carry_out(std::move(sent), answer, to, fx);
+  return turn_end::taken;
 }
 
 void turn_runner::take_due_work(effects& fx, outgoing& to, std::int64_t now) {
@@ -317,6 +357,9 @@ turn_runner::turn_end turn_runner::take_message(effects& fx, outgoing& to, turn_
   const bool counts =
       answer.what == message_handler::verdict::done || answer.what == message_handler::verdict::stashed;
   if (!counts || !answer.changed) sent = {};
+  if (offered_ && answer.what != message_handler::verdict::pending)
+    return end_offered_turn(sent, answer, to, fx);
+  if (answer.may_offer && make_offer(message, sent, now)) return turn_end::taken;
   switch (answer.what) {
     case message_handler::verdict::done:
       // A client's mailbox needs no batch. With one, the committer would see two writers, and delay each `ask` by 1 ms.
@@ -442,6 +485,7 @@ void turn_runner::give_back_untaken(effects& fx) {
   if (handler_->prepares()) return;
   is_pending_ = false;
   if (remote_ != nullptr) remote_->interrupt();
+  offered_.reset();
   std::vector<sequence_range> behind;
   for (std::size_t i = 0; i < to_take_.size(); ++i) behind.push_back({to_take_[i].at, to_take_[i].at});
   to_take_.clear();
@@ -508,7 +552,9 @@ void turn_runner::tell_of_failures() {
 
 void turn_runner::arm_timers(std::int64_t now) {
   // The queue of an activity has no timers.
-  const auto due = handler_->prepares() ? handler_->next_work_due() : timers_.next_due();
+  auto due = handler_->prepares() ? handler_->next_work_due() : timers_.next_due();
+  if (const auto offer = offers_ ? offers_->next_due() : std::nullopt)
+    due = std::min(due.value_or(INT64_MAX), *offer);
   if (!due || (armed_ != 0 && armed_ <= *due)) return;
   const auto wait = std::clamp<std::int64_t>(*due - now, 0, tick_delay_max);
   armed_ = std::max<std::int64_t>(now + wait, 1);

@@ -23,6 +23,7 @@
 #include "broker/queues/queue_port.hpp"
 #include "durable/timers/volatile_timers.hpp"
 #include "durable/turns/message_handler.hpp"
+#include "durable/turns/result_offers.hpp"
 
 #include <cstddef>
 #include <cstdint>
@@ -61,6 +62,11 @@ public:
   [[nodiscard]] bool wants_turn(std::int64_t now) const {
     return (!to_take_.empty() || timers_.waiting() != nullptr) && !is_pending_ && may_take(now);
   }
+  // Delivers the reply into `fx` if it can have its turn at once. Otherwise, the offer is declined.
+  void take_offer(std::shared_ptr<result_offer> offer, effects& fx, std::int64_t now);
+  // Ends the offers of an activity that are decided or have expired by `now`.
+  void settle_offers(effects& fx, outgoing& to, std::int64_t now);
+  void cancel_offers();
   // Takes what workers have sent. Returns true if messages went back to the mailbox.
   bool poll_workers(effects& fx);
   // The same for the queue of an activity.
@@ -118,6 +124,8 @@ private:
   };
   enum class turn_end : std::uint8_t { taken, failed, pending, parked };
   turn_end take_message(effects& fx, outgoing& to, turn_buffers& buffers, std::int64_t now);
+  [[nodiscard]] bool make_offer(const delivery& request, outgoing& sent, std::int64_t now);
+  turn_end end_offered_turn(outgoing& sent, message_handler::answer& answer, outgoing& to, effects& fx);
   turn_end take_timer(effects& fx, outgoing& to, std::int64_t now);
   message_handler::answer run(const delivery& message, outgoing& sent, const occasion& when);
   message_handler::answer run_traced(const delivery& message, outgoing& sent, const occasion& when);
@@ -151,6 +159,8 @@ private:
   std::chrono::nanoseconds prepared_for_{0};  // the last turn was prepared for this long
   std::size_t stashed_ = 0;                   // messages that are set aside
   volatile_timers timers_;
+  std::unique_ptr<result_offers> offers_;  // null until an activity makes one
+  std::shared_ptr<result_offer> offered_;  // Its reply is the next message of a run, and is not in the mailbox.
   std::int64_t armed_ = 0;  // when the next timer_tick is due; 0: none is
   bool changed_ = false;    // the message_handler has something to save
   std::optional<std::string> failed_;

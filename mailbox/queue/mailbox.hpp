@@ -195,6 +195,8 @@ public:
   // Like an acknowledgement, but what became of the messages is written with the next batch, which then `moves`: their
   // publishers hear of it no earlier.
   void finish(consumer_id holder, std::span<const sequence_range> which, effects& out);
+  // Like an acknowledgement, after the batch of another mailbox has erased the messages from the store.
+  void acknowledge_erased(consumer_id holder, std::span<const sequence_range> which, effects& out);
   // Like an acknowledgement, but the messages become dead letters. With blame, it is a failed delivery of which they tell.
   void reject(consumer_id holder, std::span<const sequence_range> which, effects& out, blame why = blame::no);
   // The messages go back to where they stood. Those that were delivered too often go; without effects, nobody is blamed.

@@ -382,6 +382,18 @@ void mailbox::finish(consumer_id id, std::span<const sequence_range> which, effe
   after_taking(*found->second);
 }
 
+void mailbox::acknowledge_erased(consumer_id id, std::span<const sequence_range> which, effects& out) {
+  const auto found = holders_.find(id);
+  if (found == holders_.end()) return;
+  take_held(*found->second, which, left::answered, [&](entry& e) {
+    if (e.message) resident_ -= e.message->footprint();
+    // A message from a publisher may have been written after that batch, so it is erased again.
+    if (e.where == kept::in_store) e.where = kept::in_memory;
+    forget(e, out);
+  });
+  after_taking(*found->second);
+}
+
 void mailbox::reject(consumer_id id, std::span<const sequence_range> which, effects& out, blame why) {
   const auto found = holders_.find(id);
   if (found == holders_.end()) return;
