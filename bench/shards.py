@@ -1,7 +1,7 @@
 #!/usr/bin/env python3
 """Measures turns per second and CPU time per turn of a sharded kind on 1, 3 and 5 nodes of this machine.
 
-    bench/shards.py --node build/bench/actors/shard_node [--rounds 3] [--seconds 8]
+    bench/shards.py --node build/bench/actors/shard_node [--rounds 3] [--seconds 8] [--nodes 1 3 5]
 
 1000 actors in 15 shards pass 2000 messages on for ever, to an actor with the same shard key or to any actor. No client runs
 meanwhile. The clusters take turns, and figures are medians of the rounds. CPU time is that of all nodes together.
@@ -19,7 +19,7 @@ import cluster_harness  # type: ignore[import]  # launcher.py puts these on the 
 import harness  # type: ignore[import]
 
 KEYS, MESSAGES, NODE_COUNTS = 200, 2000, (1, 3, 5)
-RATIO_MAX = 1.3
+RATIO_MAX, CROSSING_RATIO_MAX = 1.3, 1.6
 
 
 def turn_count(node: Any) -> float:
@@ -56,24 +56,31 @@ def measure(program: str, count: int, crosses: bool, seconds: float) -> tuple[fl
         return turns / took, cpu * 1e6 / turns
 
 
+def verdict(what: str, ratio: float, target: float) -> str:
+    return f"{what}: {ratio:.2f} times the CPU time, which {'meets' if ratio <= target else 'MISSES'} the target of {target}"
+
+
 def main() -> None:
     parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
     parser.add_argument("--node", required=True, help="the program bench/actors/shard_node")
     parser.add_argument("--rounds", type=int, default=3)
     parser.add_argument("--seconds", type=float, default=8)
+    parser.add_argument("--nodes", type=int, nargs="+", default=NODE_COUNTS, help="the sizes of the clusters")
     chosen = parser.parse_args()
+    names = {False: "within a shard", True: "across shards"}
+    cases = [(count, crosses) for count in chosen.nodes for crosses in names]
+    rounds = [[measure(chosen.node, *case, chosen.seconds) for case in cases] for _ in range(chosen.rounds)]
     print("| messages go | nodes | turns/s | CPU per turn |\n| --- | --- | --- | --- |")
-    verdicts = []
-    for crosses, name in ((False, "within a shard"), (True, "across shards")):
-        rounds = [[measure(chosen.node, count, crosses, chosen.seconds) for count in NODE_COUNTS] for _ in range(chosen.rounds)]
-        costs = {}
-        for count, runs in zip(NODE_COUNTS, zip(*rounds)):
-            rate, costs[count] = (statistics.median(values) for values in zip(*runs))
-            print(f"| {name} | {count} | {rate:,.0f} | {costs[count]:.0f} µs |", flush=True)
-        ratio = costs[5] / costs[3]
-        verdicts.append(f"{name}, five nodes cost {ratio:.2f} times as much as three: this "
-                        f"{'meets' if ratio <= RATIO_MAX else 'MISSES'} the target of {RATIO_MAX}")
-    print("\n".join(["", *verdicts]))
+    costs = {}
+    for (count, crosses), runs in zip(cases, zip(*rounds)):
+        rate, costs[count, crosses] = (statistics.median(values) for values in zip(*runs))
+        print(f"| {names[crosses]} | {count} | {rate:,.0f} | {costs[count, crosses]:.0f} µs |")
+    print()
+    for count in chosen.nodes:
+        print(verdict(f"cluster of {count}, across shards against within", costs[count, True] / costs[count, False], CROSSING_RATIO_MAX))
+    if {3, 5} <= set(chosen.nodes):
+        for crosses, name in names.items():
+            print(verdict(f"{name}, five nodes against three", costs[5, crosses] / costs[3, crosses], RATIO_MAX))
 
 
 if __name__ == "__main__":

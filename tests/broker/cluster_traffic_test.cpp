@@ -1,5 +1,6 @@
 #include "cluster/links/lane.hpp"
 #include "cluster/queues/call_translation.hpp"
+#include "cluster/queues/outbox_cache.hpp"
 #include "cluster/queues/traffic.hpp"
 #include "cluster/queues/unconfirmed_publishes.hpp"
 #include "mailbox/message/addressed_message.hpp"
@@ -67,6 +68,31 @@ traffic one_of_each_item() {
 }
 
 }  // namespace
+
+TEST_CASE("the cache of an outbox never skips a message, and keeps its limits", "[outbox_cache]") {
+  const auto node_size = std::make_shared<std::atomic<std::size_t>>(0);
+  const auto message = a_dead_letter();
+  {
+    outbox_cache cache{node_size};
+    for (const std::uint64_t at : {4U, 1U, 2U}) cache.add({{at}, message});
+    sequence_set waiting{sequence_range{{1}, {4}}};
+    CHECK(cache.oldest(waiting, 10).empty());
+    CHECK(cache.oldest(waiting, 2).size() == 2);
+    waiting.remove(sequence_range{{2}, {3}});
+    cache.remove({{2}, {3}});
+    const auto both = cache.oldest(waiting, 10);
+    REQUIRE(both.size() == 2);
+    CHECK(both.back().at == sequence{4});
+
+    *node_size += outbox_cache::node_size_max;
+    cache.add({{5}, message});
+    CHECK(cache.count() == 2);
+    *node_size -= outbox_cache::node_size_max;
+    for (std::uint64_t at = 6; at < 2 * load_request::count_most; ++at) cache.add({{at}, message});
+    CHECK(cache.count() == load_request::count_most);
+  }
+  CHECK(node_size->load() == 0);
+}
 
 TEST_CASE("traffic is read as it was written, and a message for several queues travels once", "[cluster]") {
   const auto written = frame_of(one_of_each_item());
