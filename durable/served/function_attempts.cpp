@@ -160,7 +160,10 @@ void function_attempts::start(const std::string& id, const request& what) {
   }
   if (next.previous != 0) task.head["previous"] = grant_text(next.previous);
   // Workflow code that ends its worker takes the function's result with it. So later attempts report that first.
-  if (!next.pages.entries && what.earlier == 0) {
+  // The time of that code must not count against a time limit of the function.
+  const bool has_time_limit = what.spec.limit.count() != 0 || what.spec.policy.timeout != 0 ||
+                              what.spec.options.heartbeat_timeout != 0;
+  if (!next.pages.entries && what.earlier == 0 && !has_time_limit) {
     task.head["mayAdvance"] = true;
     next.advanced_step = what.spec.function_step;
   }

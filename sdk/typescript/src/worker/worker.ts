@@ -161,7 +161,7 @@ export class Worker {
       if (sort === 'call') return kind.attempt(task);
     } else if (kind) {
       if (sort === 'run') return advanceRun(kind, task, this.cache, this.#checkReplay);
-      if (sort === 'step') return attemptStep(kind, task, this.cache);
+      if (sort === 'step') return attemptStep(kind, task, this.cache, this.#checkReplay);
     }
     return Promise.reject(new Error(`this worker cannot run a task '${sort}' for '${actor}'`));
   }

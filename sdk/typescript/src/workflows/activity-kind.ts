@@ -5,9 +5,9 @@ import { lineOfCaller } from '../source-lines.js';
 import type { MessageFields, TaskItem } from '../wire/items.js';
 import type { Task } from '../worker/task.js';
 import type { ActivitySettings } from './activity.js';
-import { reportFailure, runAttempt } from './attempt.js';
+import { reportFailure, reportResult, runAttempt } from './attempt.js';
 import type { StepContext } from './context.js';
-import { deliver } from './deliveries.js';
+import { betweenDeliveries } from './deliveries.js';
 import { policyOf } from './step-options.js';
 
 /** The checked definition of an activity. */
@@ -42,8 +42,8 @@ export class ActivityKind {
     try {
       const input = await validate(this.#schema, inputOf(item, item), 'input');
       // The function starts between two deliveries, so that it cannot pass for workflow code.
-      await deliver(undefined, () => {});
-      if (!task.isAborted) await runAttempt(task, call => code(call, input));
+      await betweenDeliveries();
+      if (!task.isAborted) reportResult(task, await runAttempt(task, call => code(call, input)));
     } catch (error) {
       reportFailure(task, 'a call', error, code);
     }

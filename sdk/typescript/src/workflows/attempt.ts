@@ -3,13 +3,13 @@
 import { Rejection } from '../errors.js';
 import { fromJson, resultJson } from '../json.js';
 import { describeError, type UserFunction } from '../source-lines.js';
-import { Bodies, textAt } from '../wire/items.js';
+import { checkSize, textAt } from '../wire/items.js';
 import type { Task } from '../worker/task.js';
 import type { UndoContext } from './context.js';
 import { Heartbeats } from './heartbeats.js';
 
-/** Sends the code's heartbeats and its result. Throws what the code throws. */
-export async function runAttempt(task: Task, code: (context: UndoContext) => unknown): Promise<void> {
+/** Sends the code's heartbeats, and returns its result as JSON. Throws what the code throws. */
+export async function runAttempt(task: Task, code: (context: UndoContext) => unknown): Promise<string | undefined> {
   const heartbeats = new Heartbeats(task);
   let result: unknown;
   try {
@@ -17,9 +17,12 @@ export async function runAttempt(task: Task, code: (context: UndoContext) => unk
   } finally {
     heartbeats.close();
   }
-  const bodies = new Bodies(task.bodyMax);
-  const body = bodies.add(resultJson(result, 'the result'), 'the result');
-  task.result({ verdict: 'done', body, b: bodies.all });
+  const body = resultJson(result, 'the result');
+  return body && checkSize(body, task.bodyMax, 'the result');
+}
+
+export function reportResult(task: Task, body: string | undefined): void {
+  task.result(body === undefined ? { verdict: 'done' } : { verdict: 'done', body: 0, b: [body] });
 }
 
 export function reportFailure(task: Task, what: string, error: unknown, code: UserFunction): void {

@@ -85,6 +85,13 @@ export class Execution implements Scope {
     return undefined;
   }
 
+  /** Returns true if nothing but the end of this step, or a cancellation, can resume the code. */
+  awaitsOnly(step: number): boolean {
+    if (this.open.size > 2) return false;
+    for (const [number, { spec }] of this.open) if (number !== step && spec.kind !== 'on_cancel') return false;
+    return this.open.has(step);
+  }
+
   /** Runs the code through its history. */
   async replay(): Promise<void> {
     if (this.expected?.e !== 'begun') return this.stop('its history does not begin with its input');

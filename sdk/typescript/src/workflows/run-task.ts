@@ -4,7 +4,7 @@ import type { ResultFields, Task } from '../worker/task.js';
 import { explainStall, findNondeterminism } from './diagnosis.js';
 import { Execution, type Program } from './execution.js';
 import type { ExecutionCache } from './execution-cache.js';
-import { entryInWords, entryOf, readHistory } from './history.js';
+import { type Entry, entryInWords, entryOf, readHistory } from './history.js';
 
 /** Runs a task of the sort `run`: finds or replays the execution, delivers the event, and reports the new entries. */
 export async function advanceRun(
@@ -39,23 +39,35 @@ export async function advanceRun(
   if (!item.probe) retain(task, execution, cache);
 }
 
+/** Delivers the end of a function in its `step` task, which saves a `run` task. The task stays open if that fails. */
+export async function advanceAfterStep(task: Task, cache: ExecutionCache, event: Entry): Promise<void> {
+  const cached = cache.findFunction(task.item.actor, task.item.previous, event.step)?.[0];
+  const execution = !task.isAborted && cached?.accepts(event) && cache.claim(cached.name, task.item.previous);
+  if (!execution) return;
+  const known = execution.history.length + 1;
+  await execution.deliver(event);
+  if (!execution.ending && !execution.firstAwaited) execution.stop(await explainStall(execution));
+  report(task, execution, known, event);
+  retain(task, execution, cache);
+}
+
 function discardNewEntries(execution: Execution, known: number, reason: string): void {
   execution.history.splice(known);
   execution.progress = execution.attributes = undefined;
   execution.ending = { verdict: 'stopped', reason };
 }
 
-function report(task: Task, execution: Execution, known: number): void {
+function report(task: Task, execution: Execution, known: number, stepEnd?: Entry): void {
   try {
-    task.result(resultOf(execution, known));
+    task.result(resultOf(execution, known, stepEnd));
   } catch (error) {
     discardNewEntries(execution, known, describeError(error, execution.program.code));
-    task.result(resultOf(execution, known));
+    task.result(resultOf(execution, known, stepEnd));
   }
   execution.progress = execution.attributes = undefined;
 }
 
-function resultOf(execution: Execution, known: number): ResultFields {
+function resultOf(execution: Execution, known: number, stepEnd: Entry | undefined): ResultFields {
   const { ending, history, matched } = execution;
   const bodies = new Bodies(execution.host.bodyMax);
   return {
@@ -67,6 +79,7 @@ function resultOf(execution: Execution, known: number): ResultFields {
     attributes: execution.attributes,
     matched: matched < known ? matched : undefined,
     ended: (ending?.verdict === 'stopped' && execution.hasCodeEnded) || undefined,
+    advanced: stepEnd && { at: stepEnd.at, body: bodies.add(stepEnd.body, 'the result') },
     b: bodies.all,
   };
 }

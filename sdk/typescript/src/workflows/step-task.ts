@@ -1,46 +1,60 @@
 import type { UserFunction } from '../source-lines.js';
 import type { Task } from '../worker/task.js';
-import { reportFailure, runAttempt } from './attempt.js';
+import { reportFailure, reportResult, runAttempt } from './attempt.js';
 import type { UndoContext } from './context.js';
-import { deliver } from './deliveries.js';
+import { afterOtherCode, betweenDeliveries } from './deliveries.js';
 import { Execution, type Program } from './execution.js';
 import type { ExecutionCache } from './execution-cache.js';
 import { readHistory } from './history.js';
+import { advanceAfterStep } from './run-task.js';
+
+/** After a longer function, this clock may have drifted from the node's. */
+const advanceTimeMax = 1000;
 
 /** Runs a task of the sort `step`: one attempt of a step's function or of a compensation. */
-export async function attemptStep(program: Program, task: Task, cache: ExecutionCache): Promise<void> {
-  const { actor, previous, history } = task.item;
-  const step = task.item.step as number;
-  const cached = cache.findFunction(actor, previous, step);
-  if (cached) return attempt(task, ...cached);
-  if (!history) return task.miss();
+export async function attemptStep(program: Program, task: Task, cache: ExecutionCache, checkReplay: boolean): Promise<void> {
+  const { item } = task;
+  const { environment } = task.host;
+  const step = item.step as number;
+  const startedAt = environment.now();
+  const found = cache.findFunction(item.actor, item.previous, step) ?? (await replayFunction(program, task));
+  if (!found) return;
+  const [execution, code] = found;
+  // The function starts between two deliveries, so that it cannot pass for workflow code.
+  await betweenDeliveries();
+  if (task.isAborted) return;
+  let body: string | undefined;
+  execution.attemptCount++;
+  try {
+    body = await runAttempt(task, code as (context: UndoContext) => unknown);
+  } catch (error) {
+    if (execution.misuse && error === execution.misuse)
+      return task.result({ verdict: 'stopped', reason: execution.misuse.message, started: true });
+    return reportFailure(task, `step ${step}`, error, code);
+  } finally {
+    execution.attemptCount--;
+  }
+  // With another open step, the node might record that one's end first, and the run would need a replay.
+  if (item.mayAdvance && environment.isRealTime && !checkReplay && execution.awaitsOnly(step)) {
+    await afterOtherCode();
+    const took = Math.floor(environment.now() - startedAt);
+    if (took <= advanceTimeMax) await advanceAfterStep(task, cache, { e: 'ended', step, at: item.now + took, end: 'done', body });
+  }
+  if (!task.hasEnded) reportResult(task, body);
+}
 
+/** Ends the task if it finds no function. */
+async function replayFunction(program: Program, task: Task): Promise<[Execution, UserFunction] | undefined> {
+  const { actor, history, step } = task.item;
+  if (!history) return void task.miss();
   const entries = await readHistory(task);
   const isRecorded = entries.some(entry => entry.step === step);
   const execution = new Execution(program, actor, entries, task.host);
   await execution.replay();
-  const code = isRecorded && execution.functions.get(step);
-  if (code) return attempt(task, execution, code);
-  stop(task, execution.ending?.reason ?? `its code does not reach step ${step}`);
-}
-
-async function attempt(task: Task, execution: Execution, code: UserFunction): Promise<void> {
-  // The function starts between two deliveries, so that it cannot pass for workflow code.
-  await deliver(undefined, () => {});
-  if (task.isAborted) return;
-  execution.attemptCount++;
-  try {
-    await runAttempt(task, code as (context: UndoContext) => unknown);
-  } catch (error) {
-    if (execution.misuse && error === execution.misuse)
-      return task.result({ verdict: 'stopped', reason: execution.misuse.message, started: true });
-    reportFailure(task, `step ${task.item.step}`, error, code);
-  } finally {
-    execution.attemptCount--;
-  }
-}
-
-function stop(task: Task, reason: string): void {
+  const code = isRecorded && execution.functions.get(step as number);
+  if (code) return [execution, code];
+  const reason = execution.ending?.reason ?? `its code does not reach step ${step}`;
   task.log(`the run has stopped: ${reason}`);
   task.result({ verdict: 'stopped', reason });
+  return undefined;
 }

@@ -105,8 +105,11 @@ def attempt() -> Attempt:
 
 
 async def run_attempt(task: Task, call: Call, what: str) -> None:
-    if task.is_aborted:
-        return
+    if not task.is_aborted:
+        task.result(await result_of_attempt(task, call, what))
+
+
+async def result_of_attempt(task: Task, call: Call, what: str) -> Item:
     heartbeats = Heartbeats(task)
     token = running.set(Attempt(task, call, heartbeats))
     try:
@@ -126,4 +129,4 @@ async def run_attempt(task: Task, call: Call, what: str) -> None:
     finally:
         running.reset(token)
         heartbeats.close()
-    task.result(result)
+    return result

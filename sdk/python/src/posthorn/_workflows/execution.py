@@ -104,6 +104,13 @@ class Execution:
     def stop_reason(self) -> str | None:
         return self.ending.reason if self.ending and self.ending.verdict == "stopped" else None
 
+    def awaits_only(self, step: int) -> bool:
+        """Returns true if nothing but the end of this step, or a cancellation, can resume the code."""
+        steps = self.cursor.open
+        if self.ending or self.misuse or step not in steps or len(steps) > 2:
+            return False
+        return all(number == step or one.start.kind == "on_cancel" for number, one in steps.items())
+
     async def replay(self) -> None:
         """Runs the code through its history. The worker's other tasks go on during a long replay."""
         while self.replay_slice():

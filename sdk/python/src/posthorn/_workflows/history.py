@@ -5,7 +5,7 @@ from __future__ import annotations
 from dataclasses import dataclass, fields
 from typing import Any
 
-from .._wire.items import Bodies, Item, body_at, without_none
+from .._wire.items import Bodies, Item, body_at
 from .._worker.task import Task
 
 
@@ -36,8 +36,10 @@ class Entry:
         return Entry(**{name: value for name, value in received.items() if name in _FIELDS}, body=body)
 
     def for_result(self, bodies: Bodies) -> Item:
-        sent = {name: getattr(self, name) for name in _FIELDS}
-        return without_none({**sent, "body": bodies.add(self.body, "the value")})
+        sent = {name: value for name in _FIELDS if (value := getattr(self, name)) is not None}
+        if self.body is not None:
+            sent["body"] = bodies.add(self.body, "the value")
+        return sent
 
     @property
     def is_event(self) -> bool:

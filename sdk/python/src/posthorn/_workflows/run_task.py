@@ -5,7 +5,7 @@ from __future__ import annotations
 from typing import TYPE_CHECKING, Any
 
 from .._source_lines import describe_error
-from .._wire.items import Bodies, Item
+from .._wire.items import Bodies, Item, without_none
 from .._worker.task import Task
 from ..errors import TooLargeError
 from .cache import ExecutionCache
@@ -45,6 +45,22 @@ async def advance_run(workflow: Workflow[..., Any], task: Task) -> None:
                 _retain(task, execution, cache)
 
 
+def advance_after_step(task: Task, execution: Execution, event: Entry) -> None:
+    """Delivers the end of a function in its `step` task, which saves a `run` task. Otherwise the task stays open."""
+    # With another open step, the node might record that one's end first, and the run would need a replay.
+    if task.is_aborted or not execution.awaits_only(event.step):
+        return
+    cache = task.host.shared(ExecutionCache)
+    if cache.claim(execution.name, task.item["previous"]) is not execution:
+        return
+    known = len(execution.history) + 1
+    execution.may_log = True
+    execution.deliver(event)
+    execution.stop_if_stalled()
+    _report(task, execution, known, event)
+    _retain(task, execution, cache)
+
+
 async def _run_code(task: Task, execution: Execution) -> int | None:
     """Returns the number of entries that the node knows, or `None` if the code has gone beyond them too early."""
     item, known = task.item, len(execution.history)
@@ -76,16 +92,16 @@ def _discard_new_entries(execution: Execution, known: int, reason: str) -> None:
     execution.ending = Ending("stopped", reason=reason)
 
 
-def _report(task: Task, execution: Execution, known: int) -> None:
+def _report(task: Task, execution: Execution, known: int, step_end: Entry | None = None) -> None:
     try:
-        task.result(_result_of(execution, known))
+        task.result(_result_of(execution, known, step_end))
     except TooLargeError as error:
         _discard_new_entries(execution, known, describe_error(error, execution.workflow))
-        task.result(_result_of(execution, known))
+        task.result(_result_of(execution, known, step_end))
     execution.progress, execution.attributes = None, {}
 
 
-def _result_of(execution: Execution, known: int) -> Item:
+def _result_of(execution: Execution, known: int, step_end: Entry | None) -> Item:
     ending, matched, bodies = execution.ending, execution.cursor.matched, Bodies(execution.body_max)
     return {
         "verdict": ending.verdict if ending else "waiting",
@@ -96,6 +112,7 @@ def _result_of(execution: Execution, known: int) -> Item:
         "attributes": execution.attributes or None,
         "matched": matched if matched < known else None,
         "ended": (execution.stop_reason and execution.has_code_ended) or None,
+        "advanced": step_end and without_none({"at": step_end.at, "body": bodies.add(step_end.body, "the result")}),
         "b": bodies.all,
     }
 
@@ -109,5 +126,7 @@ def _retain(task: Task, execution: Execution, cache: ExecutionCache) -> None:
         task.log(f"the run has stopped: {execution.stop_reason}")
     if execution.ending:
         cache.drop(execution.name)
+        # An execution has reference cycles, so its values would stay until the next full garbage collection.
+        execution.history.clear()
     else:
         cache.keep(execution, task.item["grant"])

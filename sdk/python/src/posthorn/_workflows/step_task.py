@@ -4,13 +4,19 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING, Any
 
+from .._wire.items import body_at
 from .._worker.task import Task
-from .attempt import run_attempt
+from .attempt import result_of_attempt, run_attempt
 from .cache import ExecutionCache
-from .run_task import new_execution
+from .execution import Execution
+from .history import Entry
+from .run_task import advance_after_step, new_execution
 
 if TYPE_CHECKING:
     from .workflow import Workflow
+
+# After a longer function, this clock may have drifted from the node's.
+_ADVANCE_MILLISECONDS_MAX = 1000
 
 
 async def attempt_step(workflow: Workflow[..., Any], task: Task) -> None:
@@ -19,11 +25,26 @@ async def attempt_step(workflow: Workflow[..., Any], task: Task) -> None:
     cached = task.host.shared(ExecutionCache).find(task.item["actor"], task.item.get("previous"))
     if cached and step in cached.functions:
         with cached:
-            await run_attempt(task, cached.functions[step], f"step {step}")
+            await _attempt_and_advance(task, cached, step)
     elif "history" in task.item:
         await _attempt_after_replay(workflow, task, step)
     else:
         task.miss()
+
+
+async def _attempt_and_advance(task: Task, execution: Execution, step: int) -> None:
+    if task.is_aborted:
+        return
+    item, environment = task.item, task.host.environment
+    started_at = environment.now()
+    result = await result_of_attempt(task, execution.functions[step], f"step {step}")
+    took = int(environment.now() - started_at)
+    may_advance = item.get("mayAdvance") and environment.is_real_time and not task.host.settings.check_replay
+    if may_advance and result["verdict"] == "done" and took <= _ADVANCE_MILLISECONDS_MAX:
+        event = Entry("ended", step, at=item["now"] + took, end="done", body=body_at(result, result["body"]))
+        advance_after_step(task, execution, event)
+    if not task.has_ended:
+        task.result(result)
 
 
 async def _attempt_after_replay(workflow: Workflow[..., Any], task: Task, step: int) -> None:
