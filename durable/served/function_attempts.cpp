@@ -24,7 +24,7 @@ std::string key_of_function(const std::string& run, const workflows::step_spec& 
 }
 
 // The time that a worker gives for the end of a step may be this many milliseconds old.
-constexpr std::int64_t advance_age_max = 2000;
+constexpr std::int64_t advance_age_max = 10'000;
 
 attempt_result attempt_result_in(const fields& result) {
   using type = attempt_result::type;

@@ -469,3 +469,23 @@ def test_a_missing_await_is_named(posthorn_node, hint):
 
     with pytest.raises(posthorn.CallTimeoutError, match="is `await` missing"):
         posthorn_node([careless]).call(careless, "1")
+
+
+def test_a_step_advances_its_run_unless_another_is_open_and_a_finished_run_leaves_the_cache(scripted_run, monkeypatch):
+    async def flow(w):
+        await asyncio.gather(named(w, "a"), named(w, "b"))
+        return [await named(w, "c")]
+
+    monkeypatch.setattr("posthorn._workflows.step_task._ADVANCE_MILLISECONDS_MAX", sys.maxsize)
+    run = scripted_run(flow, check_replay=False)
+    attempt = partial(run.one, do="step", mayAdvance=True)
+    run.start()
+    first = attempt(step=1, previous=run.previous)
+    assert (first["body"], first.get("advanced")) == ("a", None)
+    run.end(1)
+    second = attempt(step=2, previous=run.previous)
+    assert (second["advanced"]["body"], words(second)) == ("b", ["function c"])
+    assert run.one(previous=run.previous)["t"] == "miss"
+    third = attempt(step=3, previous=second["grant"])
+    assert (third["advanced"]["body"], third["verdict"], third["body"]) == ("c", "done", ["c"])
+    assert (run.cache.runs, run.cache.size) == (0, 0)

@@ -86,6 +86,29 @@ test('a step records its undo at once, and its function runs only on a task', as
   );
 });
 
+test('a step advances its run unless another step is open, and a finished run leaves the cache', async t => {
+  let time = 0;
+  t.mock.method(performance, 'now', () => time);
+  const run = new ScriptedRun(
+    async w => {
+      await Promise.all([w.step('a', () => 1), w.step('b', () => 2)]);
+      return [await w.step('c', () => ++time), w.now()];
+    },
+    { checkReplay: false },
+  );
+  const attempt = (step: number, previous?: string) => run.one({ do: 'step', step, previous, mayAdvance: true });
+  await run.start();
+  const first = await attempt(1, run.previous);
+  assert.deepEqual([first.body, first.advanced], [1, undefined]);
+  await run.end(1);
+  const second = await attempt(2, run.previous);
+  assert.deepEqual([second.advanced, words(second)], [{ at: 1000, body: 2 }, ['function c']]);
+  assert.equal((await run.one({ previous: run.previous })).t, 'miss');
+  const third = await attempt(3, second.grant);
+  assert.deepEqual([third.advanced, third.verdict, third.body], [{ at: 1001, body: 1 }, 'done', [1, 1001]]);
+  assert.deepEqual(run.worker.cache.usage, { runs: 0, bytes: 0 });
+});
+
 test('a step finds its function after later events, but a run continues only from the last grant', async () => {
   const run = new ScriptedRun(w => Promise.all([w.step('a', () => 'found'), w.sleep(1)]));
   const { grant: previous } = await run.start();

@@ -12,7 +12,12 @@ import { advanceAfterStep } from './run-task.js';
 const advanceTimeMax = 1000;
 
 /** Runs a task of the sort `step`: one attempt of a step's function or of a compensation. */
-export async function attemptStep(program: Program, task: Task, cache: ExecutionCache, checkReplay: boolean): Promise<void> {
+export async function attemptStep(
+  program: Program,
+  task: Task,
+  cache: ExecutionCache,
+  checkReplay: boolean,
+): Promise<void> {
   const { item } = task;
   const { environment } = task.host;
   const step = item.step as number;
@@ -38,7 +43,8 @@ export async function attemptStep(program: Program, task: Task, cache: Execution
   if (item.mayAdvance && environment.isRealTime && !checkReplay && execution.awaitsOnly(step)) {
     await afterOtherCode();
     const took = Math.floor(environment.now() - startedAt);
-    if (took <= advanceTimeMax) await advanceAfterStep(task, cache, { e: 'ended', step, at: item.now + took, end: 'done', body });
+    if (took <= advanceTimeMax)
+      await advanceAfterStep(task, cache, { e: 'ended', step, at: item.now + took, end: 'done', body });
   }
   if (!task.hasEnded) reportResult(task, body);
 }
