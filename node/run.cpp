@@ -92,6 +92,8 @@ public:
   ~running_node() {
     outside_.stop();
     if (outside_thread_.joinable()) outside_thread_.join();
+    if (http_ != nullptr) http_->stop();
+    http_threads_.stop();
     key_reloader_.stop();
     processes_.stop();
     // After a start that has failed, the links still run, and have to end before those who listen to them.
@@ -121,6 +123,7 @@ public:
     shown.history = &history_;
     shown.durable = &durable_;
     shown.streams = &streams_;
+    shown.calls = &calls_;
     shown.cluster = &peers_;
     shown.membership = &membership_;
     shown.frame_max = static_cast<std::uint32_t>(settings_.amqp_frame_max);
@@ -132,10 +135,10 @@ public:
     const http::allowed_origins origins{settings_.http_allow_origins.sites};
     const auto management = http::make_management(shown, later_, origins, &passed_);
     const auto limits = http_limits_of(settings_);
-    auto http =
-        http::server::listen(outside_, settings_.http_listen.host, settings_.http_listen.port, management,
-                             limits, http::make_body_gate(shown, later_, origins),
-                             [this](const std::string& text) { log_.write(log_level::warning, text); });
+    auto http = http::server::listen(
+        outside_, settings_.http_listen.host, settings_.http_listen.port, management, limits,
+        http::make_body_gate(shown, later_, origins),
+        [this](const std::string& text) { log_.write(log_level::warning, text); }, calls_);
     if (!http)
       return to_int(
           fail(exit_code_of_port(http.error()), http.error().text + "; choose another with --http"));
@@ -144,6 +147,8 @@ public:
     if (const auto code = start_metrics(management); code != exit_code::ok) return to_int(code);
     wait_for_signal();
     start_.begin();
+    http_threads_.start(
+        [this](const std::string& what) { asio::post(outside_, [this, what] { on_http_exception(what); }); });
     outside_thread_ = std::thread{[this] {
       net::run_event_loop(outside_, [this](const std::string& what) { on_http_exception(what); });
     }};
@@ -526,22 +531,32 @@ private:
     messages_.stop();
     live_door_->stop();
     if (admin_ != nullptr) admin_->stop();
-    http_->stop();
+    // The request that has caused the stop gets its response before its connection is closed.
+    await_on_management_thread([this] { http_->stop(); });
     if (oauth_client_ != nullptr) oauth_client_->stop();
     if (metrics_ != nullptr) metrics_->stop();
-    std::promise<void> is_quiet;
-    asio::post(outside_, [this, &is_quiet] {
+    await_on_management_thread([this] {
       is_watching_ = false;
       idle_.cancel();
-      is_quiet.set_value();
     });
-    is_quiet.get_future().wait();
+    http_threads_.stop();
+  }
+
+  void await_on_management_thread(const std::function<void()>& work) {
+    std::promise<void> is_done;
+    asio::post(outside_, [&work, &is_done] {
+      work();
+      is_done.set_value();
+    });
+    is_done.get_future().wait();
   }
 
   settings settings_;  // from the start of `outside_thread_` on, its level is that thread's
   const settings_reader& read_again_;
   const fault_plan faults_;
   node_log log_;
+  // These serve the HTTP connections and the calls of actors. They outlive all that may hold a connection.
+  net::io_threads http_threads_{static_cast<unsigned>(settings_.threads_io)};
   worker_processes processes_{log_};
   node_status status_;
   node_administration administration_;
@@ -554,9 +569,10 @@ private:
   node_durable durable_;
   node_streams streams_;
   node_live live_;
+  const http::call_routing calls_{http::is_actor_call, &http_threads_, durable_.call_stats()};
   std::unique_ptr<http::dashboard_pages> pages_;
 
-  // HTTP and signals: one thread, so that their handlers never meet.
+  // Management requests and signals: one thread, so that their handlers never meet.
   asio::io_context outside_{1};
   asio::signal_set signals_{outside_, SIGTERM, SIGINT, SIGHUP};
   asio::steady_timer deadline_{outside_}, idle_{outside_};

@@ -1,5 +1,6 @@
 #include "durable/turns/json_bodies.hpp"
 
+#include "durable/encoding/direct_json.hpp"
 #include "durable/encoding/known_types.hpp"
 #include "durable/encoding/message_tree.hpp"
 #include "mailbox/message/properties.hpp"
@@ -9,6 +10,7 @@
 #include <capnp/dynamic.h>
 #include <capnp/serialize.h>
 
+#include <array>
 #include <limits>
 #include <stdexcept>
 
@@ -43,6 +45,8 @@ constexpr std::size_t conversion_memory_max = std::size_t{256} << 20U;
 
 class bounded_builder final : public capnp::MallocMessageBuilder {
 public:
+  using MallocMessageBuilder::MallocMessageBuilder;
+
   kj::ArrayPtr<capnp::word> allocateSegment(capnp::uint words_min) override {
     if ((words_ + words_min) * sizeof(capnp::word) > conversion_memory_max)
       throw std::length_error{"it needs too much memory"};
@@ -97,6 +101,7 @@ void decode_json_body(capnp::StructSchema schema, std::span<const std::byte> bod
     throw unreadable_message{"the body, JSON for '" + struct_name(schema) + "', " + checked.error().text};
   }
   try {
+    if (decode_json_directly(schema, text, unknown == unknown_fields::ignore, to)) return;
     capnp::JsonCodec json;
     json.setRejectUnknownFields(unknown == unknown_fields::refuse);
     json.setMaxNestingDepth(json_nesting_max + 1);
@@ -113,7 +118,11 @@ void decode_json_body(capnp::StructSchema schema, std::span<const std::byte> bod
 std::vector<std::byte> flat_body(capnp::StructSchema schema, std::span<const std::byte> body,
                                  body_format format, unknown_fields unknown) {
   if (format == body_format::json) {
-    bounded_builder builder;
+    // Allocating the first segment took 1 % of the CPU time of a call over HTTP.
+    alignas(capnp::word) std::array<std::byte, capnp::SUGGESTED_FIRST_SEGMENT_WORDS * sizeof(capnp::word)>
+        first{};
+    bounded_builder builder{
+        kj::arrayPtr(reinterpret_cast<capnp::word*>(first.data()), capnp::SUGGESTED_FIRST_SEGMENT_WORDS)};
     decode_json_body(schema, body, builder, unknown);
     const auto words = capnp::messageToFlatArray(builder);
     const auto bytes = std::as_bytes(std::span{words.begin(), words.size()});
@@ -137,9 +146,9 @@ std::string json_body_of(capnp::StructSchema schema, std::span<const std::byte> 
   if (const auto checked = check_tree(aligned, json_nesting_max); !checked)
     throw turn_error{"a reply of type '" + struct_name(schema) + "' in JSON " + checked.error().text};
   auto reader = checked_reader(aligned);
-  const capnp::DynamicValue::Reader root = reader.getRoot<capnp::DynamicStruct>(schema);
+  const auto root = reader.getRoot<capnp::DynamicStruct>(schema);
   if (std::size_t memory = 0; is_from_manifest(schema)) add_json_memory(root, memory);
-  return capnp::JsonCodec{}.encode(root, capnp::Type{schema}).cStr();
+  return encode_json_directly(root);
 }
 
 void reply_in_format(raw_turn& turn, const reply_address& caller, capnp::StructSchema schema,

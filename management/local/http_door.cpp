@@ -31,8 +31,12 @@
 namespace posthorn {
 
 struct http_door::impl {
-  impl(broker& running, const amqp091::server* amqp, std::shared_ptr<node_cluster> others)
-      : node{running.context()}, peers{std::move(others)}, status{running.node_name()} {
+  impl(broker& running, const amqp091::server* amqp, std::shared_ptr<node_cluster> others,
+       unsigned thread_count)
+      : io_threads{thread_count},
+        node{running.context()},
+        peers{std::move(others)},
+        status{running.node_name()} {
     status.attach(running, amqp, peers.get());
     administration.attach(running);
     messages.attach(running);
@@ -48,6 +52,7 @@ struct http_door::impl {
     shown.history = &history;
     shown.durable = &durable;
     shown.streams = &streams;
+    shown.calls = &calls;
     shown.cluster = peers ? peers.get() : &alone;
   }
   ~impl() {
@@ -59,16 +64,17 @@ struct http_door::impl {
     work.reset();
     io.stop();
     if (thread.joinable()) thread.join();
+    io_threads.stop();
     if (peers) peers->close(status);
     if (is_inner) peers->detach();
   }
 
-  void start_thread() {
-    thread = std::thread{[this] {
-      net::run_event_loop(io, [this](const std::string& what) {
-        report_connection_failure(node, "an HTTP connection", what);
-      });
-    }};
+  void start_threads() {
+    const auto report = [this](const std::string& what) {
+      report_connection_failure(node, "an HTTP connection", what);
+    };
+    io_threads.start(report);
+    thread = std::thread{[this, report] { net::run_event_loop(io, report); }};
   }
 
   // Makes the management API, and lets it answer other nodes, too.
@@ -79,6 +85,7 @@ struct http_door::impl {
     return management;
   }
 
+  net::io_threads io_threads;  // It outlives all that may hold a connection.
   node_context& node;
   const std::shared_ptr<node_cluster> peers;  // null: the node is alone
   node_cluster alone;                         // lets such a node be drained
@@ -94,6 +101,7 @@ struct http_door::impl {
   node_durable durable;
   node_streams streams;
   node_live live;
+  const http::call_routing calls{http::is_actor_call, &io_threads, durable.call_stats()};
   http::dashboard_pages pages;
   http::node_parts shown{status,    status,    status,   administration, administration,
                          &messages, &topology, &clients, &mail,          &pages};
@@ -110,14 +118,24 @@ http_door::~http_door() = default;
 
 result<std::unique_ptr<http_door>> http_door::listen(broker& node, const http_door_settings& settings,
                                                      const amqp091::server* amqp, const http_door* inner) {
-  auto made = std::make_unique<impl>(node, amqp, inner == nullptr ? nullptr : inner->impl_->peers);
+  if (settings.call_size_max < (1U << 10U) || settings.call_size_max > (64U << 20U))
+    return refused("call_size_max is " + std::to_string(settings.call_size_max) +
+                   ": it must be from 1 KiB to 64 MiB");
+  if (settings.call_connection_max == 0) return refused("call_connection_max is 0: it must be at least 1");
+  auto made =
+      std::make_unique<impl>(node, amqp, inner == nullptr ? nullptr : inner->impl_->peers, settings.threads);
   made->live_server =
       std::make_unique<http::live_server>(made->io, made->shown, made->live, made->pages.version());
   made->shown.live = made->live_server.get();
   http::server_limits limits;
+  limits.call_size_max = settings.call_size_max;
+  limits.call_connections_max = settings.call_connection_max;
   if (node.auth() != nullptr) limits.header_size_max = http::server_limits::token_header_size_max;
+  const auto warn = [&context = node.context()](const std::string& text) {
+    context.log(node_context::severity::warning, text);
+  };
   auto server = http::server::listen(made->io, settings.host, settings.port, made->open(amqp), limits,
-                                     http::make_body_gate(made->shown, made->later));
+                                     http::make_body_gate(made->shown, made->later), warn, made->calls);
   if (!server) return server.error();
   made->server = std::move(*server);
   const bool has_tls = settings.tls != net::tls_settings{};
@@ -133,20 +151,20 @@ result<std::unique_ptr<http_door>> http_door::listen(broker& node, const http_do
       return listening.error();
     }
   }
-  made->start_thread();
+  made->start_threads();
   return std::unique_ptr<http_door>{new http_door{std::move(made)}};
 }
 
 std::unique_ptr<http_door> http_door::for_other_nodes(broker& node, cluster::cluster_node& part) {
   const auto others = std::make_shared<node_cluster>();
   others->attach(node, part);
-  auto made = std::make_unique<impl>(node, nullptr, others);
+  auto made = std::make_unique<impl>(node, nullptr, others, 0U);
   made->is_inner = true;
   made->live_server =
       std::make_unique<http::live_server>(made->io, made->shown, made->live, made->pages.version());
   made->shown.live = made->live_server.get();
   made->open(nullptr);
-  made->start_thread();
+  made->start_threads();
   return std::unique_ptr<http_door>{new http_door{std::move(made)}};
 }
 

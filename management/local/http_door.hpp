@@ -1,4 +1,4 @@
-// The management door of a broker that runs already: an HTTP server with a thread of its own, and what it shows.
+// The management door of a broker that runs already: an HTTP server with threads of its own, and what it shows.
 // posthornd does not use it, because its door opens before its broker is there (node/run.cpp).
 //
 // Ownership   refers to the broker and to the AMQP door; goes before them.
@@ -23,13 +23,16 @@ namespace cluster {
 class cluster_node;
 }
 
-// The addresses and ports to listen on, and the certificate.
+// The addresses and ports to listen on, the certificate, and the limits of calls.
 struct http_door_settings {
-  std::string host = "127.0.0.1";           // "*": all addresses
-  std::uint16_t port = 15672;               // 0: any free one
-  net::tls_settings tls{};                  // without a certificate: none
-  std::string tls_host = "*";               // of a further port, on which nothing but TLS is taken
-  std::optional<std::uint16_t> tls_port{};  // 0: any free one; nothing: there is none
+  std::string host = "127.0.0.1";              // "*": all addresses
+  std::uint16_t port = 15672;                  // 0: any free one
+  net::tls_settings tls{};                     // without a certificate: none
+  std::string tls_host = "*";                  // of a further port, on which nothing but TLS is taken
+  std::optional<std::uint16_t> tls_port{};     // 0: any free one; nothing: there is none
+  std::uint64_t call_size_max = 4U << 20U;     // The body of a call may have this size: 1 KiB to 64 MiB.
+  std::uint32_t call_connection_max = 16'384;  // The limit of open files may lower this.
+  unsigned threads = 0;                        // I/O threads; 0 makes one for every two CPU cores.
 };
 
 class http_door {

@@ -317,7 +317,7 @@ void node_cluster::pass(node_number to, http::passed_call what, std::chrono::mil
       answer(std::move(told));
     };
     state_->peer_requests.ask({to, within, [&what](auto root) { peers::put(root.initCall(), what); },
-                               wire::Management::RESPONSE, take, answer});
+                               wire::Management::RESPONSE, take, answer, what.asked.login != nullptr});
   });
 }
 
@@ -426,11 +426,15 @@ void node_cluster::drain(bool is_drained) {
   state_->peer_executor->post([its = state_.get()] { its->members.on_own_change(); });
 }
 
+std::string node_cluster::fenced_because() const {
+  if (is_member_) return state_->members.fenced_because();
+  return is_forgotten_ ? std::string{forgotten_reason} : std::string{};
+}
+
 http::service_summary node_cluster::own_service() const {
   http::service_summary out{.is_drained = is_drained_};
-  if (is_forgotten_) out.fenced_because = forgotten_reason;
+  out.fenced_because = fenced_because();
   if (!is_member_) return out;
-  out.fenced_because = state_->members.fenced_because();
   out.is_catching_up = state_->members.is_catching_up();
   out.has_majority = state_->members.has_majority();
   out.is_busy = state_->members.is_busy();

@@ -201,10 +201,13 @@ std::vector<http::typed_json> node_durable::list_forms(std::string_view kind) co
   return out;
 }
 
-std::optional<http::kind_description> node_durable::describe_kind(std::string_view kind) const {
+http::kind_description_ptr node_durable::describe_kind(std::string_view kind) const {
   const node_context* const node = node_;
   const auto found = node == nullptr ? nullptr : addressable_kind(*node, kind);
-  if (!found) return std::nullopt;
+  if (!found) return nullptr;
+  const std::lock_guard guard{mutex_};
+  if (const auto known = descriptions_.find(found); known != descriptions_.end()) return known->second;
+  std::erase_if(descriptions_, [](const auto& one) { return one.first.expired(); });
   http::kind_description out{found->name, found->is_workflow};
   if (found->reads_only_json()) out.served = found->served;
   out.input = found->workflow_input;
@@ -220,7 +223,7 @@ std::optional<http::kind_description> node_durable::describe_kind(std::string_vi
       (found->updates.contains(name) ? out.updates : out.signals).push_back(name);
   }
   for (const auto& [name, indexer] : found->indexes) out.indexes.push_back(name);
-  return out;
+  return descriptions_[found] = std::make_shared<const http::kind_description>(std::move(out));
 }
 
 bool node_durable::supports_keys() const {
@@ -433,6 +436,18 @@ void node_durable::count_response(unsigned status) {
 
 std::string node_durable::metrics() const {
   metrics_text out;
+  const auto& calls = *call_stats_;
+  out.gauge("posthorn_http_call_connections", "HTTP connections whose latest request was a call.",
+            calls.connections);
+  out.gauge("posthorn_http_call_connections_limit", "Maximum HTTP connections for calls.",
+            calls.connections_max);
+  out.gauge("posthorn_http_calls_waiting", "HTTP calls that wait for their response.", calls.waiting);
+  out.gauge("posthorn_http_call_body_bytes", "Size of the bodies above 4 KiB of HTTP calls in progress.",
+            calls.body_memory);
+  out.begin("posthorn_http_calls_rejected_total", "counter", "HTTP calls that were rejected at a limit.");
+  out.add(calls.over_connections, {{"limit", "connections"}});
+  out.add(calls.over_body_size, {{"limit", "body_size"}});
+  out.add(calls.over_body_memory, {{"limit", "body_memory"}});
   out.begin("posthorn_http_actor_requests_total", "counter",
             "HTTP requests of applications below /actors, by the status of the response.");
   const std::lock_guard guard{mutex_};

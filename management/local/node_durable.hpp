@@ -7,6 +7,7 @@
 #include "gateway/core/awaited_replies.hpp"
 #include "management/local/led_actors.hpp"
 #include "management/views/durable_view.hpp"
+#include "net/http/call_stats.hpp"
 
 #include <atomic>
 #include <map>
@@ -21,10 +22,12 @@ public:
   void attach(broker& running) noexcept { node_ = &running.context(); }
   // Call this before the HTTP server stops. Pending requests get no reply.
   void detach();
+  // The HTTP server counts in these, and `metrics` shows them.
+  [[nodiscard]] const std::shared_ptr<http::call_stats>& call_stats() const noexcept { return call_stats_; }
 
   [[nodiscard]] std::vector<http::kind_summary> list_kinds() const override;
   [[nodiscard]] std::vector<http::typed_json> list_forms(std::string_view kind) const override;
-  [[nodiscard]] std::optional<http::kind_description> describe_kind(std::string_view kind) const override;
+  [[nodiscard]] http::kind_description_ptr describe_kind(std::string_view kind) const override;
   [[nodiscard]] bool supports_keys() const override;
   [[nodiscard]] bool supports_controls() const override;
   [[nodiscard]] result<void> check_name(std::string_view actor) const override;
@@ -64,10 +67,13 @@ private:
   const std::shared_ptr<open_controls> controls_ = std::make_shared<open_controls>();
   std::atomic<node_context*> node_ = nullptr;  // null while the store is read
   const std::shared_ptr<awaited_replies> answers_ = std::make_shared<awaited_replies>();
+  const std::shared_ptr<http::call_stats> call_stats_ = std::make_shared<http::call_stats>();
   led_actor_counts counts_;
 
   mutable std::mutex mutex_;                               // guards what follows
   std::map<unsigned, std::uint64_t> responses_{{200, 0}};  // by status
+  // Each kind is described once: a description per call took 0.5 % of its CPU time, with one message type.
+  mutable std::map<std::weak_ptr<const void>, http::kind_description_ptr, std::owner_less<>> descriptions_;
 };
 
 }  // namespace posthorn

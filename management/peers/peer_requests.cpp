@@ -27,8 +27,9 @@ void peer_requests::ask(question what) {
   const auto to = what.to;
   const auto fill = std::exchange(what.fill, nullptr);
   const auto until = clock::now() + what.within;
+  if (what.is_actor_call) ++actor_call_count_;
   open_.emplace(id, open_question{std::move(what), until});
-  if (open_.size() > open_max)
+  if (open_.size() - actor_call_count_ > open_max)
     return fail(id, "was not contacted because too many requests are pending: try again");
   send(to, id, false, fill);
 }
@@ -81,6 +82,7 @@ void peer_requests::take_answer(node_number from, wire::Management::Reader told)
                 told.isFailure() ? cluster::text_of(told.getFailure()) : "could not parse the request",
                 static_cast<error_detail>(told.getFailureDetail()));
   found->second.what.on_answer(told);
+  if (found->second.what.is_actor_call) --actor_call_count_;
   open_.erase(found);
 }
 
@@ -88,6 +90,7 @@ void peer_requests::fail(std::uint64_t id, const std::string& why, error_detail 
   const auto found = open_.extract(id);
   if (!found) return;
   const auto& what = found.mapped().what;
+  if (what.is_actor_call) --actor_call_count_;
   const auto members = part_.group().members();
   const auto* const who = members->find(what.to);
   what.on_failure(error{errc::overloaded,

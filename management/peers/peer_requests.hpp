@@ -36,6 +36,8 @@ public:
     // Must read the whole reply before it acts: if reading throws, `on_failure` is called.
     std::function<void(wire::Management::Reader)> on_answer;
     std::function<void(const error&)> on_failure;
+    // The HTTP server limits the calls of actors, so they do not count against `open_max`.
+    bool is_actor_call = false;
   };
 
   peer_requests(cluster::cluster_node& part, std::shared_ptr<peer_executor> at, answerer answer);
@@ -62,6 +64,7 @@ private:
   const std::shared_ptr<peer_executor> desk_;
   const answerer answer_;
   std::map<std::uint64_t, open_question> open_;
+  std::size_t actor_call_count_ = 0;  // among `open_`
   std::uint64_t last_id_;
 };
 

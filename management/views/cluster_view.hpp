@@ -148,6 +148,8 @@ public:
   // These two also work on a standalone node. A drain lasts until the node restarts.
   virtual void drain(bool is_drained) = 0;
   [[nodiscard]] virtual service_summary own_service() const = 0;
+  // Returns that field of `own_service` alone, without a pass over the Raft groups.
+  [[nodiscard]] virtual std::string fenced_because() const = 0;
 
   // Returns false if the node is standalone or still starting. The functions below must not be called then.
   [[nodiscard]] virtual bool is_member() const noexcept = 0;

@@ -84,6 +84,7 @@ struct kind_description {
     return nullptr;
   }
 };
+using kind_description_ptr = std::shared_ptr<const kind_description>;
 
 struct run_summary {
   std::string state, failure;
@@ -181,7 +182,7 @@ public:
   // describes them, or with "null" if they are unknown.
   [[nodiscard]] virtual std::vector<typed_json> list_forms(std::string_view kind) const = 0;
   // Returns nullopt if this program has no such kind.
-  [[nodiscard]] virtual std::optional<kind_description> describe_kind(std::string_view kind) const = 0;
+  [[nodiscard]] virtual kind_description_ptr describe_kind(std::string_view kind) const = 0;
   // Returns false while a member of the cluster is too old for idempotency keys.
   [[nodiscard]] virtual bool supports_keys() const = 0;
   // The same for updates, resets and the other controls of workflows.

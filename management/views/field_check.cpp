@@ -6,6 +6,7 @@
 #include <capnp/schema.h>
 #include <kj/exception.h>
 
+#include <algorithm>
 #include <cmath>
 #include <cstdint>
 #include <limits>
@@ -158,6 +159,10 @@ std::string compact_json(std::string_view valid_json) {
     const auto begin = at++;
     while (at < valid_json.size() && valid_json[at] != '"') at += valid_json[at] == '\\' ? 2U : 1U;
     const auto literal = valid_json.substr(begin, at + 1 - begin);
+    if (std::ranges::all_of(literal, [](char one) { return one >= ' ' && one <= '~' && one != '\\'; })) {
+      out += literal;
+      continue;
+    }
     const auto text = json_value(literal);
     out += text ? json_text(*text) : std::string{literal};
   }

@@ -7,7 +7,9 @@
 
 #include <boost/asio/ip/address.hpp>
 
+#include <atomic>
 #include <functional>
+#include <memory>
 #include <optional>
 #include <string>
 #include <string_view>
@@ -19,6 +21,15 @@ class transport;
 }
 
 namespace posthorn::http {
+
+// The login of the calls on one connection. Only the handler of the current request uses it.
+struct connection_login {
+  std::atomic<bool> is_pending =
+      false;  // During a call, the server updates `is_gone` only while this is set.
+  // The header `authorization` proves this user, as long as `catalog` is the current one.
+  std::string authorization, user;
+  std::weak_ptr<const void> catalog;
+};
 
 struct request {
   std::string method;         // "GET"
@@ -45,6 +56,7 @@ struct request {
   std::optional<std::string> idempotency_key{};  // nullopt without the header Idempotency-Key
   std::string trace_parent{}, trace_state{};     // the headers traceparent and tracestate, or empty
   std::string path_prefix{};                     // `http.path_prefix`, if it was removed from `path`
+  std::shared_ptr<connection_login> login{};     // null unless the server took the request for a call
 
   // It changes nothing.
   [[nodiscard]] bool is_read() const { return method == "GET" || method == "HEAD"; }

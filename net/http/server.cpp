@@ -58,7 +58,7 @@ struct server_state : std::enable_shared_from_this<server_state> {
 
   // Touched by its strand only, after it was made.
   struct listener {
-    asio::strand<asio::io_context::executor_type> strand;
+    asio::any_io_executor strand;
     tcp::acceptor acceptor;
     tcp::endpoint endpoint;  // fixed after start
     bool tls_only;
@@ -68,8 +68,11 @@ struct server_state : std::enable_shared_from_this<server_state> {
   result<void> listen(std::string_view host, std::uint16_t port, bool tls_only);
   void accept(listener& from);
   void open(net::transport bytes, session::origin from, std::string_view first);
-  // Evicts a connection if a new one needs its slot. Returns false if the new one has to be a reserve connection.
-  bool make_room();
+  // Returns an executor that runs one handler at a time.
+  [[nodiscard]] asio::any_io_executor next_executor() const {
+    if (auto* const threads = shared->calls.threads) return threads->next();
+    return asio::make_strand(io);
+  }
   void stop();
   [[nodiscard]] std::vector<tcp::endpoint> endpoints(bool tls_only) const;
 
@@ -77,9 +80,6 @@ struct server_state : std::enable_shared_from_this<server_state> {
   const std::shared_ptr<session_context> shared;
   mutable std::mutex mutex;  // guards the list, whose members never move
   std::list<listener> listeners;
-  // `shared->mutex` guards these two.
-  std::uint64_t opened_count = 0;
-  std::chrono::steady_clock::time_point warns_again_at{};
 };
 
 result<void> server_state::listen(std::string_view host, std::uint16_t port, bool tls_only) {
@@ -104,7 +104,7 @@ result<void> server_state::listen(std::string_view host, std::uint16_t port, boo
   std::optional<error> first_error;
   for (auto endpoint : wanted) {
     beast::error_code failure;
-    auto strand = asio::make_strand(io);
+    auto strand = next_executor();
     tcp::acceptor acceptor{strand};
     const auto open = [&] {
       acceptor.open(endpoint.protocol(), failure);
@@ -153,78 +153,28 @@ result<void> server_state::listen(std::string_view host, std::uint16_t port, boo
 
 void server_state::accept(listener& from) {
   from.acceptor.async_accept(
-      asio::make_strand(io),
-      asio::bind_executor(
-          from.strand, [self = shared_from_this(), &from](beast::error_code failure, tcp::socket socket) {
-            if (self->shared->is_stopped || failure == asio::error::operation_aborted) return;
-            if (failure) {
-              from.pause.expires_after(accept_retry_delay);
-              from.pause.async_wait([self, &from](beast::error_code aborted) {
-                if (!aborted) self->accept(from);
-              });
-              return;
-            }
-            self->accept(from);  // first, so that an exception below does not stop the listener
-            beast::error_code ignored;
-            const auto client = socket.remote_endpoint(ignored);
-            self->open(net::transport{std::move(socket)},
-                       {.client = client.address(), .name = name_of(client), .tls_only = from.tls_only}, {});
-          }));
-}
-
-bool server_state::make_room() {
-  auto& all = *shared;
-  const auto now = std::chrono::steady_clock::now();
-  std::shared_ptr<session> evicted;  // Its destructor takes the mutex, so it outlives the lock.
-  bool has_room = true, warns = false;
-  {
-    const std::lock_guard lock{all.mutex};
-    if (all.sessions.size() < all.limits.connections_max) return true;
-    std::size_t regular_count = 0, reserve_count = 0;
-    decltype(all.sessions)::value_type *idlest = nullptr, *oldest_reserve = nullptr;
-    for (auto& one : all.sessions) {
-      if (one.second.is_evicted) continue;
-      if (one.second.is_reserve) {
-        ++reserve_count;
-        if (oldest_reserve == nullptr || one.second.number < oldest_reserve->second.number)
-          oldest_reserve = &one;
-      } else {
-        ++regular_count;
-        if (one.first->idle_from() <= (idlest == nullptr ? now : idlest->first->idle_from())) idlest = &one;
-      }
-    }
-    if (regular_count < all.limits.connections_max) return true;
-    has_room = idlest != nullptr;
-    auto* victim = idlest;
-    if (!has_room && reserve_count >= all.limits.reserve_connections_max) victim = oldest_reserve;
-    if (victim != nullptr) {
-      victim->second.is_evicted = true;
-      evicted = victim->first->weak_from_this().lock();
-    }
-    warns = now >= warns_again_at;
-    if (warns) warns_again_at = now + std::chrono::minutes{1};
-  }
-  if (evicted) evicted->evict();
-  if (warns) {
-    all.log(
-        "too many HTTP connections: the limit is " + std::to_string(all.limits.connections_max) +
-        ". Idle connections are closed first; while none is idle, new ones get 503 except for health checks "
-        "and metrics. Make the clients' connection pools smaller");
-  }
-  return has_room;
+      next_executor(), asio::bind_executor(from.strand, [self = shared_from_this(), &from](
+                                                            beast::error_code failure, tcp::socket socket) {
+        if (self->shared->is_stopped || failure == asio::error::operation_aborted) return;
+        if (failure) {
+          from.pause.expires_after(accept_retry_delay);
+          from.pause.async_wait([self, &from](beast::error_code aborted) {
+            if (!aborted) self->accept(from);
+          });
+          return;
+        }
+        self->accept(from);  // first, so that an exception below does not stop the listener
+        beast::error_code ignored;
+        const auto client = socket.remote_endpoint(ignored);
+        self->open(net::transport{std::move(socket)},
+                   {.client = client.address(), .name = name_of(client), .tls_only = from.tls_only}, {});
+      }));
 }
 
 void server_state::open(net::transport bytes, session::origin from, std::string_view first) {
-  auto& all = *shared;
-  const bool is_reserve = !make_room();
-  from.is_reserve = is_reserve;
-  auto opened = std::make_shared<session>(std::move(bytes), shared, std::move(from), first);
-  {
-    const std::lock_guard lock{all.mutex};
-    all.sessions.emplace(opened.get(), connection_slot{++opened_count, is_reserve});
-  }
+  const auto opened = std::make_shared<session>(std::move(bytes), shared, std::move(from), first);
   opened->start();
-  if (all.is_stopped) opened->cut();  // `stop` may have looked just before it was in the list
+  if (shared->is_stopped) opened->cut();  // `stop` may have looked just before it was in the list
 }
 
 void server_state::stop() {
@@ -239,15 +189,7 @@ void server_state::stop() {
       });
     }
   }
-  std::vector<std::shared_ptr<session>> open;
-  {
-    const std::lock_guard lock{shared->mutex};
-    for (const auto& [one, slot] : shared->sessions) {
-      // One that is just ending can no longer be held, and need not be cut.
-      if (auto held = one->weak_from_this().lock()) open.push_back(std::move(held));
-    }
-  }
-  for (const auto& one : open) one->cut();
+  for (const auto& one : shared->connections.all()) one->cut();
 }
 
 std::vector<tcp::endpoint> server_state::endpoints(bool tls_only) const {
@@ -270,11 +212,12 @@ result<std::unique_ptr<server>> server::listen(asio::io_context& io, std::string
 
 result<std::unique_ptr<server>> server::listen(asio::io_context& io, std::string_view host,
                                                std::uint16_t port, deferring_handler handle,
-                                               server_limits limits, body_gate gate, refusal_log log) {
+                                               server_limits limits, body_gate gate, refusal_log log,
+                                               call_routing calls) {
   if (!log) log = [](const std::string&) {};
-  auto made =
-      std::make_shared<server_state>(io, std::shared_ptr<session_context>{new session_context{
-                                             std::move(handle), limits, std::move(gate), std::move(log)}});
+  auto made = std::make_shared<server_state>(
+      io, std::shared_ptr<session_context>{new session_context{std::move(handle), limits, std::move(gate),
+                                                               std::move(log), std::move(calls), &io}});
   if (auto listening = made->listen(host, port, false); !listening) return listening.error();
   return std::unique_ptr<server>{new server{std::move(made)}};
 }
@@ -309,7 +252,7 @@ void server::serve(tcp::socket from, std::string_view first, const asio::ip::add
 void server::serve(net::transport from, std::string_view first, const asio::ip::address& client) {
   if (state_->shared->is_stopped) return;
   // It belongs to another io_context, and moves to ours.
-  if (from.move_to(asio::make_strand(state_->io))) return;
+  if (from.move_to(state_->next_executor())) return;
   state_->open(std::move(from), {.client = client, .name = name_of(client), .is_greeted = true}, first);
 }
 

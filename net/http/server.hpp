@@ -3,11 +3,14 @@
 //
 // Owns      its listening sockets and its connections.
 // Threads   runs on the io_context that it is given, on any number of threads. Each connection is a strand.
+//           With `call_routing`, the connections and the calls run on its threads instead.
 //           listen, endpoints, serve and stop may be called from any thread.
 #pragma once
 
 #include "base/result.hpp"
+#include "net/http/call_stats.hpp"
 #include "net/http/message.hpp"
+#include "net/io_threads.hpp"
 #include "net/tls.hpp"
 #include "net/transport.hpp"
 
@@ -41,6 +44,21 @@ struct server_limits {
   std::chrono::milliseconds request_timeout{10'000};      // from its first byte to the end of the answer
   std::chrono::milliseconds large_body_timeout{120'000};  // the same, with a large body
   std::string path_prefix{};                              // "/mq" makes /mq/api the same as /api
+
+  // Calls have these limits instead of those on connections and bodies above.
+  std::size_t call_connections_max = 16'384;      // beyond: 503. The limit of open files may lower it.
+  std::uint64_t small_call_size_max = 4U << 10U;  // A larger body must pass the gate.
+  std::uint64_t call_size_max = 4U << 20U;        // beyond: 413
+  // The larger bodies share this many bytes until their responses, or twice `call_size_max`; beyond: 503.
+  std::uint64_t call_memory_max = 128U << 20U;
+};
+
+// Separates the calls of applications from other requests. The handler and the gate get a call on its connection's
+// thread. They get all other requests on the server's io_context, where a slow one delays no call.
+struct call_routing {
+  bool (*is_call)(const request& head) = nullptr;  // null if no request is a call
+  net::io_threads* threads = nullptr;              // They outlive the server and its io_context.
+  std::shared_ptr<call_stats> stats = std::make_shared<call_stats>();
 };
 
 // The decision on a request whose body is still to come.
@@ -68,7 +86,7 @@ public:
   static result<std::unique_ptr<server>> listen(boost::asio::io_context& io, std::string_view host,
                                                 std::uint16_t port, deferring_handler handle,
                                                 server_limits limits = {}, body_gate gate = nullptr,
-                                                refusal_log log = nullptr);
+                                                refusal_log log = nullptr, call_routing calls = {});
   // Serves only the clients that are passed to `serve`.
   static std::unique_ptr<server> without_port(boost::asio::io_context& io, deferring_handler handle,
                                               server_limits limits, body_gate gate);
@@ -94,6 +112,7 @@ public:
 
   // No new connections, and the present ones are cut. Idempotent; what is under way ends on the io_context. Once the
   // io_context has run what stood in its line before this returned, the handler is not called again.
+  // For calls, that holds once their threads have stopped.
   void stop();
 
 private:

@@ -7,14 +7,13 @@
 #include <boost/asio/dispatch.hpp>
 #include <boost/asio/error.hpp>
 #include <boost/asio/post.hpp>
-#include <boost/beast/http/empty_body.hpp>
 #include <boost/beast/http/error.hpp>
-#include <boost/beast/http/write.hpp>
+#include <boost/beast/http/status.hpp>
 #include <boost/beast/websocket/rfc6455.hpp>
 
 #include <algorithm>
+#include <array>
 #include <span>
-#include <sstream>
 #include <utility>
 
 namespace posthorn::http {
@@ -38,7 +37,9 @@ constexpr std::size_t last_chunk_size_min = 5;
 constexpr std::uint64_t rate_min = 64U << 10U;
 // The first octet of a TLS record that carries a handshake. No request begins with it.
 constexpr char tls_handshake_record = '\x16';
-constexpr std::size_t read_size_min = std::size_t{4} << 10, read_size_max = std::size_t{64} << 10;
+constexpr std::size_t read_size_max = std::size_t{32} << 10;
+// A connection keeps a buffer of up to this size between requests.
+constexpr std::size_t kept_buffer_size_max = 1024;
 // An answer of up to this size is sent in one piece, with its head.
 constexpr std::size_t joined_max = std::size_t{16} << 10;
 
@@ -59,17 +60,28 @@ bool is_probe(const request& asked) {
 
 // The answer's first lines, up to the empty one.
 std::string head_text_of(const response& answer, unsigned version, bool keep_alive) {
-  beast::http::response<beast::http::empty_body> out{static_cast<beast::http::status>(answer.status),
-                                                     version};
-  out.set(field::server, "Posthorn");
-  if (!answer.body.empty()) out.set(field::content_type, answer.content_type);
-  for (const auto& [name, value] : answer.headers) out.insert(name, value);  // there may be several Warnings
-  out.keep_alive(keep_alive);
-  if (answer.status != 204 && answer.status != 304)
-    out.content_length(answer.body.size());  // 204 and 304 have neither a body nor its length
-  std::ostringstream text;
-  text << out.base();
-  return std::move(text).str();
+  constexpr std::size_t usual_size = 512;
+  std::string out;
+  out.reserve(usual_size);
+  const auto add = [&out](std::string_view name, std::string_view value) {
+    out.append(name).append(": ").append(value).append("\r\n");
+  };
+  const bool is_old = version < 11;
+  out.append(is_old ? "HTTP/1.0 " : "HTTP/1.1 ").append(std::to_string(answer.status)).append(" ");
+  out.append(view(beast::http::obsolete_reason(static_cast<beast::http::status>(answer.status))));
+  out.append("\r\nServer: Posthorn\r\n");
+  if (!answer.body.empty()) add("Content-Type", answer.content_type);
+  for (const auto& [name, value] : answer.headers) add(name, value);
+  if (keep_alive == is_old) add("Connection", keep_alive ? "keep-alive" : "close");
+  if (answer.status != 204 && answer.status != 304) add("Content-Length", std::to_string(answer.body.size()));
+  out.append("\r\n");
+  return out;
+}
+
+response call_over_limit(const std::string& reason) {
+  auto out = error_response(503, reason + ": try again");
+  out.headers.emplace_back("Retry-After", "1");
+  return out;
 }
 
 // The answer to a client whose request could not be read. Nothing: it is merely gone.
@@ -83,6 +95,7 @@ std::optional<response> answer_to(beast::error_code failure, std::uint64_t body_
     return error_response(
         413, "the body is too large: at most " + std::to_string(body_size_max) + " bytes are accepted");
   }
+  if (failure == error::bad_alloc) return call_over_limit("too many calls with large bodies are in progress");
   if (failure == error::end_of_stream || failure == error::partial_message) return std::nullopt;
   if (failure.category() == beast::http::make_error_code(error::end_of_stream).category()) {
     return error_response(400, "not an HTTP/1.1 request: " + failure.message());
@@ -122,12 +135,13 @@ session::session(net::transport bytes, std::shared_ptr<session_context> owner, o
 }
 
 session::~session() {
-  leave_gate();
-  const std::lock_guard lock{owner_->mutex};
-  owner_->sessions.erase(this);
+  release_request();
+  owner_->connections.remove(*this);
 }
 
 void session::start() {
+  const bool may_call = owner_->calls.is_call != nullptr;
+  pool_ = owner_->connections.enter(*this, may_call ? connection_pool::undecided : connection_pool::regular);
   asio::dispatch(bytes_.get_executor(), [self = shared_from_this()] { self->wait_for_request(); });
 }
 
@@ -138,7 +152,8 @@ void session::cut() {
 void session::evict() {
   asio::post(bytes_.get_executor(), [self = shared_from_this()] {
     self->is_evicted_ = true;
-    if (self->from_.is_reserve || self->idle_from() != time_without_end) self->bytes_.close();
+    if (self->pool_ == connection_pool::reserve || self->idle_from() != time_without_end)
+      self->bytes_.close();
   });
 }
 
@@ -150,6 +165,8 @@ void session::give(std::chrono::milliseconds timeout) {
 
 void session::rest() {
   until_ = time_without_end;
+  // Polling for 10,000 waiting calls would take 100,000 system calls a second.
+  if (is_call_ && !login_->is_pending) return;
   if (bytes_.has_hung_up()) {
     *is_gone_ = true;
     return;
@@ -176,18 +193,26 @@ void session::set_timer(std::chrono::steady_clock::time_point at) {
 
 // --- octets -------------------------------------------------------------------------------------------------------
 
-void session::fill(step next) {
-  const auto room =
-      buffer_.prepare(std::clamp(buffer_.capacity() - buffer_.size(), read_size_min, read_size_max));
+// The bytes pass through the stack, so that a connection allocates only what it has received.
+session::error_code session::receive() {
+  std::array<std::byte, read_size_max> chunk;  // NOLINT(cppcoreguidelines-pro-type-member-init)
   error_code failure;
-  const auto size = bytes_.read_some({static_cast<std::byte*>(room.data()), room.size()}, failure);
-  if (failure == asio::error::would_block) {
-    return bytes_.wait_to_read([self = shared_from_this(), next](error_code failed) {
-      if (failed) return (self.get()->*next)(failed);
-      self->fill(next);
-    });
-  }
-  if (!failure) buffer_.commit(size);
+  const auto size = bytes_.read_some(chunk, failure);
+  if (!failure) buffer_.commit(asio::buffer_copy(buffer_.prepare(size), asio::buffer(chunk.data(), size)));
+  return failure;
+}
+
+void session::fill_when_ready(step next) {
+  bytes_.wait_to_read([self = shared_from_this(), next](error_code failure) {
+    if (!failure) failure = self->receive();
+    if (failure == asio::error::would_block) return self->fill_when_ready(next);
+    (self.get()->*next)(failure);
+  });
+}
+
+void session::fill(step next) {
+  const auto failure = receive();
+  if (failure == asio::error::would_block) return fill_when_ready(next);
   // A client that sends without end must not keep others from this thread.
   asio::post(bytes_.get_executor(),
              [self = shared_from_this(), next, failure] { (self.get()->*next)(failure); });
@@ -214,12 +239,9 @@ void session::on_filled(error_code failure) {
   // offered a bounded window, and must make progress within it.
   const auto& limits = owner_->limits;
   while (!failure) {
-    if (!holds_large_ && parser_->get().body().size() > limits.body_size_max) return ask_gate();
-    if (parser_->get().body().size() > limits.large_body_size_max && holds_large_) {
-      failure = beast::http::error::body_limit;
-      break;
-    }
-    if (is_enough()) break;
+    if (!holds_large_ && parser_->get().body().size() > small_size_max()) return ask_gate();
+    failure = reserve_body();
+    if (failure || is_enough()) break;
     const bool is_in_header = !parser_->is_header_done();
     if (buffer_.size() < (!is_in_header && parser_->chunked() ? last_chunk_size_min : 1))
       return fill(&session::on_filled);
@@ -256,20 +278,21 @@ void session::flush(step next) {
       });
     }
   }
-  const bool is_over = failure || sent_ == head_.size() + body_.size();
-  asio::post(bytes_.get_executor(), [self = shared_from_this(), next, failure, is_over] {
-    if (is_over) return (self.get()->*next)(failure);
-    self->flush(next);
-  });
+  if (failure || sent_ == head_.size() + body_.size()) return (this->*next)(failure);
+  asio::post(bytes_.get_executor(), [self = shared_from_this(), next] { self->flush(next); });
 }
 
 // --- waiting ------------------------------------------------------------------------------------------------------
 
 // Idle until the first octet; from there on a request has its time.
 void session::wait_for_request() {
-  if (buffer_.size() > 0) return on_octets({});  // it came along with the one before
   give(owner_->limits.idle_timeout);
-  fill(&session::on_octets);
+  // Pipelined requests must neither deepen the stack nor keep other clients from this thread.
+  if (buffer_.size() > 0)
+    return asio::post(bytes_.get_executor(), [self = shared_from_this()] { self->on_octets({}); });
+  // A read right after a response finds nothing, and took 1 % of a call's CPU time. TLS may have buffered bytes.
+  if (is_new_ || bytes_.is_encrypted()) return fill(&session::on_octets);
+  fill_when_ready(&session::on_octets);
 }
 
 void session::on_octets(error_code failure) {
@@ -320,11 +343,16 @@ void session::read() {
 
 void session::on_header(error_code failure) {
   if (failure) return on_request(failure);
-  const auto small = owner_->limits.body_size_max;
   const auto& head = parser_->get();
   idle_from_ = time_without_end;
   asked_ = head_of(head);
-  if (from_.is_reserve && !is_probe(asked_)) return refuse(error_response(503, "too many connections"));
+  is_call_ = owner_->calls.is_call != nullptr && owner_->calls.is_call(asked_);
+  if (is_call_) {
+    if (!login_) login_ = std::make_shared<connection_login>();
+    asked_.login = login_;
+  }
+  if (auto refused = enter_pool()) return refuse(std::move(*refused));
+  const auto small = small_size_max();
   if (parser_->is_done()) return invite_body(small);  // there is no body
   if (auto refused = refusal_of_body(head)) return refuse(std::move(*refused));
   awaits_leave_ = head.version() >= 11 && is_same(view(head[field::expect]), "100-continue");
@@ -332,40 +360,90 @@ void session::on_header(error_code failure) {
   invite_body(small);
 }
 
+std::optional<response> session::enter_pool() {
+  const auto wanted = is_call_ ? connection_pool::calls : connection_pool::regular;
+  if (pool_ != wanted && pool_ != connection_pool::reserve) pool_ = owner_->connections.enter(*this, wanted);
+  if (pool_ == connection_pool::reserve && !is_probe(asked_))
+    return error_response(503, "too many connections");
+  if (pool_ != connection_pool::undecided) return std::nullopt;
+  auto& stats = *owner_->calls.stats;
+  ++stats.over_connections;
+  return call_over_limit("all " + std::to_string(stats.connections_max) +
+                         " connections for calls are in use");
+}
+
+template <class Work>
+void session::run_handler(Work work) {
+  rest();  // The handler and the gate have time limits of their own.
+  if (!is_call_ && owner_->calls.threads != nullptr) {
+    return asio::post(*owner_->io, [owner = owner_, work = std::move(work)]() mutable {
+      if (!owner->is_stopped) work();
+    });
+  }
+  work();
+  if (is_call_ && until_ == time_without_end) rest();  // A login may be pending now.
+}
+
+std::uint64_t session::small_size_max() const {
+  const auto& limits = owner_->limits;
+  return is_call_ ? std::min(limits.small_call_size_max, limits.call_size_max) : limits.body_size_max;
+}
+
+std::uint64_t session::large_size_max() const {
+  return is_call_ ? owner_->limits.call_size_max : owner_->limits.large_body_size_max;
+}
+
+std::uint64_t session::body_size() const {
+  return parser_->content_length().value_or(parser_->get().body().size());
+}
+
+session::error_code session::reserve_body() {
+  if (!holds_large_) return {};
+  const auto size = body_size();
+  if (size > large_size_max()) return beast::http::error::body_limit;
+  if (!is_call_ || size == reserved_) return {};
+  auto& stats = *owner_->calls.stats;
+  const auto total = stats.body_memory += size - std::exchange(reserved_, size);
+  if (total <= std::max(owner_->limits.call_memory_max, 2 * large_size_max())) return {};
+  ++stats.over_body_memory;
+  return beast::http::error::bad_alloc;
+}
+
 // A chunked body counts as small until it has outgrown `body_size_max`. Then the gate is asked, in the middle of it.
 void session::ask_gate() {
   if (!owner_->gate || owner_->is_stopped) return on_admission({});
-  rest();  // what the gate asks for may take a while, and nothing is read meanwhile
-  owner_->gate(asked_, [self = shared_from_this()](admission given) {
-    asio::dispatch(self->bytes_.get_executor(),
-                   [self, g = std::move(given)]() mutable { self->on_admission(std::move(g)); });
+  run_handler([self = shared_from_this(), executor = bytes_.get_executor(), head = asked_] {
+    self->owner_->gate(head, [self, executor](admission given) {
+      asio::dispatch(executor, [self, g = std::move(given)]() mutable { self->on_admission(std::move(g)); });
+    });
   });
 }
 
 void session::on_admission(admission given) {
-  const auto& limits = owner_->limits;
   if (given.refusal) return refuse(std::move(*given.refusal));
-  const auto size = parser_->content_length().value_or(parser_->get().body().size());
-  if (!given.may_be_large || size <= limits.body_size_max) return invite_body(limits.body_size_max);
+  if (!given.may_be_large || body_size() <= small_size_max()) return invite_body(small_size_max());
   if (!enter_gate()) return refuse(error_response(503, "too many large requests at a time: try again"));
-  invite_body(limits.large_body_size_max);
+  invite_body(large_size_max());
 }
 
 bool session::enter_gate() {
+  if (is_call_) return holds_large_ = true;
   if (owner_->large_bodies.fetch_add(1) < owner_->limits.large_bodies_max) return holds_large_ = true;
   owner_->large_bodies.fetch_sub(1);
   return false;
 }
 
-void session::leave_gate() {
-  if (std::exchange(holds_large_, false)) owner_->large_bodies.fetch_sub(1);
+void session::release_request() {
+  if (std::exchange(holds_large_, false) && !is_call_) owner_->large_bodies.fetch_sub(1);
+  if (reserved_ != 0) owner_->calls.stats->body_memory -= std::exchange(reserved_, 0);
+  if (std::exchange(is_waiting_, false)) --owner_->calls.stats->waiting;
 }
 
 // A client that waits for leave to send the body gets it, or hears at once that it is too large.
 void session::invite_body(std::uint64_t size_max) {
   body_size_max_ = size_max;
-  if (parser_->content_length().value_or(parser_->get().body().size()) > size_max)
-    return on_request(beast::http::error::body_limit);
+  if (body_size() > size_max) return on_request(beast::http::error::body_limit);
+  if (const auto failure = reserve_body()) return on_request(failure);
   // One whose body is on its way has not waited.
   if (!std::exchange(awaits_leave_, false) || buffer_.size() > 0) return read_body({});
   give(owner_->limits.request_timeout);
@@ -379,7 +457,9 @@ void session::read_body(error_code failure) {
   if (failure) return;
   const auto& limits = owner_->limits;
   const auto size = parser_->content_length().value_or(body_size_max_);
-  give(holds_large_ ? std::max(limits.large_body_timeout, time_for(size)) : limits.request_timeout);
+  const auto for_large = is_call_ ? limits.request_timeout + time_for(size)
+                                  : std::max(limits.large_body_timeout, time_for(size));
+  give(holds_large_ ? for_large : limits.request_timeout);
   parse(true, &session::on_request);
 }
 
@@ -437,11 +517,12 @@ request session::head_of(const message_type& message) const {
 
 void session::on_request(error_code failure) {
   if (failure) {
+    if (is_call_ && failure == beast::http::error::body_limit) ++owner_->calls.stats->over_body_size;
     if (auto answer = answer_to(failure, body_size_max_)) refuse(std::move(*answer));
     return;
   }
   if (owner_->is_stopped) return;  // what the handler looks at may be gone
-  rest();                          // the handler has limits of its own
+  if (buffer_.size() == 0 && buffer_.capacity() > kept_buffer_size_max) buffer_.shrink_to_fit();
   auto message = parser_->release();
   request asked = std::exchange(asked_, {});
   asked.body = std::move(message.body());
@@ -454,14 +535,19 @@ void session::on_request(error_code failure) {
   if (!asked.path.starts_with('/')) {
     return write(error_response(400, "the target is not a path"), message.version(), keep_alive, is_head);
   }
-  fault_site("http.request", asked.path);
-  owner_->handle(
-      asked, [self = shared_from_this(), version = message.version(), keep_alive, is_head](response answer) {
-        asio::dispatch(self->bytes_.get_executor(),
-                       [self, version, keep_alive, is_head, a = std::move(answer)]() mutable {
-                         self->write(std::move(a), version, keep_alive, is_head);
-                       });
-      });
+  is_waiting_ = is_call_;
+  if (is_waiting_) ++owner_->calls.stats->waiting;
+  responder respond = [self = shared_from_this(), version = message.version(), keep_alive,
+                       is_head](response answer) {
+    asio::dispatch(self->bytes_.get_executor(),
+                   [self, version, keep_alive, is_head, a = std::move(answer)]() mutable {
+                     self->write(std::move(a), version, keep_alive, is_head);
+                   });
+  };
+  run_handler([&owner = *owner_, asked = std::move(asked), respond = std::move(respond)]() mutable {
+    fault_site("http.request", asked.path);
+    owner.handle(asked, std::move(respond));
+  });
 }
 
 // --- answering ----------------------------------------------------------------------------------------------------
@@ -480,9 +566,9 @@ void session::hand_over(const response& answer) {
 
 void session::write(response answer, unsigned version, bool keep_alive, bool is_head) {
   if (answer.takes_over) return hand_over(answer);
-  leave_gate();
+  release_request();
   give(owner_->limits.request_timeout + time_for(answer.body.size()));
-  stays_open_ = keep_alive && !from_.is_reserve && !owner_->is_stopped;
+  stays_open_ = keep_alive && pool_ != connection_pool::reserve && !owner_->is_stopped;
   head_ = head_text_of(answer, version, stays_open_);
   body_ = is_head || answer.status == 204 ? std::string{} : std::move(answer.body);
   if (head_.size() + body_.size() <= joined_max) head_ += std::exchange(body_, {});
@@ -492,8 +578,8 @@ void session::write(response answer, unsigned version, bool keep_alive, bool is_
 
 void session::on_written(error_code failure) {
   if (failure) return;
-  head_ = {};  // an idle client keeps nothing of the answer
-  body_ = {};
+  std::string{}.swap(head_);  // An assignment would keep the memory.
+  std::string{}.swap(body_);
   const auto now = std::chrono::steady_clock::now();
   idle_from_ = stays_open_ ? now : now + eviction_grace;
   if (stays_open_ && !is_evicted_) return wait_for_request();
@@ -508,7 +594,9 @@ void session::on_written(error_code failure) {
 void session::drain(error_code failure) {
   drained_ += buffer_.size();
   buffer_.clear();
-  if (!failure && drained_ < owner_->limits.large_body_size_max + drained_extra_max) fill(&session::drain);
+  if (!failure &&
+      drained_ < std::max(owner_->limits.large_body_size_max, large_size_max()) + drained_extra_max)
+    fill(&session::drain);
 }
 
 }  // namespace posthorn::http

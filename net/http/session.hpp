@@ -5,14 +5,15 @@
 //                                                                            +--> draining --> gone
 //   From everywhere, a lost socket or time that has run out leads to gone.
 //
-// It reads and writes the socket in loops of its own. Beast only parses requests and writes headers: the compiler makes its
+// It reads and writes the socket in loops of its own. Beast only parses requests: the compiler makes its
 // asynchronous operations anew for each of their handlers, and needs a minute for that.
 //
 // Owns      its transport. Whatever waits for it keeps the session alive, and nobody else does.
-// Threads   the strand of its transport.
+// Threads   the executor of its transport, which runs one handler at a time.
 // Limits    `server_limits`: each phase has its time.
 #pragma once
 
+#include "net/http/connection_table.hpp"
 #include "net/http/message.hpp"
 #include "net/http/server.hpp"
 #include "net/tls.hpp"
@@ -31,22 +32,11 @@
 #include <cstddef>
 #include <cstdint>
 #include <memory>
-#include <mutex>
 #include <optional>
 #include <string>
 #include <string_view>
-#include <unordered_map>
 
 namespace posthorn::http {
-
-class session;
-
-// How a session counts against the limits on connections.
-struct connection_slot {
-  std::uint64_t number = 0;  // Later connections have higher numbers.
-  bool is_reserve = false;
-  bool is_evicted = false;  // It is about to close, and no longer counts.
-};
 
 // The sessions of a server share this. It outlives them.
 struct session_context {
@@ -54,11 +44,12 @@ struct session_context {
   const server_limits limits;
   const body_gate gate;
   const refusal_log log;
+  const call_routing calls{};
+  boost::asio::io_context* const io = nullptr;  // If calls have threads, this runs the other requests.
   net::current_tls tls{};
   std::atomic<std::size_t> large_bodies = 0;  // that sessions hold
   std::atomic<bool> is_stopped = false;
-  std::mutex mutex{};  // guards `sessions`
-  std::unordered_map<session*, connection_slot> sessions{};
+  connection_table connections{limits, log, *calls.stats};
 };
 
 class session : public std::enable_shared_from_this<session> {
@@ -67,7 +58,6 @@ public:
     boost::asio::ip::address client;
     std::string name;         // for the log
     bool tls_only = false;    // it came to the port of HTTPS
-    bool is_reserve = false;  // it came beyond `connections_max`, and only a probe is served
     bool is_greeted = false;  // another door has found out that it speaks HTTP
   };
 
@@ -101,6 +91,8 @@ private:
   using step = void (session::*)(error_code failure);
   // Reads what there is into `buffer_`, or waits for it. A client that has ended its side gives asio::error::eof.
   void fill(step next);
+  void fill_when_ready(step next);
+  [[nodiscard]] error_code receive();
   // Feeds the parser with `buffer_`, and with what `fill` adds to it, until the header or all of the message is there.
   void parse(bool whole, step next);
   void on_filled(error_code failure);
@@ -114,10 +106,22 @@ private:
 
   void read();
   void on_header(error_code failure);
+  // Returns the response for a request whose pool of connections is full.
+  [[nodiscard]] std::optional<response> enter_pool();
+  // Runs the handler or the gate on the thread for this kind of request.
+  template <class Work>
+  void run_handler(Work work);
+  // The limits of this request's body, before and after the gate.
+  [[nodiscard]] std::uint64_t small_size_max() const;
+  [[nodiscard]] std::uint64_t large_size_max() const;
+  // Returns the announced size of the body, or that of its chunks so far.
+  [[nodiscard]] std::uint64_t body_size() const;
+  // Returns an error if a body that has passed the gate outgrows its limit, or the memory for calls.
+  [[nodiscard]] error_code reserve_body();
   void ask_gate();
   void on_admission(admission given);
   bool enter_gate();
-  void leave_gate();
+  void release_request();
   void invite_body(std::uint64_t size_max);
   void read_body(error_code failure);
   void on_request(error_code failure);
@@ -148,7 +152,12 @@ private:
   std::uint64_t body_size_max_ = 0;
   std::uint64_t drained_ = 0;
   bool awaits_leave_ = false;  // the client sends the body when it is told to: Expect
-  bool holds_large_ = false;   // counts among owner_->large_bodies
+  bool holds_large_ = false;   // The body has passed the gate.
+  bool is_call_ = false;
+  bool is_waiting_ = false;     // The call counts in `call_stats::waiting`.
+  std::uint64_t reserved_ = 0;  // The call has this share of `call_stats::body_memory`.
+  connection_pool pool_ = connection_pool::undecided;
+  std::shared_ptr<connection_login> login_;  // null before the first call
   bool is_evicted_ = false;
   std::atomic<std::chrono::steady_clock::time_point> idle_from_;
   const std::shared_ptr<std::atomic<bool>> is_gone_ = std::make_shared<std::atomic<bool>>(false);

@@ -86,6 +86,8 @@ constexpr auto rare_settings = std::to_array<std::string_view>({"amqp.channel_ma
                                                                 "http.metrics_listen",
                                                                 "http.allow_origins",
                                                                 "http.definitions_size_max",
+                                                                "http.call_size_max",
+                                                                "http.call_connection_max",
                                                                 "http.dashboard_dir",
                                                                 "store.map_size",
                                                                 "store.read_at_start_max",

@@ -60,6 +60,8 @@ http::server_limits http_limits_of(const settings& chosen) {
   if (chosen.auth_backends != string_list_setting{"internal"})
     limits.header_size_max = http::server_limits::token_header_size_max;
   limits.large_body_size_max = chosen.http_definitions_size_max.bytes;
+  limits.call_size_max = chosen.http_call_size_max.bytes;
+  limits.call_connections_max = chosen.http_call_connection_max;
   for (const auto& part : std::filesystem::path{chosen.http_path_prefix.text}.relative_path()) {
     if (!part.empty()) limits.path_prefix += '/' + part.string();
   }

@@ -212,6 +212,8 @@ struct settings {
   object_name http_path_prefix;
   site_list http_allow_origins;
   byte_size http_definitions_size_max;
+  byte_size http_call_size_max;
+  std::uint64_t http_call_connection_max = 0;
   std::optional<std::filesystem::path> http_dashboard_dir;
   std::optional<object_name> http_oauth_client_id;
   std::optional<hidden_text> http_oauth_client_secret;

@@ -40,6 +40,7 @@ class oauth_client;
 class stream_view;
 class trace_view;
 class running_imports;
+struct call_routing;
 
 // The parts of the node that the management API shows and changes.
 struct node_parts {
@@ -60,8 +61,9 @@ struct node_parts {
   cluster_view* cluster = nullptr;         // null: the node is alone
   membership_view* membership = nullptr;   // null: the node cannot join or leave a cluster
   const history_view* history = nullptr;   // null: no history is recorded
-  std::uint32_t frame_max = 131072;  // The largest frame that AMQP clients can negotiate; 0 if unlimited.
-  oauth_client* oauth = nullptr;     // null: the dashboard has no single sign-on
+  std::uint32_t frame_max = 131072;     // The largest frame that AMQP clients can negotiate; 0 if unlimited.
+  oauth_client* oauth = nullptr;        // null: the dashboard has no single sign-on
+  const call_routing* calls = nullptr;  // null if calls of actors have no threads of their own
 
   // AMQP sends the properties of a message in one frame, with 20 bytes around them.
   [[nodiscard]] std::size_t properties_size_max() const noexcept {

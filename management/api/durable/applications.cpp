@@ -6,6 +6,8 @@
 //   GET  /actors/openapi.json
 //
 // The first three require the permission to write to the name KIND/ID in the virtual host "/".
+#include "management/api/durable/applications.hpp"
+
 #include "access/service_rights.hpp"
 #include "base/json_text.hpp"
 #include "base/readable_text.hpp"
@@ -27,19 +29,14 @@ namespace posthorn::http {
 namespace {
 
 // Returns the kind of the actor in the path, if the user may call that actor.
-std::variant<kind_description, response> callable_kind(const call& asked) {
+std::variant<kind_description_ptr, response> callable_kind(const call& asked) {
   if (asked.node.durable == nullptr || asked.node.mail == nullptr) return nothing_here(asked);
-  const auto actor = actor_in_path(asked);
-  const auto given = asked.permissions("/");
-  const bool is_served = asked.access->service_of_kind(asked["kind"]) != nullptr;
-  if (!(is_served ? may_write_actor(*given, actor) : given->allows(permission::write, actor))) {
-    return error_response(403, "the user " + in_quotes(asked.who->name) + " has no write permission on " +
-                                   in_quotes(actor) + " in the virtual host '/'");
-  }
+  if (auto refused = refusal_to_call(asked)) return std::move(*refused);
   auto kind = asked.node.durable->describe_kind(asked["kind"]);
   if (!kind) return no_such_kind(asked, asked["kind"]);
-  if (const auto valid = asked.node.durable->check_name(actor); !valid) return error_response(valid.error());
-  return std::move(*kind);
+  if (const auto valid = asked.node.durable->check_name(actor_in_path(asked)); !valid)
+    return error_response(valid.error());
+  return kind;
 }
 
 response no_such_message(const kind_description& kind, const std::string& type) {
@@ -117,10 +114,21 @@ result<typed_json> message_of_application(const call& asked, const kind_descript
 
 }  // namespace
 
+std::optional<response> refusal_to_call(const call& asked) {
+  const auto actor = actor_in_path(asked);
+  const auto given = asked.permissions("/");
+  const bool is_served = asked.access->service_of_kind(asked["kind"]) != nullptr;
+  if (!(is_served ? may_write_actor(*given, actor) : given->allows(permission::write, actor))) {
+    return error_response(403, "the user " + in_quotes(asked.who->name) + " has no write permission on " +
+                                   in_quotes(actor) + " in the virtual host '/'");
+  }
+  return std::nullopt;
+}
+
 void call_actor(const call& asked, const responder& answer) {
   const auto found = callable_kind(asked);
   if (const auto* const no = std::get_if<response>(&found)) return answer(*no);
-  const auto& kind = std::get<kind_description>(found);
+  const auto& kind = *std::get<kind_description_ptr>(found);
   const auto* const form = kind.find(asked["message"]);
   if (form == nullptr && (!kind.is_workflow || asked["message"] != requests::start_type))
     return answer(no_such_message(kind, asked["message"]));
@@ -175,7 +183,7 @@ response show_openapi(const call& asked) {
   std::vector<kind_description> kinds;
   if (asked.node.durable != nullptr) {
     for (const auto& one : asked.node.durable->list_kinds()) {
-      if (auto kind = asked.node.durable->describe_kind(one.name)) kinds.push_back(std::move(*kind));
+      if (auto kind = asked.node.durable->describe_kind(one.name)) kinds.push_back(*kind);
     }
   }
   return json_response(
