@@ -1,5 +1,9 @@
 #include "actors/fair_sharing.hpp"
 
+#include <boost/container/small_vector.hpp>
+
+#include <semaphore.h>
+
 namespace posthorn {
 
 namespace {
@@ -21,6 +25,70 @@ bool is_built_in_mailbox_actor(const caf::resumable& actor) noexcept {
 
 bool is_program_mailbox_actor(const caf::resumable& actor) noexcept {
   return typeid(actor) == *program_mailbox_class;
+}
+
+// A semaphore needs one system call on each side. The further ones of a shared condition variable took a quarter of the
+// time in `take`, and `std::binary_semaphore` spins and yields before it sleeps.
+struct fair_sharing::side::sleeper {
+  explicit sleeper(sleeper* earlier) : next{earlier} { ::sem_init(&woken, 0, 0); }
+  ~sleeper() { ::sem_destroy(&woken); }
+  sleeper(const sleeper&) = delete;
+  sleeper& operator=(const sleeper&) = delete;
+
+  sem_t woken{};
+  sleeper* next;
+};
+
+void fair_sharing::side::add(caf::resumable* job, bool is_of_many) {
+  std::unique_lock held{mutex_};
+  waiting_.push(job, is_of_many);
+  wake_and_unlock(held);
+}
+
+void fair_sharing::side::add_all(std::span<caf::resumable* const> jobs) {
+  if (jobs.empty()) return;
+  std::unique_lock held{mutex_};
+  for (auto* job : jobs)
+    waiting_.push(job, is_built_in_mailbox_actor(*job) || is_program_mailbox_actor(*job));
+  wake_and_unlock(held);
+}
+
+// A thread that runs does not count, because its handler may block.
+void fair_sharing::side::wake_and_unlock(std::unique_lock<std::mutex>& held) {
+  auto* one = last_asleep_;
+  std::size_t count = 0;
+  for (; last_asleep_ != nullptr && waking_count_ + count < waiting_.size(); ++count)
+    last_asleep_ = last_asleep_->next;
+  waking_count_ += count;
+  held.unlock();
+  for (; count != 0; --count) ::sem_post(&std::exchange(one, one->next)->woken);
+}
+
+caf::resumable* fair_sharing::side::take() {
+  std::unique_lock held{mutex_};
+  while (waiting_.empty()) {
+    sleeper own{last_asleep_};
+    last_asleep_ = &own;
+    held.unlock();
+    while (::sem_wait(&own.woken) != 0) {
+      // A signal has interrupted the wait.
+    }
+    held.lock();
+    --waking_count_;
+  }
+  return waiting_.pop();
+}
+
+caf::resumable* fair_sharing::side::try_take() {
+  const std::lock_guard guard{mutex_};
+  return waiting_.empty() ? nullptr : waiting_.pop();
+}
+
+void fair_sharing::coordinator_data::add_all(std::span<caf::resumable* const> jobs) {
+  boost::container::small_vector<caf::resumable*, woken_together::jobs_max> own, others;
+  for (auto* job : jobs) (is_program_mailbox_actor(*job) ? others : own).push_back(job);
+  of_node.add_all({own.data(), own.size()});
+  of_program.add_all({others.data(), others.size()});
 }
 
 }  // namespace posthorn

@@ -6,7 +6,7 @@
 // for each of them each time: 25 s were seen.
 //
 // Owns      the line of each kind. It lives in CAF's scheduler, one for each node.
-// Threads   any; everything is under one lock, as in CAF's own `work_sharing`, from which it differs only in the two lines.
+// Threads   any; each side has a lock of its own.
 #pragma once
 
 #include "actors/own_actors.hpp"
@@ -18,9 +18,9 @@
 #include <caf/resumable.hpp>
 #include <caf/scheduler/abstract_coordinator.hpp>
 
-#include <condition_variable>
 #include <cstddef>
 #include <mutex>
+#include <span>
 #include <typeinfo>
 #include <utility>
 
@@ -32,6 +32,7 @@ class two_lines {
 public:
   void push(Job job, bool is_of_many) { (is_of_many ? many_ : few_).push_back(std::move(job)); }
   [[nodiscard]] bool empty() const noexcept { return many_.empty() && few_.empty(); }
+  [[nodiscard]] std::size_t size() const noexcept { return many_.size() + few_.size(); }
   Job pop() {
     auto& from = many_.empty() || (!few_.empty() && !few_last_) ? few_ : many_;
     few_last_ = &from == &few_;
@@ -53,34 +54,30 @@ void set_mailbox_actor_classes(const std::type_info& built_in, const std::type_i
 
 class fair_sharing : public caf::policy::unprofiled {
 public:
-  struct side {
-    two_lines<caf::resumable*> waiting;
-    std::condition_variable changed;
+  // The jobs and the sleeping threads of one side. No job waits while a thread sleeps.
+  class side {
+  public:
+    void add(caf::resumable* job, bool is_of_many);
+    void add_all(std::span<caf::resumable* const> jobs);
+    // Blocks until there is a job.
+    [[nodiscard]] caf::resumable* take();
+    // Returns null if there is no job.
+    [[nodiscard]] caf::resumable* try_take();
 
-    void wake_for(std::size_t job_count) {
-      if (job_count == 1) changed.notify_one();
-      if (job_count > 1) changed.notify_all();
-    }
+  private:
+    struct sleeper;
+    void wake_and_unlock(std::unique_lock<std::mutex>& held);
+
+    std::mutex mutex_;
+    two_lines<caf::resumable*> waiting_;
+    sleeper* last_asleep_ = nullptr;  // the top of a stack, since this thread has the warmest caches
+    std::size_t waking_count_ = 0;    // threads that were woken, and have not looked for a job yet
   };
   struct coordinator_data final : job_line {
     explicit coordinator_data(caf::scheduler::abstract_coordinator*) {}
-    void add_all(std::span<caf::resumable* const> jobs) override {
-      std::size_t program_count = 0;
-      {
-        const std::lock_guard guard{lock};
-        for (auto* job : jobs) {
-          const bool is_of_program = is_program_mailbox_actor(*job);
-          (is_of_program ? of_program : of_node)
-              .waiting.push(job, is_of_program || is_built_in_mailbox_actor(*job));
-          program_count += is_of_program ? 1 : 0;
-        }
-      }
-      of_node.wake_for(jobs.size() - program_count);
-      of_program.wake_for(program_count);
-    }
+    void add_all(std::span<caf::resumable* const> jobs) override;
 
     side of_node, of_program;
-    std::mutex lock;
   };
   struct worker_data {
     explicit worker_data(caf::scheduler::abstract_coordinator*) {}
@@ -92,21 +89,20 @@ public:
     // A single thread serves all.
     auto& of_program = self->num_workers() > 1 ? shared.of_program : shared.of_node;
     if (is_built_in_mailbox_actor(*job)) {
-      if (!run_here::take(job) && !woken_together::take(shared, job)) add(shared, shared.of_node, job, true);
+      if (!run_here::take(job) && !woken_together::take(shared, job)) shared.of_node.add(job, true);
     } else if (is_program_mailbox_actor(*job)) {
-      if (&of_program == &shared.of_node || !woken_together::take(shared, job))
-        add(shared, of_program, job, true);
+      if (&of_program == &shared.of_node || !woken_together::take(shared, job)) of_program.add(job, true);
     } else if (!is_own(typeid(*job))) {
-      add(shared, of_program, job, false);
+      of_program.add(job, false);
     } else if (!woken_together::take(shared, job)) {
-      add(shared, shared.of_node, job, false);
+      shared.of_node.add(job, false);
     }
   }
   // For this very worker: it is to end.
   template <class Worker>
   void external_enqueue(Worker* self, caf::resumable* job) {
     auto& shared = d(self->parent());
-    add(shared, side_of(shared, self), job, false);
+    side_of(shared, self).add(job, false);
   }
   template <class Worker>
   void internal_enqueue(Worker* self, caf::resumable* job) {
@@ -118,11 +114,7 @@ public:
   }
   template <class Worker>
   caf::resumable* dequeue(Worker* self) {
-    auto& shared = d(self->parent());
-    auto& mine = side_of(shared, self);
-    std::unique_lock guard{shared.lock};
-    mine.changed.wait(guard, [&] { return !mine.waiting.empty(); });
-    return mine.waiting.pop();
+    return side_of(d(self->parent()), self).take();
   }
 
   template <class Worker, class Visit>
@@ -132,13 +124,9 @@ public:
     auto& shared = d(self);
     // Whoever is dropped may wake another.
     for (;;) {
-      caf::resumable* job = nullptr;
-      {
-        const std::lock_guard guard{shared.lock};
-        auto& from = shared.of_node.waiting.empty() ? shared.of_program : shared.of_node;
-        if (from.waiting.empty()) return;
-        job = from.waiting.pop();
-      }
+      auto* job = shared.of_node.try_take();
+      if (job == nullptr) job = shared.of_program.try_take();
+      if (job == nullptr) return;
       visit(job);
     }
   }
@@ -147,13 +135,6 @@ private:
   template <class Worker>
   static side& side_of(coordinator_data& shared, const Worker* worker) noexcept {
     return worker->id() % 2 == 0 ? shared.of_node : shared.of_program;
-  }
-  static void add(coordinator_data& shared, side& to, caf::resumable* job, bool is_of_many) {
-    {
-      const std::lock_guard guard{shared.lock};
-      to.waiting.push(job, is_of_many);
-    }
-    to.changed.notify_one();
   }
 };
 

@@ -20,7 +20,8 @@
 
 namespace posthorn {
 
-template <class Message>
+// An idle inbox keeps the memory for up to `CapacityKept` messages.
+template <class Message, std::size_t CapacityKept = 64>
 class inbox {
 public:
   // False: nobody will ever handle it (see `close`), and it was not taken.
@@ -65,8 +66,8 @@ public:
         in_hand_.store(0, std::memory_order_relaxed);
         woken_ = false;
         // A burst must not hold memory for ever.
-        if (current_.capacity() > capacity_kept) current_.shrink_to_fit();
-        if (waiting_.capacity() > capacity_kept) waiting_.shrink_to_fit();
+        if (current_.capacity() > CapacityKept) current_.shrink_to_fit();
+        if (waiting_.capacity() > CapacityKept) waiting_.shrink_to_fit();
         return nullptr;
       }
     }
@@ -121,8 +122,6 @@ public:
   }
 
 private:
-  static constexpr std::size_t capacity_kept = 64;
-
   mutable std::mutex mutex_;
   std::vector<Message> waiting_;
   worker_actor worker_;

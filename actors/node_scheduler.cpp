@@ -2,6 +2,7 @@
 
 #include "actors/fair_sharing.hpp"
 #include "actors/node_clock.hpp"
+#include "actors/woken_together.hpp"
 
 #include <caf/action.hpp>
 #include <caf/actor_system.hpp>
@@ -35,7 +36,7 @@ public:
     {
       const std::lock_guard guard{mutex_};
       is_next = entries_.empty() || first_run < entries_.begin()->first;
-      entries_.emplace(first_run, entry{what, period});
+      entries_.emplace_hint(entries_.end(), first_run, entry{what, period});
       if (entries_.size() > cleared_at_) clear(gone);
     }
     if (is_next) changed_.notify_one();
@@ -71,7 +72,7 @@ private:
       }
       if (!due.empty()) {
         lock.unlock();
-        for (auto& e : due) {
+        for (const woken_together actors; auto& e : due) {
           const bool has_run = e.what.run() == caf::action::transition::success;
           if (has_run && e.period.count() > 0) again.push_back(std::move(e));
         }

@@ -250,6 +250,12 @@ bool supervisor::wait_until_finished(std::chrono::milliseconds timeout) {
   return start_decided_.wait_for(lock, timeout, [this] { return finished_; });
 }
 
+supervisor::add_note::add_note(child_definition child, caf::actor running)
+    : record{std::make_unique<child_record>()} {
+  record->definition = std::move(child);
+  record->handle = std::move(running);
+}
+
 void supervisor::shut_down() { tell(shut_down_note{}); }
 void supervisor::wake(const std::string& name) { tell(wake_note{name}); }
 void supervisor::started(const std::string& name) { tell(started_note{name}); }
@@ -287,7 +293,7 @@ void supervisor::work(const std::function<void(std::chrono::milliseconds)>& wake
         auto n = std::move(notes_.front());
         notes_.pop_front();
         was_add = std::holds_alternative<add_note>(n) || std::holds_alternative<remove_note>(n);
-        apply(n, fx);
+        std::visit([&](auto& told) { on(told, now, fx); }, n);
         dropped.swap(dropped_);
       } else {
         woken_ = false;
@@ -309,12 +315,6 @@ void supervisor::work(const std::function<void(std::chrono::milliseconds)>& wake
       for (auto& add : std::exchange(refused_, {})) notes_.emplace_back(std::move(add));
     }
   }
-}
-
-// Under the lock. A note is something that was told to this supervisor; what follows from it stands in `on`.
-void supervisor::apply(note& n, supervisor_effects& fx) {
-  const auto now = system_.clock().now();
-  std::visit([&](auto& told) { on(told, now, fx); }, n);
 }
 
 void supervisor::on(const begin_note&, time_point now, supervisor_effects& fx) { core_->start(now, fx); }
@@ -388,33 +388,32 @@ bool supervisor::is_given_up(const std::string& name) const {
 }
 
 void supervisor::on(add_note& add, time_point now, supervisor_effects& fx) {
-  const auto name = add.child.spec.name;
+  auto& child = add.record->definition;
+  const auto& running = add.record->handle;
+  const auto& name = child.spec.name;
   if (children_.contains(name)) {
     waiting_for_end_[name].push_back(std::move(add));
     return;
   }
-  if (add.child.as_supervisor) {
-    add.child.spec.is_supervisor = true;
-    add.child.kind = "supervisor";
-    add.child.as_supervisor->set_path(path_of(name));
+  if (child.as_supervisor) {
+    child.spec.is_supervisor = true;
+    child.kind = "supervisor";
+    child.as_supervisor->set_path(path_of(name));
   }
-  const auto& is_wanted = add.child.is_wanted;
+  const auto& is_wanted = child.is_wanted;
   const bool sleeps = core_->how() == strategy::dynamic && is_wanted && !is_wanted();
-  const auto done = add.running ? core_->adopt_child(add.child.spec, now, fx)
-                    : sleeps    ? core_->add_sleeping_child(add.child.spec, now, fx)
-                                : core_->add_child(add.child.spec, now, fx);
+  const auto done = running  ? core_->adopt_child(child.spec, now, fx)
+                    : sleeps ? core_->add_sleeping_child(child.spec, now, fx)
+                             : core_->add_child(child.spec, now, fx);
   if (!done && (done.error().code == errc::overloaded || core_->is_ending())) {
     refused_.emplace_back(std::move(add));
     return;
   }
   if (!done) return tell_of_failed_start(name, done.error(), fx);
-  know(add.child);
-  auto made = std::make_unique<child_record>();
-  made->definition = std::move(add.child);
-  made->handle = add.running;
-  made->incarnation = first_incarnation();
-  children_.emplace(name, std::move(made));
-  if (add.running) adopted_.emplace_back(name, add.running);
+  know(child);
+  add.record->incarnation = first_incarnation();
+  if (running) adopted_.emplace_back(name, running);
+  children_.emplace(name, std::move(add.record));
 }
 
 void supervisor::tell_of_failed_start(const std::string& name, const error& why, supervisor_effects& fx) {

@@ -122,6 +122,8 @@ struct group_glance {
 
 // The name as one part of a path: '/', '%' and characters that a terminal would not show become %XX.
 [[nodiscard]] std::string path_part(std::string_view name);
+// Returns true if `path_part` leaves the name as it is.
+[[nodiscard]] bool is_path_part(std::string_view name) noexcept;
 
 class supervisor : public std::enable_shared_from_this<supervisor> {
 public:
@@ -209,8 +211,8 @@ private:
     failure why;
   };
   struct add_note {
-    child_definition child;
-    caf::actor running;
+    add_note(child_definition child, caf::actor running);
+    std::unique_ptr<child_record> record;  // is on the heap, so that all notes stay small
   };
   struct remove_note {
     std::string name;
@@ -253,7 +255,6 @@ private:
             const std::function<void(const failure&)>& quit);
 
   // In the actor and under the lock: decides what follows from a note (supervisor.cpp).
-  void apply(note& n, supervisor_effects& fx);
   void on(const begin_note& begin, time_point now, supervisor_effects& fx);
   void on(const started_note& started, time_point now, supervisor_effects& fx);
   void on(start_failed_note& failed, time_point now, supervisor_effects& fx);

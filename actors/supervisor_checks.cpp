@@ -43,33 +43,35 @@ std::string wrong_with(const restart_intensity& limit, std::string_view what) {
     return std::string{what} + " allows " + std::to_string(limit.restarts) +
            " restarts within 0 ms: give a period above 0 (0 restarts mean that the first failure is too "
            "many)";
-  return wrong_with(limit.period, std::string{what} + "'s period");
+  const auto wrong = wrong_with(limit.period, "'s period");
+  return wrong.empty() ? wrong : std::string{what} + wrong;
 }
 
 std::string wrong_with(const child_spec& spec, strategy how, auto_shutdown shutdown_when) {
   if (spec.name.empty()) return "a child has no name: give it one; the name is part of its path";
-  const auto named = "child " + in_quotes(spec.name) + ": ";
+  const auto named = [&spec] { return "child " + in_quotes(spec.name) + ": "; };
   if (spec.name.find('/') != std::string::npos)
-    return named + "a name is one part of a path: leave out the '/'";
+    return named() + "a name is one part of a path: leave out the '/'";
   if (spec.significant && shutdown_when == auto_shutdown::never)
-    return named +
+    return named() +
            "it is significant, but auto_shutdown is never: choose any_significant or all_significant, or "
            "leave significant out";
   if (spec.significant && spec.restart == restart_kind::permanent)
-    return named +
+    return named() +
            "it is significant, but permanent children are always restarted: make it transient or temporary";
   if (spec.budget && (how == strategy::one_for_all || how == strategy::rest_for_one))
-    return named + "it has its own restart limit, but under " + std::string{to_string(how)} +
+    return named() + "it has its own restart limit, but under " + std::string{to_string(how)} +
            " its failures also restart its siblings: remove the limit, or choose one_for_one or dynamic";
   if (spec.budget)
-    if (auto wrong = wrong_with(*spec.budget, "its budget"); !wrong.empty()) return named + wrong;
+    if (auto wrong = wrong_with(*spec.budget, "its budget"); !wrong.empty()) return named() + wrong;
   if (spec.shutdown && spec.shutdown->way == shutdown_rule::how::timeout)
     if (auto wrong = wrong_with(spec.shutdown->time, "its shutdown time"); !wrong.empty())
-      return named + wrong;
+      return named() + wrong;
   if (auto wrong = wrong_with(spec.start_deadline, "its start_deadline"); !wrong.empty())
-    return named + wrong;
-  if (auto wrong = wrong_with(spec.handler_limit, "its handler_limit"); !wrong.empty()) return named + wrong;
-  if (auto wrong = wrong_with(spec.back_off); !wrong.empty()) return named + wrong;
+    return named() + wrong;
+  if (auto wrong = wrong_with(spec.handler_limit, "its handler_limit"); !wrong.empty())
+    return named() + wrong;
+  if (auto wrong = wrong_with(spec.back_off); !wrong.empty()) return named() + wrong;
   return {};
 }
 

@@ -95,6 +95,7 @@ void supervisor::revive(const std::string& name) {
 
 // The core has forgotten some of the children that have ended. Whoever waits for their names gets them.
 void supervisor::forget_ended_children() {
+  if (ended_.empty()) return;
   std::vector<std::unique_ptr<child_record>> forgotten;  // destroyed when nobody holds the lock
   const std::lock_guard guard{mutex_};
   for (const auto& name : std::exchange(ended_, {})) {

@@ -1,17 +1,24 @@
 // The tree of supervisors as an operator sees it: paths, reports, and what may be done to the actor of a path.
 #include "actors/supervisor.hpp"
 
+#include <algorithm>
 #include <utility>
 #include <vector>
 
 namespace posthorn {
 
+bool is_path_part(std::string_view name) noexcept {
+  return std::ranges::all_of(name,
+                             [](unsigned char c) { return c > 0x20 && c != 0x7f && c != '/' && c != '%'; });
+}
+
 std::string path_part(std::string_view name) {
+  if (is_path_part(name)) return std::string{name};
   static constexpr char digits[] = "0123456789ABCDEF";
   std::string out;
   for (const char c : name) {
     const auto octet = static_cast<unsigned char>(c);
-    if (octet > 0x20 && octet != 0x7f && c != '/' && c != '%') {
+    if (is_path_part({&c, 1})) {
       out += c;
     } else {
       out += '%';
@@ -23,7 +30,10 @@ std::string path_part(std::string_view name) {
 }
 
 std::string supervisor::path_of(const std::string& name) const {
-  return path_ == "/" ? path_ + name : path_ + "/" + name;
+  std::string out;
+  out.reserve(path_.size() + 1 + name.size());
+  out.append(path_).append(path_.size() == 1 ? "" : "/").append(name);
+  return out;
 }
 
 result<supervisor::location> supervisor::resolve(std::string_view path) const {

@@ -26,6 +26,8 @@ bool woken_together::take(job_line& line, caf::resumable* job) {
   return true;
 }
 
+bool woken_together::is_active() noexcept { return gathering != nullptr; }
+
 void woken_together::hand_over() {
   if (count_ != 0) line_->add_all({jobs_.data(), std::exchange(count_, 0)});
 }

@@ -24,6 +24,9 @@ protected:
 
 class woken_together {
 public:
+  // Collecting this many jobs takes about 0.1 ms, which is how long the first of them waits.
+  static constexpr std::size_t jobs_max = 128;
+
   woken_together() noexcept;
   ~woken_together();
   woken_together(const woken_together&) = delete;
@@ -32,11 +35,10 @@ public:
   // Called by the scheduler. Returns true if the job was added to the batch, and will reach `line` a moment
   // later.
   static bool take(job_line& line, caf::resumable* job);
+  // Returns true if this thread has such an object.
+  [[nodiscard]] static bool is_active() noexcept;
 
 private:
-  // Collecting this many jobs takes about 0.1 ms, which is how long the first of them waits.
-  static constexpr std::size_t jobs_max = 128;
-
   void hand_over();
 
   job_line* line_ = nullptr;

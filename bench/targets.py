@@ -23,7 +23,7 @@ TARGETS = [
     Target("turns-replicated", "rate", 0.4, other=("turns", "rate")),
     Target("ask", "reply p50", 1.5, other=("one-at-a-time", "confirm p50")),
     Target("ask-replicated", "reply p50", 2.5, other=("replicated-one", "confirm p50")),
-    Target("created", "rate", 4, OLD),
+    Target("created", "rate", 1 / 3, other=("turns", "rate")),
     Target("1k", "rate", 20, PEER),
     Target("1k", "rate", 0.95, BASELINE),
     Target("no-consumer", "rate", 7, PEER),

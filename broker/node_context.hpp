@@ -107,7 +107,7 @@ struct committer_port {
   void post(committer_message message);
   [[nodiscard]] committer_logic& logic() noexcept { return *state; }
 
-  inbox<committer_message> in;
+  inbox<committer_message, 1024> in;  // Growing it for each commit took 1.1 % of a turn.
   actor_status status;
   std::unique_ptr<committer_logic> state;  // used by its actor only
 };

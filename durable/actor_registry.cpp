@@ -1,6 +1,7 @@
 #include "durable/actor_registry.hpp"
 
 #include "actors/supervisor.hpp"
+#include "actors/woken_together.hpp"
 #include "broker/interfaces/catalog_port.hpp"
 #include "broker/interfaces/internal_actors.hpp"
 #include "broker/interfaces/replication.hpp"
@@ -31,9 +32,9 @@ namespace posthorn {
 
 namespace {
 
-// To whoever has the name now.
+// Leads to the actor that has the name now. `name` must outlive the result.
 std::function<bool(queue_message&)> way_to(node_context& node, const std::string& name) {
-  return [&node, name](queue_message& message) {
+  return [&node, &name](queue_message& message) {
     const auto awake = node.actors ? node.actors->find(name) : nullptr;
     if (awake) awake->post(std::move(message));
     return awake != nullptr;
@@ -82,7 +83,8 @@ queue_ptr actor_definition(node_context& node, mailbox_id id, std::string name) 
   auto made = std::make_shared<queue_definition>();
   made->id = id;
   made->durable = made->of_actor = true;
-  made->port = make_forwarding_port(id, name, way_to(node, name));
+  made->port = make_forwarding_port(
+      id, name, [&node, name](queue_message& message) { return way_to(node, name)(message); });
   made->name = std::move(name);
   return made;
 }
@@ -277,7 +279,7 @@ void actor_registry::wake_all(const kind_entry& of) {
 std::shared_ptr<queue_port> actor_registry::wake(const kind_entry& of, const std::string& name,
                                                  recovered_mailbox recovered,
                                                  const std::shared_ptr<journal>& lead) {
-  const auto path = path_of(name);
+  auto path = path_of(name);
   auto stored = node_.store.read_state(path);
   if (!stored) {
     if (stored.error().code != errc::refused) {
@@ -287,8 +289,7 @@ std::shared_ptr<queue_port> actor_registry::wake(const kind_entry& of, const std
   }
   actor_state state;
   if (lead && !deleted_kinds_.contains(of.kind->name)) sweeps_->begin(of.kind, lead);
-  const auto removed = removing_.find(name);
-  const bool is_new = !*stored || removed != removing_.end();
+  const bool is_new = !*stored || removing_.contains(name);
   if (!is_new) {
     state = std::move(**stored);
   } else {
@@ -302,18 +303,22 @@ std::shared_ptr<queue_port> actor_registry::wake(const kind_entry& of, const std
   recovered.used = std::max(recovered.used, state.used);
   auto figures = of.figures;
   if (lead) figures.count_turns_in(group_turns_[lead->group()]);
+  const auto id = state.mailbox;
+  auto first = is_new ? first_write_of(name, state) : nullptr;
   auto port = add_actor(node_, *of.members,
-                        {state.mailbox, name, path, of.rules, of.kind->supervision, true,
-                         of.kind->may_wait ? runs::waiting_handlers : runs::handlers, lead, is_new},
-                        recovered, handler_maker_for(of.kind, figures, state, of.threads, epochs));
-  port->elsewhere = lead ? way_within(lead, name) : way_to(node_, name);
+                        {id,
+                         name,
+                         std::move(path),
+                         {},
+                         of.kind->supervision,
+                         true,
+                         of.kind->may_wait ? runs::waiting_handlers : runs::handlers,
+                         lead,
+                         is_new,
+                         of.rules},
+                        recovered, handler_maker_for(of.kind, figures, std::move(state), of.threads, epochs));
+  port->elsewhere = lead ? way_within(lead, name) : way_to(node_, port->origin->name);
   if (is_new) {
-    // Before any message for it can be written, the store knows whose mailbox this is. If the actor fell asleep before that,
-    // whoever woke it would find no state, and make another mailbox for the same path, which the store refuses.
-    auto first = std::make_shared<outgoing>();
-    // A full disk may delay the removal, so it is repeated.
-    if (removed != removing_.end()) first->writes.states.push_back(removal_of(path, removed->second.second));
-    first->writes.states.push_back({state, false});
     const std::lock_guard guard{port->reserved_mutex};
     port->is_in_store = false;
     port->first_write = std::move(first);
@@ -322,12 +327,24 @@ std::shared_ptr<queue_port> actor_registry::wake(const kind_entry& of, const std
   return port;
 }
 
+// The caller holds the lock. The store must know the owner of a mailbox before its first message. Otherwise the next
+// wake-up would find no state, and make a second mailbox for the same path.
+std::shared_ptr<outgoing> actor_registry::first_write_of(const std::string& name,
+                                                         const actor_state& state) const {
+  auto first = std::make_shared<outgoing>();
+  // A full disk may delay the removal, so it is repeated.
+  if (const auto removed = removing_.find(name); removed != removing_.end())
+    first->writes.states.push_back(removal_of(state.path, removed->second.second));
+  first->writes.states.push_back({state, false});
+  return first;
+}
+
 // Under the lock. The id is one part of a path as it stands.
 const actor_registry::kind_entry* actor_registry::kind_of(std::string_view name) const {
   const auto slash = name.find('/');
   if (slash == std::string_view::npos || slash + 1 == name.size()) return nullptr;
   const auto found = kinds_.find(name.substr(0, slash));
-  if (found == kinds_.end() || path_part(name.substr(slash + 1)) != name.substr(slash + 1)) return nullptr;
+  if (found == kinds_.end() || !is_path_part(name.substr(slash + 1))) return nullptr;
   return &found->second;
 }
 
@@ -341,10 +358,13 @@ std::shared_ptr<queue_port> actor_registry::find(std::string_view name) {
     if (group == group_id{} && home == node_.number) return find_awake(name);
     return homes_->proxy_for(name, *home, group);
   }
+  // The supervisor's thread may preempt this one, so it is woken after the locks are released.
+  std::optional<woken_together> after_unlock;
   const std::lock_guard guard{mutex_};
   if (!deleted_kinds_.empty() && deleted_kinds_.contains(kind_in_name(name))) return nullptr;
   if (const auto found = awake_.find(name); found != awake_.end()) return found->second;
   const auto* kind = kind_of(name);
+  if (!woken_together::is_active()) after_unlock.emplace();
   return kind == nullptr ? nullptr : wake(*kind, std::string{name}, {});
 }
 
@@ -616,7 +636,7 @@ std::vector<std::shared_ptr<queue_port>> actor_registry::dead_letter_queues() co
   {
     const std::lock_guard guard{mutex_};
     for (const auto& [name, entry] : kinds_) {
-      if (entry.rules.makes_dead_letter_queue) names.push_back(entry.kind->dead_letter_queue());
+      if (entry.rules->makes_dead_letter_queue) names.push_back(entry.kind->dead_letter_queue());
     }
   }
   std::vector<std::shared_ptr<queue_port>> out;

@@ -193,7 +193,7 @@ private:
   struct kind_entry {
     std::shared_ptr<const actor_kind> kind;
     std::shared_ptr<supervisor> members;
-    mailbox_rules rules;  // of its actors' mailboxes
+    std::shared_ptr<const mailbox_rules> rules;  // of its actors' mailboxes
     kind_stats figures;
     std::shared_ptr<activity_threads> threads{};  // null unless it is an activity
   };
@@ -209,6 +209,8 @@ private:
   [[nodiscard]] mailbox_id& last_mailbox_in(group_id group);
   std::shared_ptr<const key_epochs> epochs_for(const actor_kind& kind, journal* lead);
   void remove(const queue_port& port);
+  [[nodiscard]] std::shared_ptr<outgoing> first_write_of(const std::string& name,
+                                                         const actor_state& state) const;
   void wake_actors_of(const std::shared_ptr<journal>& lead);
   [[nodiscard]] const kind_entry* kind_of(std::string_view name) const;
   using kind_map = std::map<std::string, std::shared_ptr<const actor_kind>, std::less<>>;

@@ -118,7 +118,7 @@ actor_directory::ports actor_registry::update_awake_actors(const kind_map& chang
   ports out;
   for (const auto& [name, port] : awake_) {
     if (!changed.contains(kind_in_name(name))) continue;
-    if (const auto* const entry = kind_of(name)) port->set_rules(entry->rules);
+    if (const auto* const entry = kind_of(name)) port->set_rules(*entry->rules);
     out.push_back(port);
   }
   return out;
@@ -158,7 +158,7 @@ actor_registry::kind_entry& actor_registry::put_kind(const std::shared_ptr<const
   auto& entry = to.at(name);
   if (kind->is_workflow && !entry.kind->is_workflow) entry.figures.add_run_counters(node_.system, name);
   entry.kind = kind;
-  entry.rules = kind->mailbox();
+  entry.rules = std::make_shared<const mailbox_rules>(kind->mailbox());
   sweeps_->replace(kind, is_deleted);
   return entry;
 }

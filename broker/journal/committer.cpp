@@ -531,6 +531,7 @@ private:
 
   void give_back(write_batch&& b) {
     if (b.with) node_.store.take_back(b.with->writes.logs);
+    if (b.with && b.with->creation) again_.push_back(waiting{b.from->take_creation(*b.with)});
     if (!b.from) {
       again_.push_back(waiting{std::move(b)});
     } else {

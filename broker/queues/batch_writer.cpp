@@ -23,9 +23,21 @@ void batch_writer::begin(worker_actor::pointer self) noexcept {
   is_waiting_ = is_finishing_ = false;
 }
 
+[[gnu::always_inline]] inline void batch_writer::on_sent() {
+  is_writing_ = true;
+  port_.origin->node.reached("batch.sent");
+  fault_site("mailbox.batch_sent", port_.described);
+}
+
 void batch_writer::write(journal_batch batch, outgoing with) {
   expects(!is_writing_, "one batch is under way at a time");
-  if (!with.empty()) under_way_ = std::make_shared<outgoing>(std::move(with));
+  if (!with.empty()) {
+    under_way_ = std::make_shared<outgoing>(std::move(with));
+    if (std::exchange(creates_actor_, false)) {
+      port_.create_actor_with({port_.shared_from_this(), port_.id, std::move(batch), under_way_, nullptr});
+      return on_sent();
+    }
+  }
   send(std::move(batch), /*may_linger=*/false);
 }
 
@@ -38,9 +50,7 @@ void batch_writer::send(journal_batch batch, bool may_linger) {
   if (batch.appends.empty()) early_.reset();
   if (early_) early_->apply(batch);
   journal().write({port_.shared_from_this(), port_.id, std::move(batch), under_way_, nullptr, may_linger});
-  is_writing_ = true;
-  port_.origin->node.reached("batch.sent");
-  fault_site("mailbox.batch_sent", port_.described);
+  on_sent();
 }
 
 void batch_writer::write_unawaited(journal_batch batch) {

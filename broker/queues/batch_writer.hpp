@@ -52,6 +52,8 @@ public:
   [[nodiscard]] batch_limits batch_max() const noexcept { return journal().batch_max(); }
   // `with` is what goes to other mailboxes in the same transaction.
   void write(journal_batch batch, outgoing with = {});
+  // The next batch, which must have a `with`, goes through `queue_port::create_actor_with`.
+  void create_actor_next() noexcept { creates_actor_ = true; }
   // The journal may keep this batch for a moment, until it has another one to write.
   void write_lingering(journal_batch batch);
   // Nothing waits for this batch until the next call of `await_answer`.
@@ -86,6 +88,7 @@ public:
 
 private:
   void send(journal_batch batch, bool may_linger);
+  void on_sent();
   [[nodiscard]] posthorn::journal& journal() const noexcept { return port_.origin->journal; }
 
   queue_port& port_;
@@ -93,6 +96,7 @@ private:
   std::shared_ptr<outgoing> under_way_;      // went with the batch under way; the journal reads it
   std::shared_ptr<early_encryption> early_;  // null unless announced messages wait
   bool is_writing_ = false, is_waiting_ = false, is_finishing_ = false, is_unawaited_ = false;
+  bool creates_actor_ = false;
 };
 
 }  // namespace posthorn

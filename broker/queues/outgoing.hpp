@@ -59,13 +59,14 @@ struct outgoing {
   std::shared_ptr<const direct_answers> answers_to;
   flow_batch flows;                           // is counted when the messages are handed over
   std::vector<std::function<void()>> traces;  // These run when the messages are handed over.
+  std::shared_ptr<outgoing> creation;         // see `queue_port::create_actor_with`
 
   [[nodiscard]] bool empty() const noexcept {
     return parcels.empty() && passed.empty() && answers.empty() && traces.empty() && writes.states.empty() &&
            writes.timers.empty() && writes.events.empty() && writes.prune_events.empty() &&
            writes.uses.empty() && writes.seen.empty() && writes.binned.empty() && writes.unbinned.empty() &&
-           writes.receipts.empty() && writes.records.empty() && writes.entries.empty() && writes.logs.empty() &&
-           erasures.empty();
+           writes.receipts.empty() && writes.records.empty() && writes.entries.empty() &&
+           writes.logs.empty() && erasures.empty();
   }
   // False: the mailbox is closed. `now` in milliseconds since 1970. `from` is the journal that will write this; a message
   // for a mailbox of another journal goes into an outbox.

@@ -3,7 +3,9 @@
 #include "actors/run_here.hpp"
 #include "actors/supervisor.hpp"
 #include "broker/interfaces/replication.hpp"
+#include "broker/queues/batch_encryption.hpp"
 #include "broker/queues/merged_messages.hpp"
+#include "broker/queues/outgoing.hpp"
 #include "broker/queues/removed_queue.hpp"
 #include "broker/queues/succession.hpp"
 #include "broker/queues/vhost.hpp"
@@ -56,6 +58,7 @@ bool tell_lead(queue_port& proxy, queue_message& message) {
 }  // namespace
 
 queue_port::queue_port() = default;
+queue_port::queue_port(std::shared_ptr<const mailbox_rules> rules) : rules_{std::move(rules)} {}
 queue_port::~queue_port() = default;
 
 void queue_port::make_figures() {
@@ -144,15 +147,40 @@ void queue_port::create_actor() {
   if (first_write) write_first();
 }
 
+void queue_port::create_actor_with(write_batch batch) {
+  const std::lock_guard guard{reserved_mutex};
+  const auto has_one_state = [](const std::shared_ptr<outgoing>& one) {
+    return one && one->writes.states.size() == 1 && !one->writes.states.front().forget;
+  };
+  if (has_one_state(first_write) && has_one_state(batch.with)) {
+    batch.with->writes.states.front().is_update = false;
+    batch.with->creation = std::exchange(first_write, nullptr);
+    is_in_store = true;  // The actor stays awake until its batch is answered.
+  } else if (first_write) {
+    write_first();
+  }
+  origin->journal.write(std::move(batch));
+}
+
+write_batch queue_port::take_creation(outgoing& unwritten) {
+  auto out = creation_batch(std::exchange(unwritten.creation, nullptr));
+  encrypt_batch(origin->node, out);
+  const std::lock_guard guard{reserved_mutex};
+  is_in_store = false;
+  return out;
+}
+
 // The caller holds `reserved_mutex`, so that no message for the mailbox reaches the journal earlier.
-void queue_port::write_first() {
+void queue_port::write_first() { origin->journal.write(creation_batch(std::exchange(first_write, nullptr))); }
+
+write_batch queue_port::creation_batch(std::shared_ptr<outgoing> first) {
   const auto on_written = [weak = weak_from_this()] {
     const auto alive = weak.lock();
     if (!alive) return;
     const std::lock_guard guard{alive->reserved_mutex};
     alive->is_in_store = true;
   };
-  origin->journal.write({nullptr, id, {}, std::exchange(first_write, nullptr), on_written});
+  return {nullptr, id, {}, std::move(first), on_written};
 }
 
 void queue_port::take_reserved(const std::vector<loaded_message>& stored) {

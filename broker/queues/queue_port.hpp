@@ -114,6 +114,7 @@ struct queue_port final : mailbox_port, std::enable_shared_from_this<queue_port>
   static constexpr const char* kind = "posthorn.queue";
 
   queue_port();
+  explicit queue_port(std::shared_ptr<const mailbox_rules> rules);
   ~queue_port() override;
 
   // Any thread.
@@ -125,6 +126,11 @@ struct queue_port final : mailbox_port, std::enable_shared_from_this<queue_port>
   // Writes the first state of a new durable actor, unless that has happened. Call it before anything is written
   // to the actor's mailbox.
   void create_actor();
+  // Writes the first batch of a new durable actor to the node's own journal. If the batch has a state, it replaces
+  // `first_write`, which it keeps in `outgoing::creation`.
+  void create_actor_with(write_batch batch);
+  // The journal calls this if it has no room for such a batch, and retries the result before all later batches.
+  [[nodiscard]] write_batch take_creation(outgoing& unwritten);
   // Messages have come for which sequences were reserved. By its actor.
   void take_reserved(const std::vector<loaded_message>& stored);
   [[nodiscard]] mailbox_logic& logic() noexcept { return *state; }
@@ -276,6 +282,7 @@ private:
   void wake();
   void make_figures();
   void write_first();
+  [[nodiscard]] write_batch creation_batch(std::shared_ptr<outgoing> first);
 
   std::atomic<bool> is_silent_{false};
   sequence last_at_start_{};  // under `reserved_mutex`

@@ -168,7 +168,8 @@ void problem_list::begin(problem_kind what, const std::string& path, std::string
 
 void problem_list::end(problem_kind what, const std::string& path) {
   const std::lock_guard guard{mutex_};
-  if (entries_.erase({what, path}) != 0) version_.fetch_add(1, std::memory_order_relaxed);
+  if (!entries_.empty() && entries_.erase({what, path}) != 0)
+    version_.fetch_add(1, std::memory_order_relaxed);
 }
 
 bool problem_list::has(problem_kind what, const std::string& path) const {
@@ -179,6 +180,7 @@ bool problem_list::has(problem_kind what, const std::string& path) const {
 std::optional<known_problem> problem_list::find(std::span<const problem_kind> kinds,
                                                 const std::string& path) const {
   const std::lock_guard guard{mutex_};
+  if (entries_.empty()) return std::nullopt;
   for (const auto what : kinds) {
     if (const auto found = entries_.find({what, path}); found != entries_.end()) return found->second;
   }

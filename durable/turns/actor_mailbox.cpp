@@ -10,6 +10,8 @@
 #include "durable/turns/remote_turns.hpp"
 #include "durable/turns/turn_runner.hpp"
 
+#include <caf/disposable.hpp>
+
 #include <algorithm>
 #include <chrono>
 #include <string>
@@ -21,6 +23,8 @@ namespace {
 
 // Beside those of a mailbox_actor and a turn_runner.
 constexpr std::uint64_t idle_tick = 3;
+// Idle timers are rounded up by at most this time, so that many actors share one wake-up of each thread.
+constexpr std::chrono::milliseconds idle_step_max{100};
 // A message waits this many milliseconds for the result of its worker before it is written. One sync then serves both.
 constexpr std::int64_t write_hold_max = 10;
 
@@ -34,6 +38,9 @@ public:
     // fallen asleep.
     watches_peers_ = false;
   }
+
+  // A pending timer would keep the memory of the CAF actor.
+  ~actor_mailbox() override { idle_timer_.dispose(); }
 
   void begin(worker_actor::pointer self, bool) override {
     if (!begin_work(self)) return;
@@ -171,6 +178,7 @@ private:
   }
 
   void end_run(std::int64_t now) override {
+    if (is_creation_due_ && !is_write_held_) create_now();
     const auto depth = box_.ready_count() + box_.held_count() + box_.delayed_count();
     share_.report(port_, depth);
     const bool some_wait = depth != 0;
@@ -209,6 +217,8 @@ private:
 
   outgoing take_outgoing(journal_batch&) override {
     turns_.handler().complete_batch(next_, {port_.last_sequence.load(std::memory_order_relaxed)});
+    if (is_creation_due_ && next_.writes.states.empty()) create_now();
+    if (std::exchange(is_creation_due_, false)) writer_.create_actor_next();
     turns_.on_batch_taken();
     ++batches_taken_;
     if (!next_.writes.timers.empty())
@@ -226,9 +236,18 @@ private:
 
   void arm_idle() {
     is_idle_armed_ = true;
-    if (const auto after = turns_.idle_after(); after.count() > 0) {
-      self_->delayed_send(self_, after, tick{idle_tick});
+    const auto after = turns_.idle_after();
+    if (after.count() <= 0) return;
+    auto& clock = node_.system.clock();
+    auto due = clock.now() + after;
+    if (node_.simulated == nullptr) {
+      const auto step = std::clamp(after / 16, std::chrono::milliseconds{1}, idle_step_max);
+      due += step - due.time_since_epoch() % step;
     }
+    idle_timer_.dispose();
+    idle_timer_ = clock.schedule_message(
+        due, caf::weak_actor_ptr{self_->ctrl()},
+        caf::make_mailbox_element(nullptr, caf::make_message_id(), {}, tick{idle_tick}));
   }
 
   void sleep_if_idle() {
@@ -274,8 +293,15 @@ private:
     mailbox_actor::handle(message);
   }
   void expect_messages() {
-    if (last_message_in_ == 0) port_.create_actor();
+    // A first write of its own would start a commit, and the first turn would wait for the next one.
+    if (last_message_in_ == 0) is_creation_due_ = true;
+    if (is_creation_due_ && (records_ || writer_.is_writing())) create_now();
     last_message_in_ = batches_taken_ + 1;
+  }
+
+  void create_now() {
+    is_creation_due_ = false;
+    port_.create_actor();
   }
 
   void handle(order_actor& message) {
@@ -372,9 +398,11 @@ private:
                                 last_turn_in_ = 0;
   std::vector<std::shared_ptr<actor_command>> pending_orders_;  // they wait for a worker
   std::int64_t held_until_ = 0;
+  caf::disposable idle_timer_;
   bool is_idle_armed_ = false;
-  bool is_outdated_ = false;  // its handler has to be replaced
-  bool has_served_ = false;   // it has had a turn, a query or an order since it woke
+  bool is_creation_due_ = false;  // a message has come, and `queue_port::first_write` may still wait
+  bool is_outdated_ = false;      // its handler has to be replaced
+  bool has_served_ = false;       // it has had a turn, a query or an order since it woke
 };
 
 }  // namespace

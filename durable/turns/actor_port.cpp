@@ -38,18 +38,20 @@ std::unique_ptr<mailbox_logic> make_led_actor(queue_port& port, const backoff& p
 
 }  // namespace
 
-std::shared_ptr<queue_port> add_actor(node_context& node, supervisor& under, const actor_mailbox_spec& spec,
+std::shared_ptr<queue_port> add_actor(node_context& node, supervisor& under, actor_mailbox_spec spec,
                                       const recovered_mailbox& recovered, handler_maker make_handler) {
-  auto port = std::make_shared<queue_port>();
+  auto port = std::make_shared<queue_port>(
+      spec.kind_rules ? std::move(spec.kind_rules)
+                      : std::make_shared<const mailbox_rules>(std::move(spec.rules)));
   port->id = spec.id;
   port->durable = spec.durable;
-  port->set_rules(spec.rules);
-  port->path = spec.path;
+  port->path = std::move(spec.path);
   port->is_new = spec.is_new;
-  port->described = "actor '" + spec.name + "'";
+  port->described.reserve(spec.name.size() + 8);
+  port->described.append("actor '").append(spec.name).append("'");
   port->last_sequence = std::max(recovered.last, recovered.used).value;
   port->origin = std::make_unique<const queue_origin>(
-      queue_origin{node, spec.lead ? *spec.lead : *node.journal, node.actors_vhost, spec.name});
+      queue_origin{node, spec.lead ? *spec.lead : *node.journal, node.actors_vhost, std::move(spec.name)});
   port->lead = spec.lead;
   port->group = port->origin->journal.group();
   auto handler = make_handler(*port);
@@ -59,7 +61,7 @@ std::shared_ptr<queue_port> add_actor(node_context& node, supervisor& under, con
                     : make_actor_logic(*port, recovered, pause, std::move(handler), std::move(make_handler));
   auto supervision = spec.supervision;
   supervision.back_off = {};
-  const auto id_in_kind = spec.path.substr(spec.path.rfind('/') + 1);
+  const auto id_in_kind = port->path.substr(port->path.rfind('/') + 1);
   auto child = child_of(node, port, supervision, id_in_kind, "durable actor", spec.what);
   child.has_worked = [weak = std::weak_ptr<queue_port>{port}] {
     const auto alive = weak.lock();

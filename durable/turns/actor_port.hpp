@@ -16,13 +16,14 @@ struct actor_mailbox_spec {
   runs what = runs::own_code;
   // With a lead, the actor reads its messages itself, and only `recovered.used` counts.
   std::shared_ptr<journal> lead{};
-  bool is_new = false;  // see `queue_port::is_new`
+  bool is_new = false;                                // see `queue_port::is_new`
+  std::shared_ptr<const mailbox_rules> kind_rules{};  // replaces `rules` unless it is null
 };
 using handler_maker = std::function<std::unique_ptr<message_handler>(queue_port&)>;
 // The mailbox of a durable actor. `under` is the supervisor of its kind. `make_handler` is called at once, and is kept: the
 // actor calls it again whenever its mailbox is rebuilt after a failure.
 [[nodiscard]] std::shared_ptr<queue_port> add_actor(node_context& node, supervisor& under,
-                                                    const actor_mailbox_spec& spec,
+                                                    actor_mailbox_spec spec,
                                                     const recovered_mailbox& recovered,
                                                     handler_maker make_handler);
 

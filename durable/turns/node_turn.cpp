@@ -21,7 +21,7 @@ namespace posthorn {
 namespace {
 
 constexpr std::string_view capnp_content = "application/x-capnp", json_content = "application/json";
-constexpr std::uint8_t persistent_mode = 2;
+constexpr std::size_t usual_properties_size = 240;
 constexpr std::size_t questions_max = 1000;
 
 // A replicated mailbox is known to be full only within its group. An outbox waits for room in all others.
@@ -101,27 +101,32 @@ std::string node_turn::idempotency_key() const {
 envelope_ptr node_turn::make(std::string_view exchange, std::string_view key, const typed_message& m,
                              const extras& with) const {
   check_message(exchange, key, m);
-  basic_properties properties;
-  properties.content_type = std::string{m.format == body_format::json ? json_content : capnp_content};
-  properties.delivery_mode = persistent_mode;
+  const auto expiration =
+      with.expiration.count() != 0 ? std::to_string(with.expiration.count()) : std::string{};
+  property_views properties{.content_type = m.format == body_format::json ? json_content : capnp_content,
+                            .correlation_id = with.correlation,
+                            .expiration = expiration,
+                            .message_id = with.message_id};
   // A worker may publish without a type.
   if (!m.type.empty() || !p_.kind.reads_only_json()) properties.type = m.type;
   if (m.format == body_format::json && p_.kind.reads_only_json() && !m.type.starts_with("posthorn."))
-    properties.app_id = std::string{requests::turn_app_id};
-  if (!with.correlation.empty()) properties.correlation_id = std::string{with.correlation};
+    properties.app_id = requests::turn_app_id;
   if (with.with_reply_to) properties.reply_to = p_.name;
   if (with.is_urgent) properties.priority = requests::urgent_priority;
-  if (!with.message_id.empty()) properties.message_id = std::string{with.message_id};
-  if (with.expiration.count() != 0) properties.expiration = std::to_string(with.expiration.count());
-  auto headers = with.headers != nullptr ? *with.headers : field_table{};
+  field_table headers;
+  if (with.headers != nullptr && !with.headers->empty()) {
+    properties.headers = with.headers;
+    if (p_.trace != nullptr || !with.schedule.empty() || with.is_change) headers = *with.headers;
+  }
   if (p_.trace != nullptr) p_.trace->add_to(headers);
   if (!with.schedule.empty())
     headers.add(std::string{schedule_header}, field_value::of_string(with.schedule));
   if (with.is_change) headers.add("x-actor", field_value::of_string(p_.name));
   if (with.is_change && forgets()) headers.add("x-forgotten", field_value::of_bool(true));
-  if (!headers.empty()) properties.headers = std::move(headers);
+  if (!headers.empty()) properties.headers = &headers;
   std::string encoded;
-  encode_properties(properties, encoded);
+  encoded.reserve(usual_properties_size);
+  encode_property_views(properties, encoded);
   return make_envelope(exchange, key, std::as_bytes(std::span{encoded}), true, m.body);
 }
 

@@ -187,7 +187,7 @@ bool turn_runner::take(effects& fx, outgoing& to, std::int64_t now) {
   if (!timers_.empty()) timers_.fall_due(now, {port_.last_sequence.load(std::memory_order_relaxed)});
   // A turn takes no virtual time.
   const auto clock = [this] { return node_.simulated != nullptr ? 0 : actor_status::now(); };
-  auto begun = clock();
+  auto begun = to_take_.empty() && timers_.waiting() == nullptr ? 0 : clock();
   turn_buffers buffers;
   for (std::size_t taken = 0; taken < handler_->turns_at_once(); ++taken) {
     // The mailbox has just handed out what it could; when all of that is taken, there may be more.

@@ -63,7 +63,8 @@ class property_writer {
 public:
   explicit property_writer(std::string& out) : out_{out}, begin_{out.size()} { out.append(2, '\0'); }
 
-  void text(property which, const std::optional<std::string>& value) {
+  template <class Text>
+  void text(property which, const std::optional<Text>& value) {
     if (!value) return;
     expects(value->size() <= 0xFF, "a property that is text has at most 255 octets");
     flags_ |= flag_of(which);
@@ -78,8 +79,12 @@ public:
     big_endian::append(out_, *value);
   }
 
-  void table(property which, const std::optional<field_table>& value) {
-    if (!value) return;
+  void text_unless_empty(property which, std::string_view value) {
+    if (!value.empty()) text(which, std::optional{value});
+  }
+
+  void table(property which, const field_table* value) {
+    if (value == nullptr) return;
     flags_ |= flag_of(which);
     encode_table(*value, out_);
   }
@@ -135,7 +140,7 @@ void encode_properties(const basic_properties& properties, std::string& out) {
   property_writer to{out};
   to.text(property::content_type, properties.content_type);
   to.text(property::content_encoding, properties.content_encoding);
-  to.table(property::headers, properties.headers);
+  to.table(property::headers, properties.headers ? &*properties.headers : nullptr);
   to.number(property::delivery_mode, properties.delivery_mode);
   to.number(property::priority, properties.priority);
   to.text(property::correlation_id, properties.correlation_id);
@@ -147,6 +152,22 @@ void encode_properties(const basic_properties& properties, std::string& out) {
   to.text(property::user_id, properties.user_id);
   to.text(property::app_id, properties.app_id);
   to.text(property::cluster_id, properties.cluster_id);
+  to.finish();
+}
+
+void encode_property_views(const property_views& properties, std::string& out) {
+  constexpr std::optional<std::uint8_t> persistent{2};
+  property_writer to{out};
+  to.text_unless_empty(property::content_type, properties.content_type);
+  to.table(property::headers, properties.headers);
+  to.number(property::delivery_mode, persistent);
+  to.number(property::priority, properties.priority);
+  to.text_unless_empty(property::correlation_id, properties.correlation_id);
+  to.text_unless_empty(property::reply_to, properties.reply_to);
+  to.text_unless_empty(property::expiration, properties.expiration);
+  to.text_unless_empty(property::message_id, properties.message_id);
+  to.text(property::type, properties.type);
+  to.text_unless_empty(property::app_id, properties.app_id);
   to.finish();
 }
 

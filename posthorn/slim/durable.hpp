@@ -57,7 +57,7 @@ template <class Message, class Use>
 void with_body(std::span<const std::byte> body, body_format format, const Use& use,
                unknown_fields unknown = unknown_fields::ignore) {
   if (format == body_format::json) {
-    capnp::MallocMessageBuilder builder;
+    local_builder builder;
     read_json(capnp::Schema::from<Message>(), body, builder, unknown);
     use(builder.getRoot<Message>().asReader());
   } else {
@@ -171,7 +171,7 @@ public:
     using answer_struct = typename detail::answer_type<Answer, Handler>::type;
     const actor_kind::handler run = [handler = std::move(handler)](
                                         raw_turn& raw, std::span<const std::byte> body, body_format format) {
-      capnp::MallocMessageBuilder out;
+      detail::local_builder out;
       detail::with_body<Question>(raw, body, format, [&](typename Question::Reader question) {
         detail::with_state<State>(raw.state_bytes(), [&](typename State::Reader state) {
           auto builder = out.initRoot<answer_struct>();

@@ -82,7 +82,7 @@ void set_reuse(workflows::step_spec& spec, id_reuse policy);
 template <class Message, class Fill>
 [[nodiscard]] workflows::value_ptr value_of(Fill&& fill) {
   (void)is_registered<Message>;
-  capnp::MallocMessageBuilder builder;
+  detail::local_builder builder;
   fill(builder.initRoot<Message>());
   return value_from(capnp::typeId<Message>(), builder);
 }
@@ -154,7 +154,7 @@ public:
       own_->set_outcome(value.raw());
     } else if constexpr (std::is_convertible_v<Value, typename T::Reader>) {
       (void)is_registered<T>;
-      capnp::MallocMessageBuilder builder;
+      detail::local_builder builder;
       const typename T::Reader reader = value;
       builder.setRoot(reader);
       own_->set_outcome({workflows::step_end::done, value_from(capnp::typeId<T>(), builder)});

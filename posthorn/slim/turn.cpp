@@ -15,10 +15,12 @@ struct borrowed_segment::segment {
 };
 
 borrowed_segment::borrowed_segment() {
-  // A turn builds its state and one message at a time.
-  thread_local std::array<segment, 2> own;
-  used_ = own.front().is_borrowed ? &own.back() : &own.front();
-  if (!std::exchange(used_->is_borrowed, true)) return;
+  // A turn builds its request from JSON, its state, and one message at a time.
+  thread_local std::array<segment, 3> own;
+  for (auto& one : own) {
+    used_ = &one;
+    if (!std::exchange(one.is_borrowed, true)) return;
+  }
   from_heap_ = std::make_unique<segment>();
   used_ = from_heap_.get();
 }
