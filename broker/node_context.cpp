@@ -7,6 +7,11 @@
 
 namespace posthorn {
 
+bool node_context::members_support_packed_runs() const noexcept {
+  constexpr std::uint16_t packed_runs_protocol = 17;
+  return schema == nullptr || schema->protocol() >= packed_runs_protocol;
+}
+
 bool node_context::members_support_capnp_kinds() const noexcept {
   constexpr std::uint16_t capnp_kinds_protocol = 16;
   return schema == nullptr || schema->protocol() >= capnp_kinds_protocol;

@@ -190,6 +190,8 @@ struct node_context {
   [[nodiscard]] bool members_support_controls() const noexcept;
   // The same for activities and kinds in Cap'n Proto whose code runs in workers.
   [[nodiscard]] bool members_support_capnp_kinds() const noexcept;
+  // The same for the packed histories of runs.
+  [[nodiscard]] bool members_support_packed_runs() const noexcept;
   // The reason to give a client that asks for one of these, such as "MQTT", too early.
   [[nodiscard]] static refusal needs_upgrade(std::string_view feature);
 

@@ -59,6 +59,8 @@ struct Run {  # The state of a run's actor.
   resets @35 :UInt32;
   resetStep @36 :UInt32;  # These two belong to the last reset.
   resetToken @37 :Text;
+
+  unpackedTailSize @38 :UInt32;  # Unless it is 0, `tail` has Cap'n Proto's packing. Chunks are never packed.
 }
 
 struct Attribute {

@@ -16,6 +16,7 @@
 #include <ctime>
 #include <deque>
 #include <filesystem>
+#include <fstream>
 #include <thread>
 
 namespace {
@@ -26,10 +27,11 @@ using counter::Answer, counter::Ask, counter::ByHand, counter::Counter, counter:
 struct load {
   bool is_by_hand = false;
   std::uint32_t runs = 0, steps = 0;  // without steps, each run sleeps for a year
+  bool calls_activity = false;
 };
 
 struct cost {
-  double seconds = 0, cpu_seconds = 0, heap_bytes = 0;
+  double seconds = 0, cpu_seconds = 0, heap_bytes = 0, written_bytes = 0;
 };
 
 std::string counter_of(std::string_view id) {
@@ -42,6 +44,23 @@ posthorn::flow<Answer> job(posthorn::workflow& w, Job::Reader wish) {
     if (!co_await w.ask<Ask, Answer>(counter_of(w.id()), 1h)) co_return w.fail("no answer");
   }
   co_return [](Answer::Builder) {};
+}
+
+posthorn::flow<Answer> calling_job(posthorn::workflow& w, Job::Reader wish) {
+  for (std::uint32_t n = 0; n < wish.getSteps(); ++n) {
+    if (!co_await w.call<Ask, Answer>("step", [](auto) {})) co_return w.fail("no result");
+  }
+  co_return [](Answer::Builder) {};
+}
+
+// Returns the bytes that this process has passed to write calls.
+double bytes_written() {
+  std::ifstream counters{"/proc/self/io"};
+  std::string name;
+  for (double count = 0; counters >> name >> count;) {
+    if (name == "wchar:") return count;
+  }
+  return 0;
 }
 
 // The same as a state machine: it asks with a deadline, replies at its end, and is forgotten after a week.
@@ -86,12 +105,18 @@ cost measure(const std::string& directory, const load& what) {
         t.state().setCount(t.state().getCount() + 1);
         t.reply<Answer>();
       });
-  (what.is_by_hand ? node->add(counters, job_by_hand(what.steps == 0))
-                   : node->add(counters, posthorn::workflow_kind<Job, Answer>("job", job).idle_after(1s)))
+  const auto workflow =
+      posthorn::workflow_kind<Job, Answer>("job", what.calls_activity ? calling_job : job).idle_after(1s);
+  if (what.calls_activity)
+    node->add(posthorn::activity<Ask, Answer>("step",
+                                              [](posthorn::activity_call&, Ask::Reader, Answer::Builder) {}))
+        .value();
+  (what.is_by_hand ? node->add(counters, job_by_hand(what.steps == 0)) : node->add(counters, workflow))
       .value();
   const auto fill = [&](Job::Builder wish) { wish.setSteps(what.steps); };
   const auto heap = [] { return static_cast<double>(mallinfo2().uordblks + mallinfo2().hblkhd); };
   const auto heap_before = heap();
+  const auto written_before = bytes_written();
   const auto cpu_before = std::clock();
   const auto begun = std::chrono::steady_clock::now();
   if (what.steps == 0) {
@@ -101,7 +126,8 @@ cost measure(const std::string& directory, const load& what) {
     with_window(what.runs, [&](const std::string& name) { return node->ask_later<Job>(name, 1h, fill); });
   }
   return {std::chrono::duration<double>(std::chrono::steady_clock::now() - begun).count(),
-          static_cast<double>(std::clock() - cpu_before) / CLOCKS_PER_SEC, heap() - heap_before};
+          static_cast<double>(std::clock() - cpu_before) / CLOCKS_PER_SEC, heap() - heap_before,
+          bytes_written() - written_before};
 }
 
 cost measure_in_child(const std::string& directory, const load& what) {
@@ -129,7 +155,7 @@ std::array<cost, 2> compare(const std::string& directory, unsigned rounds, const
   for (unsigned n = 0; n < 2 * rounds; ++n) all[n % 2].push_back(measure_in_child(directory, loads[n % 2]));
   std::array<cost, 2> out;
   for (std::size_t side = 0; side < 2; ++side) {
-    for (const auto figure : {&cost::seconds, &cost::cpu_seconds, &cost::heap_bytes}) {
+    for (const auto figure : {&cost::seconds, &cost::cpu_seconds, &cost::heap_bytes, &cost::written_bytes}) {
       std::ranges::sort(all[side], {}, figure);
       out[side].*figure = all[side][rounds / 2].*figure;
     }
@@ -144,16 +170,30 @@ void print_times(const char* what, const std::array<cost, 2>& both) {
   std::fflush(stdout);
 }
 
+void print_step_costs(const std::string& directory, unsigned rounds) {
+  const std::array<load, 2> loads{{{false, 1, 500, true}, {false, 1, 5000, true}}};
+  const auto both = compare(directory, rounds, loads);
+  for (std::size_t side = 0; side < 2; ++side) {
+    const auto steps = loads[side].steps;
+    std::printf("each of %u calls of one run: %.0f us, CPU %.0f us, %.0f bytes written\n", steps,
+                1e6 * both[side].seconds / steps, 1e6 * both[side].cpu_seconds / steps,
+                both[side].written_bytes / steps);
+  }
+  std::fflush(stdout);
+}
+
 }  // namespace
 
 int main(int argc, char** argv) try {
   CLI::App app{"Measures workflows."};
   std::string directory;
-  std::vector<std::string> cases{"hand", "steps", "sleepers"};
+  std::vector<std::string> cases{"hand", "steps", "history", "sleepers"};
   unsigned rounds = 5;
   std::uint32_t runs = 20'000, sleepers = 1'000'000;
   app.add_option("--data-dir", directory, "The stores are created below it")->required();
-  app.add_option("--case", cases, "hand, steps, sleepers")->delimiter(',')->check(CLI::IsMember(cases));
+  app.add_option("--case", cases, "hand, steps, history, sleepers")
+      ->delimiter(',')
+      ->check(CLI::IsMember(cases));
   app.add_option("--rounds", rounds, "Measurements of each side, except for sleepers")
       ->check(CLI::PositiveNumber);
   app.add_option("--runs", runs, "Runs of three steps");
@@ -167,6 +207,7 @@ int main(int argc, char** argv) try {
     if (name == "steps")
       print_times("one run of 10,000 steps against 1,000",
                   compare(directory, rounds, {{{false, 1, 10'000}, {false, 1, 1000}}}));
+    if (name == "history") print_step_costs(directory, rounds);
     if (name != "sleepers") continue;
     const auto both = compare(directory, 1, {{{false, sleepers, 0}, {true, sleepers, 0}}});
     std::printf("heap for %u sleeping runs: %.1f MiB, against %.1f MiB for as many sleeping actors\n",

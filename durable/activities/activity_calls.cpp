@@ -83,9 +83,29 @@ activity_threads::activity_threads(node_context& node, activity_work work, std::
       watcher_{[this](const std::stop_token& until) { watch(until); }} {}
 
 void activity_threads::start(const std::shared_ptr<running_call>& call) {
-  boost::asio::post(pool_, [this, weak = std::weak_ptr{call}] {
-    if (const auto wanted = weak.lock()) run(wanted);
-  });
+  std::unique_lock lock{mutex_};
+  waiting_.push_back(call);
+  wake_thread(lock);
+}
+
+// Threads wake one at a time, so short calls share one. A wake-up for each call took 3 % of the CPU time of a run.
+void activity_threads::wake_thread(std::unique_lock<std::mutex>& lock) {
+  const bool wakes = !waiting_.empty() && !std::exchange(is_waking_, true);
+  lock.unlock();
+  if (wakes) boost::asio::post(pool_, [this] { run_waiting(); });
+}
+
+void activity_threads::run_waiting() {
+  std::unique_lock lock{mutex_};
+  is_waking_ = false;
+  while (!waiting_.empty() && !is_stopping_) {
+    const auto next = std::move(waiting_.front());
+    waiting_.pop_front();
+    // This call may block, so the others need another thread.
+    wake_thread(lock);
+    if (const auto wanted = next.lock()) run(wanted);
+    lock.lock();
+  }
 }
 
 bool activity_threads::abandon(running_call& call) {
@@ -174,6 +194,7 @@ void activity_threads::end(running_call& call, activity_work::reply reply, std::
   call.failure = std::move(failure);
   call.took = clock::now() - begun;
   call.has_ended = true;
+  if (call.is_queue_woken && call.is_queue_woken->exchange(true)) return;
   if (const auto queue = call.queue.lock(); queue && !node_.stopping) queue->post(arrived{});
 }
 
@@ -254,6 +275,7 @@ void queue_calls::start(running_call& call, std::uint64_t kinds_version) {
   if (!call.is_unsaved) call.last_progress.text = stored.progress_of(call.idempotency_key);
   call.earlier_progress = call.last_progress.text;
   if (remote_) return remote_->start(call, kinds_version);
+  call.is_queue_woken = is_woken;
   if (threads_) threads_->start(call.shared_from_this());
 }
 

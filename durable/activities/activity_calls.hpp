@@ -27,6 +27,7 @@
 #include <atomic>
 #include <chrono>
 #include <condition_variable>
+#include <deque>
 #include <exception>
 #include <map>
 #include <memory>
@@ -83,6 +84,7 @@ struct running_call : limited_call, std::enable_shared_from_this<running_call> {
 
   // fixed before the call starts
   std::weak_ptr<queue_port> queue;
+  std::shared_ptr<std::atomic<bool>> is_queue_woken;  // see `queue_calls::is_woken`
   std::string activity, type, earlier_progress, traceparent;
   std::function<void(std::optional<std::string_view>)> send_heartbeat;  // null except in a worker
   call_options options;
@@ -134,6 +136,9 @@ private:
     [[nodiscard]] clock::time_point due() const;
   };
 
+  // Releases the lock.
+  void wake_thread(std::unique_lock<std::mutex>& lock);
+  void run_waiting();
   void run(const std::shared_ptr<running_call>& call);
   void end(running_call& call, activity_work::reply reply, std::exception_ptr failure,
            clock::time_point begun) const;
@@ -144,7 +149,9 @@ private:
   node_context& node_;
   const activity_work work_;
   const std::shared_ptr<crash_log> crashes_;
-  mutable std::mutex mutex_;  // guards the next three
+  mutable std::mutex mutex_;  // guards the next five
+  std::deque<std::weak_ptr<running_call>> waiting_;
+  bool is_waking_ = false;  // A thread is about to take the waiting calls.
   std::map<const running_call*, started_call> started_;
   bool has_news_ = false, is_stopping_ = false;
   std::condition_variable_any news_;
@@ -202,6 +209,8 @@ public:
 
   // True while the journal will wake the queue when it has its lease again.
   const std::shared_ptr<std::atomic<bool>> awaits_lease = std::make_shared<std::atomic<bool>>(false);
+  // True from the end of a call until the queue checks its calls, so that calls which end together wake it once.
+  const std::shared_ptr<std::atomic<bool>> is_woken = std::make_shared<std::atomic<bool>>(false);
   stored_calls stored;
   std::optional<limited_call> dying;  // from the mark of its dead letter until the reply
   bool has_warned = false;            // of progress that it cannot store

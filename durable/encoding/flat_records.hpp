@@ -4,6 +4,7 @@
 #include <capnp/message.h>
 #include <capnp/serialize.h>
 
+#include <array>
 #include <cstddef>
 #include <limits>
 #include <span>
@@ -35,9 +36,16 @@ namespace posthorn::workflows {
 // `size_hint` is the size of its large fields. Cap'n Proto would otherwise clear 8 KiB for each record.
 template <class Struct, class Fill>
 [[nodiscard]] std::vector<std::byte> flat_record(std::size_t size_hint, Fill&& fill) {
-  capnp::MallocMessageBuilder builder{static_cast<unsigned>(size_hint / sizeof(capnp::word) + 64)};
+  const auto word_count = size_hint / sizeof(capnp::word) + 64;
+  std::array<capnp::word, 256> on_stack{};
+  auto builder = word_count <= on_stack.size()
+                     ? capnp::MallocMessageBuilder{kj::arrayPtr(on_stack.data(), on_stack.size())}
+                     : capnp::MallocMessageBuilder{static_cast<unsigned>(word_count)};
   fill(builder.initRoot<Struct>());
-  return byte_vector(capnp::messageToFlatArray(builder).asBytes());
+  std::vector<std::byte> flat(capnp::computeSerializedSizeInWords(builder) * sizeof(capnp::word));
+  kj::ArrayOutputStream out{kj::arrayPtr(reinterpret_cast<kj::byte*>(flat.data()), flat.size())};
+  capnp::writeMessage(out, builder);
+  return flat;
 }
 
 }  // namespace posthorn::workflows

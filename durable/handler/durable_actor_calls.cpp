@@ -21,6 +21,7 @@ bool has_other_calls(const occasion& when) {
 }  // namespace
 
 bool actor_handler::prepare(const delivery& message) {
+  if (*calls_->is_woken) *calls_->is_woken = false;
   if (auto* const call = calls_->find(message.at)) return advance_call(*call);
   const auto& envelope = *message.message;
   const auto type = text_property(envelope.properties(), property::type).value_or("");

@@ -105,6 +105,18 @@ std::uint64_t random_id(node_context& node) {
   return out;
 }
 
+// The system calls took 1 % of the CPU time of a run.
+std::uint64_t random_id_in_turn(node_context& node) {
+  if (node.simulated != nullptr) return node.simulated->next_id();
+  thread_local std::array<std::uint64_t, 32> ids{};
+  thread_local std::size_t left = 0;
+  if (left == 0) {
+    randombytes_buf(ids.data(), sizeof ids);
+    left = ids.size();
+  }
+  return ids[--left];
+}
+
 std::string random_key(node_context& node) {
   const auto first = random_id(node);
   return key_digest(std::to_string(first) + '.' + std::to_string(random_id(node)));

@@ -49,6 +49,8 @@ struct key_epochs {
 [[nodiscard]] std::shared_ptr<const key_epochs> begin_key_epoch(node_context& node, journal& lead,
                                                                 sequence reserved);
 
+// Like `random_id`, with one system call for many ids. Only turns may call it, because a fork would copy the unused ids.
+[[nodiscard]] std::uint64_t random_id_in_turn(node_context& node);
 // On a test node, these two follow from the seed.
 [[nodiscard]] std::uint64_t random_id(node_context& node);
 [[nodiscard]] std::string random_key(node_context& node);

@@ -1,9 +1,12 @@
 #include "durable/workflows/run_history.hpp"
 
 #include "base/time_span.hpp"
+#include "broker/node_context.hpp"
 #include "durable/encoding/flat_records.hpp"
 #include "durable/encoding/known_types.hpp"
 #include "durable/workflow.capnp.h"
+
+#include <capnp/serialize-packed.h>
 
 #include <algorithm>
 #include <array>
@@ -16,8 +19,8 @@ namespace stored = stored_workflow;
 
 constexpr std::string_view history_map = "history", first_map = "first", unanswered_map = "unanswered",
                            undo_map = "undo", attempt_map = "attempts";
-// A record with a tail of this size still fits one page of the store. Most runs never need a chunk.
-constexpr std::size_t tail_size_max = 1536;
+// Each turn writes the tail again, so it is short. A run of a few small steps never needs a chunk.
+constexpr std::size_t tail_size_max = 1024;
 
 // Keys of one length sort by their numbers.
 std::string numbered_key(std::uint64_t number) { return type_text(number).substr(2); }
@@ -189,6 +192,24 @@ void decode_entries(const std::vector<std::byte>& bytes, std::vector<history_ent
   }
 }
 
+// Most bytes of an entry are zero, so packing more than halves it.
+void append_packed(std::span<const std::byte> entry, std::vector<std::byte>& to) {
+  expects(entry.size() <= tail_size_max, "a large entry goes into a chunk");
+  std::array<kj::byte, 2 * tail_size_max> buffer;
+  kj::ArrayOutputStream out{kj::arrayPtr(buffer.data(), buffer.size())};
+  capnp::_::PackedOutputStream{out}.write(entry.data(), entry.size());
+  const auto packed = std::as_bytes(std::span{buffer}).first(out.getArray().size());
+  to.insert(to.end(), packed.begin(), packed.end());
+}
+
+std::vector<std::byte> flat_tail(const run_record& run) {
+  if (run.unpacked_tail_size == 0) return run.tail;
+  std::vector<std::byte> out(run.unpacked_tail_size);
+  kj::ArrayInputStream packed{data_reader(run.tail)};
+  capnp::_::PackedInputStream{packed}.read(out.data(), out.size());
+  return out;
+}
+
 history_entry entry_in(const std::vector<std::byte>& map_value) {
   std::vector<history_entry> entries;
   decode_entries(read_value(map_value)->body, entries);
@@ -234,6 +255,7 @@ run_record record_in(std::span<const std::byte> stored_record) {
   record.entry_count = in.getEntryCount();
   record.history_size = in.getHistorySize();
   record.tail = byte_vector(in.getTail());
+  record.unpacked_tail_size = in.getUnpackedTailSize();
   record.step_count = in.getStepCount();
   record.signal_count = in.getSignalCount();
   record.last_signal = in.getLastSignal();
@@ -358,6 +380,7 @@ void run_history::save() {
     out.setEntryCount(record.entry_count);
     out.setHistorySize(record.history_size);
     out.setTail(data_reader(record.tail));
+    out.setUnpackedTailSize(record.unpacked_tail_size);
     out.setStepCount(record.step_count);
     out.setSignalCount(record.signal_count);
     out.setLastSignal(record.last_signal);
@@ -384,7 +407,7 @@ std::vector<history_entry> run_history::read() const {
     for (const auto& chunk : turn_.map_page(history_map, {}, record.chunk_count))
       decode_entries(read_value(chunk.value)->body, out);
   }
-  decode_entries(record.tail, out);
+  decode_entries(flat_tail(record), out);
   if (out.size() != record.entry_count)
     throw turn_error{"the history of '" + turn_.self() + "' is incomplete"};
   return out;
@@ -399,18 +422,27 @@ void run_history::append(const history_entry& entry) {
     throw run_stopped{"the run '" + turn_.self() + "' has stopped: its history exceeds " +
                       std::to_string(size_max >> 20U) + " MiB: use continue_as_new, or smaller messages"};
   }
-  record.tail.insert(record.tail.end(), bytes.begin(), bytes.end());
   ++record.entry_count;
   if (entry.what == history_entry::event::started) record.step_count = entry.step;
-  if (record.tail.size() <= tail_size_max) return;
-  put_value(turn_, history_map, numbered_key(record.chunk_count++), 0, record.tail);
-  record.tail.clear();
+  if (record.tail.size() + bytes.size() > tail_size_max) {
+    auto chunk = flat_tail(record);
+    chunk.insert(chunk.end(), bytes.begin(), bytes.end());
+    put_value(turn_, history_map, numbered_key(record.chunk_count++), 0, chunk);
+    record.tail.clear();
+    record.unpacked_tail_size = 0;
+  } else if (record.tail.empty() ? turn_.context().node.members_support_packed_runs()
+                                 : record.unpacked_tail_size != 0) {
+    append_packed(bytes, record.tail);
+    record.unpacked_tail_size += static_cast<std::uint32_t>(bytes.size());
+  } else {
+    record.tail.insert(record.tail.end(), bytes.begin(), bytes.end());
+  }
 }
 
 void run_history::clear() {
   if (record.chunk_count != 0) turn_.map_clear(history_map);
   if (!record.release.empty()) turn_.map_clear(attempt_map);
-  record.chunk_count = record.entry_count = record.step_count = 0;
+  record.chunk_count = record.entry_count = record.step_count = record.unpacked_tail_size = 0;
   record.history_size = 0;
   record.tail.clear();
 }

@@ -57,6 +57,7 @@ struct run_record {
   std::uint64_t continuations = 0, parent_continuations = 0;
   std::uint32_t resets = 0, reset_step = 0;
   std::string reset_token{};
+  std::uint32_t unpacked_tail_size = 0;
 
   [[nodiscard]] bool has_ended() const noexcept { return state >= run_state::completed; }
   [[nodiscard]] bool is_cleaning_up() const noexcept {

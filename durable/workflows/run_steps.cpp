@@ -70,7 +70,8 @@ void run_steps::address(history_entry& start) const {
     return;
   if (auto receiver = receiver_of(spec); receiver != spec.name) spec.receiver = std::move(receiver);
   // An older member would ignore the id, and so give the attempts that it runs another key.
-  if (spec.call_id == 0 && turn_.supports_sagas()) spec.call_id = random_id(turn_.context().node) | 1U;
+  if (spec.call_id == 0 && turn_.supports_sagas())
+    spec.call_id = random_id_in_turn(turn_.context().node) | 1U;
 }
 
 // The id begins like that of the parent, so that a shard key can keep the two together.

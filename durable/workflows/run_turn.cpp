@@ -129,7 +129,7 @@ void run_turn::begin_history(value_ptr input) {
   expects(history_.unsent.empty(), "no unsent step is lost with its history");
   steps_.forget_closing();
   history_.clear();
-  run_.nonce = random_id(turn_.context().node);
+  run_.nonce = random_id_in_turn(turn_.context().node);
   history_.append(
       {.at = event_time(), .spec = {.input = std::move(input)}, .resumes_losers = turn_.supports_sagas()});
 }

@@ -187,7 +187,8 @@ public:
       };
       work.run = [compute = work.compute](running_call& running, std::span<const std::byte> body,
                                           body_format format) -> activity_work::reply {
-        const auto made = std::make_shared<capnp::MallocMessageBuilder>();
+        // The default first segment has 8 KiB, and clearing it took a third of a short call.
+        const auto made = std::make_shared<capnp::MallocMessageBuilder>(32U);
         compute(running, body, format, *made);
         return [made](raw_turn& raw) { turn<Request>{raw}.reply(made->getRoot<Result>()); };
       };
