@@ -434,6 +434,7 @@ void broker::stop(std::string_view how) {
 
 void broker::abandon() {
   if (!runtime_) return;
+  runtime_->context.stopping = true;
   if (runtime_->load) runtime_->load->stop();
   drop_unfinished_effects();
   const auto* const registry = runtime_->context.durable;

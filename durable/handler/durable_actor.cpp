@@ -84,9 +84,9 @@ result<void> actor_handler::begin() {
     const bool is_new = port_.is_new.exchange(false);
     if (is_new) entries_.mark_empty();
     has_run_ended_ = kind_->is_workflow && has_run_ended(state_.state);
-    const auto last = is_new                       ? result<std::uint64_t>{0U}
-                      : is_loaded_by_worker()      ? last_event_of(node_, name_, state_.last_event)
-                                                   : replay_events(node_, *kind_, name_, state_);
+    const auto last = is_new                  ? result<std::uint64_t>{0U}
+                      : is_loaded_by_worker() ? last_event_of(node_, name_, state_.last_event)
+                                              : replay_events(node_, *kind_, name_, state_);
     if (!last) return last.error();
     last_event_ = *last;
     if (remote_ && last_event_ != state_.last_event) remote_->expect_events(last_event_);
@@ -383,7 +383,8 @@ void actor_handler::derive(raw_turn& turn) {
   // Most steps change nothing by which a run is found.
   if (!is_indexed_ || (has_changed && !(kind_->is_workflow && are_indexed_alike(state, state_.state)))) {
     if (supports_orders(node_)) update_indexes(*kind_, state, entries_, state_owner());
-    if (kind_->is_workflow && node_.members_support_controls()) update_run_index(facts_of_run(state), entries_);
+    if (kind_->is_workflow && node_.members_support_controls())
+      update_run_index(facts_of_run(state), entries_);
   }
   if (has_changed) publish_change(*kind_, *next, turn);
 }

@@ -160,7 +160,8 @@ private:
   std::size_t stashed_ = 0;                   // messages that are set aside
   volatile_timers timers_;
   std::unique_ptr<result_offers> offers_;  // null until an activity makes one
-  std::shared_ptr<result_offer> offered_;  // Its reply is the next message of a run, and is not in the mailbox.
+  std::shared_ptr<result_offer>
+      offered_;             // Its reply is the next message of a run, and is not in the mailbox.
   std::int64_t armed_ = 0;  // when the next timer_tick is due; 0: none is
   bool changed_ = false;    // the message_handler has something to save
   std::optional<std::string> failed_;

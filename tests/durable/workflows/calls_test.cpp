@@ -108,4 +108,71 @@ TEST_CASE_METHOD(outage, "an option drops only the dead letters that are handled
   CHECK(problems() == "compensation_failed 1");
 }
 
+flow<Balance> three_calls(workflow& w, Deposit::Reader) {
+  for (const auto* const name : {"a", "b", "c"}) co_await act(w, name);
+  co_return amount(3);
+}
+
+// The first run creates the activity's queue, which takes commits of its own.
+struct second_run : outage {
+  second_run() {
+    add(three_calls);
+    start(1, "run/0");
+    REQUIRE(result() == 3);
+    node.advance(5s);
+    done.clear();
+    keys.clear();
+  }
+  node_context& context() { return node.broker().context(); }
+};
+
+TEST_CASE_METHOD(second_run, "a run of three calls takes four commits, and leaves memory at its end",
+                 "[workflow]") {
+  const auto commits = context().counters.commits->value();
+  node.send<Deposit>("run/1");
+  node.run();
+  CHECK(done == "a b c");
+  CHECK(context().counters.commits->value() - commits == 4);
+  CHECK_FALSE(context().actors->find_awake("run/1"));
+  CHECK(context().actors->state_of("run/1").value()->state.size() < 800);
+  if (GENERATE(false, true)) node.crash_and_restart();
+  node.advance(1h);
+  CHECK(done == "a b c");
+  CHECK(steps() == "call:done call:done call:done");
+  CHECK_FALSE(context().actors->find_awake("act/1"));
+}
+
+TEST_CASE_METHOD(second_run, "a crash repeats only the call whose outcome was not committed", "[workflow]") {
+  const auto commit = GENERATE(2U, 3U, 4U);
+  const bool is_committed = GENERATE(false, true);
+  node.fail_at(is_committed ? "commit.done" : "commit.begun", commit);
+  node.send<Deposit>("run/1");
+  node.run();
+  REQUIRE(node.has_crashed());
+  node.crash_and_restart();
+  node.advance(1min);
+  const std::vector<std::string> repeated{"a a b c", "a b b c", "a b c c"};
+  CHECK(done == (is_committed ? "a b c" : repeated.at(commit - 2)));
+  for (const auto& [call, its_keys] : keys) CHECK(its_keys.size() == 1);
+  CHECK(field("state") == "completed");
+}
+
+TEST_CASE_METHOD(second_run, "a result that its run cannot take is stored, and its call is not repeated",
+                 "[workflow]") {
+  node.add(activity<Transfer, Balance>("trap", [this](activity_call&, Transfer::Reader, Balance::Builder) {
+    if (++charges == 2) node.fail_next_turn("trapped/1", "not now", 2);
+  }));
+  add_child("trapped", [](workflow& w, Deposit::Reader) -> flow<Balance> {
+    co_await w.call<Transfer, Balance>("trap");
+    co_return co_await w.call<Transfer, Balance>("trap");
+  });
+  node.send<Deposit>("trapped/1");
+  node.run();
+  REQUIRE(charges == 2);
+  if (GENERATE(false, true)) node.crash_and_restart();
+  node.advance(1min);
+  CHECK(charges == 2);
+  CHECK(field("state", "trapped/1") == "completed");
+}
+
 }  // namespace calls_test
