@@ -7,8 +7,68 @@
 
 #include <algorithm>
 #include <array>
+#include <charconv>
+#include <utility>
 
 namespace posthorn::requests {
+namespace {
+
+// The members that do not fit the header's type keep their defaults.
+struct option_value {
+  bool flag = false;
+  std::int64_t number = 0;
+  std::string_view text{};
+};
+
+void set_option(options& out, std::string_view name, const option_value& value) {
+  // Any client can set these headers, and sums with them must not overflow.
+  const auto time = std::clamp<std::int64_t>(value.number, 0, INT64_MAX / 2);
+  if (name == reply_always_header) out.replies_always = value.flag;
+  if (name == optional_header) out.is_optional = value.flag;
+  if (name == deferred_header) out.is_deferred = value.flag;
+  if (name == reply_only_header) out.is_reply_only = true;
+  if (name == not_found_header) out.is_not_found = true;
+  if (name == shared_key_header) out.has_shared_key = true;
+  if (name == key_header) out.key = value.text;
+  if (name == deadline_header) out.deadline = value.number;
+  if (name == call_id_header) out.call_id = value.text;
+  if (name == refused_header) out.is_refused = value.flag;
+  if (name == retried_header) out.is_retried = value.flag;
+  if (name == only_run_header) out.only_run = time;
+  if (name == started_header) out.started_at = time;
+  if (name == cancelled_header) out.cancelled_at = time;
+  if (name == key_retention_header) out.key_ttl = time;
+  if (name == first_open_header) out.first_open = time;
+  if (name == undone_header) out.undone_at = time;
+  if (name == waits_until_header) out.waits_until = time;
+  if (name == received_header) out.received = value.text;
+}
+
+// Reads the types that the node itself writes, without building a table. Returns false at any other type. `table`
+// has passed `check_table`.
+bool set_plain_options(options& out, std::span<const std::byte> table) {
+  const auto take = [&table](std::size_t size) {
+    expects(size <= table.size(), "a checked table contains its values");
+    return std::exchange(table, table.subspan(size)).data();
+  };
+  const auto take_text = [&take](std::size_t size) {
+    return std::string_view{reinterpret_cast<const char*>(take(size)), size};
+  };
+  while (!table.empty()) {
+    const auto name = take_text(std::to_integer<std::size_t>(*take(1)));
+    option_value value;
+    switch (std::to_integer<char>(*take(1))) {
+      case 't': value.flag = *take(1) != std::byte{}; break;
+      case 'l': value.number = static_cast<std::int64_t>(big_endian::load<std::uint64_t>(take(8))); break;
+      case 'S': value.text = take_text(big_endian::load<std::uint32_t>(take(4))); break;
+      default: return false;
+    }
+    set_option(out, name, value);
+  }
+  return true;
+}
+
+}  // namespace
 
 std::string scoped_digest(std::string_view account, std::string_view key) {
   const auto both = std::to_string(account.size()).append(1, ':').append(account).append(key);
@@ -24,37 +84,25 @@ std::string correlation_for(std::string_view actor, std::string_view prefix, std
 
 std::string_view rest_of(std::string_view correlation, std::string_view actor, std::string_view prefix) {
   if (!correlation.starts_with(prefix)) return {};
-  const auto start = correlation_for(actor, prefix, {});
+  std::array<char, 24> digits{};
+  auto* const dot = std::to_chars(digits.data(), &digits.back(), lasting_hash(actor)).ptr;
+  *dot = '.';
+  const std::string_view start{digits.data(), dot + 1};
+  correlation.remove_prefix(prefix.size());
   return correlation.starts_with(start) ? correlation.substr(start.size()) : std::string_view{};
 }
 
 options options::of(std::span<const std::byte> properties) {
   options out;
   if (!has_headers(properties)) return out;
-  const auto headers = decode_table(headers_of(properties));
-  if (!headers) return out;
-  // Any client can set these headers, and sums with them must not overflow.
-  const auto time_in = [](const field_value& value) {
-    return std::clamp<std::int64_t>(as_integer(value).value_or(0), 0, INT64_MAX / 2);
-  };
-  for (const auto& [name, value] : *headers) {
-    if (name == reply_always_header) out.replies_always = as_bool(value).value_or(false);
-    if (name == optional_header) out.is_optional = as_bool(value).value_or(false);
-    if (name == deferred_header) out.is_deferred = as_bool(value).value_or(false);
-    if (name == reply_only_header) out.is_reply_only = true;
-    if (name == not_found_header) out.is_not_found = true;
-    if (name == shared_key_header) out.has_shared_key = true;
-    if (name == key_header) out.key = as_string(value).value_or("");
-    if (name == deadline_header) out.deadline = as_integer(value).value_or(0);
-    if (name == call_id_header) out.call_id = as_string(value).value_or("");
-    if (name == refused_header) out.is_refused = as_bool(value).value_or(false);
-    if (name == retried_header) out.is_retried = as_bool(value).value_or(false);
-    if (name == only_run_header) out.only_run = time_in(value);
-    if (name == started_header) out.started_at = time_in(value);
-    if (name == cancelled_header) out.cancelled_at = time_in(value);
-    if (name == key_retention_header) out.key_ttl = time_in(value);
-    if (name == first_open_header) out.first_open = time_in(value);
-    if (name == undone_header) out.undone_at = time_in(value);
+  const auto table = headers_of(properties);
+  if (!check_table(table)) return out;
+  if (!set_plain_options(out, table)) {
+    const auto headers = decode_table(table).value();
+    for (const auto& [name, value] : headers)
+      set_option(
+          out, name,
+          {as_bool(value).value_or(false), as_integer(value).value_or(0), as_string(value).value_or("")});
   }
   out.replies_always = out.replies_always || !out.key.empty();
   return out;

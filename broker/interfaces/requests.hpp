@@ -5,6 +5,7 @@
 #include <chrono>
 #include <cstddef>
 #include <cstdint>
+#include <optional>
 #include <span>
 #include <string>
 #include <string_view>
@@ -39,10 +40,18 @@ inline constexpr std::string_view first_open_header = "x-idempotency-open";
 inline constexpr std::string_view private_key_prefix = "posthorn.private.",
                                   shared_key_prefix = "posthorn.shared.";
 inline constexpr std::string_view shared_key_header = "x-shared-key";
+// The node has generated the private key, and its caller waits until this time, by the clock for durations.
+inline constexpr std::string_view waits_until_header = "x-waits-until";
+// The replies to these generated keys have arrived, so the actor erases their records. The value is their digests in
+// a row, and counts only beside a private key. A transient poll with this header is a *receipt*, and is handled like a query.
+inline constexpr std::string_view received_header = "x-received";
+// A client whose correlation id starts with this polls for a lost reply, so that reply needs no outbox.
+inline constexpr std::string_view polled_prefix = "polled.";
+inline constexpr std::size_t digest_size = 64;
 // Returns the digest of a user's account name and its key.
 [[nodiscard]] std::string scoped_digest(std::string_view account, std::string_view key);
 [[nodiscard]] constexpr bool is_digest_key(std::string_view key) noexcept {
-  return key.size() == 64 && key.find_first_not_of("0123456789abcdef") == std::string_view::npos;
+  return key.size() == digest_size && key.find_first_not_of("0123456789abcdef") == std::string_view::npos;
 }
 // The node sets this header if the sender may only reply. The message is dropped unless its call is open.
 inline constexpr std::string_view reply_only_header = "x-reply-only";
@@ -147,6 +156,8 @@ struct options {
   std::int64_t key_ttl = 0;     // 0: `key_retention`
   std::int64_t first_open = 0;  // 0: none
   std::int64_t only_run = 0;    // 0: any
+  std::int64_t waits_until = 0;  // 0: no receipt will come
+  std::optional<std::string> received{};
 
   [[nodiscard]] static options of(std::span<const std::byte> properties);
 };

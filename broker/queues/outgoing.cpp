@@ -9,6 +9,7 @@
 #include "mailbox/routing/delayed.hpp"
 #include "mailbox/routing/topology.hpp"
 
+#include <algorithm>
 #include <iterator>
 #include <utility>
 
@@ -24,6 +25,13 @@ bool add_subscribed(outgoing& write, const journal& from, const subscribed_actor
     if (write.add(from, *port, message, now)) return true;
   }
   return false;
+}
+
+// The mailbox reports a traced message to the tracer.
+bool skips_mailbox(const outgoing::parcel& p) {
+  return p.to->reply_sink && p.messages.stored.empty() &&
+         std::ranges::all_of(p.messages.unstored,
+                             [](const arrival& one) { return one.message->trace_mark() == 0; });
 }
 
 }  // namespace
@@ -168,7 +176,14 @@ void outgoing::hand_over() {
   for (const auto& one : erasures) one.when_written();
   for (const auto& trace : traces) trace();
   traces.clear();
-  for (auto& p : parcels) p.to->post(std::move(p.messages));
+  for (auto& p : parcels) {
+    if (!skips_mailbox(p)) std::exchange(p.to, nullptr)->post(std::move(p.messages));
+  }
+  // A caller that has its reply finds the other messages of that turn in their mailboxes.
+  for (const auto& p : parcels) {
+    if (!p.to) continue;
+    for (const auto& one : p.messages.unstored) (*p.to->reply_sink)(one.message);
+  }
   parcels.clear();
   for (const auto& answer : std::exchange(answers, {})) answers_to->answer(answer->routing_key(), answer);
   if (passed.empty()) return;

@@ -277,6 +277,9 @@ struct queue_port final : mailbox_port, std::enable_shared_from_this<queue_port>
   std::atomic<const std::string*> in_turn{nullptr};
   // Null unless this is the forwarding port of a subscription. It is fixed after construction.
   std::shared_ptr<const subscribed_actor> subscriber;
+  // Null unless this is a client's mailbox. It takes the replies of turns on the thread that hands them over.
+  using sink = std::function<void(const envelope_ptr&)>;
+  std::unique_ptr<const sink> reply_sink;
 
 private:
   void wake();

@@ -10,11 +10,10 @@
 #include "broker/queues/vhost.hpp"
 #include "durable/actor_registry.hpp"
 #include "durable/client/blocked_publishes.hpp"
+#include "durable/client/reply_mailbox.hpp"
 #include "durable/control/control_hub.hpp"
 #include "durable/encoding/known_types.hpp"
 #include "durable/encoding/message_tree.hpp"
-#include "durable/turns/actor_port.hpp"
-#include "durable/turns/message_handler.hpp"
 #include "mailbox/message/properties.hpp"
 #include "mailbox/routing/queue_arguments.hpp"
 #include "mailbox/routing/topic_arguments.hpp"
@@ -389,21 +388,9 @@ client::client(broker& node) : state_{std::make_shared<state>(node)} {
   });
   // CAF keeps the system for the thread that spawns, and the system would wait for this thread to end.
   caf::logger::set_current_actor_system(nullptr);
-  child_spec rules;
-  rules.restart = restart_kind::transient;
-  actor_mailbox_spec spec;
-  spec.name = s.name;
-  spec.path = actor_registry::path_of(s.name);
-  spec.supervision = rules;
-  spec.durable = false;
-  auto port = add_actor(context, *context.actors->clients(), spec, {},
-                        [weak = std::weak_ptr<state>{state_}](queue_port&) {
-                          return std::make_unique<message_forwarder>([weak](const envelope_ptr& m) {
-                            if (const auto alive = weak.lock()) alive->on_answer(m);
-                          });
-                        });
-  port->is_brief = true;
-  context.actors->keep(s.name, std::move(port));
+  open_reply_mailbox(context, s.name, [weak = std::weak_ptr<state>{state_}](const envelope_ptr& m) {
+    if (const auto alive = weak.lock()) alive->on_answer(m);
+  });
 }
 
 client::~client() {
@@ -412,7 +399,7 @@ client::~client() {
   auto* const companion = caf::actor_cast<caf::actor_companion*>(s.handle);
   companion->on_exit();  // waits for the callbacks that are running
   companion->cleanup(caf::exit_reason::user_shutdown, s.node.system().dummy_execution_unit());
-  if (auto port = s.node.context().actors->release(s.name)) port->post(queue_removed_now{port});
+  close_reply_mailbox(s.node.context(), s.name);
 }
 
 std::future<result<void>> client::send_raw(std::string_view to, const typed_message& m) {

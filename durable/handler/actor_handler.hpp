@@ -1,6 +1,6 @@
-// The handler of a durable actor's mailbox. Six files implement it: durable_actor.cpp runs turns and queries,
+// The handler of a durable actor's mailbox. These files implement it: durable_actor.cpp runs turns and queries,
 // durable_actor_attempts.cpp starts the calls of an activity, durable_actor_calls.cpp ends and cancels them,
-// durable_actor_workers.cpp waits for workers,
+// durable_actor_workers.cpp waits for workers, durable_actor_records.cpp records replies,
 // durable_actor_requests.cpp decides which requests need a turn and how they end, and durable_actor_orders.cpp
 // forgets the actor and follows the node's orders.
 //
@@ -47,6 +47,7 @@ public:
   answer take_death(const dead_letter& dead, outgoing& sent, const occasion& when) override;
   void save(outgoing& to, sequence used) override;
   [[nodiscard]] letter_fate mark_letter(dead_letter& dead) const override;
+  bool save_receipts(outgoing& to, sequence used) override;
   void complete_batch(outgoing& to, sequence used) override;
   void on_batch_taken() override {
     entries_.on_batch_taken();
@@ -117,11 +118,17 @@ private:
   answer without_handler(request& asked);
   // Runs `send` as a turn that leaves the state alone.
   answer only_send(request& asked, const std::function<void(raw_turn&)>& send);
-  void record_reply(const request& asked, std::string_view key, recorded_reply record);
-
-  [[nodiscard]] bool record_with_state(const request& asked, const recorded_reply& record);
   void answer_poll(raw_turn& turn);
   [[nodiscard]] bool is_repeated(request& asked);
+
+  // --- durable_actor_records.cpp ---
+  void record_reply(const request& asked, std::string_view key, recorded_reply record);
+  [[nodiscard]] bool record_with_state(const request& asked, const recorded_reply& record);
+  void record_deferred(const request& asked, std::string_view key, recorded_reply record);
+  void record_deferred(const request& asked, const node_turn& turn);
+  void move_to_entries(const std::vector<recent_replies::reply>& lines, outgoing& to, std::int64_t now);
+  // Returns true if any of these keys had a record.
+  bool erase_received(std::string_view digests, outgoing& to);
 
   // --- durable_actor_workers.cpp ---
   [[nodiscard]] remote_context context_for_workers();
@@ -191,6 +198,7 @@ private:
   known_senders senders_;  // these three are written among the state's questions
   known_callers callers_;
   recent_replies recent_{state_.questions};
+  std::string received_;      // the digests that wait for `save_receipts`
   std::uint64_t last_event_;  // of the journal
   actor_entries entries_{node_, state_.path};
   recorded_replies replies_{entries_, state_.path, &recent_};

@@ -119,6 +119,7 @@ message_handler::answer actor_handler::run_turn(request& asked, const actor_kind
   parts.key = asked.options.key;
   parts.call = asked.call;
   node_turn turn{parts};
+  turn.reply_directly(recent_);
   const auto named = kind_->type_names.find(asked.type);
   const auto* type_name = named != kind_->type_names.end() ? &named->second : nullptr;
   const auto span_name = trace ? name_of_type(asked.type) : std::string{};
@@ -168,6 +169,10 @@ message_handler::answer actor_handler::run_turn(request& asked, const actor_kind
   crashes_->note_handled(handling);
   asked.reply = turn.first_reply();
   auto out = ended(commit(asked, turn, has_changed_directly));
+  if (!turn.deferred_replies().empty() && (out.what == verdict::done || out.what == verdict::stashed)) {
+    record_deferred(asked, turn);
+    out.changed = true;
+  }
   if (out.what != verdict::done) return out;
   out.retries_unknown = turn.retries_stopped();
   for (const auto event : turn.run_events()) figures_.on_run(event);
@@ -288,16 +293,16 @@ void actor_handler::complete_batch(outgoing& to, sequence used) {
 }
 
 bool actor_handler::is_query(const envelope& message) const {
-  if (kind_->queries.empty() && !remote_) return false;
+  if (kind_->queries.empty() && !remote_ && message.persistent()) return false;
   const auto type = text_property(message.properties(), property::type).value_or("");
   // A poll must not wait behind a turn that waits for a worker.
-  return kind_->is_query(type) || (remote_ && type == requests::poll_type);
+  if (type != requests::poll_type) return kind_->is_query(type);
+  return remote_ || requests::options::of(message.properties()).received;
 }
 
 void actor_handler::answer_query(const envelope_ptr& query, outgoing& sent, std::int64_t now) {
   const auto vhost = node_.actors_vhost.lock();
   if (!vhost) return;
-  was_asked_ = true;
   entries_.discard_turn();
   delivery message;
   message.message = query;
@@ -309,7 +314,8 @@ void actor_handler::answer_query(const envelope_ptr& query, outgoing& sent, std:
   parts.is_unstored = true;
   node_turn turn{parts};
   const auto type = text_property(query->properties(), property::type).value_or("");
-  if (type == requests::poll_type && remote_) return answer_poll(turn);
+  if (type == requests::poll_type) return answer_poll(turn);
+  was_asked_ = true;
   const auto type_name = name_of_type(type);
   turn_span span{node_, trace, *query, name_, kind_->name, type_name};
   const crash_log::handling handling{

@@ -35,10 +35,7 @@ message_handler::answer actor_handler::forget(outgoing& sent, const occasion& wh
   entries_.erase_prefix({actor_entry::map_tag});
   entries_.commit_turn(sent.writes);
   // Nothing would erase these replies once the actor has no more turns.
-  recent_.erase_expired(when.now);
-  for (auto& one : recent_.take_all())
-    replies_.put(one.key, {one.request, std::move(one.type), std::move(one.body)}, sent.writes, when.now,
-                 one.expires_at - when.now);
+  move_to_entries(recent_.take_all(), sent, when.now);
   sent.writes.timers.assign({no_deadline({})});
   replies_.set_timer(sent.writes, when.now);
   if (last_event_ != 0) sent.writes.prune_events.emplace_back(state_.path, last_event_);

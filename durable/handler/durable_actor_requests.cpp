@@ -25,8 +25,8 @@ typed_message message_in(const recorded_reply& record) {
 // Returns the key of the request's record: see `requests::private_key_prefix`.
 std::string key_of_record(const requests::options& given, recorded_replies& replies) {
   if (given.key.starts_with(requests::private_key_prefix)) {
-    // No earlier release has recorded a key with a TTL.
-    if (given.key_ttl != 0) return given.key;
+    // No earlier release has recorded a key with one of these.
+    if (given.key_ttl != 0 || given.waits_until != 0) return given.key;
     const auto digest = given.key.substr(requests::private_key_prefix.size());
     return requests::is_digest_key(digest) && !replies.find(given.key) && replies.find(digest) ? digest
                                                                                                : given.key;
@@ -39,8 +39,19 @@ std::string key_of_record(const requests::options& given, recorded_replies& repl
 // Returns true if the node may not have known this receiver when it checked the rights of the sender.
 bool has_come_indirectly(const envelope& message) {
   if (!message.exchange().empty()) return true;
-  const auto headers = decode_table(headers_of(message.properties()));
+  const auto bytes = headers_of(message.properties());
+  if (std::string_view{reinterpret_cast<const char*>(bytes.data()), bytes.size()}.find("x-death") ==
+      std::string_view::npos)
+    return false;
+  const auto headers = decode_table(bytes);
   return headers && headers->find("x-death") != nullptr;
+}
+
+// Only the node can send a private key, so a client cannot erase the records of others.
+std::string_view received_in(const requests::options& given, const envelope& message) {
+  if (!given.received || !given.key.starts_with(requests::private_key_prefix) || has_come_indirectly(message))
+    return {};
+  return *given.received;
 }
 
 }  // namespace
@@ -100,6 +111,7 @@ message_handler::answer actor_handler::take_keyed(request& asked) {
               "an idempotency key may have " + std::to_string(requests::key_size_max) + " bytes");
   if (!supports_orders(node_))
     return of(verdict::rejected, "an idempotency key" + std::string{orders_need_upgrade});
+  if (asked.options.key_ttl == 0) recent_.erase_expired(asked.when.now);
   if (auto known = replies_.find(key)) return take_repeated(asked, std::move(*known));
   if (asked.type == requests::poll_type) {
     // The request itself may be waiting for its retry.
@@ -111,6 +123,7 @@ message_handler::answer actor_handler::take_keyed(request& asked) {
   auto out = take_new(asked);
   if (out.what != verdict::done || !out.changed) return out;
   const auto& envelope = *asked.message.message;
+  erase_received(received_in(asked.options, envelope), asked.sent);
   recorded_reply record{recorded_reply::hash_of(envelope)};
   if (asked.reply) {
     record.set_reply(*asked.reply);
@@ -119,19 +132,6 @@ message_handler::answer actor_handler::take_keyed(request& asked) {
   }
   if (!record_with_state(asked, record)) record_reply(asked, key, std::move(record));
   return out;
-}
-
-// Returns false if the reply needs an entry.
-bool actor_handler::record_with_state(const request& asked, const recorded_reply& record) {
-  const auto& given = asked.options;
-  if (given.first_open == 0 || given.key_ttl == 0 || !given.key.starts_with(requests::private_key_prefix))
-    return false;
-  recent_.erase_ended(given.key, given.first_open);
-  if (!record.is_json || !exists() || !wants_snapshot() || !node_.members_support_workers()) return false;
-  const auto ttl = std::min(given.key_ttl, std::chrono::milliseconds{requests::key_retention}.count());
-  if (!recent_.add({given.key, record.request, asked.when.now + ttl, record.type, record.body})) return false;
-  changed_ = to_be_written_ = true;
-  return true;
 }
 
 message_handler::answer actor_handler::take_repeated(request& asked, recorded_reply record) {
@@ -158,6 +158,9 @@ message_handler::answer actor_handler::take_repeated(request& asked, recorded_re
 
 void actor_handler::answer_poll(raw_turn& turn) {
   const auto given = requests::options::of(turn.message().properties());
+  received_ += received_in(given, turn.message());
+  if (!turn.reply_to()) return;
+  if (given.key_ttl == 0) recent_.erase_expired(node_.now());
   const auto key = key_of_record(given, replies_);
   if (key.starts_with(requests::private_key_prefix) && has_come_indirectly(turn.message())) return;
   const auto record = key.size() > requests::key_size_max ? std::nullopt : replies_.find(key);
@@ -176,7 +179,7 @@ message_handler::answer actor_handler::take_deferred_reply(request& asked, std::
     for (const auto& caller : waiting)
       turn.reply_raw(caller, message_in(record), raw_turn::reply_way::deferred);
   });
-  if (out.what == verdict::done) record_reply(asked, key, std::move(record));
+  if (out.what == verdict::done) record_deferred(asked, key, std::move(record));
   return out;
 }
 
@@ -267,6 +270,7 @@ message_handler::answer actor_handler::take_death(const dead_letter& dead, outgo
     return without_effect();
   }
   if (!key.empty()) {
+    erase_received(received_in(asked.options, *dead.message), sent);
     recorded_reply record{recorded_reply::hash_of(*dead.message)};
     record.set_reply(*asked.reply);
     record_reply(asked, key, std::move(record));
@@ -290,11 +294,6 @@ message_handler::answer actor_handler::only_send(request& asked, const std::func
   }
   asked.reply = turn.first_reply();
   return end_if_unborn(asked.sent, asked.when);
-}
-
-void actor_handler::record_reply(const request& asked, std::string_view key, recorded_reply record) {
-  replies_.put(key, std::move(record), asked.sent.writes, asked.when.now, asked.options.key_ttl);
-  if (state_.life == actor_life::forgotten) plan_removal(asked.sent, asked.when.now);
 }
 
 }  // namespace posthorn

@@ -50,4 +50,9 @@ bool supports_orders(const node_context& node) {
   return node.schema == nullptr || node.schema->protocol() >= succession_protocol;
 }
 
+bool supports_receipts(const node_context& node) {
+  constexpr unsigned receipts_protocol = 17;
+  return node.schema == nullptr || node.schema->protocol() >= receipts_protocol;
+}
+
 }  // namespace posthorn

@@ -57,6 +57,8 @@ private:
 
 // Returns true if all members of the cluster can store forgotten actors, maps and indexes.
 [[nodiscard]] bool supports_orders(const node_context& node);
+// The same for receipts, and for the lines of a state that wait for them: see `requests::received_header`.
+[[nodiscard]] bool supports_receipts(const node_context& node);
 inline constexpr std::string_view orders_need_upgrade =
     " requires that all members of the cluster run this version of Posthorn: upgrade the others";
 

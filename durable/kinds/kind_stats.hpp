@@ -62,6 +62,7 @@ public:
   void on_forgotten() const noexcept { forgotten_->inc(); }
   void on_reply_dropped() const noexcept { dropped_replies_->inc(); }
   void on_request_repeated() const noexcept { repeated_requests_->inc(); }
+  void on_reply_erased() const noexcept { erased_replies_->inc(); }
   // Only for a workflow.
   void on_run(run_event what) const noexcept { runs_[static_cast<std::size_t>(what)]->inc(); }
   // Counts a dead-lettered message.
@@ -87,6 +88,7 @@ private:
   caf::telemetry::int_counter* forgotten_;
   caf::telemetry::int_counter* dropped_replies_;
   caf::telemetry::int_counter* repeated_requests_;
+  caf::telemetry::int_counter* erased_replies_;
   std::array<caf::telemetry::int_counter*, 15> runs_{};    // by run_event
   std::array<caf::telemetry::int_counter*, 2> queries_{};  // answered, and failed
   std::array<caf::telemetry::int_counter*, 4> deaths_{};   // by death_reason

@@ -14,7 +14,8 @@ namespace posthorn::workers {
 namespace {
 
 bool is_for_node(std::string_view header) {
-  return header == requests::key_header || header == requests::first_open_header ||
+  return header == requests::key_header || header == requests::waits_until_header ||
+         header == requests::received_header || header == requests::first_open_header ||
          header == requests::key_retention_header || header == requests::reply_always_header ||
          header == requests::optional_header || header == sender_number::sender_header ||
          header == sender_number::number_header;

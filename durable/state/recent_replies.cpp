@@ -34,7 +34,11 @@ recent_replies::recent_replies(std::vector<std::string>& lines) {
     auto& one = replies_.emplace_back();
     one.key = take_reply_word(rest);
     one.request = reply_number<std::uint64_t>(take_reply_word(rest));
-    one.expires_at = reply_number<std::int64_t>(take_reply_word(rest));
+    const auto times = take_reply_word(rest);
+    const auto slash = times.find('/');
+    one.expires_at = reply_number<std::int64_t>(times.substr(0, slash));
+    if (slash != std::string_view::npos)
+      one.waits_until = reply_number<std::int64_t>(times.substr(slash + 1));
     one.type = take_reply_word(rest);
     one.body = rest;
     return true;
@@ -43,8 +47,13 @@ recent_replies::recent_replies(std::vector<std::string>& lines) {
 
 void recent_replies::append_to(std::vector<std::string>& lines) const {
   for (const auto& one : replies_) {
-    lines.push_back(std::string{reply_line_start} + one.key + ' ' + std::to_string(one.request) + ' ' +
-                    std::to_string(one.expires_at) + ' ' + one.type + ' ' + one.body);
+    constexpr std::size_t other_size_max = 72;
+    auto& line = lines.emplace_back();
+    line.reserve(one.key.size() + one.type.size() + one.body.size() + other_size_max);
+    line.append(reply_line_start).append(one.key).append(1, ' ').append(std::to_string(one.request));
+    line.append(1, ' ').append(std::to_string(one.expires_at));
+    if (one.waits_until != 0) line.append(1, '/').append(std::to_string(one.waits_until));
+    line.append(1, ' ').append(one.type).append(1, ' ').append(one.body);
   }
 }
 
@@ -65,6 +74,24 @@ bool recent_replies::add(reply next) {
   if (size >= size_max) return false;
   replies_.push_back(std::move(next));
   return true;
+}
+
+bool recent_replies::erase(std::string_view key) {
+  const auto found = std::ranges::find(replies_, key, &reply::key);
+  if (found == replies_.end()) return false;
+  if (&*found != &replies_.back()) *found = std::move(replies_.back());
+  replies_.pop_back();
+  return true;
+}
+
+std::vector<recent_replies::reply> recent_replies::take_abandoned(std::int64_t before) {
+  std::vector<reply> out;
+  std::erase_if(replies_, [&](const reply& one) {
+    const bool is_abandoned = one.waits_until != 0 && one.waits_until < before;
+    if (is_abandoned) out.push_back(one);
+    return is_abandoned;
+  });
+  return out;
 }
 
 void recent_replies::erase_ended(std::string_view key, std::int64_t first_open) {

@@ -18,7 +18,10 @@ public:
     std::uint64_t request = 0;  // a hash of its type and body
     std::int64_t expires_at = 0;
     std::string type{}, body{};  // in JSON
+    std::int64_t waits_until = 0;  // the caller's deadline; 0 if the reply expires soon after that anyway
   };
+  // The actor has not replied yet, and the body is the text of the caller's `reply_address`.
+  static constexpr std::string_view deferred_type = "posthorn.deferred";
   static constexpr std::size_t body_size_max = 1024, size_max = std::size_t{16} << 10;
 
   // Removes its own lines from those that are stored with an actor's state, and leaves the others.
@@ -29,6 +32,10 @@ public:
   [[nodiscard]] const reply* find(std::string_view key) const;
   // Returns false if the reply does not fit.
   [[nodiscard]] bool add(reply next);
+  // Returns false if the key is not recorded.
+  bool erase(std::string_view key);
+  // Takes the replies whose callers stopped waiting before this time.
+  [[nodiscard]] std::vector<reply> take_abandoned(std::int64_t before);
   // See `requests::first_open_header`.
   void erase_ended(std::string_view key, std::int64_t first_open);
   void erase_expired(std::int64_t now);

@@ -208,6 +208,11 @@ private:
       last_used_ = now;
     }
     replies_.release(origin_.journal, written);
+    if (writer_.is_finishing() ||
+        !turns_.handler().save_receipts(next_, {port_.last_sequence.load(std::memory_order_relaxed)}))
+      return;
+    box_.demand_batch();
+    write();
   }
 
   void hand_over() override {

@@ -115,6 +115,8 @@ public:
   [[nodiscard]] virtual bool is_query(const envelope&) const { return false; }
   // Puts the reply into `sent`, which is not to be written.
   virtual void answer_query(const envelope_ptr&, outgoing&, std::int64_t) {}
+  // Like `save`, for the receipts among these queries. Returns true if `to` has to be written.
+  virtual bool save_receipts(outgoing& /*to*/, sequence /*used*/) { return false; }
   // Returns true if the actor is forgotten, was never created or is a finished run, or if it only woke for an order.
   [[nodiscard]] virtual bool may_sleep_at_once() const { return false; }
   // Returns true if the actor is forgotten, and its last records are no longer needed.

@@ -39,6 +39,12 @@ bool is_stored_actor(const node_context& node, std::string_view name) {
   return stored ? stored->has_value() : stored.error().code != errc::refused;
 }
 
+bool is_polled_reply(const envelope& message, std::span<const std::shared_ptr<queue_port>> targets) {
+  return is_name_of_client(message.routing_key()) && message.exchange().empty() && targets.size() == 1 &&
+         !targets.front()->path.empty() &&
+         correlation_id_of(message.properties()).value_or("").starts_with(requests::polled_prefix);
+}
+
 // Clients choose where a reply goes, so other kinds reach only the handler for replies to steps.
 bool may_reach_builtin(const actor_kind& from, const envelope& message) {
   if (!message.exchange().empty()) return false;
@@ -141,7 +147,7 @@ void node_turn::deliver(envelope_ptr message, bool must_exist, std::string_view 
     const auto port = p_.node.actors->find(to);
     targets.assign(port ? 1 : 0, port);
   }
-  if (p_.is_unstored) {
+  if (p_.is_unstored || (p_.node.others != nullptr && is_polled_reply(*message, targets))) {
     for (const auto& port : targets) p_.sent.pass(*port, message);
     return;
   }

@@ -6,7 +6,11 @@
 
 #include "durable/turns/turn.hpp"
 
+#include <map>
+
 namespace posthorn {
+
+class recent_replies;
 
 class node_turn final : public raw_turn {
 public:
@@ -43,7 +47,18 @@ public:
                    std::string_view correlation) override;
   void publish_change_raw(const typed_message& state) override;
 
+  // A deferred reply to a request with a key is a message to the actor that has the key's record. If that record is
+  // among `own`, the reply goes to its caller instead, which saves a turn and a commit.
+  void reply_directly(const recent_replies& own) noexcept { own_records_ = &own; }
+  // Returns these replies with their keys. The actor has to record them with the turn.
+  [[nodiscard]] const std::map<std::string, envelope_ptr, std::less<>>& deferred_replies() const noexcept {
+    return deferred_replies_;
+  }
+
 private:
+  // Returns false if the reply has to go through the actor's mailbox.
+  bool reply_to_recorded(const reply_address& own, const typed_message& m);
+  void send_reply(envelope_ptr message, std::string_view to);
   void set_reminder(std::string_view name, const reminder_time& when, const typed_message& m) override;
   void erase_reminder(std::string_view name) override;
   void set_timer(std::string_view name, std::chrono::milliseconds delay, bool repeats,
@@ -63,6 +78,8 @@ private:
                       std::chrono::milliseconds period);
 
   parts p_;
+  const recent_replies* own_records_ = nullptr;
+  std::map<std::string, envelope_ptr, std::less<>> deferred_replies_;
 };
 
 }  // namespace posthorn

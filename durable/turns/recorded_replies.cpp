@@ -14,8 +14,6 @@ namespace {
 // A record is under 'r' and its key. An empty entry under 'e', its expiry and its key orders the records by time.
 constexpr char record_tag = 'r', expiry_tag = 'e';
 constexpr std::size_t expiry_prefix_size = 1 + sizeof(std::uint64_t), expired_at_once_max = 1000;
-// A request may wait this long for its deferred reply.
-constexpr std::chrono::milliseconds pending_retention = std::chrono::days{30};
 // The timer is late by this much, so that one turn erases many records.
 constexpr std::int64_t expiry_slack = 60'000;
 
@@ -44,6 +42,13 @@ std::string stored_reply_key(const actor_entries& entries, std::string_view key)
 
 }  // namespace
 
+recorded_reply recorded_reply::of(const recent_replies::reply& line) {
+  if (line.type != recent_replies::deferred_type) return {line.request, line.type, line.body};
+  recorded_reply out{line.request};
+  if (auto caller = reply_address::parse(line.body)) out.waiting.push_back(std::move(*caller));
+  return out;
+}
+
 std::uint64_t recorded_reply::hash_of(const envelope& request) {
   const auto type = text_property(request.properties(), property::type).value_or("");
   return (lasting_hash(type) * 31 + lasting_hash(chars_of(request.body()))) | 1U;
@@ -64,7 +69,7 @@ void recorded_reply::add_waiting(reply_address caller) {
 
 std::optional<recorded_reply> recorded_replies::find(std::string_view key) const {
   if (const auto* const own = recent_ != nullptr ? recent_->find(key) : nullptr)
-    return recorded_reply{own->request, own->type, own->body};
+    return recorded_reply::of(*own);
   if (empty()) return std::nullopt;
   const auto stored = entries_.get(record_tag + stored_reply_key(entries_, key));
   if (!stored) return std::nullopt;
@@ -112,6 +117,22 @@ void recorded_replies::put(std::string_view key, recorded_reply record, atomic_w
   entries_.commit_turn(to);
   if (was_recorded || !first || record.expires_at < *first) knows_first_ = false;
   if (!first || record.expires_at < *first) set_timer(to, now);
+}
+
+bool recorded_replies::erase(std::string_view key, atomic_writes& to) {
+  const auto record = find(key);
+  if (!record || record->expires_at == 0) return false;
+  const auto stored_key = stored_reply_key(entries_, key);
+  entries_.set(record_tag + stored_key, std::nullopt);
+  entries_.set(expiry_key(record->expires_at, stored_key), std::nullopt);
+  entries_.commit_turn(to);
+  if (record->expires_at == first_expiry()) knows_first_ = false;
+  if (!empty()) return true;
+  auto& last = to.timers.emplace_back();
+  last.timer.path = path_;
+  last.timer.name = timer_name;
+  last.cancel = true;
+  return true;
 }
 
 void recorded_replies::erase_expired(atomic_writes& to, std::int64_t now) {

@@ -9,6 +9,7 @@
 #include "mailbox/message/envelope.hpp"
 #include "mailbox/message/reply_address.hpp"
 
+#include <chrono>
 #include <cstdint>
 #include <optional>
 #include <string>
@@ -27,6 +28,7 @@ struct recorded_reply {
   std::vector<reply_address> waiting{};
   std::int64_t expires_at = 0;
 
+  [[nodiscard]] static recorded_reply of(const recent_replies::reply& line);
   [[nodiscard]] static std::uint64_t hash_of(const envelope& request);
   void set_reply(const envelope& reply);
   // Beyond `waiting_max`, the caller who came first is dropped.
@@ -36,15 +38,19 @@ struct recorded_reply {
 class recorded_replies {
 public:
   static constexpr std::string_view timer_name = "posthorn.keys";
+  // A request may wait this long for its deferred reply.
+  static constexpr std::chrono::milliseconds pending_retention = std::chrono::days{30};
 
   // All outlive it. `find` also looks in `recent`, which may be null.
   recorded_replies(actor_entries& entries, const std::string& path, const recent_replies* recent = nullptr)
       : entries_{entries}, path_{path}, recent_{recent} {}
 
   [[nodiscard]] std::optional<recorded_reply> find(std::string_view key) const;
-  // These three commit the changed entries to `to`. A `ttl` shortens the time for which a reply is kept.
+  // These commit the changed entries to `to`. A `ttl` shortens the time for which a reply is kept.
   void put(std::string_view key, recorded_reply record, atomic_writes& to, std::int64_t now,
            std::int64_t ttl = 0);
+  // Returns false if the key has no entry. The last entry takes the timer with it.
+  bool erase(std::string_view key, atomic_writes& to);
   // Erases a batch of expired records, and sets the timer for the next.
   void erase_expired(atomic_writes& to, std::int64_t now);
   // Sets the timer again, after all timers of the actor were cancelled.

@@ -6,6 +6,7 @@
 #include "durable/actor_registry.hpp"
 #include "durable/kinds/actor_owners.hpp"
 #include "durable/state/known_callers.hpp"
+#include "durable/state/recent_replies.hpp"
 #include "durable/turns/failed_attempts.hpp"
 #include "durable/turns/json_bodies.hpp"
 #include "durable/turns/node_turn.hpp"
@@ -88,6 +89,7 @@ void raw_turn::reply_raw(const typed_message& m) { reply_raw(caller(), m, reply_
 void node_turn::reply_raw(const reply_address& caller, const typed_message& m, reply_way way) {
   const auto& to = caller.to;
   if (to.empty() && (way != reply_way::now || p_.key.empty())) return;
+  if (way == reply_way::deferred && to == p_.name && reply_to_recorded(caller, m)) return;
   const bool is_for_client = is_name_of_client(to);
   field_table headers;
   if (way == reply_way::deferred && caller.correlation.starts_with(requests::key_prefix))
@@ -106,8 +108,26 @@ void node_turn::reply_raw(const reply_address& caller, const typed_message& m, r
            {.correlation = caller.correlation, .with_reply_to = way == reply_way::sent, .headers = &headers});
   if (way == reply_way::now && !first_reply_) first_reply_ = message;
   if (way == reply_way::sent && is_for_client) served_callers_.push_back(to);
-  if (to.empty()) return;
-  if (auto direct = p_.node.answers.load(); direct && direct->is_address(to)) {
+  if (!to.empty()) send_reply(std::move(message), to);
+}
+
+bool node_turn::reply_to_recorded(const reply_address& own, const typed_message& m) {
+  const auto rest = requests::rest_of(own.correlation, p_.name, requests::key_prefix);
+  const auto* const line =
+      own_records_ == nullptr || rest.empty() ? nullptr : own_records_->find(rest.substr(1));
+  if (line == nullptr || line->type != recent_replies::deferred_type || m.type.empty()) return false;
+  if (deferred_replies_.contains(line->key)) return true;  // The first reply counts.
+  const auto caller = reply_address::parse(line->body);
+  if (!caller) return false;
+  auto message = make("", caller->to, m, {.correlation = caller->correlation});
+  send_reply(message, caller->to);
+  deferred_replies_.emplace(line->key, std::move(message));
+  return true;
+}
+
+void node_turn::send_reply(envelope_ptr message, std::string_view to) {
+  if (auto direct = is_name_of_client(to) ? nullptr : p_.node.answers.load();
+      direct && direct->is_address(to)) {
     p_.sent.answers.push_back(std::move(message));
     p_.sent.answers_to = std::move(direct);
     return;

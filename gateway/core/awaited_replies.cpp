@@ -2,10 +2,10 @@
 
 #include "durable/actor_registry.hpp"
 #include "durable/turns/actor_port.hpp"
+#include "durable/turns/key_epochs.hpp"
 #include "durable/turns/message_handler.hpp"
 #include "gateway/core/requester.hpp"
 
-#include <random>
 #include <utility>
 
 namespace posthorn {
@@ -16,11 +16,10 @@ result<std::string> awaited_replies::add(node_context& node, std::chrono::millis
   if (open_.size() >= count_max)
     return overloaded(std::to_string(count_max) + " requests are waiting for replies: try again later");
   // An answer to a question of an earlier run must not be taken for this one.
-  std::random_device entropy;
+  const auto unique = random_id(node);
   // In a cluster, the number in front says on which node the mailbox is.
   const auto place = node.others == nullptr ? "" : std::to_string(connections_of(node.number).value) + '-';
-  const auto name =
-      "clients/" + place + "http-" + std::to_string(std::uint64_t{entropy()} << 32U | entropy());
+  const auto name = "clients/" + place + "http-" + std::to_string(unique);
   const auto tell = [weak = weak_from_this(), name](const envelope_ptr& message) {
     if (const auto alive = weak.lock()) alive->on_answer(name, message);
   };

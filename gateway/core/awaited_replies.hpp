@@ -1,4 +1,4 @@
-// Waits for the replies of durable actors to requests that arrived over HTTP. Each request has its own client
+// Waits for the replies of durable actors to requests of the management API. Each request has its own client
 // mailbox, which is removed when the reply arrives or the deadline passes.
 //
 // Ownership   shared; mailboxes and deadlines refer to it weakly.

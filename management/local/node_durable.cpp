@@ -376,6 +376,16 @@ result<std::vector<std::string>> node_durable::forget_actors(const std::vector<s
   return posthorn::forget_actors(*node, names);
 }
 
+void node_durable::start_call(http::actor_call call, std::function<void(const call_result&)> done) {
+  broker* const running = broker_;
+  if (running == nullptr) return done(refusal{refusal::kind::resource_error, not_yet().text});
+  calls_->start(*running, std::move(call), [running, done = std::move(done)](const open_calls::outcome& how) {
+    if (const auto* const no = std::get_if<refusal>(&how)) return done(*no);
+    const auto& reply = std::get<envelope_ptr>(how);
+    done(reply ? std::optional{in_words(running->context(), nullptr, reply)} : std::nullopt);
+  });
+}
+
 result<std::string> node_durable::await_answer(std::chrono::milliseconds within,
                                                std::function<void(std::optional<http::typed_json>)> take) {
   node_context* const node = node_;
@@ -424,6 +434,7 @@ void node_durable::run_control(const control::control_call& call, control::compl
 
 void node_durable::detach() {
   answers_->close();
+  calls_->close();
   const std::lock_guard guard{controls_->mutex};
   controls_->is_closed = true;
   controls_->completions.clear();

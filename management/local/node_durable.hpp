@@ -6,6 +6,7 @@
 #include "broker/broker.hpp"
 #include "gateway/core/awaited_replies.hpp"
 #include "management/local/led_actors.hpp"
+#include "management/local/open_calls.hpp"
 #include "management/views/durable_view.hpp"
 #include "net/http/call_stats.hpp"
 
@@ -19,7 +20,10 @@ namespace posthorn {
 class node_durable final : public http::durable_view {
 public:
   // The broker must live until the HTTP server no longer calls its handler.
-  void attach(broker& running) noexcept { node_ = &running.context(); }
+  void attach(broker& running) noexcept {
+    node_ = &running.context();
+    broker_ = &running;
+  }
   // Call this before the HTTP server stops. Pending requests get no reply.
   void detach();
   // The HTTP server counts in these, and `metrics` shows them.
@@ -44,6 +48,7 @@ public:
   [[nodiscard]] result<std::vector<std::string>> select_actors(const actor_selection& which) override;
   [[nodiscard]] result<std::vector<std::string>> forget_actors(
       const std::vector<std::string>& names) override;
+  void start_call(http::actor_call call, std::function<void(const call_result&)> done) override;
   result<std::string> await_answer(std::chrono::milliseconds within,
                                    std::function<void(std::optional<http::typed_json>)> take) override;
   bool give_up(const std::string& mailbox) override { return answers_->give_up(mailbox); }
@@ -66,6 +71,8 @@ private:
 
   const std::shared_ptr<open_controls> controls_ = std::make_shared<open_controls>();
   std::atomic<node_context*> node_ = nullptr;  // null while the store is read
+  std::atomic<broker*> broker_ = nullptr;      // the same
+  const std::shared_ptr<open_calls> calls_ = std::make_shared<open_calls>();
   const std::shared_ptr<awaited_replies> answers_ = std::make_shared<awaited_replies>();
   const std::shared_ptr<http::call_stats> call_stats_ = std::make_shared<http::call_stats>();
   led_actor_counts counts_;

@@ -156,83 +156,90 @@ std::optional<refusal> admit_actor_request(const node_context& node, const send_
   return std::nullopt;
 }
 
-void publish_on(broker* running, http::publish_order order,
-                std::function<void(std::variant<bool, refusal>)> answer);
-
-void publish_later(broker* running, http::publish_order order,
-                   std::function<void(std::variant<bool, refusal>)> answer) {
-  auto& node = running->context();
-  const auto timer = make_requester(node, {.on_reply = [&node, running, order = std::move(order),
-                                                        answer = std::move(answer)](reply&) mutable {
-                                      if (node.stopping) {
-                                        answer(refusal{resource_error, "the node is stopping"});
-                                      } else {
-                                        publish_on(running, std::move(order), std::move(answer));
-                                      }
-                                      return true;
-                                    }});
+void route_later(broker& running, http::publish_order order, std::function<void(routed_publish)> then) {
+  auto& node = running.context();
+  const auto timer = make_requester(
+      node, {.on_reply = [&node, &running, order = std::move(order), then = std::move(then)](reply&) mutable {
+        if (node.stopping) {
+          then({refusal{resource_error, "the node is stopping"}});
+        } else {
+          route_publish(running, std::move(order), std::move(then));
+        }
+        return true;
+      }});
   caf::delayed_anon_send(timer, lease_poll_interval, reply{0, done{}});
 }
 
-void publish_on(broker* running, http::publish_order order,
-                std::function<void(std::variant<bool, refusal>)> answer) {
-  const auto lease = lease_of(running->context().schema);
-  if (lease == lease_state::awaited) return publish_later(running, std::move(order), std::move(answer));
+routed_publish route_now(broker* running, const http::publish_order& order, lease_state lease) {
   const auto vhost = running->find_vhost(order.vhost);
-  if (!vhost) return answer(no_vhost(order.vhost));
+  if (!vhost) return {no_vhost(order.vhost)};
   const amqp091::client_permissions may{*running->access(), order.user, order.external.get(), order.vhost};
-  if (auto no = order.is_authorized ? std::nullopt : may->publish(order.exchange))
-    return answer(std::move(*no));
+  if (auto no = order.is_authorized ? std::nullopt : may->publish(order.exchange)) return {std::move(*no)};
   const auto now = vhost->snapshot();
   const auto* exchange = now->find_exchange(order.exchange);
   if (exchange == nullptr) {
-    return answer(refusal{
-        not_found, "there is no exchange '" + order.exchange + "' in virtual host '" + order.vhost + "'"});
+    return {refusal{not_found,
+                    "there is no exchange '" + order.exchange + "' in virtual host '" + order.vhost + "'"}};
   }
   if (exchange->definition.internal)
-    return answer(refusal{precondition_failed, "the exchange '" + order.exchange + "' is internal"});
+    return {refusal{precondition_failed, "the exchange '" + order.exchange + "' is internal"}};
 
   std::string properties;
+  constexpr std::size_t usual_size = 400;
+  properties.reserve(usual_size);
   encode_properties(order.properties, properties);
   const auto octets = std::as_bytes(std::span{properties});
-  if (auto wrong = may.fault_in(octets)) return answer(refusal{precondition_failed, std::move(*wrong)});
-  if (auto wrong = invalid_copies(octets)) return answer(refusal{precondition_failed, std::move(*wrong)});
+  if (auto wrong = may.fault_in(octets)) return {refusal{precondition_failed, std::move(*wrong)}};
+  if (auto wrong = invalid_copies(octets)) return {refusal{precondition_failed, std::move(*wrong)}};
   auto message =
       make_envelope(order.exchange, order.routing_key, octets,
                     order.properties.delivery_mode == persistent_mode, std::as_bytes(std::span{order.body}));
-  if (auto no = may.publish_topics(*exchange, *message)) return answer(std::move(*no));
+  if (auto no = may.publish_topics(*exchange, *message)) return {std::move(*no)};
 
   auto& node = running->context();
   if (const auto block = find_publish_block(*running, *vhost, nullptr))
-    return answer(refusal{resource_error, "publishers are blocked: " + block->reason});
+    return {refusal{resource_error, "publishers are blocked: " + block->reason}};
   const auto name = order.user + " over HTTP";
   publish_path path{{*running, *vhost, name, order.user, name}, publisher_kind::request};
   publish_route route;
   if (auto no = path.route(*now, *exchange, *message, order.routing_key, node.next_chance(), route))
-    return answer(std::move(*no));
-  const auto rights = may.sends(node, *now);
-  if (auto no = order.is_authorized ? admit_actor_request(node, rights, message)
-                                    : rights.admit(route.guarded, message))
-    return answer(std::move(*no));
+    return {std::move(*no)};
+  if (!order.is_admitted) {
+    const auto rights = may.sends(node, *now);
+    if (auto no = order.is_authorized ? admit_actor_request(node, rights, message)
+                                      : rights.admit(route.guarded, message))
+      return {std::move(*no)};
+  }
   node.mark_fan_out(message, route.queues.size());
   path.record(*message, route.queues, route.figures, {.mandatory = true});
   path.flush();
   if (route.queues.empty()) {
-    if (lease == lease_state::held) return answer(false);
-    return answer(refusal{resource_error,
-                          "the message reached no queue, but this node lags or has no majority, and may not "
-                          "know all queues: publish it again, or on another node"});
+    if (lease == lease_state::held) return {};
+    return {refusal{resource_error,
+                    "the message reached no queue, but this node lags or has no majority, and may not "
+                    "know all queues: publish it again, or on another node"}};
   }
-  hand_over(node, message, route.queues, std::move(answer));
+  return {std::nullopt, std::move(message), std::move(route.queues)};
 }
 
 }  // namespace
+
+void route_publish(broker& running, http::publish_order&& order, std::function<void(routed_publish)> then) {
+  const auto lease = lease_of(running.context().schema);
+  if (lease == lease_state::awaited) return route_later(running, std::move(order), std::move(then));
+  then(route_now(&running, order, lease));
+}
 
 void node_publish_get::publish(http::publish_order order,
                                std::function<void(std::variant<bool, refusal>)> answer) {
   broker* const running = broker_;
   if (running == nullptr) return answer(not_started());
-  publish_on(running, std::move(order), std::move(answer));
+  route_publish(*running, std::move(order),
+                [running, answer = std::move(answer)](routed_publish routed) mutable {
+                  if (routed.refused) return answer(std::move(*routed.refused));
+                  if (routed.queues.empty()) return answer(false);
+                  hand_over(running->context(), routed.message, routed.queues, std::move(answer));
+                });
 }
 
 void node_publish_get::fetch(http::fetch_order order, fetching::answer_function answer) {

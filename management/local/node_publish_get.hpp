@@ -8,10 +8,20 @@
 
 #include <atomic>
 #include <functional>
+#include <optional>
 #include <variant>
 #include <vector>
 
 namespace posthorn {
+
+struct routed_publish {
+  std::optional<refusal> refused{};
+  envelope_ptr message{};
+  std::vector<queue_ptr> queues{};
+};
+
+// Checks, routes and counts a publish. `then` hands it to its queues. It runs at once, unless the node waits for its lease.
+void route_publish(broker& running, http::publish_order&& order, std::function<void(routed_publish)> then);
 
 class node_publish_get final : public http::publish_get_view {
 public:

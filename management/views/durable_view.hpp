@@ -5,6 +5,7 @@
 #pragma once
 
 #include "base/result.hpp"
+#include "management/views/actor_call.hpp"
 
 #include <algorithm>
 #include <chrono>
@@ -16,6 +17,7 @@
 #include <optional>
 #include <string>
 #include <string_view>
+#include <variant>
 #include <vector>
 
 namespace capnp {
@@ -210,6 +212,10 @@ public:
   [[nodiscard]] virtual result<std::vector<std::string>> select_actors(const actor_selection& which) = 0;
   [[nodiscard]] virtual result<std::vector<std::string>> forget_actors(
       const std::vector<std::string>& names) = 0;
+
+  // `done` is called once, on any thread, and must not block. It gets nullopt if the call ends without a reply.
+  using call_result = std::variant<std::optional<typed_json>, refusal>;
+  virtual void start_call(actor_call call, std::function<void(const call_result&)> done) = 0;
 
   // Creates a mailbox for one reply, and returns its name. Unless `give_up` cancels the wait, `take` is
   // called once, on any thread: with the reply, or with nullopt on timeout.

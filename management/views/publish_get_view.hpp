@@ -27,6 +27,7 @@ struct publish_order {
   std::string body;
   bool is_authorized = false;                  // The caller has checked the user's permissions.
   std::shared_ptr<const identity> external{};  // null for a local user
+  bool is_admitted = false;  // The user may write to the actor's name, and the key is already private.
 };
 
 struct fetch_order {

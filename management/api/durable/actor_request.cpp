@@ -144,4 +144,18 @@ void actor_request::ask(std::chrono::milliseconds within, reply_taker take, cons
   });
 }
 
+void actor_request::start_call(const call_terms& terms,
+                               std::function<void(const durable_view::call_result&)> done) && {
+  auto key = terms.key.empty()
+                 ? ""
+                 : requests::scoped_digest(account_name(order_.user, order_.external.get()), terms.key);
+  actor_call out{std::move(order_), std::move(key), terms.is_key_generated, actor_call::end::reply,
+                 terms.within};
+  if (terms.within.count() == 0) {
+    out.waits_for = terms.is_key_generated ? actor_call::end::confirm : actor_call::end::status;
+    out.within = conflict_wait;
+  }
+  actors_->start_call(std::move(out), std::move(done));
+}
+
 }  // namespace posthorn::http

@@ -49,6 +49,14 @@ public:
   void send_with_used_key(response accepted, const responder& answer) const;
   // Calls `take`, or else `answer` if the message cannot be sent.
   void ask(std::chrono::milliseconds within, reply_taker take, const responder& answer) const;
+  // Does the same as the three above, but starts no actor. The user must have the permission to write to the name.
+  // `key` is empty only for a query: a handler may reply to another request by its address alone, which calls share.
+  struct call_terms {
+    std::string_view key{};
+    bool is_key_generated = false;
+    std::chrono::milliseconds within{0};  // 0: until the message is durable, and a used key was compared
+  };
+  void start_call(const call_terms& terms, std::function<void(const durable_view::call_result&)> done) &&;
 
 private:
   void publish(std::function<void(std::optional<response>)> done) const;

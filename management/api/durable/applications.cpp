@@ -22,8 +22,10 @@
 #include "management/views/field_check.hpp"
 #include "net/http/query.hpp"
 
+#include <sodium.h>
+
 #include <algorithm>
-#include <random>
+#include <array>
 
 namespace posthorn::http {
 namespace {
@@ -51,19 +53,27 @@ response refusal_for_application(const refusal& why) {
   return error_response(429, "the actor's mailbox is full or cannot store messages now: try again later");
 }
 
+// A `std::random_device` for each key took 2 % of a call, so one system call serves 64 keys.
 std::string new_idempotency_key() {
-  std::random_device entropy;
-  std::string out;
-  while (out.size() < 32) {
-    for (auto bits = entropy(), digit = 0U; digit < 8; ++digit, bits >>= 4U)
-      out += "0123456789abcdef"[bits & 15U];
-  }
-  return out;
+  constexpr std::size_t key_size = 16;
+  thread_local std::array<unsigned char, 64 * key_size> entropy{};
+  thread_local std::size_t left = 0;
+  if (left == 0) randombytes_buf(entropy.data(), left = entropy.size());
+  left -= key_size;
+  std::array<char, 2 * key_size + 1> digits{};
+  return sodium_bin2hex(digits.data(), digits.size(), &entropy.at(left), key_size);
 }
 
 std::string url_of_reply(const call& asked, const std::string& key) {
-  return asked.request.path_prefix + "/actors/" + percent_encoded(asked["kind"]) + '/' +
-         percent_encoded(asked["id"]) + "/replies/" + percent_encoded(key);
+  constexpr std::size_t usual_size = 100;
+  std::string out;
+  out.reserve(usual_size);
+  out.append(asked.request.path_prefix)
+      .append("/actors/")
+      .append(percent_encoded(asked["kind"]))
+      .append(1, '/');
+  out.append(percent_encoded(asked["id"])).append("/replies/").append(percent_encoded(key));
+  return out;
 }
 
 response reply_is_pending(const std::string& url) {
@@ -91,10 +101,15 @@ response response_of_reply(const std::optional<typed_json>& reply, const std::st
   return {200, "application/json", reply->json, {{"Posthorn-Type", percent_encoded(reply->type)}}};
 }
 
-void respond_with_reply(const actor_request& request, std::chrono::seconds within, const std::string& url,
+void respond_with_reply(actor_request&& request, const actor_request::call_terms& terms, std::string url,
                         const responder& answer) {
-  request.ask(
-      within, [url, answer](const auto& reply) { answer(response_of_reply(reply, url)); }, answer);
+  std::move(request).start_call(
+      terms, [url = std::move(url), answer, waits = terms.within.count() != 0](const auto& how) {
+        if (const auto* const no = std::get_if<refusal>(&how)) return answer(refusal_for_application(*no));
+        const auto& reply = std::get<std::optional<typed_json>>(how);
+        const bool is_conflict = reply && reply->type == requests::conflict_type;
+        answer(waits || is_conflict ? response_of_reply(reply, url) : reply_is_pending(url));
+      });
 }
 
 result<typed_json> message_of_application(const call& asked, const kind_description& kind) {
@@ -148,7 +163,11 @@ void call_actor(const call& asked, const responder& answer) {
   request.require_reply();
 
   if (is_query || !asked.node.durable->supports_keys()) {
-    if (wait.count() != 0) return respond_with_reply(request, wait, "", answer);
+    if (wait.count() != 0 && is_query)
+      return respond_with_reply(std::move(request), {.within = wait}, "", answer);
+    if (wait.count() != 0)
+      return request.ask(
+          wait, [answer](const auto& reply) { answer(response_of_reply(reply, "")); }, answer);
     if (is_query) return answer(error_response(400, "wait=0 is not possible: a query's reply is not kept"));
     return answer(error_response(503,
                                  "wait=0 requires that all members of the cluster run this version of "
@@ -156,11 +175,7 @@ void call_actor(const call& asked, const responder& answer) {
   }
   const auto& own_key = asked.request.idempotency_key;
   const auto key = own_key ? *own_key : new_idempotency_key();
-  const auto url = url_of_reply(asked, key);
-  request.set_key(key);
-  if (wait.count() != 0) return respond_with_reply(request, wait, url, answer);
-  if (own_key) return request.send_with_used_key(reply_is_pending(url), answer);
-  request.send(reply_is_pending(url), answer);
+  respond_with_reply(std::move(request), {key, !own_key, wait}, url_of_reply(asked, key), answer);
 }
 
 void show_actor_reply(const call& asked, const responder& answer) {
@@ -171,8 +186,7 @@ void show_actor_reply(const call& asked, const responder& answer) {
     return answer(response_of_reply(typed_json{std::string{requests::unknown_type}, "{}"}, url));
   actor_request poll{
       asked, actor_in_path(asked), {std::string{requests::poll_type}, "{}"}, refusal_for_application};
-  poll.set_key(asked["key"]);
-  respond_with_reply(poll, actor_request::wait_max, url, answer);
+  respond_with_reply(std::move(poll), {.key = asked["key"], .within = actor_request::wait_max}, url, answer);
 }
 
 response show_openapi(const call& asked) {
