@@ -136,7 +136,7 @@ std::optional<sequence> queue_port::reserve() {
   (void)last_given();
   const std::lock_guard guard{reserved_mutex};
   if (closed) return std::nullopt;
-  if (first_write) [[unlikely]]
+  if (first_write && creator.load() != std::this_thread::get_id()) [[unlikely]]
     write_first();
   ++reserved_count;
   return sequence{last_sequence.fetch_add(1, std::memory_order_relaxed) + 1};

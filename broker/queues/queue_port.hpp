@@ -18,6 +18,7 @@
 #include <mutex>
 #include <optional>
 #include <string>
+#include <thread>
 #include <utility>
 #include <vector>
 
@@ -216,6 +217,8 @@ struct queue_port final : mailbox_port, std::enable_shared_from_this<queue_port>
   bool is_in_store = true;  // false: the store does not know yet whose it is, and its actor stays awake
   // A new actor has this until `create_actor`, and may fall asleep without a trace until then.
   std::shared_ptr<outgoing> first_write;
+  // This thread runs the first turns of a new actor. Their messages to the actor itself need no `first_write`.
+  std::atomic<std::thread::id> creator{};
 
   // At most this many messages need attention. Only the dead-letter queue of a kind sets it: unhandled_letters.hpp.
   std::atomic<std::uint64_t> unhandled_max{UINT64_MAX};

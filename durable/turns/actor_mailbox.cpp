@@ -10,11 +10,13 @@
 #include "durable/turns/remote_turns.hpp"
 #include "durable/turns/turn_runner.hpp"
 
+#include <caf/detail/scope_guard.hpp>
 #include <caf/disposable.hpp>
 
 #include <algorithm>
 #include <chrono>
 #include <string>
+#include <thread>
 #include <utility>
 
 namespace posthorn {
@@ -93,7 +95,7 @@ private:
       poll_workers(now);
     turns_.settle_offers(fx(), next_, now);
     share_.watch(fx().deliveries, arrivals_, now);
-    if (turns_.take(fx(), next_, now)) last_used_ = now;
+    if (is_creation_due_ ? take_first_turns(now) : turns_.take(fx(), next_, now)) last_used_ = now;
     if (writer_.is_finishing()) turns_.settle_offers(fx(), next_, INT64_MAX);
     share_.on_turns(turns_.count() - before, turns_.has_failed(), box_);
     if (turns_.count() != before) last_turn_in_ = batches_taken_ + 1;
@@ -159,6 +161,12 @@ private:
   }
 
   // --- turns ---
+
+  bool take_first_turns(std::int64_t now) {
+    port_.creator = std::this_thread::get_id();
+    const auto at_end = caf::detail::make_scope_guard([this] { port_.creator = std::thread::id{}; });
+    return turns_.take(fx(), next_, now);
+  }
 
   void take_urgent(std::int64_t now) {
     while (turns_.fetch_urgent(fx(), now) || fx().load) {
