@@ -209,6 +209,7 @@ private:
   bool is_listed_ = exists();     // the state that was saved last shows a living actor
   bool has_given_key_ = false;    // since `used` was saved
   bool has_run_ended_ = false;
+  bool are_replies_unsaved_ = false;  // the state in the open batch lacks the lines of `recent_`
   bool recovered_ = false;
   bool changed_ = false;
   bool to_be_written_ = false;  // the state itself, whatever the journal has

@@ -280,13 +280,19 @@ void actor_handler::save(outgoing& to, sequence used) {
   states.back().now = state_;
   senders_.append_to(states.back().now.questions);
   callers_.append_to(states.back().now.questions);
-  if (recent_.empty()) return;
-  recent_.erase_expired(node_.now());
-  recent_.append_to(states.back().now.questions);
+  are_replies_unsaved_ = !recent_.empty();
 }
 
 // A turn that is rejected saves no state. The next message must not get its sequence and its key after the actor has slept.
 void actor_handler::complete_batch(outgoing& to, sequence used) {
+  // A busy actor saves its state many times for one batch, and has a line for each of its callers.
+  if (std::exchange(are_replies_unsaved_, false)) {
+    auto& states = to.writes.states;
+    expects(!states.empty() && states.back().now.path == state_.path,
+            "the batch has the state that was saved");
+    recent_.erase_expired(node_.now());
+    recent_.append_to(states.back().now.questions);
+  }
   if (!std::exchange(has_given_key_, false) || used <= state_.used) return;
   state_.used = used;
   to.writes.uses.push_back({state_.path, state_.mailbox, used});

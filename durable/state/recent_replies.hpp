@@ -22,7 +22,7 @@ public:
   };
   // The actor has not replied yet, and the body is the text of the caller's `reply_address`.
   static constexpr std::string_view deferred_type = "posthorn.deferred";
-  static constexpr std::size_t body_size_max = 1024, size_max = std::size_t{16} << 10;
+  static constexpr std::size_t body_size_max = 1024, size_max = std::size_t{32} << 10;
 
   // Removes its own lines from those that are stored with an actor's state, and leaves the others.
   explicit recent_replies(std::vector<std::string>& lines);

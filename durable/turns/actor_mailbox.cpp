@@ -183,6 +183,7 @@ private:
     if (const auto* figures = turns_.handler().figures()) figures->on_death(dead.why);
     if (how == fate::unhandled) turns_.tell_of_death(dead, *rules_);
     turns_.reply_to_dead(dead, fx(), next_, now);
+    last_turn_in_ = batches_taken_ + 1;  // A poll may see that reply.
   }
 
   void end_run(std::int64_t now) override {

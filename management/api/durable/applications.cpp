@@ -160,9 +160,9 @@ void call_actor(const call& asked, const responder& answer) {
   if (!message) return answer(error_response(message.error()));
   actor_request request{asked, actor_in_path(asked), std::move(*message), refusal_for_application};
   if (reuse) request.set_header(requests::reuse_header, field_value::of_string(*reuse));
-  request.require_reply();
 
   if (is_query || !asked.node.durable->supports_keys()) {
+    request.require_reply();  // A key implies this.
     if (wait.count() != 0 && is_query)
       return respond_with_reply(std::move(request), {.within = wait}, "", answer);
     if (wait.count() != 0)
