@@ -162,6 +162,8 @@ private:
   void leave_code() override {
     questions_.clear();
     advance_.reset();
+    if (const auto worker = std::exchange(last_worker_, 0); worker != 0 && actor_.kind->reads_only_json())
+      channel_.router->drop_execution(worker, last_grant_, actor_.name);
   }
 
   const run_answer* ask(const run_question& question) {
@@ -170,6 +172,7 @@ private:
     if (const auto* const answer = questions_.ask(question, *now_.history, own_release())) {
       if (!answer->result.matched && !question.is_probe) run.release = answer->place.release;
       last_grant_ = answer->place.grant;
+      last_worker_ = answer->result.has_ended ? 0 : answer->place.worker;
       return answer;
     }
     if (questions_.is_slow()) throw turn_waits{message_handler::verdict::parked};
@@ -250,6 +253,7 @@ private:
   sequence timed_{};                         // a worker has got `time_` for the events of this message
   std::int64_t time_ = 0;
   grant_id watch_ = 0, last_grant_ = 0;
+  worker_id last_worker_ = 0;                // may keep an execution under `last_grant_`
   std::optional<std::uint64_t> generation_;  // of the workers, before the first task since the last stop
   std::string tried_release_, failed_release_;
   bool is_poison_ = false, is_pending_ = false;

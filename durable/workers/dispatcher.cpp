@@ -66,6 +66,17 @@ void dispatcher::finish(grant_id grant) {
   tasks_.erase(grant);
 }
 
+// Older members and older workers ignore the abort of a task that has ended.
+void dispatcher::drop_execution(worker_id at, grant_id grant, std::string_view run) {
+  const auto known = workers_.find(at);
+  if (known == workers_.end()) return;
+  item content;
+  content.head["t"] = "abort";
+  content.head["grant"] = grant_text(grant);
+  content.head["run"] = run;
+  out_.send(known->second.node, {hub_verb::abort, at, grant, /*ticket=*/0, std::move(content)});
+}
+
 void dispatcher::on_message(node_number from, hub_message message) {
   if (message.verb == hub_verb::offer) return on_offer(from, message.worker, offer_in(message.content));
   const auto known = workers_.find(message.worker);

@@ -34,6 +34,7 @@ public:
   void answer(grant_id grant, item value);
   void abort(grant_id grant);
   void finish(grant_id grant);
+  void drop_execution(worker_id at, grant_id grant, std::string_view run);
 
   // Takes the messages of a `worker_pool`.
   void on_message(node_number from, hub_message message);

@@ -20,7 +20,7 @@ enum class hub_verb : std::uint8_t {
   claim,      // asks for credit
   start,      // has the task
   value,      // has the answer to a read
-  abort,      // the leader still wants the outcome
+  abort,      // the leader still wants the outcome; with content, see `task_router::drop_execution`
   release,    // ends a claim in any phase
   busy,       // the claim has to wait
   permit,     // the claim has its credit

@@ -86,6 +86,8 @@ public:
   // The owner calls this once for each grant, and gets no further events of it. A task that has neither ended nor sent all
   // results is aborted. Its credit returns when it has both ended and been finished.
   virtual void finish(grant_id grant) = 0;
+  // Tells a worker, if it is still there, that no task will continue the execution that it keeps under this grant.
+  virtual void drop_execution(worker_id at, grant_id grant, std::string_view run) = 0;
 
   // Returns a number that grows when a worker of the service connects anywhere, or its current release changes.
   [[nodiscard]] virtual std::uint64_t generation(std::string_view service) const = 0;

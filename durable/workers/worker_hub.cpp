@@ -43,6 +43,9 @@ public:
   void finish(grant_id grant) override {
     change([grant](hub_state& state) { state.tasks.finish(grant); }, /*defers=*/true);
   }
+  void drop_execution(worker_id at, grant_id grant, std::string_view run) override {
+    change([&](hub_state& state) { state.tasks.drop_execution(at, grant, run); });
+  }
   std::uint64_t generation(std::string_view service) const override {
     return read([service](const hub_state& state) { return state.releases.generation(service); });
   }

@@ -177,6 +177,8 @@ void worker_pool::on_message(node_number from, hub_message message) {
   if (addressed == workers_.end()) return;  // `gone` is on its way
   auto& at = addressed->second;
   if (message.verb == hub_verb::claim) return on_claim(at, from, message);
+  if (message.verb == hub_verb::abort && !message.content.head.empty())
+    return out_.write(at.connection, std::move(message.content));
   const auto found = at.tasks.find(message.grant);
   if (found == at.tasks.end()) return;
   auto& which = found->second;

@@ -76,6 +76,9 @@ class ScriptedRun:
         (item,) = self.items(answer, **fields)
         return item
 
+    def drop(self, grant):
+        self._transport.push({"t": "abort", "grant": grant, "run": "flow/1"})
+
     def start(self, history=None):
         self.history = list(history or self.history)
         return self._advance(history=self.history)

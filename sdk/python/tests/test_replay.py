@@ -489,3 +489,12 @@ def test_a_step_advances_its_run_unless_another_is_open_and_a_finished_run_leave
     third = attempt(step=3, previous=second["grant"])
     assert (third["advanced"]["body"], third["verdict"], third["body"]) == ("c", "done", ["c"])
     assert (run.cache.runs, run.cache.size) == (0, 0)
+
+
+def test_the_node_drops_an_execution_by_its_grant(scripted_run):
+    run = scripted_run(lambda w: named(w, "a"))
+    run.start()
+    run.drop("other")
+    assert run.cache.runs == 1
+    run.drop(run.previous)
+    assert run.cache.runs == 0

@@ -109,6 +109,15 @@ test('a step advances its run unless another step is open, and a finished run le
   assert.deepEqual(run.worker.cache.usage, { runs: 0, bytes: 0 });
 });
 
+test('the node drops an execution by its grant', async () => {
+  const run = new ScriptedRun(w => w.sleep('1h'));
+  await run.start();
+  run.push({ t: 'abort', grant: 'other', run: 'flow/1' });
+  assert.equal(run.worker.cache.usage.runs, 1);
+  run.push({ t: 'abort', grant: run.previous, run: 'flow/1' });
+  assert.equal(run.worker.cache.usage.runs, 0);
+});
+
 test('a step finds its function after later events, but a run continues only from the last grant', async () => {
   const run = new ScriptedRun(w => Promise.all([w.step('a', () => 'found'), w.sleep(1)]));
   const { grant: previous } = await run.start();

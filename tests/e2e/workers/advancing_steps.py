@@ -72,3 +72,11 @@ def test_a_retry_or_a_function_with_a_time_limit_may_not_advance(t):
     s.advance(task)
     reason = s.task("run")["event"]["reason"]
     require("only a task with 'mayAdvance'" in reason, reason)
+
+
+def test_the_worker_learns_that_a_cancelled_run_needs_its_execution_no_more(t):
+    s = lab(t)
+    task = s.begin("1", function(1))
+    s.client.start("request", to="flow/1", type="posthorn.cancel", body=b"{}", within=0)
+    dropped = s.worker.expect("abort")
+    equal((dropped["run"], dropped["grant"]), ("flow/1", task["previous"]))

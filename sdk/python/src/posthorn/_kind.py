@@ -12,7 +12,7 @@ from ._codec import ANY, Signature
 from ._duration import Duration, milliseconds
 
 if TYPE_CHECKING:
-    from ._worker.task import Task
+    from ._worker.task import Task, TaskHost
 
 P = ParamSpec("P")
 F = TypeVar("F", bound=Callable[..., Any])
@@ -67,6 +67,10 @@ class Kind(ABC):
     def start_in_thread(self, task: Task) -> bool:
         """Returns true if a thread runs and ends the task. That costs less than `run`, which is then not called."""
         return False
+
+    def drop_execution(self, host: TaskHost, run: str, grant: str) -> None:
+        """Only a workflow keeps executions."""
+        return
 
     def address(self, id: str) -> str:
         if not check_string(id, "the id"):

@@ -117,6 +117,7 @@ export class Worker {
   #receive(item: Item): void {
     if (item.t === 'task') this.#onTask(item as TaskItem);
     else if (item.t === 'value') this.#tasks.get(item.grant)?.onValue(item);
+    else if (item.t === 'abort' && item.run) this.cache.dropAfter(item.run as string, item.grant);
     else if (item.t === 'abort') this.#tasks.get(item.grant)?.abort('the node has aborted the task');
     else if (item.t === 'welcome') this.#onWelcome(item as Welcome);
   }

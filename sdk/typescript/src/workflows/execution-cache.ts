@@ -60,6 +60,11 @@ export class ExecutionCache {
     while (this.#runs.size > this.#countMax || this.#size > this.#sizeMax) this.drop(this.#runs.keys().next().value!);
   }
 
+  /** Drops the execution only if it has passed this grant. */
+  dropAfter(run: string, grant: unknown): void {
+    if (this.#runs.get(run)?.passed.has(grant)) this.drop(run);
+  }
+
   drop(run: string): void {
     this.#size -= this.#runs.get(run)?.size ?? 0;
     this.#runs.delete(run);

@@ -73,7 +73,9 @@ function resultOf(execution: Execution, known: number, stepEnd: Entry | undefine
   return {
     verdict: ending?.verdict ?? 'waiting',
     reason: ending?.reason,
-    entries: history.slice(known).map(entry => ({ ...entry, body: bodies.add(entry.body, 'the value') })),
+    entries: history
+      .slice(known)
+      .map(entry => (entry.body === undefined ? entry : { ...entry, body: bodies.add(entry.body, 'the value') })),
     body: bodies.add(ending?.body, 'the result'),
     progress: bodies.add(execution.progress, 'the progress'),
     attributes: execution.attributes,

@@ -49,7 +49,8 @@ export class StepRecorder implements WorkflowContext {
   }
 
   step<T>(name: string, run: UserFunction, { within, undo, undoPolicy, ...policy }: StepOptions<never> = {}): Wait<T> {
-    const spec = { ...functionSpec('function', name, run, policy), within: timeLimit(within) };
+    const spec = functionSpec('function', name, run, policy);
+    spec.within = timeLimit(within);
     const undoSpec = undo && functionSpec('on_failure', name, undo, undoPolicy);
     const step = new Wait<T>(this.#execution, spec);
     if (step.number !== 0) this.#execution.functions.set(step.number, run);

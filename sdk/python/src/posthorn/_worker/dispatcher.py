@@ -99,6 +99,8 @@ class Dispatcher:
             session.tasks[item["grant"]].on_value(item)
         elif name == "abort" and item["grant"] in session.tasks:
             session.tasks[item["grant"]].abort("the node has aborted the task")
+        elif name == "abort" and (kind := self.service.kinds.get(item.get("run", "").partition("/")[0])):
+            kind.drop_execution(session, item["run"], item["grant"])
 
     def lost(self, error: PosthornError, is_final: bool) -> None:
         self.abandon(f"the connection was lost: {error}")

@@ -10,8 +10,9 @@ from typing import Any, Concatenate, Generic, ParamSpec, TypeAlias, TypeVar, Unp
 
 from .._duration import Duration
 from .._kind import KindOptions, manifest_options
-from .._worker.task import Task
+from .._worker.task import Task, TaskHost
 from ..errors import DecodeError, PosthornError, Reject
+from .cache import ExecutionCache
 from .context import WorkflowContext
 from .execution import Execution
 from .function_kind import FunctionKind, check_name
@@ -83,6 +84,11 @@ class Workflow(FunctionKind, Generic[P, R]):
             await attempt_step(self, task)
         else:
             raise PosthornError(f"a workflow cannot run a task '{task.item['do']}'")
+
+    def drop_execution(self, host: TaskHost, run: str, grant: str) -> None:
+        cache = host.shared(ExecutionCache)
+        if cache.find(run, grant):
+            cache.drop(run)
 
     async def execute(self, execution: Execution, body: bytes | None) -> bytes | None:
         try:
