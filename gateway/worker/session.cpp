@@ -1,5 +1,7 @@
 #include "gateway/worker/session.hpp"
 
+#include "actors/woken_together.hpp"
+
 namespace posthorn::worker_gateway {
 
 namespace {
@@ -28,6 +30,8 @@ std::string properties_of_hello(const workers::fields& hello) {
 std::size_t session::on_input(gateway::bytes input) {
   const std::string_view all{reinterpret_cast<const char*>(input.data()), input.size()};
   std::size_t used = 0;
+  // The items of one read are for many actors, which then share one wake-up of their threads.
+  const woken_together at_the_end;
   try {
     while (!is_waiting_ && (frame_size_ != 0 || read_frame(all.substr(used))) && handle_items()) {
       used += std::exchange(frame_size_, 0);
