@@ -111,4 +111,8 @@ posthorn::result<void> add_kinds(posthorn::broker& node) {
 }  // namespace
 }  // namespace theatre
 
-int main(int argc, char** argv) { return posthorn::run_daemon(argc, argv, {}, theatre::add_kinds); }
+int main(int argc, char** argv) {
+  posthorn::fault_plan faults;
+  if (std::getenv("THEATRE_SLOW_COMMITS") != nullptr) faults.commit_delay = std::chrono::milliseconds{1200};
+  return posthorn::run_daemon(argc, argv, faults, theatre::add_kinds);
+}

@@ -3,6 +3,7 @@ from applications import (WITHIN, add_user, call, check_runs_are_managed, check_
                           request, theatre_nodes)
 from cluster_shards import NO_SPREAD
 from harness import equal, poll, require
+from recorded_replies import erased
 from replicas import wait_whole
 
 
@@ -42,12 +43,15 @@ def test_every_node_takes_calls_and_describes_all_kinds(t):
               {"$ref": "#/components/schemas/" + reply})
     equal([path for path in document["paths"] if "posthorn." in path], ["/actors/booking/{id}/posthorn.start"])
     check_runs_are_managed(broker)
+    poll("the replies to calls without a key are erased", lambda: erased(group, "counter") >= 24, WITHIN)
 
 
 def test_a_repeated_key_counts_once_across_kills_of_the_leaders(t):
     mq1, mq2, broker = group = theatre_and_broker(t)
     names = "abcdefgh"
     url = call(broker, "counter/late/Await?wait=0").headers["Location"]
+    timed_out = call(broker, "counter/later/Await?wait=1").headers["Location"]
+    poll("the call is stored", lambda: request(broker, "GET", timed_out).status == 202, WITHIN)
     for number, victim in enumerate((mq1, mq2), 1):
         equal({repeated(broker, f"counter/{name}/Add", None, f"k{number}").body["count"] for name in names}, {number})
         victim.kill()
@@ -57,8 +61,9 @@ def test_a_repeated_key_counts_once_across_kills_of_the_leaders(t):
         group.start()
         wait_whole(group)
     equal({repeated(broker, f"counter/{name}/Look", None, None).body["count"] for name in names}, {2})
-    equal(repeated(broker, "counter/late/Release", None, "release").status, 204)
-    equal(reply_at(mq1, url)[:2], (200, {"count": 0}))
+    for name, location in (("late", url), ("later", timed_out)):
+        equal(repeated(broker, f"counter/{name}/Release", None, "release").status, 204)
+        equal(reply_at(mq1, location)[:2], (200, {"count": 0}))
     mq1.kill()
     mq2.kill()
     got = call(broker, "counter/a/Add", key="k3")
