@@ -1,4 +1,4 @@
-"""Measures the CPU time of the threads of which a node has only one."""
+"""Measures the CPU time and the wake-ups of a node's threads."""
 import collections
 import contextlib
 import pathlib
@@ -16,6 +16,15 @@ def microseconds_by_thread(pid: int) -> dict[str, float]:
         with contextlib.suppress(FileNotFoundError, ProcessLookupError):  # The thread has just ended.
             used[(task / "comm").read_text().strip()] += int((task / "schedstat").read_text().split()[0]) / 1e3
     return used
+
+
+def wakeups_by_thread(pid: int) -> dict[str, int]:
+    counts: dict[str, int] = collections.defaultdict(int)
+    for task in pathlib.Path(f"/proc/{pid}/task").iterdir():
+        with contextlib.suppress(FileNotFoundError, ProcessLookupError):
+            status = dict(line.split(":", 1) for line in (task / "status").read_text().splitlines())
+            counts[status["Name"].strip()] += int(status["voluntary_ctxt_switches"])
+    return {ALL: sum(counts.values()), **counts}
 
 
 class Meter:
