@@ -30,7 +30,7 @@ public:
                                                       links& network, logger log,
                                                       std::function<void(const std::string&)> on_fatal);
   [[nodiscard]] virtual std::uint64_t draw_seed() { return draw_id(); }
-  [[nodiscard]] virtual group_settings limits() { return {}; }
+  [[nodiscard]] virtual group_settings limits() { return {.slows_when_quiet = true}; }
   [[nodiscard]] virtual replica_store_limits store_limits() { return {}; }
   // Blocks until the cluster thread has set the result.
   [[nodiscard]] virtual result<void> await(std::future<result<void>> answer) { return answer.get(); }

@@ -50,6 +50,8 @@ void singleton_host::look_at(const std::string& name, entry& one) {
   const auto access = network_->node.access->snapshot();
   const auto* const group = access->find_group(access->group_of_kind(kind_of_singleton(name)));
   const auto epoch = group != nullptr ? epochs_.find(group->id) : epochs_.end();
+  // A singleton is killed when its lease expires.
+  if (epoch != epochs_.end()) groups_.keep_leases();
   const auto now = network_->way.now();
   const auto lease_end = epoch != epochs_.end() ? groups_.lease_end(group->id) : now;
   // A recovered group starts a new log.

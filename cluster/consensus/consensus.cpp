@@ -108,6 +108,13 @@ void consensus::on_time(time now) {
   if (leads()) begin_term();
 }
 
+void consensus::beat_early(time now) {
+  if (!leads() || fault_ != fault::none) return;
+  deadline_ = now;
+  on_time(now);
+  if (leads()) deadline_ = now + settings_.election_timeout;
+}
+
 // --- effects ---
 
 void consensus::absorb(raft_core::outcome made, bool is_heartbeat) {

@@ -57,6 +57,9 @@ public:
   void on_note(raft_note note, time now);
   void on_written(time now);
   void on_time(time now);
+  // A leader sends its heartbeats now, and none of its own accord for an election timeout. The owner calls this
+  // periodically, so that they share a packet with its other frames.
+  void beat_early(time now);
   // A connection to another replica has opened or closed, so an election need not wait for the timeout.
   void on_reached(time now);
   void on_lost(store_id other, time now);

@@ -252,8 +252,23 @@ void schema_replica::hear_running(consensus& raft, store_id from, peer_message m
 }
 
 void schema_replica::tick() {
-  with_.network.after(replica_tick, [this] { tick(); });
+  with_.network.at_next(is_quiet() ? quiet_tick : replica_tick, [this] { tick(); });
   guarded([this] { on_tick(); });
+}
+
+// Returns true if the log has not grown for a while, and nothing waits for a tick.
+bool schema_replica::is_quiet() {
+  const auto* raft = group();
+  if (!settings_.slows_when_quiet || raft == nullptr) return false;
+  const auto is_behind = [&](const replica& one) {
+    return peers_.contains(one.store) && !raft->has_caught_up(one.store, now());
+  };
+  const auto& all = raft->replicas();
+  if (std::exchange(commit_at_tick_, raft->commit_index()) != raft->last_index() || !has_told_current_ ||
+      raft->leader() == store_id{} || !removals_.empty() || !drained_.empty() ||
+      (raft->leads() && std::any_of(all.begin(), all.end(), is_behind)))
+    quiet_from_ = now() + 2 * settings_.raft.election_timeout;
+  return now() >= quiet_from_;
 }
 
 void schema_replica::on_tick() {
@@ -263,6 +278,7 @@ void schema_replica::on_tick() {
   for (const auto& [store, peer] : peers_) introduce(store);
   if (auto* raft = std::get_if<consensus>(&phase_)) {
     raft->keep_commit();
+    if (settings_.slows_when_quiet) raft->beat_early(now());
     fault_site("raft.tick", "the metadata");
     give_way(*raft);
     if (raft->is_in_doubt()) note_replaced_voters(*raft, table_, peers_);

@@ -29,6 +29,7 @@ struct replica_settings {
   std::size_t batch_size = 128 * 1024;
   // A snapshot is taken when the log since the last snapshot is larger than both this size and that snapshot.
   std::size_t compact_after_size = 512 * 1024;
+  bool slows_when_quiet = false;  // An idle group then sends its heartbeats at each `quiet_tick`.
 };
 
 class schema_replica final : public schema_group {
@@ -82,6 +83,7 @@ private:
   void hear_forming(forming& state, const node_identity& from, peer_message message);
   void hear_running(consensus& raft, store_id from, peer_message message);
   void tick();
+  [[nodiscard]] bool is_quiet();
   void on_tick();
   void give_way(consensus& raft);
   void report_waiting();
@@ -130,7 +132,8 @@ private:
   std::string leader_address_;
   std::map<std::string, std::string> dial_failures_;
   std::set<std::string> refusing_;  // the last connection to each of these addresses was refused
-  time wake_at_ = time::max(), report_at_{0};
+  time wake_at_ = time::max(), report_at_{0}, quiet_from_{0};
+  std::uint64_t commit_at_tick_ = 0;
   bool is_settle_posted_ = false;
   std::uint64_t exception_count_ = 0;
   restart_backoff backoff_;

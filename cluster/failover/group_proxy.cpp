@@ -124,7 +124,7 @@ void group_proxy::send_gathered() {
   const bool is_idle = publishes_.runs().empty() && requests_.empty() && !holders_.keeps_answers() &&
                        ticks_without_majority_ == 0 && ticks_without_leader_ == 0 &&
                        (lead_.is_seated() || holders_.empty());
-  if (!is_idle && !std::exchange(is_ticking_, true)) way_.network.after(proxy_tick, [this] { on_tick(); });
+  if (!is_idle && !std::exchange(is_ticking_, true)) way_.network.at_next(proxy_tick, [this] { on_tick(); });
 }
 
 void group_proxy::ask_for_commits() {

@@ -1,6 +1,7 @@
 #include "cluster/failover/leader_session.hpp"
 
 #include "broker/queues/removed_queue.hpp"
+#include "cluster/groups/group_peers.hpp"
 #include "cluster/queues/remote_trace.hpp"
 
 #include <algorithm>
@@ -12,6 +13,9 @@ namespace {
 // Deliveries have so long beyond the lease to reach another node's connections. A successor gives their messages away only
 // when that node has answered it, or has been silent for the time of an election, which is longer.
 constexpr std::chrono::milliseconds permit_grace{500};
+// A permit ends before a successor can count its node as silent. That time runs from the node's last heartbeat.
+constexpr auto permit_time = group_silence_max - quiet_tick - group_tick;
+static_assert(permit_time <= permit_time_max);
 // The clocks of two nodes drift apart by less than one part in so many.
 constexpr int clock_drift_parts = 1000;
 // The leader may be the one that is cut off. This outlasts the lease that it has then, so it takes nobody's seat.
@@ -167,14 +171,15 @@ void leader_session::send_gathered() {
   const auto lease_end = way_.groups.lease_end(head_.group);
   if (!is_refused_ && way_.network.now() < lease_end) {
     permit_end_ = node_ == way_.node.number ? lease_end
-                                            : std::min(lease_end + permit_grace, own_time_ + permit_time_max);
+                                            : std::min(lease_end + permit_grace, own_time_ + permit_time);
     const auto span = (permit_end_ - own_time_).count();
     out.lead.time = its_time_ + span - span / clock_drift_parts;
     out.lead.seated = std::exchange(untold_seating_, std::nullopt);
     out.items = std::exchange(news_, {});
     is_probed_ = false;
-  } else if (settlements_.empty()) {
-    return;
+  } else {
+    if (!is_refused_ && (!news_.empty() || untold_seating_ || is_probed_)) way_.groups.request_lease(head_.group);
+    if (settlements_.empty()) return;
   }
   if (!settlements_.empty())
     out.items.emplace_back(client_news{{}, settled{std::exchange(settlements_, {})}});

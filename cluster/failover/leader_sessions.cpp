@@ -124,7 +124,7 @@ void leader_sessions::await_claims() {
 }
 
 void leader_sessions::open_if_ready() {
-  if (way_.groups.lease_end(group_) <= way_.network.now()) return;
+  if (way_.groups.lease_end(group_) <= way_.network.now()) return way_.groups.request_lease(group_);
   const bool is_patient = gathering_->look_count < claims_look_count_max;
   for (const auto& [node, guest] : guests_) {
     if (gathering_->shown.contains(node)) continue;

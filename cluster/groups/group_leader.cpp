@@ -147,6 +147,14 @@ void group_leader::begin_anew() {
   phase_ = phase::starting;
 }
 
+void group_leader::request_lease() {
+  const auto now = node_.network.now();
+  if (now < std::max(lease_end_, next_lease_request_)) return;
+  next_lease_request_ = now + group_tick;
+  raft_.beat(node_.nodes.awake_time());
+  node_.wake(group_.id);
+}
+
 void group_leader::renew_lease() {
   const auto now = node_.network.now();
   if (now < earlier_leases_end_) return;

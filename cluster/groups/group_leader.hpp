@@ -27,6 +27,8 @@ public:
   void on_carried_out(std::uint64_t index, const group_entry& entry);
   void on_session_ended();
   void lead_anew();
+  // Sends heartbeats, unless the lease is valid or was requested a moment ago.
+  void request_lease();
   // New changes are held back so that a replica that is making progress does not lag by more than
   // `trailing_max` bytes.
   void on_tick(std::size_t trailing_max) noexcept {
@@ -89,7 +91,7 @@ private:
   const group_definition& group_;
   consensus& raft_;
   std::uint64_t term_;
-  time earlier_leases_end_{0};
+  time earlier_leases_end_{0}, next_lease_request_{0};
 
   phase phase_ = phase::starting;
   std::uint64_t epoch_;

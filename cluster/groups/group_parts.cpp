@@ -2,6 +2,7 @@
 
 #include "cluster/consensus/restart_backoff.hpp"
 #include "cluster/groups/group_replica.hpp"
+#include "cluster/groups/group_ticker.hpp"
 #include "cluster/groups/spreading.hpp"
 
 #include <mutex>
@@ -20,6 +21,11 @@ constexpr auto write_time_max = 1000ms;
 // A compaction waits so long for another write to share its sync, and a log without room looks for some so often.
 constexpr auto upkeep_interval = 1000ms;
 constexpr std::size_t early_asks_max = 256;
+// An older leader grants delivery permits that are only safe with the fast tick.
+constexpr std::uint16_t quiet_protocol = 17;
+// Flow control needs the fast tick if the log is written more often, or if more bytes are kept for slow replicas.
+constexpr auto quiet_write_interval = 2ms;
+constexpr std::size_t quiet_trailing_max = std::size_t{1} << 20U;
 
 // All founders write the same.
 group_write founding_of(const group_definition& group) {
@@ -90,6 +96,7 @@ public:
       if (one.is_halted) stop(one.id);
     }
     for (const auto& [id, one] : ended) stop(id);
+    ticker_.hurry();
     start_defined();
   }
 
@@ -125,7 +132,15 @@ public:
     return leader != nullptr ? leader->lease_end() : time{0};
   }
 
+  void request_lease(group_id group) override {
+    auto* leader = node_.settings.slows_when_quiet ? leading(group) : nullptr;
+    if (leader != nullptr) guard(group, [leader] { leader->request_lease(); });
+  }
+
+  void keep_leases() override { ticker_.hurry(); }
+
   void prefer(group_id group, std::vector<node_number> nodes) override {
+    if (node_.preferred[group] != nodes) ticker_.hurry();
     node_.preferred[group] = std::move(nodes);
   }
 
@@ -142,23 +157,27 @@ public:
   bool is_fit(node_number node) const override { return node_.nodes.is_fit(node_.nodes.store_of(node)); }
 
   void set_standings(std::map<node_number, node_standing> all) override {
+    ticker_.hurry();
     node_.nodes.set_standings(std::move(all));
     wake_all();
   }
 
   void spread() override {
+    ticker_.hurry();
     node_.nodes.ask_all_to_spread();
     spreading_.on_asked();
     publish();
   }
 
   void place(group_id group, node_number at) override {
+    ticker_.hurry();
     if (node_.nodes.store_of(at) == node_.nodes.self()) return spreading_.on_placed(group);
     node_.nodes.tell_placed(at, group);
     node_.has_news = true;
   }
 
   void hand_over(group_id group, std::optional<node_number> to, group_context::outcome done) override {
+    ticker_.hurry();
     if (!groups_.contains(group)) return node_.answer(std::move(done), refused("there is no such group"));
     const auto store = to ? node_.nodes.store_of(*to) : store_id{};
     if (to && store == store_id{}) return node_.answer(std::move(done), refused("there is no such member"));
@@ -167,6 +186,7 @@ public:
   }
 
   void lead_anew(group_id group) override {
+    ticker_.hurry();
     if (auto* leader = leading(group)) guard(group, [leader] { leader->lead_anew(); });
   }
 
@@ -376,7 +396,7 @@ private:
     // A cluster without groups may have members that do not know their frames.
     if (defined_.empty() || std::exchange(is_ticking_, true)) return;
     node_.nodes.excuse_silence();
-    node_.network.post([this] { tick(); });
+    ticker_.start();
   }
 
   void start(const group_definition& group, group_state state) {
@@ -435,6 +455,7 @@ private:
   }
 
   void lose(node_number other) {
+    ticker_.hurry();
     const auto store = node_.nodes.store_of(other);
     last_claims_.erase(store);
     if (!is_ticking_ || !node_.nodes.hears(store)) return;
@@ -448,7 +469,11 @@ private:
     if (store == store_id{}) return;
     auto read = read_groups_frame(what, store);
     if (!read) return node_.network.drop(from, read.error().text);
-    if (node_.nodes.on_frame(from, *read)) wake_all();
+    if (node_.nodes.on_frame(from, *read)) {
+      ticker_.hurry();
+      wake_all();
+    }
+    if (read->orders.asks_to_spread || !read->damaged.empty()) ticker_.hurry();
     if (read->orders.asks_to_spread) spreading_.on_asked();
     for (const auto group : read->orders.placed) spreading_.on_placed(group);
     for (auto& [id, note] : read->notes) {
@@ -474,6 +499,7 @@ private:
   }
 
   void on_copy(node_number from, const frame& what) {
+    ticker_.hurry();
     auto read = read_copy_frame(what);
     if (!read) return node_.network.drop(from, read.error().text);
     with_replica(read->group, [&](group_replica& one) {
@@ -495,14 +521,17 @@ private:
           std::count(damaged.begin(), damaged.end(), one.first) == 0)
         node_.network.post([this, id = one.first] { lead_anew(id); });
     }
+    if (!damaged.empty()) ticker_.hurry();
     node_.nodes.set_damaged(std::move(damaged));
     for (const auto& check : node_.store.take_checks())
       with_replica(check.group, [&](group_replica& one) { one.on_own_check(check); });
   }
 
-  void tick() {
-    node_.network.after(group_tick, [this] { tick(); });
-    guard_all([this] { on_tick(); });
+  bool is_steady() {
+    const auto& all = node_.nodes.members().members;
+    return std::all_of(all.begin(), all.end(), [](const member& one) { return one.protocol >= quiet_protocol; }) && !node_.has_news && !node_.nodes.is_any_overdue() &&
+           node_.nodes.condition_of(node_.nodes.self()) == node_condition{} &&
+           std::all_of(groups_.begin(), groups_.end(), [](const auto& one) { return one.second.is_steady(); });
   }
 
   void on_tick() {
@@ -524,7 +553,9 @@ private:
       woken_.insert(one.definition().id);
     });
     spreading_.on_tick();
-    node_.has_news = true;
+    const bool is_busy = std::exchange(write_count_, 0) * quiet_write_interval > ticker_.interval();
+    if (is_busy || trailing > quiet_trailing_max || !is_steady()) ticker_.hurry();
+    are_claims_due_ = true;
     run_round();
   }
 
@@ -591,6 +622,7 @@ private:
       if (node_.has_defect("forget_vote")) one.marks.vote = {};
     }
     written_at_ = now;
+    ++write_count_;
     std::function<void()> done = [this, all = std::move(writers)] {
       writing_since_.pop_front();
       for (const auto id : all) {
@@ -609,7 +641,9 @@ private:
     const bool has_changed = node_.nodes.set_condition({!node_.store.has_room(), node_.store.is_full(),
                                                         node_.directory->is_short(), is_retired_ || is_stuck,
                                                         now < leaves_until_});
-    if (!std::exchange(node_.has_news, false) && !has_changed) return node_.nodes.flush();
+    const bool has_news = std::exchange(node_.has_news, false) || has_changed;
+    if (has_news) ticker_.hurry();
+    if (!std::exchange(are_claims_due_, false) && !has_news) return node_.nodes.flush();
     std::vector<leader_claim> claims;
     for (const auto& [id, one] : groups_) {
       if (leading(id) != nullptr) claims.emplace_back(one.claim()).mobility = spreading_.mobility_of(one);
@@ -621,7 +655,7 @@ private:
   // The tick serves all later deadlines.
   void set_alarm(time at) {
     const auto now = node_.nodes.awake_time();
-    if (at >= alarm_at_ || at >= now + group_tick) return;
+    if (at >= alarm_at_ || at >= now + ticker_.interval()) return;
     alarm_at_ = at;
     node_.network.after(std::max(at - now, time{0}), [this, at] {
       if (at != alarm_at_) return;
@@ -646,12 +680,14 @@ private:
   std::map<group_id, group_definition> defined_;
   std::map<group_id, group_replica> groups_;  // none is ever removed
   spreading spreading_{node_, groups_};
+  group_ticker ticker_{node_, [this] { guard_all([this] { on_tick(); }); }};
+  std::int64_t write_count_ = 0;  // since the last tick
   std::set<group_id> begun_, woken_, restarting_;
   std::map<group_id, restart_backoff> backoffs_;
   std::map<group_id, raft_note> early_asks_;
   std::map<store_id, std::vector<leader_claim>> last_claims_;  // of the nodes that are heard
   bool is_serving_ = false, is_ticking_ = false, is_retired_ = false, has_failed_ = false,
-       is_round_posted_ = false;
+       is_round_posted_ = false, are_claims_due_ = false;
   // These go by the clock of `awake_time`.
   time alarm_at_ = time::max(), leaves_until_{0}, written_at_{0};
   std::deque<time> writing_since_;

@@ -19,6 +19,8 @@ struct group_settings {
   // Leaders and replicas are rebalanced when the members have not changed for this long. If nullopt, only
   // when an operator asks.
   std::optional<std::chrono::milliseconds> spread_after{};
+  // A node with little to do sends heartbeats only at each `quiet_tick`, and gets its leases on request.
+  bool slows_when_quiet = false;
 };
 
 struct group_parts {

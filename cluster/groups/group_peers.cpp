@@ -1,10 +1,12 @@
 #include "cluster/groups/group_peers.hpp"
 
+#include <algorithm>
+
 namespace posthorn::cluster {
 
 group_peers::time group_peers::awake_time() {
   const auto now = network_.now(), passed = now - std::exchange(looked_at_, now);
-  awake_ += std::min(passed, 3 * group_tick);
+  awake_ += std::min(passed, tick_ + 2 * group_tick);
   if (passed >= group_silence_max) {
     back_at_ = awake_;
     met_.clear();
@@ -83,6 +85,12 @@ std::vector<node_number> group_peers::newly_silent() {
     if (!one.is_lost && awake_time() - one.heard_at >= group_silence_max) silent.push_back(number);
   }
   return silent;
+}
+
+bool group_peers::is_any_overdue() {
+  return std::any_of(up_.begin(), up_.end(), [now = awake_time()](const auto& one) {
+    return !one.second.is_lost && now - one.second.heard_at >= 2 * quiet_tick;
+  });
 }
 
 void group_peers::excuse_silence() {

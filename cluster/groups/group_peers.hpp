@@ -12,7 +12,7 @@
 
 namespace posthorn::cluster {
 
-// All groups of a node send their heartbeats on the same tick, three times per lease.
+// All groups of a node send their heartbeats on the same tick, three times per lease unless it is quiet.
 inline constexpr std::chrono::milliseconds group_tick{50}, group_silence_max{1000};
 
 class group_peers {
@@ -26,6 +26,8 @@ public:
   // Returns the `awake_time` at which the node started, or last resumed after a pause of at least an election
   // timeout.
   time back_at();
+  // The node may sleep this long without being paused.
+  void set_tick(time interval) noexcept { tick_ = interval; }
 
   void set_roster(std::shared_ptr<const roster> all) { roster_ = std::move(all); }
   [[nodiscard]] const roster& members() const noexcept { return *roster_; }
@@ -49,6 +51,8 @@ public:
   void lose(node_number node);
   // Returns the nodes that have been silent for too long and are not yet marked as lost.
   [[nodiscard]] std::vector<node_number> newly_silent();
+  // Returns true if a node that is not yet lost has missed a heartbeat.
+  [[nodiscard]] bool is_any_overdue();
   void excuse_silence();
 
   // After this node starts or resumes, it gives the others an election timeout to connect, and returns true
@@ -99,7 +103,7 @@ private:
   node_condition own_;
   std::vector<group_id> own_damaged_;
   std::map<node_number, node_standing> standings_;
-  time looked_at_{0}, awake_{0}, back_at_{0};
+  time looked_at_{0}, awake_{0}, back_at_{0}, tick_ = group_tick;
 };
 
 }  // namespace posthorn::cluster

@@ -331,6 +331,13 @@ void group_replica::answer_hand_overs() {
 
 // --- questions ---
 
+bool group_replica::is_steady() const {
+  if (is_halted_) return true;
+  if (leader() == store_id{} || raft_.is_in_doubt() || !hand_overs_.empty()) return false;
+  if (leader_) return !leader_->is_handing_over() && !leader_->is_changing();
+  return !copy_ || !is_among(claim_.replicas, node_.nodes.self());
+}
+
 group_replica::time group_replica::stands_at() const {
   const auto due = raft_.deadline();
   const bool holds_back =

@@ -55,6 +55,8 @@ public:
   void send();
   void work();
 
+  // Returns false during an election, a leadership transfer, a copy or a change of replicas.
+  [[nodiscard]] bool is_steady() const;
   // Returns null unless this node is the leader.
   [[nodiscard]] group_leader* leading() const noexcept {
     return leader_ && leader_->is_current() ? leader_.get() : nullptr;

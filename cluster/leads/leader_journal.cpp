@@ -121,7 +121,11 @@ void leader_journal::check_lease() {
   std::unique_lock held{mutex_};
   if (is_over_) return;
   lease_end_ = with_.groups.lease_end(group_);
-  if (awaiting_lease_.empty() || !has_lease()) return;
+  if (awaiting_lease_.empty()) return;
+  if (!has_lease()) {
+    held.unlock();
+    return with_.groups.request_lease(group_);
+  }
   const auto ready = std::exchange(awaiting_lease_, {});
   held.unlock();
   for (const auto& then : ready) then();

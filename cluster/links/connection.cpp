@@ -153,8 +153,11 @@ void connection::on_decrypted(const transferred& done) {
 }
 
 void connection::hand_on(const result<void>& decoded) {
+  // The flush is posted behind the work that these frames cause, so that all responses share a packet.
+  const bool was_flush_due = std::exchange(will_flush_, true);
   // The lane has counted these frames, so they are delivered even if the connection has failed behind them.
   if (phase_ == phase::carrying) context_.owner.on_frames(*this, arrived_);
+  will_flush_ = was_flush_due;
   arrived_.clear();
   if (!decoded) return is_shaking_hands() ? linger(decoded.error()) : fail(decoded.error());
   if (!tls_.output().empty() || (lane_ != nullptr && lane_->wants_to_write())) flush_soon();

@@ -8,6 +8,7 @@
 #include <capnp/message.h>
 #include <capnp/serialize.h>
 
+#include <array>
 #include <cstdint>
 #include <string>
 #include <string_view>
@@ -24,7 +25,8 @@ struct frame {
 // `fill` gets the builder of the root.
 template <class Root, class Fill>
 [[nodiscard]] frame make_frame(Fill&& fill) {
-  capnp::MallocMessageBuilder message{128};
+  std::array<capnp::word, 256> first_segment{};
+  capnp::MallocMessageBuilder message{kj::arrayPtr(first_segment.data(), first_segment.size())};
   fill(message.initRoot<Root>());
   return {capnp::messageToFlatArray(message)};
 }

@@ -19,6 +19,7 @@
 #include <functional>
 #include <optional>
 #include <string>
+#include <utility>
 #include <vector>
 
 namespace posthorn::cluster {
@@ -70,6 +71,9 @@ struct link_figures {
   std::uint64_t bytes_sent = 0, bytes_received = 0, bytes_unacknowledged = 0, reconnects = 0;
 };
 
+// A quiet node sends all its heartbeats at this interval (docs/adr/0017-journal-groups.md).
+inline constexpr std::chrono::milliseconds quiet_tick{250};
+
 class links {
 public:
   links() = default;
@@ -82,6 +86,11 @@ public:
   // Work runs in the order in which it was posted. After the thread has stopped, it is dropped.
   virtual void post(std::function<void()> work) = 0;
   virtual void after(std::chrono::milliseconds delay, std::function<void()> work) = 0;
+  // Runs the work once, within `interval`. Real links choose the next multiple of it, so that periodic work
+  // shares its wake-ups and packets.
+  virtual void at_next(std::chrono::milliseconds interval, std::function<void()> work) {
+    after(interval, std::move(work));
+  }
   // This clock keeps running while the machine is suspended, and never jumps.
   [[nodiscard]] virtual std::chrono::milliseconds now() const = 0;
 

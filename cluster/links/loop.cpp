@@ -43,8 +43,17 @@ void loop::run_posted() {
 }
 
 void loop::after(std::chrono::microseconds delay, work one) {
+  run_at(std::chrono::steady_clock::now() + delay, std::move(one));
+}
+
+void loop::at_next(std::chrono::microseconds interval, work one) {
+  const auto now = std::chrono::steady_clock::now();
+  run_at(now + interval - now.time_since_epoch() % interval, std::move(one));
+}
+
+void loop::run_at(std::chrono::steady_clock::time_point due, work one) {
   if (has_ended_) return;
-  const auto added = timed_.emplace(std::chrono::steady_clock::now() + delay, std::move(one));
+  const auto added = timed_.emplace(due, std::move(one));
   if (added == timed_.begin()) set_timer();
 }
 

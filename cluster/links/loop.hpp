@@ -27,6 +27,8 @@ public:
   [[nodiscard]] boost::asio::io_context& io() noexcept { return io_; }
   void post(work one);
   void after(std::chrono::microseconds delay, work one);
+  // Runs the work when the clock shows the next multiple of `interval`.
+  void at_next(std::chrono::microseconds interval, work one);
 
   // `on_exception` is called in the catch block, before any other work runs.
   void start(work on_exception);
@@ -37,6 +39,7 @@ public:
 private:
   template <class Work>
   void run(const Work& one);
+  void run_at(std::chrono::steady_clock::time_point due, work one);
   void run_posted();
   void run_due();
   void set_timer();

@@ -11,10 +11,10 @@
 
 namespace posthorn::cluster {
 
-// The first run is one interval from now. `name` is a literal that completes "a timer of ...".
+// The first run is within one interval. `name` is a literal that completes "a timer of ...".
 inline void run_periodically(links& network, std::chrono::milliseconds interval, const char* name,
                              std::function<void()> work) {
-  network.after(interval, [&network, interval, name, work = std::move(work)] {
+  network.at_next(interval, [&network, interval, name, work = std::move(work)] {
     run_periodically(network, interval, name, work);
     try {
       fault_site("timer.tick", name);

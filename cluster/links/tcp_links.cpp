@@ -61,7 +61,7 @@ public:
   member_links(credentials proof, node_identity self, std::chrono::milliseconds down_after, const logger& log)
       : self_{std::move(self), draw_process()},
         down_after_{down_after},
-        beat_interval_{std::clamp<std::chrono::microseconds>(down_after / 25, 2ms, 200ms)},
+        beat_interval_{down_after >= 20 * quiet_tick ? quiet_tick : std::max(down_after / 25, 2ms)},
         log_{log},
         peers_{self_,
                down_after,
@@ -131,6 +131,9 @@ public:
   void post(std::function<void()> work) override { loop_.post(std::move(work)); }
   void after(std::chrono::milliseconds delay, std::function<void()> work) override {
     loop_.after(delay, std::move(work));
+  }
+  void at_next(std::chrono::milliseconds interval, std::function<void()> work) override {
+    loop_.at_next(interval, std::move(work));
   }
   std::chrono::milliseconds now() const override {
     return std::chrono::duration_cast<std::chrono::milliseconds>(time_since_boot());
@@ -236,7 +239,7 @@ private:
 
   // Time in which this node did not run is not held against the others.
   void beat(std::chrono::microseconds before) {
-    loop_.after(beat_interval_, [this, before] {
+    loop_.at_next(beat_interval_, [this, before] {
       const auto at = time_since_boot();
       const auto passed = std::min(at - before, 2 * beat_interval_);
       try {

@@ -14,11 +14,11 @@ lease_keeper::lease_keeper(parts with)
 void lease_keeper::start(std::function<void()> on_tick) {
   on_tick_ = std::move(on_tick);
   ticked_at_ = with_.network.now();
-  with_.network.after(metadata_leases::renewal_interval, [this] { tick(); });
+  with_.network.at_next(metadata_leases::renewal_interval, [this] { tick(); });
 }
 
 void lease_keeper::tick() {
-  with_.network.after(metadata_leases::renewal_interval, [this] { tick(); });
+  with_.network.at_next(metadata_leases::renewal_interval, [this] { tick(); });
   const auto now = with_.network.now();
   const auto passed = std::min(now - std::exchange(ticked_at_, now), 2 * metadata_leases::renewal_interval);
   if (is_in_use_) {

@@ -122,6 +122,7 @@ void standby_watch::answer(node_number to, std::int64_t asked_at) {
   const auto all = with_.group.members();
   if (all->leader == all->self && with_.schema.known_index() != 0 && hears_majority())
     committed[{}] = with_.schema.known_index();
+  with_.groups.keep_leases();
   for (const auto& one : with_.groups.positions()) {
     if (one.has_lease) committed[one.id] = one.committed;
   }

@@ -9,6 +9,7 @@
 #include "durable/actor_registry.hpp"
 #include "gateway/amqp091/server.hpp"
 #include "management/api/core/json_answer.hpp"
+#include "cluster/links/periodic_work.hpp"
 #include "management/peers/backup_source.hpp"
 #include "management/peers/cluster_metrics.hpp"
 #include "management/peers/surveys.hpp"
@@ -20,7 +21,7 @@
 namespace posthorn {
 namespace {
 
-// Alarms, counts of connections, links and deadlines are looked at so often.
+// Alarms, counts of connections and deadlines are looked at so often.
 constexpr std::chrono::milliseconds status_interval{100};
 // Live pages start a survey after so many milliseconds, and show no figures that are older than the second.
 constexpr std::int64_t survey_interval = 900, survey_age_max = 5000;
@@ -98,9 +99,12 @@ void node_cluster::state::listen() {
       peer_requests.on_frame(from, kept);
     });
   };
-  part.network().post([&network = part.network(), of_status, of_management] {
+  part.network().post([this, at = peer_executor, &network = part.network(), of_status, of_management] {
     network.listen(cluster::topic::status, of_status);
     network.listen(cluster::topic::management, of_management);
+    cluster::run_periodically(network, cluster::quiet_tick, "the link metrics", [this, at, &network] {
+      at->post([this, figures = network.figures()] { members.on_links(figures); });
+    });
   });
 }
 
@@ -108,9 +112,6 @@ void node_cluster::state::tick() {
   members.on_tick();
   close_clients_if_fenced();
   peer_requests.end_overdue();
-  part.network().post([this, at = peer_executor, &network = part.network()] {
-    at->post([this, figures = network.figures()] { members.on_links(figures); });
-  });
   peer_executor->after(status_interval, [this] { tick(); });
 }
 

@@ -46,6 +46,7 @@ public:
 
   void note_leads(unsigned looks) {
     auto& network = part_.network();
+    part_.groups().keep_leases();
     bool lacks_lease = false;
     terms_.clear();
     for (const auto& group : part_.groups().figures()) {
