@@ -244,8 +244,9 @@ private:
                              .on_removed = [this] { on_removed(); },
                              .on_fatal = node.on_fatal,
                              .master_keys = node.store.keys().masters()->ids()};
-    group_ = std::make_unique<schema_replica>(std::move(with), writer, around_->draw_seed(),
- replica_settings{.slows_when_quiet = around_->limits().slows_when_quiet});
+    group_ = std::make_unique<schema_replica>(
+        std::move(with), writer, around_->draw_seed(),
+        replica_settings{.slows_when_quiet = around_->limits().slows_when_quiet});
     schema_->use(*group_, [this](node_number other) { return groups_->hears(other); });
     address_ = links_->self().address;
     gateways_ = std::make_unique<gateway_relay>(*links_, topic::gateways, [this] { return outline(); });

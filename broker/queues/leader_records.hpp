@@ -6,6 +6,7 @@
 // Threads     the actor's.
 #pragma once
 
+#include "broker/queues/ack_linger.hpp"
 #include "broker/queues/counted_copies.hpp"
 #include "broker/queues/outgoing.hpp"
 #include "mailbox/queue/counted_publishes.hpp"
@@ -29,6 +30,7 @@ public:
   // Takes the settlements of counted publishes out of `settlements`, and sends all that are recorded.
   void answer(worker_actor::pointer self, std::vector<settlement>& settlements, bool is_deleted);
 
+  [[nodiscard]] ack_linger& linger() noexcept { return linger_; }
   void note_consumer() noexcept { had_consumer_ = true; }
   [[nodiscard]] bool had_consumer() const noexcept { return had_consumer_; }
 
@@ -49,6 +51,7 @@ private:
   bool is_stream_;  // Any other mailbox rejects a publish only when it is full.
   counted_publishes publishes_;
   counted_copies copies_;
+  ack_linger linger_;
   std::map<node_number, connection_actor> handles_;
   bool had_consumer_ = false, is_consumer_recorded_ = false;
 };

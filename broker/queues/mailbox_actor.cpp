@@ -18,9 +18,8 @@ namespace posthorn {
 
 namespace {
 
-// In a replicated queue, up to so many erasures wait so many milliseconds for an append.
+// In a replicated queue, up to so many erasures wait for an append.
 constexpr std::uint64_t lingering_max = 256;
-constexpr std::int64_t linger_time = 5;
 
 }  // namespace
 
@@ -250,10 +249,16 @@ bool mailbox_actor::lingers() {
       std::any_of(purges_.begin(), purges_.end(), [](const waiting_purge& p) { return !p.is_patient; }))
     return false;
   const auto now = node_.now();
-  if (lingers_until_ == 0) lingers_until_ = now + linger_time;
-  if (lingers_until_ <= now) return false;
-  if (!std::exchange(is_linger_armed_, true))
-    self_->delayed_send(self_, std::chrono::milliseconds{lingers_until_ - now}, tick{linger_tick});
+  if (lingers_since_ == 0) lingers_since_ = now;
+  const bool is_awaited = !unsettled_.empty() || !noted_.empty() || !next_.empty() || repairs_ || parcels_ ||
+                          letters_.some_wait() || records_->wants_batch() || box_.waits_for_memory();
+  const auto until = lingers_since_ + (is_awaited ? ack_linger::short_time : records_->linger().time_at(now));
+  if (until <= now) return false;
+  // A timer that is still to come is enough, unless it comes too late.
+  if (!std::exchange(is_linger_armed_, true) || until < linger_tick_at_) {
+    linger_tick_at_ = until;
+    self_->delayed_send(self_, std::chrono::milliseconds{until - now}, tick{linger_tick});
+  }
   return true;
 }
 
@@ -278,7 +283,7 @@ void mailbox_actor::write() {
   if (records_) [[unlikely]] {
     if (records_->wants_batch()) box_.demand_batch();
     if (lingers()) return;
-    lingers_until_ = 0;
+    lingers_since_ = 0;
   }
   auto batch = defers ? box_.take_erasures(writer_.batch_max()) : box_.take_batch(writer_.batch_max());
   if (!purges_.empty() && !box_.has_unsent_erasures() && !box_.has_unsent_modifications()) {
@@ -293,8 +298,10 @@ void mailbox_actor::write() {
   ++batch_count_;
   fault_site("mailbox.batch_taken", port_.described);
   auto with = take_outgoing(batch);
-  if (records_) [[unlikely]]
+  if (records_) [[unlikely]] {
     records_->add_to(with, box_.settled_by_batch());
+    if (!batch.appends.empty()) records_->linger().on_append(node_.now());
+  }
   if (repairs_) [[unlikely]]
     repairs_->on_batch_taken();
   if (parcels_) [[unlikely]] {

@@ -199,7 +199,8 @@ private:
   std::vector<settlement> unsettled_;  // the mailbox has settled these; they wait until there is memory
   write_deadlines deadlines_;
   std::uint64_t batch_count_ = 0;
-  std::int64_t lingers_until_ = 0;            // erasures wait for an append until then; 0: none do
+  std::int64_t lingers_since_ = 0;            // erasures wait for an append since then; 0: none do
+  std::int64_t linger_tick_at_ = 0;           // when the last `linger_tick` is due
   std::vector<std::int64_t> expiries_armed_;  // when ticks are due, the first one last
   bool deliveries_told_ = false;              // the next start of the node will know of deliveries
   std::int64_t counted_ = 0;                  // this mailbox's part of node_.resident

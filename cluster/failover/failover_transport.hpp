@@ -13,8 +13,8 @@
 
 namespace posthorn::cluster {
 
-// A delivery lease lasts at most this long after the node's last frame, so it expires before any other node
-// considers that node silent. After a longer idle period, the node requests a new lease.
+// A delivery lease lasts at most this long after the node's last frame, also if an older leader grants it.
+// After a longer idle period, the node requests a new lease.
 inline constexpr std::chrono::milliseconds permit_time_max{900};
 
 struct failover_transport {

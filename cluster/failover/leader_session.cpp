@@ -170,15 +170,16 @@ void leader_session::send_gathered() {
   out.lead.step = lead_step::news;
   const auto lease_end = way_.groups.lease_end(head_.group);
   if (!is_refused_ && way_.network.now() < lease_end) {
-    permit_end_ = node_ == way_.node.number ? lease_end
-                                            : std::min(lease_end + permit_grace, own_time_ + permit_time);
+    permit_end_ =
+        node_ == way_.node.number ? lease_end : std::min(lease_end + permit_grace, own_time_ + permit_time);
     const auto span = (permit_end_ - own_time_).count();
     out.lead.time = its_time_ + span - span / clock_drift_parts;
     out.lead.seated = std::exchange(untold_seating_, std::nullopt);
     out.items = std::exchange(news_, {});
     is_probed_ = false;
   } else {
-    if (!is_refused_ && (!news_.empty() || untold_seating_ || is_probed_)) way_.groups.request_lease(head_.group);
+    if (!is_refused_ && (!news_.empty() || untold_seating_ || is_probed_))
+      way_.groups.request_lease(head_.group);
     if (settlements_.empty()) return;
   }
   if (!settlements_.empty())

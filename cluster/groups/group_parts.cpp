@@ -529,9 +529,12 @@ private:
 
   bool is_steady() {
     const auto& all = node_.nodes.members().members;
-    return std::all_of(all.begin(), all.end(), [](const member& one) { return one.protocol >= quiet_protocol; }) && !node_.has_news && !node_.nodes.is_any_overdue() &&
+    return std::all_of(all.begin(), all.end(),
+                       [](const member& one) { return one.protocol >= quiet_protocol; }) &&
+           !node_.has_news && !node_.nodes.is_any_overdue() &&
            node_.nodes.condition_of(node_.nodes.self()) == node_condition{} &&
-           std::all_of(groups_.begin(), groups_.end(), [](const auto& one) { return one.second.is_steady(); });
+           std::all_of(groups_.begin(), groups_.end(),
+                       [](const auto& one) { return one.second.is_steady(); });
   }
 
   void on_tick() {

@@ -133,9 +133,12 @@ void activity_threads::stop() {
 }
 
 // The lease may have ended while the call waited for a thread. Returns false if the call must not start.
-bool activity_threads::await_lease(const journal& writes, const running_call& call) {
+bool activity_threads::await_lease(journal& writes, const running_call& call) {
+  bool has_asked = false;
   while (!writes.is_over() && !node_.stopping && !call.is_decided) {
     if (writes.has_lease()) return true;
+    // A quiet node renews its lease only on request.
+    if (!std::exchange(has_asked, true)) writes.when_leading([] {});
     std::this_thread::sleep_for(std::chrono::milliseconds{10});
     if (const std::lock_guard guard{mutex_}; is_stopping_) break;
   }

@@ -142,7 +142,7 @@ private:
   void run(const std::shared_ptr<running_call>& call);
   void end(running_call& call, activity_work::reply reply, std::exception_ptr failure,
            clock::time_point begun) const;
-  [[nodiscard]] bool await_lease(const journal& writes, const running_call& call);
+  [[nodiscard]] bool await_lease(journal& writes, const running_call& call);
   void time_out(const started_call& started, clock::time_point now) const;
   void watch(const std::stop_token& until);
 

@@ -34,6 +34,19 @@ struct busy_group : group_world {
   std::optional<result<void>> answer;
 };
 
+// The first of three nodes leads a group that has been idle for a while.
+struct quiet_group : group_world {
+  explicit quiet_group(unsigned seed = 1) : group_world{seed, 3, {}, /*slows_when_quiet=*/true} {
+    found({0, 1, 2});
+    run_for(ms{4000} + chance.up_to(250));
+  }
+
+  bool lease_expires_within(ms time) {
+    for (const auto end = now + time; now < end && has_lease(0);) run_for(ms{1});
+    return !has_lease(0);
+  }
+};
+
 }  // namespace
 
 TEST_CASE("the home of a new group has a lease at once, and every node knows the group", "[groups]") {
@@ -65,6 +78,51 @@ TEST_CASE("idle groups keep their leases, share their frames, and write nothing"
   CHECK(!at.run_until(ms{1000}, [&at] { return !at.has_lease(0); }));
   CHECK(at.frame_count <= 21 * 6 * 2);
   CHECK(at.hosts[0].files->overwritten_count == 0);
+}
+
+TEST_CASE("quiet nodes send few frames, keep their leader, and get a lease on request", "[groups]") {
+  quiet_group at{GENERATE(range(0U, 3U))};
+  at.frame_count = 0;
+  at.run_for(ms{5000});
+  CHECK(at.frame_count <= 21 * (6 + 2));
+  REQUIRE(at.run_until(ms{300}, [&at] { return at.has_lease(0); }));
+  REQUIRE(at.lease_expires_within(ms{200}));
+  SECTION("by a heartbeat") { at[0].groups->request_lease(at.first); }
+  SECTION("by a change") { REQUIRE(at.submit(0, 10)); }
+  CHECK(at.run_until(ms{25}, [&at] { return at.has_lease(0); }));
+  CHECK(at.histories[at.first].lease_ends.size() == 1);
+}
+
+TEST_CASE("a quiet node keeps its leases without a gap", "[groups]") {
+  quiet_group at;
+  SECTION("on request") { at[0].groups->keep_leases(); }
+  SECTION("while a member runs an older version") { at.hosts[0].members->members.back().protocol = 16; }
+  at.run_for(ms{300});
+  CHECK(!at.lease_expires_within(ms{1500}));
+}
+
+TEST_CASE("a quiet leader that falls silent is replaced as soon as a busy one", "[groups]") {
+  const auto seed = GENERATE(range(0U, 9U));
+  quiet_group at{seed};
+  if (seed % 3 == 0) at.freeze(0, ms{1600});
+  if (seed % 3 == 1) at.isolate(0);
+  if (seed % 3 == 2) at.cuts = {{1, 0}, {2, 0}};
+  // Delivery permits last this long.
+  CHECK(!at.another_leads_within(0, ms{700}));
+  CHECK(at.another_leads_within(0, ms{800}));
+}
+
+TEST_CASE("a quiet leader that is killed is replaced when its lease has ended", "[groups]") {
+  quiet_group at{GENERATE(range(0U, 5U))};
+  at.kill(0);
+  CHECK(at.another_leads_within(0, ms{300}));
+}
+
+TEST_CASE("quiet nodes that were paused together keep their leader", "[groups]") {
+  quiet_group at{GENERATE(range(0U, 5U))};
+  for (const auto& one : at.hosts) at.freeze(one.place, ms{3000});
+  at.run_for(ms{5000});
+  CHECK(at.histories[at.first].lease_ends.size() == 1);
 }
 
 TEST_CASE("a change costs one sync on each node, and files are used again beside a quiet group", "[groups]") {

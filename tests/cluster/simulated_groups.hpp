@@ -104,8 +104,8 @@ public:
   logger trace;
 
   // Everything is tiny, so that a short run has many pieces, files and copies.
-  group_world(std::uint64_t seed, std::size_t count, std::string defect = {})
-      : chance{seed}, settings_{500, 4000, 30'000, std::move(defect)} {
+  group_world(std::uint64_t seed, std::size_t count, std::string defect = {}, bool slows_when_quiet = false)
+      : chance{seed}, settings_{500, 4000, 30'000, std::move(defect), {}, slows_when_quiet} {
     while (hosts.size() < count) join();
     keep_loading();
     run_for(ms{1});
@@ -315,6 +315,7 @@ public:
 private:
   void admit(host& home) {
     home.self.number = {member_count_++};
+    home.self.protocol = member_protocol;
     home.self.store = {chance.next() | 1U};
     tell_roster();
     start(home.place);

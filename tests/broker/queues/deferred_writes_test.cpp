@@ -1,5 +1,6 @@
 #include "broker/queues/deferred_writes.hpp"
 
+#include "broker/queues/ack_linger.hpp"
 #include "mailbox/queue/write_deadlines.hpp"
 #include "tests/broker/virtual_broker.hpp"
 
@@ -104,3 +105,16 @@ TEST_CASE("a deferred write outlasts the actors of the queue and the committer",
 }
 
 }  // namespace deferred_writes_test
+
+TEST_CASE("the acks of a replicated queue wait long only while publishes arrive steadily", "[queue]") {
+  using posthorn::ack_linger;
+  ack_linger linger;
+  for (std::int64_t now = 0; now <= 1000; now += 100) {
+    CHECK(linger.time_at(now) == ack_linger::short_time);
+    linger.on_append(now);
+  }
+  CHECK(linger.time_at(1199) == ack_linger::long_time);
+  CHECK(linger.time_at(1200) == ack_linger::short_time);
+  linger.on_append(1200);
+  CHECK(linger.time_at(1201) == ack_linger::short_time);
+}
