@@ -203,6 +203,8 @@ struct node_context {
   std::shared_ptr<actor_registry> actors;  // for the layers above the broker
   actor_directory* durable = nullptr;      // the same object, for the broker
   std::function<void()> on_reminders;      // some were set or cancelled; in the committer
+  // See broker/journal/written_timers.hpp.
+  std::atomic<bool> has_unreported_timers{false};
 
   // Called for each event of the actors' tree, in the supervisors' actors.
   std::function<void(const supervision_event&)> on_supervision_event;

@@ -17,6 +17,7 @@
 #include "mailbox/message/ids.hpp"
 #include "mailbox/queue/mailbox.hpp"
 #include "persist/lmdb/directory_lock.hpp"
+#include "persist/lmdb/reader_pool.hpp"
 #include "persist/lmdb/store_room.hpp"
 #include "persist/lmdb/transaction.hpp"
 #include "persist/store/commit_log.hpp"
@@ -45,8 +46,11 @@ namespace posthorn {
 struct run_scan;
 struct run_scan_end;
 struct recovery_remains;
+struct turn_cost;
+class actor_reader;
 class commit_writer;
 class read_ahead;
+class recent_actors;
 class replicas;
 class segment_files;
 class segment_output;
@@ -97,7 +101,7 @@ struct store_space {
 // Figures of the log, for operators.
 struct log_figures {
   std::uint64_t commits = 0;  // that went there since the start
-  std::uint64_t waiting = 0;  // octets of messages that the tables do not have yet
+  std::uint64_t waiting = 0;  // bytes of messages and turns that the tables do not have yet
   std::string fault{};        // why it is out of use; empty: it is not, or there is no room for one
 };
 
@@ -133,6 +137,7 @@ public:
   // without its log. `overloaded`: there is no room; nothing is lost.
   result<void> empty_log();
   // Whether messages that take so many octets fit, and leave the reserve alone. Asked before they are committed.
+  // It may empty the log.
   [[nodiscard]] bool has_room_for(std::uint64_t growth);
   // On a full disk: all of these but their new messages, each whole or not at all, in as many transactions as it takes. True
   // for those that are on disk now. Turns and dead letters are refused when they take more room than is left for them.
@@ -248,6 +253,14 @@ private:
   result<void> open_log();
   // False: it is for the tables.
   [[nodiscard]] bool write_into_log(const commit_request& request);
+  [[nodiscard]] bool admits_turns(std::span<const mailbox_write> mailboxes, const turn_cost& cost);
+  void add_recent_turn(const atomic_writes& turn, std::uint64_t epoch);
+  // How much the tables may grow when they get the content of the log, and turns of this cost.
+  [[nodiscard]] std::uint64_t recent_growth(turn_cost added) const;
+  // An empty path stands for all actors.
+  [[nodiscard]] result<actor_reader> read_actors(std::string_view path = {}) const;
+  // Returns the last sequence that the mailbox's actor has used, or 0 if it has no actor.
+  [[nodiscard]] result<sequence> used_by_actor(mailbox_id mailbox) const;
   // All that only the log has, as a part of a transaction.
   result<void> write_recent(commit_writer& writer, write_transaction& txn);
   void on_log_taken_over();
@@ -268,6 +281,7 @@ private:
   store_settings settings_;
   std::shared_ptr<key_ring> keys_ = settings_.keys ? settings_.keys : std::make_shared<key_ring>();
   environment_ptr environment_;
+  mutable reader_pool readers_{environment_};
   store_room room_;
   store_tables tables_;
   pending_erasures erasures_;
@@ -280,6 +294,7 @@ private:
   // Only the thread that commits changes them; others read under the mutex.
   mutable std::mutex recent_mutex_;
   recent_changes recent_;
+  std::shared_ptr<recent_actors> recent_actors_;    // null if the log has no turn
   std::unique_ptr<unwritten_group> recent_topics_;  // the appends to segments and the records in the log
   std::uint64_t logged_commits_ = 0;
   std::string log_fault_;

@@ -4,11 +4,12 @@
 #include "persist/replicas/unwritten_group.hpp"
 #include "persist/store.hpp"
 #include "persist/store/commit_writer.hpp"
+#include "persist/store/turn_admission.hpp"
 #include "persist/tables/replica_tables.hpp"
 
 #include <sys/statvfs.h>
 
-#include <cstring>
+#include <algorithm>
 #include <random>
 #include <string>
 
@@ -29,6 +30,8 @@ constexpr std::size_t recent_size_max = std::size_t{1} << 20;
 constexpr std::size_t spread_count_min = 16, spread_size_each = 4096;
 constexpr std::size_t recent_spread_min = 512, recent_spread_size_max = std::size_t{4} << 20;
 constexpr std::size_t recent_mailbox_count_max = 16'384;
+// Turns wait until they change this many pages, or until readers have skipped this many records because of them.
+constexpr std::size_t recent_page_count_max = 16'384, recent_skipped_count_max = 16'384;
 // A small commit between the large ones of one busy mailbox would be written twice, since the next one takes it over. So a few
 // behind a large one go into the tables, too. That saves a fifth of the processor time at a confirm window of 1,000.
 constexpr std::size_t flood_append_min = 64;
@@ -50,10 +53,10 @@ std::uint64_t log_size_for(const store_settings& settings) {
   return size < log_size_min ? 0 : size;
 }
 
-// The log takes a turn that only changes its actor's state and sends messages. The tables report an invalid one.
+// The log takes the records of actors, and messages for other mailboxes. The tables report an invalid turn.
 bool is_turn_for_log(const atomic_writes& turn) {
-  return turn.only_updates_state() && turn.seen.empty() && turn.binned.empty() && turn.unbinned.empty() &&
-         turn.receipts.empty() && turn.records.empty() && turn.logs.empty() && check(turn);
+  return turn.seen.empty() && turn.binned.empty() && turn.unbinned.empty() && turn.receipts.empty() &&
+         turn.records.empty() && turn.logs.empty() && check(turn);
 }
 
 // It also takes the batch of a partition or coordinator, unless that drops segments. The records of a journal
@@ -63,16 +66,17 @@ bool is_topic_write_for_log(const mailbox_write& write) {
   const auto drops = [](const kafka::log_write& log) { return !log.dropped.empty(); };
   const auto is_of_journal = [](const mailbox_record& one) { return source_of(one.of) == id_source::outbox; };
   return (!with.logs.empty() || !with.records.empty()) && write.log_checksums.empty() && !write.is_removed &&
-         !with.has_turn() && with.timers.empty() && with.prune_events.empty() && with.uses.empty() &&
-         with.seen.empty() && with.binned.empty() && with.unbinned.empty() && with.receipts.empty() &&
-         std::ranges::none_of(with.logs, drops) && std::ranges::none_of(with.records, is_of_journal) &&
-         check(with);
+         !with.changes_actors() && with.seen.empty() && with.binned.empty() && with.unbinned.empty() &&
+         with.receipts.empty() && std::ranges::none_of(with.logs, drops) &&
+         std::ranges::none_of(with.records, is_of_journal) && check(with);
 }
 
 // Returns `logged_batches::topics`, or nullopt if the commit has to go to the tables. The appends go into their files
 // now, unsynced, so that a full disk cannot keep the log from being emptied later.
 std::optional<std::string> prepare_topics(const store& in, std::span<const mailbox_write> mailboxes) {
-  const auto has_any = [](const mailbox_write& m) { return m.with != nullptr && m.with->states.empty(); };
+  const auto has_any = [](const mailbox_write& m) {
+    return m.with != nullptr && (!m.with->logs.empty() || !m.with->records.empty());
+  };
   if (std::ranges::none_of(mailboxes, has_any)) return std::string{};
   atomic_writes all;
   for (const auto& m : mailboxes) {
@@ -87,8 +91,9 @@ std::optional<std::string> prepare_topics(const store& in, std::span<const mailb
   return encoded({.mailboxes = {&write, 1}});
 }
 
-// Whether the log knows all that the request has, and it costs less there than in the tables.
-bool is_for_log(const commit_request& request, const recent_changes& recent) {
+// Whether the log knows all that the request has, and it costs less there than in the tables. It adds
+// the request's turns to `turns`.
+bool is_for_log(const commit_request& request, const recent_changes& recent, turn_cost& turns) {
   if (!request.topologies.empty() || !request.events.empty() || !request.parts.empty() ||
       !request.access.empty())
     return false;
@@ -105,7 +110,9 @@ bool is_for_log(const commit_request& request, const recent_changes& recent) {
     if (m.with != nullptr) {
       count += m.with->transfers.size();
       size += appended_size(m.with->logs);
-      for (const auto& state : m.with->states) size += state.now.footprint();
+      const auto before = turns.size;
+      turns.add(*m.with);
+      size += turns.size - before;
       for (const auto& one : m.with->records) size += one.key.size() + one.value.size();
       for (const auto& sent : m.with->transfers) size += sent.message->bytes().size();
       if (size > size_max) return false;
@@ -127,7 +134,7 @@ bool is_for_log(const commit_request& request, const recent_changes& recent) {
 
 // No two are ever the same, also not in a store that went on from a copy.
 std::uint64_t new_epoch() {
-  std::random_device random;
+  thread_local std::random_device random;
   return (std::uint64_t{random()} << 32U) | random();
 }
 
@@ -142,11 +149,9 @@ result<void> store::open_log() {
   {
     auto txn = read_transaction::begin(environment_.get());
     if (!txn) return txn.error();
-    const auto stored = find(txn->handle(), tables_.meta, as_key(log_epoch_key));
+    const auto stored = read_log_epoch(txn->handle(), tables_.meta);
     if (!stored) return stored.error();
-    if (*stored && (*stored)->size() != sizeof epoch)
-      return corrupted("the number of the log has an invalid size");
-    if (*stored) std::memcpy(&epoch, (*stored)->data(), sizeof epoch);
+    epoch = *stored;
   }
   next_epoch_ = new_epoch();
   bool has_entries = false;
@@ -163,7 +168,7 @@ result<void> store::open_log() {
     has_entries = !entries->empty();
     for (const auto& batches : *entries) {
       for (const auto& [mailbox, batch] : batches) recent_.add(mailbox, batch);
-      for (const auto& state : batches.states) recent_.add(state);
+      for (const auto& turn : batches.turns) add_recent_turn(turn, epoch);
       if (auto r = add_recent_topics(batches.topics); !r) return r;
     }
   }
@@ -187,7 +192,8 @@ result<void> store::open_log() {
 
 bool store::write_into_log(const commit_request& request) {
   if (!log_.is_open() || recent_topics_->size() > recent_spread_size_max) return false;
-  if (!is_for_log(request, recent_)) {
+  turn_cost turns;
+  if (!is_for_log(request, recent_, turns)) {
     if (is_flood(request)) flood_commits_left_ = flood_commit_count;
     return false;
   }
@@ -195,6 +201,7 @@ bool store::write_into_log(const commit_request& request) {
     --flood_commits_left_;
     if (request.mailboxes.size() == 1) return false;
   }
+  if (turns.page_count != 0 && !admits_turns(request.mailboxes, turns)) return false;
   // Tests of programs crash a turn at these points, and expect that nothing of it is kept.
   if (settings_.at_point &&
       std::ranges::any_of(request.mailboxes, [](const auto& m) { return m.with != nullptr; })) {
@@ -213,12 +220,29 @@ bool store::write_into_log(const commit_request& request) {
   ++logged_commits_;
   for (const auto& m : request.mailboxes) {
     recent_.add(m.mailbox, *m.batch);
-    if (m.with == nullptr) continue;
-    for (const auto& sent : m.with->transfers) recent_.add(sent);
-    for (const auto& state : m.with->states) recent_.add(state.now);
+    if (m.with != nullptr) add_recent_turn(*m.with, log_.epoch());
   }
   expects(add_recent_topics(std::move(*topics)).has_value(), "the store can read what it has logged");
   return true;
+}
+
+bool store::admits_turns(std::span<const mailbox_write> mailboxes, const turn_cost& cost) {
+  if (recent_actors_ && (recent_actors_->cost().size > recent_spread_size_max ||
+                         recent_actors_->cost().page_count > recent_page_count_max ||
+                         recent_actors_->skipped_count() > recent_skipped_count_max))
+    return false;
+  // A full disk must not keep the log from being emptied later.
+  if (!room_.make(recent_growth(cost))) return false;
+  turn_admission admission{readers_, tables_.actors, recent_actors_.get()};
+  return std::ranges::all_of(mailboxes,
+                             [&](const auto& m) { return m.with == nullptr || admission.accepts(*m.with); });
+}
+
+void store::add_recent_turn(const atomic_writes& turn, std::uint64_t epoch) {
+  recent_.add(turn);
+  if (!turn.changes_actors()) return;
+  if (!recent_actors_) recent_actors_ = std::make_shared<recent_actors>(epoch);
+  recent_actors_->add(turn);
 }
 
 result<void> store::add_recent_topics(std::string change) {
@@ -234,9 +258,9 @@ result<void> store::write_recent(commit_writer& writer, write_transaction& txn) 
   std::vector<mailbox_write> writes;
   writes.reserve(batches.size() + 1);
   for (auto& [mailbox, batch] : batches) writes.push_back({mailbox, &batch});
-  const auto states = recent_.states();
-  writes.push_back({{}, nullptr, &states});
+  if (recent_actors_) writes.push_back({{}, nullptr, &recent_actors_->removals()});
   if (auto r = writer.write({.mailboxes = writes}); !r) return r;
+  if (auto r = recent_actors_ ? recent_actors_->write(txn, tables_.actors) : result<void>{}; !r) return r;
   for (const auto& [id, its] : recent_topics_->mailboxes()) {
     for (const auto& log : its.delta.logs) {
       if (auto r = segments_->apply(txn, *log); !r) return r;
@@ -250,23 +274,39 @@ result<void> store::write_recent(commit_writer& writer, write_transaction& txn) 
 
 void store::on_log_taken_over() {
   log_.restart(std::exchange(next_epoch_, new_epoch()));
+  std::shared_ptr<recent_actors> written;  // It is freed outside the lock.
   const std::lock_guard guard{recent_mutex_};
+  written.swap(recent_actors_);
   recent_.clear();
   if (!recent_topics_->empty()) *recent_topics_ = unwritten_group{};
 }
 
+// No page is less than half full, and a transaction copies no page twice.
+std::uint64_t store::recent_growth(turn_cost added) const {
+  const auto others = recent_.growth() + 2 * (recent_topics_->size() - recent_topics_->log_size());
+  if (recent_actors_) {
+    added.size += recent_actors_->cost().size;
+    added.page_count += recent_actors_->cost().page_count;
+  }
+  if (added.page_count == 0) return others;
+  return others + 2 * added.size + room_.size_of_copies(added.page_count);
+}
+
 bool store::has_room_for(std::uint64_t growth) {
-  const auto records_size = recent_topics_->size() - recent_topics_->log_size();
-  return room_.make(growth + recent_.growth() + 2 * records_size);
+  if (room_.make(growth + recent_growth({}))) return true;
+  // Turns mostly need far less than their estimate, which alone must not block publishers.
+  return recent_actors_ && empty_log() && room_.make(growth);
 }
 
 log_figures store::figures_of_log() const {
   const std::lock_guard guard{recent_mutex_};
-  return {logged_commits_, recent_.size() + recent_topics_->size(), log_fault_};
+  const auto turns_size = recent_actors_ ? recent_actors_->cost().size : 0;
+  return {logged_commits_, recent_.size() + turns_size + recent_topics_->size(), log_fault_};
 }
 
 result<void> store::empty_log() {
-  if (!log_.empty() && (!recent_.empty() || !recent_topics_->empty())) return commit_within({}, {});
+  if (!log_.empty() && (!recent_.empty() || recent_actors_ || !recent_topics_->empty()))
+    return commit_within({}, {});
   const std::lock_guard guard{recent_mutex_};
   if (recent_.empty()) recent_.clear();
   return {};

@@ -140,10 +140,9 @@ result<recovered_mailbox> store::survey(mailbox_id mailbox, recovered_mailbox em
   const auto erasures = erasures_.of_mailbox(*txn, mailbox);
   if (!erasures) return erasures.error();
   for (const auto& range : *erasures) out.used = std::max(out.used, range.last);
-  auto actor = tables_.actors.actor_of(txn->handle(), mailbox);
-  if (actor && *actor) actor = read_stored_state((*actor)->path);  // The log may have a later state.
-  if (!actor) return actor.error();
-  if (*actor) out.used = std::max(out.used, (*actor)->used);
+  const auto used = used_by_actor(mailbox);
+  if (!used) return used.error();
+  out.used = std::max(out.used, *used);
   const auto gap = read_stream_gap(txn->handle(), tables_, mailbox);
   if (!gap) return gap.error();
   out.used = std::max(out.used, *gap);

@@ -15,14 +15,15 @@ std::size_t work_of(const write_batch& b) noexcept {
   work += commit_share::erasure_work * b.batch.counts.size() + annotations_size_of(b.batch);
   if (!b.with) return work;
   const auto& with = b.with->writes;
-  for (const auto& t : with.transfers) work += commit_share::batch_work + t.message->bytes().size();
+  // Turns mostly go to the log, where a record costs no page of its own.
+  const auto each = with.changes_actors() ? commit_share::record_work : commit_share::batch_work;
+  for (const auto& t : with.transfers) work += each + t.message->bytes().size();
   for (const auto& s : with.states) work += commit_share::batch_work + s.now.state.size();
-  for (const auto& e : with.events) work += commit_share::batch_work + e.bytes.size();
-  for (const auto& e : with.entries) work += commit_share::batch_work + e.entry.value.size();
+  for (const auto& e : with.events) work += each + e.bytes.size();
+  for (const auto& e : with.entries) work += each + e.entry.value.size();
   for (const auto& r : with.records) work += r.key.size() + r.value.size();
   work += segment_growth_of(b);
-  return work + commit_share::batch_work *
-                    (with.timers.size() + with.prune_events.size() + with.uses.size() + with.seen.size());
+  return work + each * (with.timers.size() + with.prune_events.size() + with.uses.size() + with.seen.size());
 }
 
 std::size_t segment_growth_of(const write_batch& b) noexcept {

@@ -9,6 +9,7 @@
 #include "broker/journal/disk_watch.hpp"
 #include "broker/journal/event_digest.hpp"
 #include "broker/journal/segment_thread.hpp"
+#include "broker/journal/written_timers.hpp"
 #include "broker/queues/outgoing.hpp"
 #include "broker/queues/queue_port.hpp"
 #include "broker/queues/vhost.hpp"
@@ -40,6 +41,12 @@ constexpr unsigned upload_looks_max = 5;
 constexpr auto record_delay = std::chrono::milliseconds{200};
 constexpr auto company_delay_max = std::chrono::milliseconds{1};
 constexpr int waits_alone_max = 3;
+// A turn leads to the next commits of the same caller: a message, its turn, a reply. This many commits after a turn
+// wait for no company, unless a recent commit had a crowd of batches.
+constexpr unsigned commits_after_turn = 4;
+constexpr std::size_t crowd_min = 16;
+// While turns keep coming, only one of this many checks empties the log, because callers wait for that transaction.
+constexpr unsigned checks_per_busy_log = 5;
 // The actor of a mailbox is run at once when its batch is on disk, if that is no larger than this: a few small messages.
 constexpr std::size_t brief_work_max = std::size_t{16} << 10;
 // The store counts as shared until nobody but one mailbox wrote for so long.
@@ -197,6 +204,10 @@ private:
         begun_at_ < alone_until_) {
       return;
     }
+    if (prompt_commits_left_ != 0 && begun_at_ - crowded_at_ > sharing_is_over) {
+      if (!batches_.empty()) --prompt_commits_left_;
+      return;
+    }
     std::this_thread::sleep_until(begun_at_ + company_delay_max);
     has_waited_ = true;
   }
@@ -207,6 +218,12 @@ private:
     if (waits_alone_ < waits_alone_max) return;
     waits_alone_ = 0;
     alone_until_ = now + sharing_is_over;
+  }
+
+  void note_turn() {
+    had_turn_ = true;
+    prompt_commits_left_ = commits_after_turn;
+    if (writing_.size() >= crowd_min) crowded_at_ = begun_at_;
   }
 
   void choose() {
@@ -434,7 +451,8 @@ private:
     if (b.with) {
       const auto& with = b.with->writes;
       node_.counters.messages_written->inc(static_cast<std::int64_t>(with.transfers.size()));
-      reminded_ = reminded_ || !with.timers.empty();
+      reminded_ = reminded_ || note_written_timers(node_, with.timers);
+      if (with.changes_actors()) note_turn();
       b.with->hand_over();
     }
     node_.reached("commit.handed_over");
@@ -592,7 +610,9 @@ private:
     node_.publishes.look_around();
     node_.uploads.look_around(upload_looks_max);
     commit();  // what found no room before
-    stop_unless_room(node_.store.empty_log());
+    if (node_.has_unreported_timers.exchange(false) && node_.on_reminders) node_.on_reminders();
+    const bool is_busy = std::exchange(had_turn_, false) && !node_.disk_low && node_.simulated == nullptr;
+    if (!is_busy || disk_check_count_ % checks_per_busy_log == 0) stop_unless_room(node_.store.empty_log());
     (void)node_.store.has_room_for(0);  // the reserve is taken again
     erase_pending_later();
     disk_.look_at_room();
@@ -636,7 +656,9 @@ private:
   std::chrono::steady_clock::time_point shared_at_{}, begun_at_{};
   std::chrono::steady_clock::time_point several_at_{};  // when a mailbox wrote that was not the last one
   mailbox_id last_mailbox_{};
-  std::chrono::steady_clock::time_point alone_until_{};
+  std::chrono::steady_clock::time_point alone_until_{}, crowded_at_{};
+  unsigned prompt_commits_left_ = 0;
+  bool had_turn_ = false;      // since the last check of the disk
   bool has_waited_ = false;    // before the commit of now
   int waits_alone_ = 0;        // that brought nobody, one after another
   std::size_t last_work_ = 0;  // in the last commit: see commit_share
@@ -644,7 +666,7 @@ private:
   bool deferred_ = false;       // a tick will commit
   bool large_waited_ = false;   // the last commit was without large batches, though there were some
   bool no_room_ = false;        // the last commit found none for what is left
-  bool reminded_ = false;       // the commit of now had timers
+  bool reminded_ = false;       // the commit of now had timers that are due soon
   bool is_wake_armed_ = false;  // a tick will call `wake_deferred`
   bool has_watch_failed_ = false;
   std::size_t erased_at_once_ = erasure_slice;

@@ -3,6 +3,7 @@
 #include "actors/run_here.hpp"
 #include "actors/woken_together.hpp"
 #include "broker/journal/batch_work.hpp"
+#include "broker/journal/written_timers.hpp"
 #include "broker/queues/batch_encryption.hpp"
 #include "broker/queues/outgoing.hpp"
 #include "mailbox/message/outbox_ids.hpp"
@@ -221,9 +222,8 @@ void leader_journal::submit(std::vector<waiting_batch> batches, std::vector<mail
   }
   // Damage may have ended the journal meanwhile. Its ports close then, although their queues were not removed.
   if (is_over_ || (writes.empty() && dropped.empty())) return;
-  const bool is_encoded =
-      !is_full && dropped.empty() && batches.size() == 1 && writes.size() == 1 &&
-      !batches.front().change.empty();
+  const bool is_encoded = !is_full && dropped.empty() && batches.size() == 1 && writes.size() == 1 &&
+                          !batches.front().change.empty();
   auto change = is_encoded ? std::move(batches.front().change) : change_of(writes, dropped);
   with_.node.counters.bytes_written->inc(static_cast<std::int64_t>(change.size()));
   const auto is_of_outbox = [](const mailbox_write& one) { return is_outbox_for_actors(one.mailbox); };
@@ -268,7 +268,7 @@ void leader_journal::answer(sent_batch& sent) const {
   node.tracer.on_written(batch, true);
   node.counters.messages_written->inc(static_cast<std::int64_t>(
       batch.batch.appends.size() + (batch.with ? batch.with->writes.transfers.size() : 0)));
-  const bool has_timers = batch.with && !batch.with->writes.timers.empty();
+  const bool has_timers = batch.with && note_written_timers(node, batch.with->writes.timers);
   if (batch.with) batch.with->hand_over();
   if (!sent.held_back.empty()) {
     batch.from->post(journal_unwritten{{std::move(sent.held_back), {}}, true});

@@ -94,7 +94,9 @@ inline std::uint64_t seed_of(std::uint64_t id) noexcept { return id * 0x9e3779b9
 
 // The key has: the virtual host, a zero octet, the name. LMDB takes at most 511 octets.
 inline std::string name_key(std::string_view vhost, std::string_view name) {
-  std::string key{vhost};
+  std::string key;
+  key.reserve(vhost.size() + 1 + name.size());
+  key += vhost;
   key += '\0';
   key += name;
   return key;

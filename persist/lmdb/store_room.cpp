@@ -124,6 +124,10 @@ std::uint64_t store_room::end() const noexcept {
   return (std::uint64_t{info.me_last_pgno} + 1) * page_size_;
 }
 
+std::uint64_t store_room::size_of_copies(std::uint64_t page_count) const noexcept {
+  return std::min(page_count * page_size_, end());
+}
+
 std::uint64_t store_room::map_left() const noexcept {
   MDB_envinfo info{};
   mdb_env_info(environment_, &info);

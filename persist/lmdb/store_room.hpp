@@ -31,6 +31,8 @@ public:
   // some writes in part.
   [[nodiscard]] bool is_full();
 
+  // The bytes that a transaction needs to change up to this many pages of the file.
+  [[nodiscard]] std::uint64_t size_of_copies(std::uint64_t page_count) const noexcept;
   // Octets that new messages leave alone.
   [[nodiscard]] std::uint64_t reserve() const noexcept { return reserve_; }
   // Octets that the file can grow by without asking the disk.

@@ -136,11 +136,17 @@ result<std::optional<std::span<const std::byte>>> find(MDB_txn* txn, table_id ta
   if (answer == MDB_NOTFOUND) {
     auto c = cursor::open(txn, table);
     if (!c) return c.error();
-    if (auto r = c->check_pages_around(key); !r) return r.error();
+    if (auto r = c->visit_pages_around(key); !r) return r.error();
     return std::optional<std::span<const std::byte>>{};
   }
   if (auto r = check_lmdb(answer, "reading a record"); !r) return r.error();
   return std::optional{as_bytes(v)};
+}
+
+bool lacks_key(MDB_txn* txn, table_id table, std::span<const std::byte> key) noexcept {
+  auto k = as_val(key);
+  MDB_val v{};
+  return mdb_get(txn, table, &k, &v) == MDB_NOTFOUND;
 }
 
 result<cursor> cursor::open(MDB_txn* txn, table_id table) {
@@ -169,16 +175,20 @@ result<void> cursor::check_page_of(const MDB_val& key) {
 
 // A key that LMDB did not find may be hidden in the page of the next key, or at the end of the page before it.
 result<void> cursor::check_pages_around(std::span<const std::byte> absent) {
-  if (page_size_ == 0) return {};
   auto other = sibling();
   if (!other) return other.error();
   other->checked_page_ = checked_page_;
+  return other->visit_pages_around(absent);
+}
+
+result<void> cursor::visit_pages_around(std::span<const std::byte> absent) {
+  if (page_size_ == 0) return {};
   auto k = as_val(absent);
   MDB_val v{};
-  const bool has_next = mdb_cursor_get(other->cursor_, &k, &v, MDB_SET_RANGE) == MDB_SUCCESS;
-  if (auto r = has_next ? other->check_page_of(k) : result<void>{}; !r) return r;
-  if (mdb_cursor_get(other->cursor_, &k, &v, has_next ? MDB_PREV : MDB_LAST) != MDB_SUCCESS) return {};
-  return other->check_page_of(k);
+  const bool has_next = mdb_cursor_get(cursor_, &k, &v, MDB_SET_RANGE) == MDB_SUCCESS;
+  if (auto r = has_next ? check_page_of(k) : result<void>{}; !r) return r;
+  if (mdb_cursor_get(cursor_, &k, &v, has_next ? MDB_PREV : MDB_LAST) != MDB_SUCCESS) return {};
+  return check_page_of(k);
 }
 
 result<std::optional<cursor::item>> cursor::move(std::span<const std::byte> key, MDB_cursor_op how) {

@@ -49,6 +49,8 @@ public:
   }
 
   [[nodiscard]] MDB_txn* handle() const noexcept { return txn_; }
+  // The caller has to end the transaction.
+  [[nodiscard]] MDB_txn* release() noexcept { return std::exchange(txn_, nullptr); }
 
 private:
   explicit read_transaction(MDB_txn* txn) noexcept : txn_{txn} {}
@@ -85,6 +87,9 @@ private:
 // The value under a key, or nothing.
 [[nodiscard]] result<std::optional<std::span<const std::byte>>> find(MDB_txn* txn, table_id table,
                                                                      std::span<const std::byte> key);
+
+// Returns true if a write would find no such key. Unlike `find`, it checks no pages.
+[[nodiscard]] bool lacks_key(MDB_txn* txn, table_id table, std::span<const std::byte> key) noexcept;
 
 // Walks over one table in the order of its keys. In a read transaction it checks the layout of each leaf that it reaches or passes,
 // so a damaged page is an error and never a gap.
@@ -127,6 +132,8 @@ private:
   result<std::optional<item>> move(std::span<const std::byte> key, MDB_cursor_op how);
   result<void> check_page_of(const MDB_val& key);
   result<void> check_pages_around(std::span<const std::byte> absent);
+  // Does the same with this cursor, which loses its position.
+  result<void> visit_pages_around(std::span<const std::byte> absent);
 
   friend result<std::optional<std::span<const std::byte>>> find(MDB_txn*, table_id,
                                                                 std::span<const std::byte>);

@@ -34,10 +34,14 @@ static_assert(sizeof(entry_header) == 24);
 
 // A message that is `repeated` has the number of an earlier envelope of its entry in place of its size, and no octets.
 constexpr std::uint32_t transient_flag = 1, repeated_flag = 2;
-// A section with this count of messages contains the state of an actor.
+// A section with this count of messages contains the state of an actor. Formats 12 to 22 wrote it.
 constexpr std::uint32_t state_section = UINT32_MAX;
 // With this one, it contains `logged_batches::topics`, and its second count is their size.
 constexpr std::uint32_t topics_section = UINT32_MAX - 1;
+// With this one, it contains the changes of a turn, and its second count is their number.
+constexpr std::uint32_t turn_section = UINT32_MAX - 2;
+// Each change begins with one of these bytes.
+enum class logged_change : std::uint8_t { state = 1, timer = 2, entry = 3, event = 4, pruning = 5, use = 6 };
 
 constexpr std::size_t up_to_sector(std::size_t size) noexcept {
   return (size + commit_log::sector - 1) / commit_log::sector * commit_log::sector;
@@ -71,6 +75,11 @@ public:
     return out;
   }
   std::span<const std::byte> sized() noexcept { return take(number<std::uint32_t>()); }
+  std::string text() { return std::string{as_text(sized())}; }
+  std::vector<std::byte> bytes() {
+    const auto content = sized();
+    return {content.begin(), content.end()};
+  }
   [[nodiscard]] bool is_sound() const noexcept { return is_sound_; }
   [[nodiscard]] bool is_at_end() const noexcept { return left_.empty(); }
 
@@ -95,12 +104,34 @@ public:
     begin_section(sent.to, 1, 0);
     put_append(sent.at, sent.expires_at, false, *sent.message);
   }
-  void add(const actor_state& now) {
-    begin_section(now.mailbox, state_section, now.questions.size());
-    put_number(out_, std::array{now.used.value, now.schema_version, now.turn, now.last_event, now.type});
-    put_sized(now.path);
-    put_sized(as_text(now.state));
-    for (const auto& question : now.questions) put_sized(question);
+  void add(const atomic_writes& turn) {
+    for (const auto& sent : turn.transfers) add(sent);
+    if (!turn.changes_actors()) return;
+    begin_section({}, turn_section,
+                  turn.states.size() + turn.timers.size() + turn.entries.size() + turn.events.size() +
+                      turn.prune_events.size() + turn.uses.size());
+    for (const auto& one : turn.states) put_state(one);
+    for (const auto& [timer, cancel] : turn.timers) {
+      put_change(logged_change::timer, cancel, timer.due, timer.period);
+      put_sized(timer.path, timer.name,
+                timer.message && !cancel ? as_text(timer.message->bytes()) : std::string_view{});
+    }
+    for (const auto& [path, entry, what] : turn.entries) {
+      put_change(logged_change::entry, what);
+      put_sized(path, entry.key, as_text(entry.value));
+    }
+    for (const auto& [path, number, bytes] : turn.events) {
+      put_change(logged_change::event, number);
+      put_sized(path, as_text(bytes));
+    }
+    for (const auto& [path, last] : turn.prune_events) {
+      put_change(logged_change::pruning, last);
+      put_sized(path);
+    }
+    for (const auto& [path, mailbox, used] : turn.uses) {
+      put_change(logged_change::use, mailbox.value, used.value);
+      put_sized(path);
+    }
   }
   void add_topics(std::string_view change) {
     begin_section({}, topics_section, change.size());
@@ -115,9 +146,22 @@ private:
     put_number(out_,
                std::array{static_cast<std::uint32_t>(first_count), static_cast<std::uint32_t>(second_count)});
   }
-  void put_sized(std::string_view content) {
-    put_number(out_, static_cast<std::uint32_t>(content.size()));
-    out_ += content;
+  template <class... Text>
+  void put_sized(const Text&... content) {
+    ((put_number(out_, static_cast<std::uint32_t>(content.size())), out_ += content), ...);
+  }
+  template <class... Number>
+  void put_change(logged_change what, const Number&... numbers) {
+    out_ += static_cast<char>(what);
+    (put_number(out_, numbers), ...);
+  }
+  void put_state(const state_write& write) {
+    const auto& now = write.now;
+    put_change(logged_change::state, write.forget, now.life, static_cast<std::uint32_t>(now.questions.size()),
+               std::array{now.mailbox.value, now.used.value, now.schema_version, now.turn, now.last_event,
+                          now.type});
+    put_sized(now.path, as_text(now.state));
+    for (const auto& question : now.questions) put_sized(question);
   }
   void put_append(sequence at, std::int64_t expires_at, bool is_transient, const envelope& message) {
     put_number(out_, at.value);
@@ -144,9 +188,7 @@ void encode_entry(std::span<const mailbox_write> mailboxes, std::string_view top
   entry_writer sections{out};
   for (const auto& m : mailboxes) {
     sections.add(m.mailbox, *m.batch);
-    if (m.with == nullptr) continue;
-    for (const auto& sent : m.with->transfers) sections.add(sent);
-    for (const auto& state : m.with->states) sections.add(state.now);
+    if (m.with != nullptr) sections.add(*m.with);
   }
   if (!topics.empty()) sections.add_topics(topics);
   const auto count = sections.section_count();
@@ -172,12 +214,73 @@ actor_state decode_logged_state(entry_reader& in, mailbox_id mailbox, std::uint3
   out.mailbox = mailbox;
   for (auto* field : {&out.used.value, &out.schema_version, &out.turn, &out.last_event, &out.type})
     *field = in.number<std::uint64_t>();
-  out.path = as_text(in.sized());
-  const auto state = in.sized();
-  out.state.assign(state.begin(), state.end());
+  out.path = in.text();
+  out.state = in.bytes();
   for (; question_count > 0 && in.is_sound(); --question_count)
     out.questions.emplace_back(as_text(in.sized()));
   return out;
+}
+
+state_write decode_logged_state_write(entry_reader& in) {
+  const bool forget = in.number<std::uint8_t>() != 0;
+  const auto life = in.number<actor_life>();
+  const auto question_count = in.number<std::uint32_t>();
+  const mailbox_id mailbox{in.number<std::uint64_t>()};
+  state_write out{decode_logged_state(in, mailbox, question_count), forget};
+  out.now.life = life;
+  return out;
+}
+
+result<void> decode_logged_timer(entry_reader& in, timer_write& out) {
+  out.cancel = in.number<std::uint8_t>() != 0;
+  const auto due = in.number<std::int64_t>(), period = in.number<std::int64_t>();
+  out.timer = {in.text(), in.text(), due, period, nullptr};
+  const auto stored = in.sized();
+  if (stored.empty()) return {};
+  auto message = envelope::read_stored(stored);
+  if (!message) return message.error();
+  out.timer.message = std::move(*message);
+  return {};
+}
+
+// The elements of a braced list are evaluated in order.
+result<void> decode_logged_change(entry_reader& in, atomic_writes& turn) {
+  switch (in.number<logged_change>()) {
+    case logged_change::state: turn.states.push_back(decode_logged_state_write(in)); return {};
+    case logged_change::timer: return decode_logged_timer(in, turn.timers.emplace_back());
+    case logged_change::entry: {
+      const auto what = in.number<entry_write::action>();
+      turn.entries.push_back({in.text(), {in.text(), in.bytes()}, what});
+      return {};
+    }
+    case logged_change::event: {
+      const auto number = in.number<std::uint64_t>();
+      turn.events.push_back({in.text(), number, in.bytes()});
+      return {};
+    }
+    case logged_change::pruning: {
+      const auto last = in.number<std::uint64_t>();
+      turn.prune_events.emplace_back(in.text(), last);
+      return {};
+    }
+    case logged_change::use: {
+      const auto mailbox = in.number<std::uint64_t>(), used = in.number<std::uint64_t>();
+      turn.uses.push_back({in.text(), {mailbox}, {used}});
+      return {};
+    }
+  }
+  return corrupted("an entry of the log has an unknown change of an actor");
+}
+
+result<void> decode_logged_turn(entry_reader& in, mailbox_id mailbox, std::uint32_t section,
+                                std::uint32_t count, atomic_writes& turn) {
+  if (section == state_section) turn.states.push_back({decode_logged_state(in, mailbox, count)});
+  for (; section == turn_section && count > 0 && in.is_sound(); --count) {
+    if (auto r = decode_logged_change(in, turn); !r) return r;
+  }
+  if (const auto r = check(turn); !r)
+    return corrupted("an entry of the log has an invalid turn: " + r.error().text);
+  return {};
 }
 
 result<logged_batches> decode_entry(std::span<const std::byte> entry) {
@@ -188,10 +291,9 @@ result<logged_batches> decode_entry(std::span<const std::byte> entry) {
     auto& [mailbox, batch] = out.emplace_back();
     mailbox.value = in.number<std::uint64_t>();
     auto appends = in.number<std::uint32_t>(), erasures = in.number<std::uint32_t>();
-    if (appends == state_section) {
-      const auto& state = out.states.emplace_back(decode_logged_state(in, mailbox, erasures));
-      if (!check_actor_path(state.path) || mailbox == mailbox_id{})
-        return corrupted("an entry of the log has a state without a valid actor");
+    if (appends == state_section || appends == turn_section) {
+      if (auto r = decode_logged_turn(in, mailbox, appends, erasures, out.turns.emplace_back()); !r)
+        return r.error();
       appends = erasures = 0;
     } else if (appends == topics_section) {
       out.topics = as_text(in.take(erasures));
@@ -371,6 +473,16 @@ result<std::vector<logged_batches>> read_log(std::span<const std::byte> content,
     }
   }
   return out;
+}
+
+result<std::uint64_t> read_log_epoch(MDB_txn* txn, table_id meta) {
+  std::uint64_t epoch = 0;
+  const auto stored = find(txn, meta, as_key(log_epoch_key));
+  if (!stored) return stored.error();
+  if (!*stored) return epoch;
+  if ((*stored)->size() != sizeof epoch) return corrupted("the number of the log has an invalid size");
+  std::memcpy(&epoch, (*stored)->data(), sizeof epoch);
+  return epoch;
 }
 
 std::size_t log_size(std::span<const std::byte> content) noexcept {

@@ -16,6 +16,7 @@
 #include "base/result.hpp"
 #include "mailbox/message/ids.hpp"
 #include "mailbox/queue/mailbox_effects.hpp"
+#include "persist/lmdb/transaction.hpp"
 #include "persist/tables/commit_request.hpp"
 
 #include <array>
@@ -49,10 +50,11 @@ public:
   [[nodiscard]] bool is_open() const noexcept { return file_ >= 0; }
   // Returns true if the log has no valid entry.
   [[nodiscard]] bool empty() const noexcept { return count_ == 0; }
+  [[nodiscard]] std::uint64_t epoch() const noexcept { return epoch_; }
   // Starts writing at the beginning of the file again.
   void restart(std::uint64_t epoch) noexcept;
 
-  // Writes an entry with the appends, erasures, transfers and states of these mailboxes. Returns false if the
+  // Writes an entry with the appends, erasures and turns of these mailboxes. Returns false if the
   // log is full or the disk failed; the caller then writes to the tables instead.
   // `at_point` may be empty: see store_settings.
   [[nodiscard]] bool write(std::span<const mailbox_write> mailboxes,
@@ -83,12 +85,14 @@ private:
 
 // The key of the epoch in `meta`. The value is 8 bytes, little endian.
 inline constexpr std::string_view log_epoch_key = "log";
+// Returns 0 if the store never had a log.
+[[nodiscard]] result<std::uint64_t> read_log_epoch(MDB_txn* txn, table_id meta);
 
 // The content of one entry. A message that a turn has sent is an append to the mailbox of its receiver.
 struct logged_batches : std::vector<std::pair<mailbox_id, journal_batch>> {
   using vector::vector;
 
-  std::vector<actor_state> states;
+  std::vector<atomic_writes> turns;
   std::string topics;  // appends to segments, and records: an encoded `group_change`, or empty
 };
 

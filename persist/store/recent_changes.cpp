@@ -30,21 +30,18 @@ void recent_changes::add(mailbox_id mailbox, const journal_batch& batch) {
   if (!its.empty()) ++mailbox_count_;
 }
 
-void recent_changes::add(const transfer& sent) {
-  auto& its = mailboxes_[sent.to];
-  if (its.empty()) ++mailbox_count_;
-  append(its, {sent.at, sent.message, false, sent.expires_at});
+void recent_changes::add(const atomic_writes& turn) {
+  for (const auto& sent : turn.transfers) {
+    auto& its = mailboxes_[sent.to];
+    if (its.empty()) ++mailbox_count_;
+    append(its, {sent.at, sent.message, false, sent.expires_at});
+  }
+  for (const auto& one : turn.states) {
+    if (one.forget) add(one.now.mailbox, {{}, {{{0}, sequence_end}}});
+  }
 }
 
-void recent_changes::add(const actor_state& now) {
-  auto& kept = states_[now.path];
-  const auto before = kept.path.empty() ? 0 : kept.footprint(), after = now.footprint();
-  size_ += after - before;
-  growth_ += 2 * after - 2 * before;  // No page is less than half full.
-  kept = now;
-}
-
-// The tables copy a page for each mailbox and state. The reserve has space for the first thousand.
+// The tables copy a page for each mailbox. The reserve has space for the first thousand.
 std::uint64_t recent_changes::growth() const noexcept {
   constexpr std::size_t in_reserve = 1000, page = 4096;
   return growth_ + page * (std::max(mailbox_count(), in_reserve) - in_reserve);
@@ -91,7 +88,6 @@ void recent_changes::erase(changes& its, sequence_range range) {
 
 void recent_changes::clear() noexcept {
   mailboxes_.clear();
-  states_.clear();
   mailbox_count_ = size_ = 0;
   growth_ = 0;
 }
@@ -125,18 +121,6 @@ std::vector<journal_append> recent_changes::messages(mailbox_id mailbox, sequenc
 std::vector<sequence_range> recent_changes::erasures(mailbox_id mailbox) const {
   const auto found = mailboxes_.find(mailbox);
   return found == mailboxes_.end() ? std::vector<sequence_range>{} : found->second.erasures;
-}
-
-const actor_state* recent_changes::find_state(std::string_view path) const {
-  const auto found = states_.find(path);
-  return found == states_.end() ? nullptr : &found->second;
-}
-
-atomic_writes recent_changes::states() const {
-  atomic_writes out;
-  out.states.reserve(states_.size());
-  for (const auto& [path, state] : states_) out.states.push_back({state});
-  return out;
 }
 
 }  // namespace posthorn

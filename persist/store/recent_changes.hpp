@@ -1,12 +1,11 @@
 // The net effect of the mailbox changes that are in the log but not yet in the tables (store_log.cpp). A
-// message that was both written and erased in that time is dropped here, and never reaches the tables. Of each
-// actor, only the latest state is kept.
+// message that was both written and erased in that time is dropped here, and never reaches the tables.
+// recent_actors.hpp has the records of actors.
 //
 // Ownership   a plain value. It shares ownership of its messages, which keeps them in memory.
 #pragma once
 
 #include "base/ring.hpp"
-#include "base/string_map.hpp"
 #include "mailbox/message/ids.hpp"
 #include "mailbox/queue/mailbox_effects.hpp"
 #include "persist/tables/actor_records.hpp"
@@ -23,15 +22,15 @@ class recent_changes {
 public:
   // Adds the next appends and erasures of one mailbox that became durable.
   void add(mailbox_id mailbox, const journal_batch& batch);
-  void add(const transfer& sent);
-  void add(const actor_state& now);
+  // Adds the messages that a turn sends, and erases those of the actors that it removes.
+  void add(const atomic_writes& turn);
   // Also frees the memory of mailboxes that have no changes left.
   void clear() noexcept;
 
-  [[nodiscard]] bool empty() const noexcept { return mailbox_count_ == 0 && states_.empty(); }
-  // The number of mailboxes that have changes left, plus the number of states.
-  [[nodiscard]] std::size_t mailbox_count() const noexcept { return mailbox_count_ + states_.size(); }
-  // The size of the messages and states in bytes.
+  [[nodiscard]] bool empty() const noexcept { return mailbox_count_ == 0; }
+  // The number of mailboxes that have changes left.
+  [[nodiscard]] std::size_t mailbox_count() const noexcept { return mailbox_count_; }
+  // The size of the messages in bytes.
   [[nodiscard]] std::size_t size() const noexcept { return size_; }
   // How much the tables may grow when the changes are written: see growth_of.
   [[nodiscard]] std::uint64_t growth() const noexcept;
@@ -43,9 +42,6 @@ public:
                                                      std::size_t count_max) const;
   // Returns the ranges of erased messages that may still be in the tables.
   [[nodiscard]] std::vector<sequence_range> erasures(mailbox_id mailbox) const;
-  // Returns null if the tables have the actor's latest state.
-  [[nodiscard]] const actor_state* find_state(std::string_view path) const;
-  [[nodiscard]] atomic_writes states() const;
 
 private:
   struct changes {
@@ -62,7 +58,6 @@ private:
   void erase(changes& its, sequence_range range);
 
   std::unordered_map<mailbox_id, changes> mailboxes_;
-  string_map<actor_state> states_;  // by path
   std::size_t mailbox_count_ = 0, size_ = 0;
   std::uint64_t growth_ = 0;
 };

@@ -19,6 +19,7 @@ std::unique_ptr<read_ahead> store::begin_read_ahead() const {
 }
 
 result<recovered_store> store::recover() {
+  if (auto r = empty_log(); !r) return r.error();
   recovered_store out;
   recovery_remains remains;
   std::unique_ptr<read_ahead> whole_file;

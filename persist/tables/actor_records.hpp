@@ -67,7 +67,7 @@ struct state_write {
   // The actor is removed, with its state, timers, history and entries, and the messages of its mailbox. Only path and
   // mailbox are looked at.
   bool forget = false;
-  // The tables already list this actor as living, with this mailbox. The state may then wait in memory behind a log,
+  // The store already lists this actor as living, with this mailbox. A replica may then keep the state in memory,
   // because only `store::read_state` has to see it. This flag is not stored.
   bool is_update = false;
 };
@@ -183,6 +183,9 @@ struct atomic_writes {
   // Returns true if it may make an actor's data larger, so that it has to wait on a full disk.
   [[nodiscard]] bool has_turn() const noexcept {
     return !states.empty() || !events.empty() || !entries.empty();
+  }
+  [[nodiscard]] bool changes_actors() const noexcept {
+    return has_turn() || !timers.empty() || !prune_events.empty() || !uses.empty();
   }
   // Returns true if it writes one small state of a living actor, and no other data of actors.
   [[nodiscard]] bool has_only_one_state() const noexcept;

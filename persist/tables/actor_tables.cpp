@@ -238,7 +238,7 @@ result<void> actor_tables::write_timers_and_events(write_transaction& txn,
     if (auto r = entries_.write(txn, e); !r) return r;
   }
   for (const auto& e : writes.events) {
-    if (auto r = append_event(txn, e); !r) return r;
+    if (auto r = append_event(txn, e.path, e.number, e.bytes); !r) return r;
   }
   for (const auto& [path, last] : writes.prune_events) {
     if (auto r = prune_events(txn, path, last); !r) return r;
@@ -356,9 +356,10 @@ result<void> actor_tables::cancel_timers(write_transaction& txn, std::string_vie
   return {};
 }
 
-result<void> actor_tables::append_event(write_transaction& txn, const actor_event& event) const {
-  expects(!event.path.empty(), "an event belongs to an actor");
-  return put_plain(txn, history_, as_key(actor_keys::event(event.path, event.number)), event.bytes);
+result<void> actor_tables::append_event(write_transaction& txn, std::string_view path, std::uint64_t number,
+                                        std::span<const std::byte> bytes) const {
+  expects(!path.empty(), "an event belongs to an actor");
+  return put_plain(txn, history_, as_key(actor_keys::event(path, number)), bytes);
 }
 
 result<void> actor_tables::prune_events(write_transaction& txn, std::string_view path, std::uint64_t last,
@@ -394,6 +395,10 @@ result<std::optional<std::string>> actor_tables::path_of(MDB_txn* txn, mailbox_i
   if (!owner) return owner.error();
   if (!*owner) return std::optional<std::string>{};
   return std::optional{std::move((*owner)->path)};
+}
+
+bool actor_tables::are_unused(MDB_txn* txn, std::string_view path, mailbox_id mailbox) const noexcept {
+  return lacks_key(txn, actors_, id_key{mailbox.value}) && lacks_key(txn, state_, as_key(path));
 }
 
 result<mailbox_id> actor_tables::last_mailbox(MDB_txn* txn, mailbox_id end) const {

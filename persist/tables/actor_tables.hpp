@@ -61,6 +61,19 @@ public:
   result<void> erase(write_transaction& txn, std::string_view path, std::uint64_t first = 0,
                      std::uint64_t last = UINT64_MAX) const;
 
+  // These are the steps of `write`.
+  result<void> put_state(write_transaction& txn, const actor_state& now) const;
+  result<void> put_use(write_transaction& txn, const mailbox_use& use) const;
+  result<void> set_timer(write_transaction& txn, const timer_record& timer) const;
+  result<void> cancel_timer(write_transaction& txn, std::string_view path, std::string_view name) const;
+  result<void> cancel_timers(write_transaction& txn, std::string_view path) const;
+  result<void> append_event(write_transaction& txn, std::string_view path, std::uint64_t number,
+                            std::span<const std::byte> bytes) const;
+  result<void> prune_events(write_transaction& txn, std::string_view path, std::uint64_t last,
+                            std::uint64_t first = 0) const;
+
+  // Returns true if no actor has the path, and none has the mailbox.
+  [[nodiscard]] bool are_unused(MDB_txn* txn, std::string_view path, mailbox_id mailbox) const noexcept;
   [[nodiscard]] result<std::optional<std::string>> path_of(MDB_txn* txn, mailbox_id mailbox) const;
   // The last mailbox below `end` that belongs to an actor; 0: none does.
   [[nodiscard]] result<mailbox_id> last_mailbox(MDB_txn* txn, mailbox_id end = {UINT64_MAX}) const;
@@ -85,16 +98,8 @@ public:
 
 private:
   [[nodiscard]] result<std::optional<mailbox_owner>> owner_of(MDB_txn* txn, mailbox_id mailbox) const;
-  result<void> put_state(write_transaction& txn, const actor_state& now) const;
-  result<void> put_use(write_transaction& txn, const mailbox_use& use) const;
   result<void> claim_mailbox(write_transaction& txn, const actor_state& now) const;
   result<void> forget(write_transaction& txn, const actor_state& gone) const;
-  result<void> set_timer(write_transaction& txn, const timer_record& timer) const;
-  result<void> cancel_timer(write_transaction& txn, std::string_view path, std::string_view name) const;
-  result<void> cancel_timers(write_transaction& txn, std::string_view path) const;
-  result<void> append_event(write_transaction& txn, const actor_event& event) const;
-  result<void> prune_events(write_transaction& txn, std::string_view path, std::uint64_t last,
-                            std::uint64_t first = 0) const;
   result<void> write_timers_and_events(write_transaction& txn, const atomic_writes& writes) const;
   result<void> erase_state(write_transaction& txn, std::string_view path) const;
 

@@ -85,16 +85,22 @@ result<void> entry_tables::write(write_transaction& txn, const entry_write& chan
   const auto& [path, entry, what] = change;
   expects(!path.empty(), "an entry belongs to an actor");
   if (what == entry_write::action::erase_prefix) return erase(txn, {path, entry.key});
-  const auto key = name_key(path, entry.key);
-  const bool puts = what == entry_write::action::put;
-  if (is_index_entry(entry.key)) {
-    const auto before = index_entry(txn.handle(), key);
+  return write(txn, path, entry.key, what == entry_write::action::put ? &entry.value : nullptr);
+}
+
+result<void> entry_tables::write(write_transaction& txn, std::string_view path, std::string_view key,
+                                 const std::vector<std::byte>* value) const {
+  const auto stored_key = name_key(path, key);
+  const bool puts = value != nullptr;
+  if (is_index_entry(key)) {
+    const actor_entry entry{std::string{key}, puts ? *value : std::vector<std::byte>{}};
+    const auto before = index_entry(txn.handle(), stored_key);
     if (!before) return before.error();
     if (puts && *before == entry) return {};
     if (auto r = replace_rows(txn, path, *before ? &**before : nullptr, puts ? &entry : nullptr); !r)
       return r;
   }
-  return puts ? put_entry_record(txn, entries_, key, entry.value) : txn.erase(entries_, as_key(key));
+  return puts ? put_entry_record(txn, entries_, stored_key, *value) : txn.erase(entries_, as_key(stored_key));
 }
 
 result<void> entry_tables::erase(write_transaction& txn, const entry_range& which) const {
@@ -127,6 +133,19 @@ result<std::vector<actor_entry>> entry_tables::read(MDB_txn* txn, const entry_ra
     if (!stored) return stored.error();
     out.push_back(std::move(stored->entry));
   }
+  if (!item) return item.error();
+  return out;
+}
+
+result<std::size_t> entry_tables::count(MDB_txn* txn, const entry_range& which) const {
+  std::size_t out = 0;
+  const auto prefix = name_key(which.path, which.prefix);
+  auto rows = cursor::open(txn, entries_);
+  if (!rows) return rows.error();
+  auto item = rows->seek(as_key(name_key(which.path, std::max(which.prefix, which.from))));
+  for (; item && *item && as_text((*item)->key).starts_with(prefix) && out < which.count_max;
+       item = rows->next())
+    ++out;
   if (!item) return item.error();
   return out;
 }

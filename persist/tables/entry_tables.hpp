@@ -33,9 +33,13 @@ public:
   result<void> open(const write_transaction& txn);
 
   result<void> write(write_transaction& txn, const entry_write& change) const;
+  // A null value erases the entry.
+  result<void> write(write_transaction& txn, std::string_view path, std::string_view key,
+                     const std::vector<std::byte>* value) const;
   result<void> erase(write_transaction& txn, const entry_range& which) const;
 
   [[nodiscard]] result<std::vector<actor_entry>> read(MDB_txn* txn, const entry_range& which) const;
+  [[nodiscard]] result<std::size_t> count(MDB_txn* txn, const entry_range& which) const;
   [[nodiscard]] result<std::vector<std::string>> paths_in_index(MDB_txn* txn,
                                                                 const actor_selection& which) const;
   [[nodiscard]] table_id indexes() const noexcept { return indexes_; }

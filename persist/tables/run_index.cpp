@@ -34,12 +34,41 @@ std::string run_list_key(std::string_view prefix, std::uint64_t term, run_order 
   return key;
 }
 
+// The rows of the runs whose entries are newer than the tables.
+class changed_run_rows {
+public:
+  changed_run_rows(const run_scan& scan, const changed_runs& runs) : order_{scan.order}, runs_{runs} {
+    for (const auto& [id, value] : runs) {
+      for (auto& key : run_row_keys(scan.prefix + std::string{id}, value)) keys_.push_back(std::move(key));
+    }
+    std::ranges::sort(keys_);
+  }
+
+  // Returns the first position in the list that is not before `from`.
+  [[nodiscard]] std::optional<std::string_view> seek(const std::string& list, const std::string& from) const {
+    if (keys_.empty()) return std::nullopt;
+    const auto found = std::ranges::lower_bound(keys_, list + from);
+    if (found == keys_.end() || !found->starts_with(list)) return std::nullopt;
+    return std::string_view{*found}.substr(list.size());
+  }
+  [[nodiscard]] bool hides(std::string_view position) const {
+    const auto run = runs_.empty() ? std::nullopt : run_position::read(order_, position);
+    return run && runs_.contains(run->id);
+  }
+
+private:
+  run_order order_;
+  const changed_runs& runs_;
+  std::vector<std::string> keys_;
+};
+
 // Intersects lists. Each list in turn seeks the position that the one before has reached, so the shortest
 // list limits the number of steps.
 class run_intersection {
 public:
-  run_intersection(cursor rows, std::vector<std::string> lists, std::string from)
-      : rows_{std::move(rows)}, lists_{std::move(lists)}, position_{std::move(from)} {}
+  run_intersection(cursor rows, const changed_run_rows& changed, std::vector<std::string> lists,
+                   std::string from)
+      : rows_{std::move(rows)}, changed_{changed}, lists_{std::move(lists)}, position_{std::move(from)} {}
 
   // No match is left before this position.
   [[nodiscard]] const std::string& position() const noexcept { return position_; }
@@ -55,28 +84,36 @@ public:
     const bool stays_in_list = std::exchange(has_passed_, false);
     if (!stays_in_list) current_ = (current_ + 1) % lists_.size();
     const auto& list = lists_[current_];
-    const auto row = stays_in_list ? rows_.next() : rows_.seek(as_key(list + position_));
+    auto next = changed_.seek(list, position_);
+    auto row = stays_in_list && is_at_stored_row_ ? rows_.next() : rows_.seek(as_key(list + position_));
+    for (is_at_stored_row_ = false; row && *row; row = rows_.next()) {
+      if (const auto r = read_plain_record((*row)->value, seed_of_key((*row)->key)); !r)
+        return corrupted_by("a row of the index of runs: ", r.error());
+      const auto key = as_text((*row)->key);
+      if (!key.starts_with(list) || (next && *next <= key.substr(list.size()))) break;
+      if (changed_.hides(key.substr(list.size()))) continue;
+      next = key.substr(list.size());
+      is_at_stored_row_ = true;
+      break;
+    }
     if (!row) return row.error();
-    if (!*row) return false;
-    if (const auto r = read_plain_record((*row)->value, seed_of_key((*row)->key)); !r)
-      return corrupted_by("a row of the index of runs: ", r.error());
-    const auto key = as_text((*row)->key);
-    if (!key.starts_with(list)) return false;
-    agreed_count_ = key.substr(list.size()) == position_ ? agreed_count_ + 1 : 1;
-    position_ = key.substr(list.size());
+    if (!next) return false;
+    agreed_count_ = *next == position_ ? agreed_count_ + 1 : 1;
+    position_ = *next;
     return true;
   }
 
 private:
   cursor rows_;
+  const changed_run_rows& changed_;
   std::vector<std::string> lists_;
   std::string position_;
   std::size_t current_ = 0, agreed_count_ = 0;
-  bool has_passed_ = false;
+  bool has_passed_ = false, is_at_stored_row_ = false;
 };
 
 result<std::list<run_intersection>> open_run_lists(MDB_txn* txn, table_id indexes, const run_scan& scan,
-                                                   const std::string& from) {
+                                                   const changed_run_rows& changed, const std::string& from) {
   std::list<run_intersection> out;
   for (const auto state : scan.states) {
     for (const auto& terms : scan.term_sets) {
@@ -85,7 +122,7 @@ result<std::list<run_intersection>> open_run_lists(MDB_txn* txn, table_id indexe
       if (lists.empty()) lists.push_back(run_list_key(scan.prefix, term_of_all_runs, scan.order, state));
       auto rows = cursor::open(txn, indexes);
       if (!rows) return rows.error();
-      out.emplace_back(std::move(*rows), std::move(lists), from);
+      out.emplace_back(std::move(*rows), changed, std::move(lists), from);
     }
   }
   return out;
@@ -131,11 +168,14 @@ std::optional<run_position> run_position::read(run_order order, std::string_view
                       position.substr(start_offset + run_number_size)};
 }
 
-result<run_scan_end> scan_run_index(MDB_txn* txn, table_id indexes, const run_scan& scan) {
+result<run_scan_end> scan_run_index(MDB_txn* txn, table_id indexes, const run_scan& scan,
+                                    const changed_runs& changed) {
   const auto& range = scan.order == run_order::by_end ? scan.ended : scan.started;
   run_scan_end out;
   if (range.before <= range.from) return out;
-  auto open = open_run_lists(txn, indexes, scan, std::max(scan.from, inverted_time(range.before - 1)));
+  const changed_run_rows changed_rows{scan, changed};
+  auto open =
+      open_run_lists(txn, indexes, scan, changed_rows, std::max(scan.from, inverted_time(range.before - 1)));
   if (!open) return open.error();
   const auto oldest = inverted_time(range.from);
   for (std::string last_time; !open->empty();) {

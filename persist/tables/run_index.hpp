@@ -16,6 +16,7 @@
 #include <span>
 #include <string>
 #include <string_view>
+#include <unordered_map>
 #include <vector>
 
 namespace posthorn {
@@ -74,6 +75,10 @@ struct run_scan_end {
   std::size_t examined = 0;
 };
 
-[[nodiscard]] result<run_scan_end> scan_run_index(MDB_txn* txn, table_id indexes, const run_scan& scan);
+// These entries replace those of the tables, by the ids of their runs. An erased one is empty.
+using changed_runs = std::unordered_map<std::string_view, std::vector<std::byte>>;
+
+[[nodiscard]] result<run_scan_end> scan_run_index(MDB_txn* txn, table_id indexes, const run_scan& scan,
+                                                  const changed_runs& changed);
 
 }  // namespace posthorn

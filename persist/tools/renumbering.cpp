@@ -240,6 +240,7 @@ private:
 }  // namespace
 
 result<void> replica_writer::renumber(std::optional<mailbox_id> last_own) {
+  if (auto r = store_.empty_log(); !r) return r;
   renumberer work{store_.tables_, *store_.segments_, last_own.value_or(mailbox_id{})};
   {
     const auto txn = read_transaction::begin(store_.environment_.get());

@@ -12,6 +12,7 @@
 #include "persist/lmdb/trial_read.hpp"
 #include "persist/segments/segment_scan.hpp"
 #include "persist/store/commit_log.hpp"
+#include "persist/store/recent_actors.hpp"
 #include "persist/store/recent_changes.hpp"
 #include "persist/tables/access_table.hpp"
 #include "persist/tables/actor_encryption.hpp"
@@ -212,12 +213,32 @@ private:
     report_.logged = entries->size();
     for (const auto& batches : *entries) {
       for (const auto& [mailbox, batch] : batches) recent_.add(mailbox, batch);
-      for (const auto& state : batches.states) check_tag("actor " + state.path + ": ", state);
+      for (const auto& turn : batches.turns) {
+        recent_.add(turn);
+        recent_actors_.add(turn);
+      }
     }
+    for (const auto& [path, actor] : recent_actors_.all()) count_logged(actor);
     for (const auto& [mailbox, batch] : recent_.batches()) {
       for (const auto& a : batch.appends) count_message(mailbox, a.at, a.message);
       recent_erasures_[mailbox] = batch.erasures;
     }
+  }
+  void count_logged(const recent_actor& actor) {
+    const auto count = [&](std::uint64_t& total, const auto& records) {
+      total += records.size();
+      for (const auto& one : records) check_tag("actor " + std::string{actor.path} + ": ", one);
+    };
+    if (actor.state) count(report_.actors, std::span{&*actor.state, 1});
+    count(report_.timers, actor.list_timers(SIZE_MAX));
+    count(report_.actor_events, actor.list_events(0, SIZE_MAX));
+    count(report_.actor_entries, actor.list_entries({actor.path}));
+  }
+  // A record that the log replaces or erases is checked, but not counted.
+  [[nodiscard]] const recent_actor& logged(std::string_view path) const {
+    static const recent_actor unchanged{};
+    const auto* const found = recent_actors_.find(path);
+    return found != nullptr ? *found : unchanged;
   }
   [[nodiscard]] bool is_erased_in_log(mailbox_id mailbox, sequence at) const {
     const auto found = recent_erasures_.find(mailbox);
@@ -265,7 +286,7 @@ private:
   void read_actors() {
     const auto actors = table("actors"), states = table("state");
     each("state", [&](const cursor::item& item) {
-      ++report_.actors;
+      if (!logged(as_text(item.key)).hides_state()) ++report_.actors;
       const auto where = "actor " + std::string{as_text(item.key)} + ": ";
       if (const auto path = check_actor_path(as_text(item.key)); !path)
         return problem(where + path.error().text);
@@ -299,6 +320,7 @@ private:
       if (!timer) return problem("timer " + std::to_string(report_.timers) + ": " + timer.error().text);
       const auto where = "timer " + timer->name + " of actor " + timer->path + ": ";
       check_tag(where, *timer);
+      if (logged(timer->path).hides_timer(timer->name)) --report_.timers;
       const auto index_key = name_key(timer->path, timer->name);
       const auto entry = look_up(names, as_key(index_key));
       if (!entry) return problem(where + "the index does not name it");
@@ -326,6 +348,7 @@ private:
                 " in the journals of actors: " + event.error().text);
       } else {
         check_tag("actor " + event->path + ": ", *event);
+        if (logged(event->path).hides_event(event->number)) --report_.actor_events;
       }
     });
   }
@@ -338,6 +361,7 @@ private:
       const auto stored = read_entry_record(item);
       if (!stored) return problem(stored.error().text);
       check_tag("actor " + stored->path + ": ", stored->entry);
+      if (logged(stored->path).hides_entry(stored->entry.key)) --report_.actor_entries;
       if (!stored->entry.key.starts_with(actor_entry::index_tag)) return;
       const auto keys = index_row_keys(stored->path, stored->entry);
       indexed += keys.size();
@@ -580,6 +604,7 @@ private:
   std::uint64_t read_ = 0, all_ = 0;  // records
   std::uint64_t epoch_ = 0;           // of the log's entries that count
   recent_changes recent_;
+  recent_actors recent_actors_{0};
   std::map<mailbox_id, std::vector<sequence_range>> recent_erasures_;
   verify_report report_;
   std::set<mailbox_id> mailboxes_, queues_;

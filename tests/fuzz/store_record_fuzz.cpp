@@ -93,7 +93,7 @@ void check_commit_log(std::string_view input) {
   for (const auto& [mailbox, batch] : entries->front()) {
     for (const auto& one : batch.appends) require(one.message != nullptr, "an append contains a message");
   }
-  for (const auto& state : entries->front().states) require(!state.path.empty(), "a state names its actor");
+  for (const auto& turn : entries->front().turns) require(check(turn).has_value(), "a turn is valid");
 }
 
 void check_crash_record(std::string_view input) {

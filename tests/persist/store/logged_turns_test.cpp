@@ -29,7 +29,10 @@ atomic_writes turn_number(std::uint64_t turn) {
 }
 
 struct logging_store {
-  logging_store() { REQUIRE(write(*s, turn_number(1), own, {{append(1, "request")}, {}})); }
+  logging_store() {
+    REQUIRE(write(*s, turn_number(1), own, {{append(1, "request")}, {}}));
+    REQUIRE(s->empty_log());
+  }
 
   void write_second_turn() const {
     auto turn = turn_number(2);
@@ -81,12 +84,13 @@ TEST_CASE("a turn whose log entry is torn leaves no trace", "[log]") {
   CHECK(bodies(*s, own) == strings{"request"});
 }
 
-TEST_CASE("a logged state never hides a later one of the tables, nor a removal", "[log]") {
+TEST_CASE("a logged state never hides a later one, nor a removal", "[log]") {
   const logging_store b;
   b.write_second_turn();
   auto later = turn_number(3);
   const bool removes = later.states.front().forget = GENERATE(false, true);
   if (!removes) later.timers.push_back({{path, "timer", 1, 0, nullptr}});
+  if (GENERATE(false, true)) later.receipts.push_back({queue, {1}, 1, {}});  // The log takes no receipt.
   REQUIRE(write(*b.s, later, own));
   const auto expected = removes ? std::nullopt : std::optional{state_after(3)};
   CHECK(b.s->read_state(path).value() == expected);
@@ -101,6 +105,21 @@ TEST_CASE("a logged erasure spares a message that a later turn sends into its ra
   check_second_turn(*b.after_crash(b.log()));
   REQUIRE(b.s->empty_log());
   check_second_turn(*b.s);
+}
+
+TEST_CASE("turns that fill the map leave enough space to empty the log", "[log]") {
+  const scratch_directory directory;
+  const auto s = open_store(directory, std::uint64_t{2} << 20U, 8 * small_log);
+  const auto message = message_of(std::string(10'000, 'x'));
+  std::size_t count = 0;
+  for (; s->figures_of_log().commits == count; ++count) {
+    atomic_writes turn;
+    turn.timers.push_back({{path, std::to_string(count), 1, 0, message}});
+    REQUIRE(write(*s, turn, own));
+  }
+  CHECK(count > 10);
+  CHECK(s->figures_of_log().waiting == 0);
+  CHECK(s->timers_of(path, SIZE_MAX).value().size() == count);
 }
 
 TEST_CASE("a replica shows an actor's latest state before and after it is written", "[replicas]") {
