@@ -42,6 +42,7 @@ public:
           small_ += work;
           return answer::whole;
         }
+        is_full_ = true;
       } else if (large_wait_) {
         // It is passed.
       } else if (large_ == 0 || (large_ + work <= work_max / 2 && !in_parts)) {
@@ -56,7 +57,10 @@ public:
     return answer::wait;
   }
 
-  [[nodiscard]] bool has_room_for_small() const noexcept { return small_ + batch_work <= work_max; }
+  // Searching thousands of batches for one that fills the last gap took 6 % of the time to create an actor.
+  [[nodiscard]] bool has_room_for_small() const noexcept {
+    return !is_full_ && small_ + batch_work <= work_max;
+  }
 
 private:
   void pass(mailbox_id mailbox, bool ordered) {
@@ -68,6 +72,7 @@ private:
   std::size_t small_ = 0, large_ = 0;
   std::unordered_set<std::uint64_t> passed_;
   bool passed_ordered_ = false;
+  bool is_full_ = false;  // a small batch did not fit
 };
 
 }  // namespace posthorn
