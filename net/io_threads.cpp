@@ -2,7 +2,6 @@
 
 #include "base/exception_text.hpp"
 #include "base/processors.hpp"
-#include "net/event_loop.hpp"
 
 #include <pthread.h>
 #include <boost/asio/executor_work_guard.hpp>
@@ -19,13 +18,18 @@ struct io_threads::loop : boost::asio::io_context {
   loop() : io_context{1} {}
   using io_context::shutdown;
 
-  void serve(const std::function<void(const std::string&)>& report) {
+  void serve(const reporter& report, void (*step)(loop&)) {
     ::pthread_setname_np(::pthread_self(), "http.io");
     const auto keeps_running = boost::asio::make_work_guard(get_executor());
-    run_event_loop(*this, report);
+    while (!stopped()) run_reporting(report, step);
     restart();
+    run_reporting(report, [](loop& own) { own.poll(); });
+  }
+
+  // An exception closes the connection whose handler has thrown it, as in net/event_loop.hpp.
+  void run_reporting(const reporter& report, void (*step)(loop&)) {
     try {
-      poll();
+      step(*this);
     } catch (...) {
       report(current_exception_text());
     }
@@ -45,8 +49,15 @@ io_threads::~io_threads() {
   for (const auto& one : loops_) one->shutdown();
 }
 
-void io_threads::start(const std::function<void(const std::string&)>& report) {
-  for (const auto& one : loops_) one->thread = std::thread{[own = one.get(), report] { own->serve(report); }};
+void io_threads::run_batch(loop& own) {
+  constexpr int handlers_max = 32;
+  own.run_one();
+  for (int count = 1; count < handlers_max && own.poll_one() != 0;) ++count;
+}
+
+void io_threads::start(const reporter& report, void (*step)(loop&)) {
+  for (const auto& one : loops_)
+    one->thread = std::thread{[own = one.get(), report, step] { own->serve(report, step); }};
 }
 
 void io_threads::stop() {

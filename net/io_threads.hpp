@@ -17,6 +17,8 @@ namespace posthorn::net {
 
 class io_threads {
 public:
+  using reporter = std::function<void(const std::string&)>;
+
   // A count of 0 makes one thread for every two CPU cores.
   explicit io_threads(unsigned count);
   ~io_threads();
@@ -24,7 +26,15 @@ public:
   io_threads& operator=(const io_threads&) = delete;
 
   // `report` gets the text of each exception that a handler throws, on that handler's thread.
-  void start(const std::function<void(const std::string&)>& report);
+  // A `BatchScope` exists around the handlers that are ready together. With `woken_together`, they share the thread
+  // wake-ups that took 11 % of the CPU time of a call.
+  template <class BatchScope>
+  void start(const reporter& report) {
+    start(report, [](loop& own) {
+      const BatchScope scope;
+      run_batch(own);
+    });
+  }
   // Runs the handlers that are ready, and joins the threads. Close the sockets first. Idempotent.
   void stop();
 
@@ -35,6 +45,11 @@ public:
 
 private:
   struct loop;
+
+  void start(const reporter& report, void (*step)(loop&));
+  // Waits only for the first handler.
+  static void run_batch(loop& own);
+
   std::vector<std::unique_ptr<loop>> loops_;
   std::atomic<std::size_t> next_ = 0;
   std::atomic<bool> is_stopped_ = false;

@@ -1,5 +1,6 @@
 #include "node/run.hpp"
 
+#include "actors/woken_together.hpp"
 #include "base/allocator.hpp"
 #include "broker/broker.hpp"
 #include "broker/telemetry/connection_failures.hpp"
@@ -147,7 +148,7 @@ public:
     if (const auto code = start_metrics(management); code != exit_code::ok) return to_int(code);
     wait_for_signal();
     start_.begin();
-    http_threads_.start(
+    http_threads_.start<woken_together>(
         [this](const std::string& what) { asio::post(outside_, [this, what] { on_http_exception(what); }); });
     outside_thread_ = std::thread{[this] {
       net::run_event_loop(outside_, [this](const std::string& what) { on_http_exception(what); });

@@ -238,6 +238,7 @@ constexpr route table[] = {
   {"POST",   "/api/jobs/{id}/stop",                applications,         stop_run_job},
 
   {"GET",    "/actors/openapi.json",               applications,         show_openapi,       answered::described},
+  // The routes of calls are adjacent, because only they are searched for a call.
   {"POST",   "/actors/{kind}/{id}/{message}",      applications,         call_actor,         answered::actor_leader},
   {"GET",    "/actors/{kind}/{id}/replies/{key}",  applications,         show_actor_reply,   answered::actor_leader},
 

@@ -1,5 +1,6 @@
 #include "management/local/http_door.hpp"
 
+#include "actors/woken_together.hpp"
 #include "broker/broker.hpp"
 #include "broker/telemetry/connection_failures.hpp"
 #include "gateway/amqp091/server.hpp"
@@ -73,7 +74,7 @@ struct http_door::impl {
     const auto report = [this](const std::string& what) {
       report_connection_failure(node, "an HTTP connection", what);
     };
-    io_threads.start(report);
+    io_threads.start<woken_together>(report);
     thread = std::thread{[this, report] { net::run_event_loop(io, report); }};
   }
 

@@ -41,7 +41,7 @@ LEFT_OUT = {
     "in a cluster these messages wait in an outbox, which cluster_outbox.py tests": ["delayed.due_messages_wait"],
     "their node is a part of an example's program": ["bank.", "examples.", "languages.each_calls_each_with_cpp_in_the_node"],
     "they are about the HTTP or TLS port of one process, whatever queues there are": ["http_clients.", "http_limits.", "every_route.", "tls.",
-                                                                                      "applications.", "send_rights."],
+                                                                                      "applications.", "http_calls.", "send_rights."],
 }
 OWN_PORTS = ("--amqps", "--https", "--metrics")  # Only one process can listen there.
 

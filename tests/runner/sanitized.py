@@ -11,7 +11,7 @@ PREFIXES = (
     "mqtt_connections.", "mqtt_delivery.", "mqtt_retained.", "mqtt_sessions.", "mqtt_wills.", "stomp_behaviours.", "zmtp_node.",
     "worker_connections.", "worker_calls.", "cluster_worker_relay.a_task_waits",
     "kafka_admin.", "kafka_feeds.", "kafka_gateway.", "kafka_groups.", "link_shovels.", "link_federation.",
-    "applications.", "management.", "repair.", "definitions.", "observing.", "following.", "backup.", "keys.",
+    "applications.", "http_calls.", "management.", "repair.", "definitions.", "observing.", "following.", "backup.", "keys.",
     "connection_exceptions.", "exceptions.a_", "stored.a_node_finds_stored", "stored.stored_",
     "cluster_claims.holders_", "cluster_claims.a_session_that_ends", "cluster_groups.figures_", "cluster_groups.nodes_leave",
     "cluster_three.a_transaction", "cluster_three.direct_replies", "cluster_schema.a_node_that_was_down",

@@ -3,6 +3,7 @@
 #include "access/access_registry.hpp"
 #include "access/service_schemas.hpp"
 #include "base/json_parse.hpp"
+#include "durable/encoding/direct_json.hpp"
 #include "durable/encoding/schema_fields.hpp"
 #include "durable/kinds/served_kind.hpp"
 #include "durable/runners/schema_description.hpp"
@@ -15,7 +16,9 @@
 #include "tests/broker/lab.hpp"
 #include "tests/simulated_worker/simulated_worker.hpp"
 
+#include <capnp/compat/json.h>
 #include <capnp/dynamic.h>
+#include <capnp/schema.capnp.h>
 #include <catch2/generators/catch_generators.hpp>
 #include <catch2/matchers/catch_matchers_string.hpp>
 
@@ -73,6 +76,34 @@ posthorn::flow<Balance> pay(posthorn::workflow& w, Deposit::Reader) {
 
 posthorn::activity<Deposit, Balance> cards() {
   return {"card", [](auto&, auto, auto out) { out.setAmount(7); }};
+}
+
+template <class Struct>
+void check_like_codec(const char* json, bool is_direct = true) {
+  CAPTURE(json);
+  const capnp::StructSchema schema = capnp::Schema::from<Struct>();
+  const capnp::JsonCodec codec;
+  capnp::MallocMessageBuilder ours, theirs;
+  auto root = theirs.initRoot<capnp::DynamicStruct>(schema);
+  codec.decode(kj::StringPtr{json}.asArray(), root);
+  const std::string expected = codec.encode(root.asReader(), capnp::Type{schema}).cStr();
+  CHECK(posthorn::decode_json_directly(schema, json, false, ours) == is_direct);
+  CHECK(posthorn::json_body_of(schema, flat(schema, json)) == expected);
+}
+
+TEST_CASE("the direct conversion of JSON has the results of the codec", "[manifest]") {
+  check_like_codec<Folder>(R"({"title":"é\n","size":"-9","isOpen":false,"colour":"red","rows":[[2,3],[]]})");
+  check_like_codec<Folder>(
+      R"({"owner":{"share":0.1},"parent":{"nobody":null},"first":{"content":{"amount":4}}})");
+  check_like_codec<Folder>(R"({"size":9007199254740993})", false);
+  check_like_codec<Folder>(R"({"owner":{"share":-0}})", false);
+  check_like_codec<Folder>(R"({"title":"a","token":[1]})", false);
+  check_like_codec<capnp::schema::Node::SourceInfo>(
+      R"({"id":7,"docComment":"é,","members":[{},{"docComment":"\"/\\\t"}]})");
+  check_like_codec<capnp::schema::Enumerant>(R"({"codeOrder":65535,"annotations":[]})");
+  for (const auto* const wrong :
+       {R"({"rows":[[256]]})", R"({"rows":[[-1]]})", R"({"colour":"green"})", R"({"x":1})", "[]"})
+    CHECK_THROWS_WITH(flat(capnp::Schema::from<Folder>(), wrong), ContainsSubstring("not valid JSON"));
 }
 
 TEST_CASE("a loaded schema reads and writes the same bytes as the compiled one", "[manifest]") {

@@ -129,7 +129,7 @@ def test_with_a_body_over_the_limit(t):
     node = shop(t)
     uploads = {line.pattern for line in routes() if line.body == "file"}
     for line in routes():
-        if line.body in ("large", "file"):
+        if line.body in ("large", "file") or line.pattern.startswith("/actors/{kind}/"):
             node.expect({413}, line, "guest:guest", announced=(16 << 20) + 1)
         else:
             # Whoever sends definitions by another method hears which one is right.

@@ -27,7 +27,7 @@ def status_from(sock):
 
 
 def send_in_pieces(node, sock, pieces):
-    """One thread serves all HTTP connections, so it has read a piece when it has answered a later request."""
+    """With one I/O thread, the node has read a piece when it has answered a later request."""
     for piece in pieces:
         sock.sendall(piece)
         equal(node.http_get("/healthz", 20)[0], 200)
@@ -48,7 +48,7 @@ def add_user(node, name, tags, read=""):
 
 
 def test_no_part_of_a_request_is_unbounded(t):
-    node = t.node()
+    node = t.node(options=["--threads-io", "1"])
     for begin in (b"1;", b"0\r\nA: ", b"1\r\nx\r\n0;"):
         sock = connected(t, node)
         sock.sendall(post(b"/healthz", CHUNKED) + begin + b"x" * 20000)
@@ -60,7 +60,7 @@ def test_no_part_of_a_request_is_unbounded(t):
 
 
 def test_a_chunked_body_may_arrive_byte_by_byte(t):
-    node = t.node()
+    node = t.node(options=["--threads-io", "1"])
     for body in (b"0\r\n\r\n", b"2;a=b\r\n{}\r\n0\r\nA: b\r\n\r\n"):
         sock = connected(t, node)
         send_in_pieces(node, sock, [post(b"/api/session", CHUNKED), *(bytes([byte]) for byte in body)])
@@ -68,7 +68,7 @@ def test_a_chunked_body_may_arrive_byte_by_byte(t):
 
 
 def test_small_chunked_requests_are_small(t):
-    node = t.node()
+    node = t.node(options=["--threads-io", "1"])
     sign_in = b'{"user": "guest", "password": "guest"}'
     require(dialogue(node, (post(b"/api/session", CHUNKED) + chunks(sign_in), b"}")).startswith(b"HTTP/1.1 200"), "a chunked sign-in")
     dialogue(node, (post(b"/api/session", CHUNKED, b"Expect: 100-continue\r\n"), b"100 Continue"), (chunks(sign_in), b"HTTP/1.1 200"))

@@ -30,6 +30,8 @@ def test_every_node_takes_calls_and_describes_all_kinds(t):
     equal([request(node, "POST", "/api/actors/send", {"name": "counter/z", "type": "Add"}, "guest:guest", {"Idempotency-Key": "k"}).status
            for node in group], [204] * 3)
     equal(count_of(broker, "z"), 1)
+    text = "x" * (1 << 20)
+    require(call(broker, "counter/large/Add", {"details": [{"text": text}]}).body["details"][0]["text"] == text, "a large call is forwarded")
     refused(call(broker, "counter/a/Add", {"details": [{"text": 1}]}), 400, "'details[0].text'")
     refused(call(broker, "counter/a%20b/Add"), 400, "must not contain")
     refused(call(broker, "nothing/a/Add"), 404, "no kind")
