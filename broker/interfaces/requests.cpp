@@ -13,6 +13,21 @@
 namespace posthorn::requests {
 namespace {
 
+// This part of a correlation id is the hash of its actor's name, and a dot.
+class actor_tag {
+public:
+  explicit actor_tag(std::string_view actor) {
+    auto* const end = std::to_chars(chars_.data(), &chars_.back(), lasting_hash(actor)).ptr;
+    *end = '.';
+    size_ = static_cast<std::size_t>(end + 1 - chars_.data());
+  }
+  [[nodiscard]] std::string_view text() const noexcept { return {chars_.data(), size_}; }
+
+private:
+  std::array<char, 21> chars_{};
+  std::size_t size_ = 0;
+};
+
 // The members that do not fit the header's type keep their defaults.
 struct option_value {
   bool flag = false;
@@ -79,7 +94,11 @@ std::string scoped_digest(std::string_view account, std::string_view key) {
 }
 
 std::string correlation_for(std::string_view actor, std::string_view prefix, std::string_view rest) {
-  return std::string{prefix}.append(std::to_string(lasting_hash(actor))).append(1, '.').append(rest);
+  const actor_tag tag{actor};
+  std::string out;
+  out.reserve(prefix.size() + tag.text().size() + rest.size());
+  out.append(prefix).append(tag.text()).append(rest);
+  return out;
 }
 
 std::string_view rest_of(std::string_view correlation, std::string_view actor, std::string_view prefix) {

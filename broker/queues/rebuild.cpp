@@ -10,6 +10,7 @@
 #include "broker/telemetry/failure_streak.hpp"
 
 #include <algorithm>
+#include <chrono>
 #include <cstdint>
 #include <deque>
 #include <iterator>
@@ -266,6 +267,10 @@ private:
   void go_on() {
     auto& journal = port_.origin->journal;
     if (phase_ == phase::failed && !recovery_->is_writing) {
+      // The scan must not count a message that is about to be erased.
+      if (const auto* failed = dynamic_cast<const salvageable_logic*>(recovery_->failed.get());
+          failed != nullptr && failed->awaits_foreign_erasures())
+        return void(self_->delayed_send(self_, std::chrono::milliseconds{10}, tick{rebuild_tick}));
       recovery_->failed.reset();
       recovery_->scan.emplace(port_);
       phase_ = phase::reading;

@@ -52,8 +52,10 @@ inline void cancel_reservations(const outgoing& unwritten) {
 class salvageable_logic : public mailbox_logic {
 public:
   // Fills in `into`, and replies to the requests that the rebuilt mailbox cannot reply to. Only the
-  // destructor is called afterwards.
+  // next function and the destructor are called afterwards.
   virtual void salvage(salvaged_state& into) = 0;
+  // Returns true while the batch of another mailbox may erase messages of this one.
+  [[nodiscard]] virtual bool awaits_foreign_erasures() const { return false; }
 };
 
 }  // namespace posthorn

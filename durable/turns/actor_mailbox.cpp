@@ -74,6 +74,7 @@ public:
     if (!is_idle_armed_ && !removed_ && !writer_.is_writing()) arm_idle();
   }
 
+  [[nodiscard]] bool awaits_foreign_erasures() const override { return turns_.awaits_foreign_erasures(); }
   void salvage(salvaged_state& into) override {
     mailbox_actor::salvage(into);
     port_.in_turn = nullptr;

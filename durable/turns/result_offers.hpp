@@ -30,7 +30,12 @@ public:
   struct sender {
     std::weak_ptr<queue_port> port;
     mailbox_id mailbox{};
-    std::atomic<bool> has_news{false};
+    std::atomic<bool> has_news{false}, is_cancelled{false};
+    std::atomic<std::size_t> erasing_count{0};  // This many erasures are in unwritten batches of runs.
+  };
+  struct outcome {
+    std::shared_ptr<const std::atomic<stage>> is;
+    sequence reply{};
   };
 
   result_offer(std::shared_ptr<sender> from, std::shared_ptr<std::atomic<stage>> is, sequence request,
@@ -42,7 +47,7 @@ public:
   [[nodiscard]] bool is_open() const noexcept { return *is_ == stage::open; }
   [[nodiscard]] const loaded_message& reply() const noexcept { return reply_.front(); }
   // Adds the erasure of the request to the run's next batch.
-  static void accept(std::shared_ptr<result_offer> offer, outgoing& batch);
+  static outcome accept(std::shared_ptr<result_offer> offer, outgoing& batch);
 
 private:
   void decide(stage how);
@@ -52,6 +57,7 @@ private:
   const sequence request_;
   const std::weak_ptr<queue_port> run_;
   const std::vector<loaded_message> reply_;
+  bool is_erasing_ = false;
 };
 
 // The offers of one queue of an activity.
@@ -69,6 +75,7 @@ public:
   [[nodiscard]] std::optional<std::int64_t> next_due() const;
   // The mailbox is about to be rebuilt, and then delivers the requests again.
   void cancel();
+  [[nodiscard]] bool are_being_erased() const noexcept { return self_->erasing_count != 0; }
 
 private:
   struct waiting_offer {

@@ -262,7 +262,12 @@ turn_runner::turn_end turn_runner::end_offered_turn(outgoing& sent, message_hand
   if (answer.what != message_handler::verdict::done || !answer.changed) return turn_end::parked;
   node_.counters.published->inc();
   port_.figures().add(queue_event::published, 1);
-  result_offer::accept(std::move(offer), to);
+  auto one = accepted_.begin();
+  for (; one != accepted_.end() && *one->is != result_offer::stage::open; ++one) {
+    if (*one->is == result_offer::stage::committed) box_.forget_reserved(one->reply);
+  }
+  accepted_.erase(accepted_.begin(), one);
+  accepted_.push_back(result_offer::accept(std::move(offer), to));
   carry_out(std::move(sent), answer, to, fx);
   return turn_end::taken;
 }

@@ -67,6 +67,7 @@ public:
   // Ends the offers of an activity that are decided or have expired by `now`.
   void settle_offers(effects& fx, outgoing& to, std::int64_t now);
   void cancel_offers();
+  [[nodiscard]] bool awaits_foreign_erasures() const { return offers_ && offers_->are_being_erased(); }
   // Takes what workers have sent. Returns true if messages went back to the mailbox.
   bool poll_workers(effects& fx);
   // The same for the queue of an activity.
@@ -159,7 +160,8 @@ private:
   std::chrono::nanoseconds prepared_for_{0};  // the last turn was prepared for this long
   std::size_t stashed_ = 0;                   // messages that are set aside
   volatile_timers timers_;
-  std::unique_ptr<result_offers> offers_;  // null until an activity makes one
+  std::vector<result_offer::outcome> accepted_;  // The mailbox still expects these replies.
+  std::unique_ptr<result_offers> offers_;        // null until an activity makes one
   std::shared_ptr<result_offer>
       offered_;             // Its reply is the next message of a run, and is not in the mailbox.
   std::int64_t armed_ = 0;  // when the next timer_tick is due; 0: none is

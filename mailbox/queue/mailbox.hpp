@@ -195,6 +195,8 @@ public:
   // Like an acknowledgement, but what became of the messages is written with the next batch, which then `moves`: their
   // publishers hear of it no earlier.
   void finish(consumer_id holder, std::span<const sequence_range> which, effects& out);
+  // No message will be written under this sequence, which another mailbox had reserved.
+  void forget_reserved(sequence at) { take_given(at); }
   // Like an acknowledgement, after the batch of another mailbox has erased the messages from the store.
   void acknowledge_erased(consumer_id holder, std::span<const sequence_range> which, effects& out);
   // Like an acknowledgement, but the messages become dead letters. With blame, it is a failed delivery of which they tell.
