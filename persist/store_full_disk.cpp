@@ -28,6 +28,10 @@ bool writes_into(const mailbox_write& one, const std::set<mailbox_id>& those) {
                                             [&](const auto& t) { return those.contains(t.to); });
 }
 
+bool may_create_actor(const mailbox_write& write) {
+  return write.with != nullptr && !write.with->states.empty() && !write.with->states.front().is_update;
+}
+
 }  // namespace
 
 result<void> store::commit_definitions(const commit_request& request) {
@@ -70,6 +74,7 @@ result<std::vector<bool>> store::relieve(std::span<const mailbox_write> mailboxe
       // An actor's messages must not be written before the record that the mailbox is its own.
       if (std::any_of(some.begin(), some.end(), [&](const auto& m) { return writes_into(m, failed); })) {
         if (now.size() > 1) halve();
+        if (now.size() == 1 && may_create_actor(some.front())) failed.insert(some.front().mailbox);
         continue;
       }
       const auto written = relieve_at_once(some, with_others ? room_.left_for_others() : UINT64_MAX / 2);

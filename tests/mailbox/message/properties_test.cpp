@@ -208,4 +208,24 @@ TEST_CASE("properties that are damaged are not written anew", "[properties]") {
   }
 }
 
+TEST_CASE("views of properties are encoded like strings", "[properties]") {
+  auto wanted = all_of_them();
+  wanted.delivery_mode = 2;
+  wanted.content_encoding = wanted.user_id = wanted.cluster_id = std::nullopt;
+  wanted.timestamp.reset();
+  std::string out;
+  encode_property_views(
+      {*wanted.content_type, &*wanted.headers, wanted.priority, *wanted.correlation_id, *wanted.reply_to,
+       *wanted.expiration, *wanted.message_id, *wanted.type, *wanted.app_id},
+      out);
+  CHECK(out == encoded(wanted));
+
+  wanted = {};
+  wanted.delivery_mode = 2;
+  wanted.type = "";
+  out.clear();
+  encode_property_views({.type = ""}, out);
+  CHECK(out == encoded(wanted));
+}
+
 }  // namespace properties_test
