@@ -148,9 +148,14 @@ private:
     const bool hands_out_little = box_.ready_count() <= few || box_.consumer_count() == 0;
     // The thread that answers a batch must not encrypt the next one.
     const bool will_encrypt = node_.store.keys().has_keys() && box_.has_unsent();
-    port_.is_brief.store(
-        hands_out_little && !will_encrypt && !box_.may_load() && browsers_.empty() && !parcels_,
-        std::memory_order_relaxed);
+    port_.is_brief.store(hands_out_little && !will_encrypt && (!box_.may_load() || is_empty_replica()) &&
+                             browsers_.empty() && !parcels_,
+                         std::memory_order_relaxed);
+  }
+
+  // A quorum queue always reports that it may load. Its thread switches took 8 % at 40 messages per second.
+  [[nodiscard]] bool is_empty_replica() const {
+    return records_ && box_.ready_count() == 0 && !box_.has_unsent();
   }
 
   void count_unhandled(std::int64_t now) {

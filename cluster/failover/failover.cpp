@@ -40,6 +40,22 @@ void merge_by_actor(std::vector<std::vector<proxied_message>>& all) {
   }
 }
 
+// A mailbox that copies or encrypts more must not run on the cluster's thread.
+bool has_few_bytes(const traffic& calls) {
+  constexpr std::size_t size_max = std::size_t{32} << 10U;
+  std::size_t size = 0;
+  for (const auto& item : calls.items) {
+    const auto* call = std::get_if<queue_call>(&item);
+    const auto* batch = call != nullptr ? std::get_if<publish_batch>(&call->what) : nullptr;
+    if (batch == nullptr) continue;
+    for (const auto& one : batch->messages) {
+      size += one.message->footprint();
+      if (size > size_max) return false;
+    }
+  }
+  return true;
+}
+
 }  // namespace
 
 // Hands each event to the proxy or the lead of its group.
@@ -137,7 +153,7 @@ private:
   void take(node_number from, traffic& come) {
     if (come.lead.group == group_id{}) return way_.network.drop(from, "a frame has no Raft group");
     if (come.lead.step < lead_step::claim) return proxy_of(come.lead.group).on(from, come);
-    const run_here mailboxes{way_.node.system};
+    const run_here mailboxes{way_.node.system, has_few_bytes(come)};
     const woken_together others;
     if (const auto found = leads_.find(come.lead.group); found != leads_.end()) found->second->on(from, come);
   }
