@@ -103,10 +103,8 @@ std::string correlation_for(std::string_view actor, std::string_view prefix, std
 
 std::string_view rest_of(std::string_view correlation, std::string_view actor, std::string_view prefix) {
   if (!correlation.starts_with(prefix)) return {};
-  std::array<char, 24> digits{};
-  auto* const dot = std::to_chars(digits.data(), &digits.back(), lasting_hash(actor)).ptr;
-  *dot = '.';
-  const std::string_view start{digits.data(), dot + 1};
+  const actor_tag tag{actor};
+  const auto start = tag.text();
   correlation.remove_prefix(prefix.size());
   return correlation.starts_with(start) ? correlation.substr(start.size()) : std::string_view{};
 }
