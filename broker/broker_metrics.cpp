@@ -250,7 +250,7 @@ std::string broker::metrics() const {
             "Commits written to the store's write-ahead log instead of its tables.");
   out.add(log.commits);
   lines.gauge("posthorn_store_log_waiting_bytes",
-              "Bytes of messages that are only in the store's write-ahead log.", log.waiting);
+              "Bytes of messages and turns that are only in the store's write-ahead log.", log.waiting);
   lines.gauge("posthorn_store_log_failed",
               "1 when the store's log could not be created or written: small commits take longer.",
               log.fault.empty() ? 0 : 1);

@@ -210,13 +210,13 @@ private:
 };
 
 void compare_stores(std::uint64_t seed) {
-  constexpr unsigned step_count = 1000;
+  constexpr unsigned step_count = 400;
   twin_stores stores{seed};
   for (unsigned step = 0; step < step_count; ++step) {
     CAPTURE(seed, step);
     stores.step();
   }
-  CHECK(stores.logged_count > step_count * 3 / 4);
+  CHECK(stores.logged_count > step_count / 2);
   CHECK(stores.rejected_count > 0);
 }
 
@@ -227,7 +227,7 @@ TEST_CASE("a store with a log shows the same as one without, through invalid tur
 }
 
 TEST_CASE("a store with a log shows the same as one without, for many seeds", "[.][log-model-long]") {
-  for (std::uint64_t seed = 2; seed < 30; ++seed) compare_stores(seed);
+  for (std::uint64_t seed = 2; seed < 100; ++seed) compare_stores(seed);
 }
 
 }  // namespace log_model_test

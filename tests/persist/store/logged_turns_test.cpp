@@ -4,7 +4,9 @@
 
 #include <catch2/generators/catch_generators.hpp>
 
+#include <atomic>
 #include <string>
+#include <thread>
 #include <vector>
 
 namespace logged_turns_test {
@@ -120,6 +122,31 @@ TEST_CASE("turns that fill the map leave enough space to empty the log", "[log]"
   CHECK(count > 10);
   CHECK(s->figures_of_log().waiting == 0);
   CHECK(s->timers_of(path, SIZE_MAX).value().size() == count);
+}
+
+TEST_CASE("a reader sees each confirmed turn whole while the log moves to the tables", "[log]") {
+  const logging_store b;
+  std::atomic<std::int64_t> confirmed{0}, wrong_count{0};
+  const auto replace_timer = [&](std::int64_t due) {
+    atomic_writes turn;
+    turn.timers.push_back({{path, std::to_string(due - 1), 0, 0, nullptr}, true});
+    turn.timers.push_back({{path, std::to_string(due), due, 0, nullptr}});
+    if (due % 3 == 0) turn.receipts.push_back({queue, {1}, 1, {}});
+    REQUIRE(write(*b.s, turn, own));
+    confirmed = due;
+  };
+  replace_timer(1);
+  {
+    const std::jthread reader{[&](const std::stop_token& stop) {
+      while (!stop.stop_requested()) {
+        const std::int64_t least = confirmed;
+        const auto found = b.s->timers_due(INT64_MAX, 2);
+        if (!found || found->size() != 1 || found->front().due < least) ++wrong_count;
+      }
+    }};
+    for (std::int64_t due = 2; due < 1000; ++due) replace_timer(due);
+  }
+  CHECK(wrong_count == 0);
 }
 
 TEST_CASE("a replica shows an actor's latest state before and after it is written", "[replicas]") {
