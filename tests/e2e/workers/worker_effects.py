@@ -105,6 +105,12 @@ def test_timers_and_reminders_come_unless_they_are_cancelled(t):
         equal(s.take()["body"], body(number))
 
 
+def test_a_reminder_that_is_not_due_soon_comes_without_another_turn(t):
+    s = lab(t)
+    s.end(s.begin(), {**NOTE, "do": "remind", "after": 3300, "name": "far", "body": body(7)})
+    equal(s.take()["body"], body(7))
+
+
 def test_a_question_to_the_actor_itself_has_its_turn_after_its_deadline(t):
     s = lab(t)
     task = s.begin()
