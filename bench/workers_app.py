@@ -64,7 +64,7 @@ async def measure(case: str, seconds: float) -> dict[str, float]:
             assert total.count == earlier + 1
 
         async def run() -> None:
-            result = await client.execute(three, str(next(numbers)), n=1)
+            result = await client.call(three, str(next(numbers)), n=1)
             assert result == {"n": 4}
 
         if case == "sync":
