@@ -153,9 +153,9 @@ struct options {
   bool is_refused = false, is_retried = false;
   std::int64_t started_at = 0, cancelled_at = 0, undone_at = 0;
   bool is_reply_only = false, has_shared_key = false, is_not_found = false;
-  std::int64_t key_ttl = 0;     // 0: `key_retention`
-  std::int64_t first_open = 0;  // 0: none
-  std::int64_t only_run = 0;    // 0: any
+  std::int64_t key_ttl = 0;      // 0: `key_retention`
+  std::int64_t first_open = 0;   // 0: none
+  std::int64_t only_run = 0;     // 0: any
   std::int64_t waits_until = 0;  // 0: no receipt will come
   std::optional<std::string> received{};
 

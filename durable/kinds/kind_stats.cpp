@@ -23,10 +23,11 @@ kind_stats::kind_stats(caf::actor_system& system, const std::string& kind, bool 
                          .counter_family("posthorn", "actor-replies-dropped", {"kind"},
                                          "Replies for which the receiving kind has no handler.", "1", true)
                          ->get_or_add({{"kind", kind}});
-  erased_replies_ = registry
-                        .counter_family("posthorn", "actor-replies-erased", {"kind"},
-                                        "Recorded replies that were erased because they had arrived.", "1", true)
-                        ->get_or_add({{"kind", kind}});
+  erased_replies_ =
+      registry
+          .counter_family("posthorn", "actor-replies-erased", {"kind"},
+                          "Recorded replies that were erased because they had arrived.", "1", true)
+          ->get_or_add({{"kind", kind}});
   repeated_requests_ = registry
                            .counter_family("posthorn", "actor-requests-repeated", {"kind"},
                                            "Requests whose idempotency key was known.", "1", true)

@@ -17,7 +17,7 @@ public:
     std::string key{};
     std::uint64_t request = 0;  // a hash of its type and body
     std::int64_t expires_at = 0;
-    std::string type{}, body{};  // in JSON
+    std::string type{}, body{};    // in JSON
     std::int64_t waits_until = 0;  // the caller's deadline; 0 if the reply expires soon after that anyway
   };
   // The actor has not replied yet, and the body is the text of the caller's `reply_address`.

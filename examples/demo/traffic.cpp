@@ -81,8 +81,7 @@ int price_of(unsigned booking) {
     });
     for (auto clicks = 2 + random() % 5; clicks > 0; --clicks)
       (void)shop.publish_bytes("clicks", "", R"({"page": "/shows"})", "application/json");
-    // Bookings that arrive together share their packets and syncs.
-    if (booking % 4 == 0) std::this_thread::sleep_for(std::chrono::milliseconds{400 + random() % 200});
+    std::this_thread::sleep_for(std::chrono::milliseconds{60 + random() % 130});
   }
 }
 
