@@ -50,7 +50,7 @@ list_packages() {
     *) packages+=(libboost-dev libboost-url-dev) ;;
   esac
   [[ $purpose != roots ]] || packages=(debootstrap)
-  [[ $purpose != package ]] || packages+=(debhelper lowdown rpm)
+  [[ $purpose != package ]] || packages+=(debhelper libclang-rt-dev llvm lowdown rpm)
   # Where the caches of another system are brought along.
   [[ -z ${CCACHE_DIR:-} ]] || packages+=(ccache)
   [[ $purpose != test ]] || list_test_packages

@@ -106,6 +106,22 @@ sanitizer = {
 add_project_arguments(sanitizer, language: 'cpp')
 add_project_link_arguments(sanitizer, language: 'cpp')
 
+profile = get_option('profile')
+if profile != '' and cpp.get_id() != 'clang'
+  error('-Dprofile needs clang')
+elif profile == 'record'
+  # These counters refer to the source, so an unoptimized build can record them.
+  add_project_arguments('-fprofile-instr-generate', language: 'cpp')
+  add_project_link_arguments('-fprofile-instr-generate', language: 'cpp')
+elif profile != ''
+  if not fs.is_absolute(profile) or not fs.is_file(profile)
+    error('-Dprofile is "record" or the absolute path of a file, but not ' + profile)
+  endif
+  # A profile lacks the code that did not run, and several programs have a function of the same name.
+  add_project_arguments('-fprofile-instr-use=' + profile, '-Wno-profile-instr-unprofiled', '-Wno-profile-instr-out-of-date',
+    language: 'cpp')
+endif
+
 if fuzz
   # Fuzzers need clang, and the pure parts are all that they reach: CAF, the store and the node are left out below.
   if cpp.get_id() != 'clang'

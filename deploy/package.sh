@@ -6,13 +6,32 @@
 # shellcheck source=deploy/roots.sh
 . deploy/roots.sh
 
+# Prints the path of a profile for this tree. Its name changes with the programs, which makes Ninja compile everything again.
+training_profile() {
+  local dir=$build_dir-training programs=(bench/actors/counter_node bench/actors/bench_actors cli/posthorn) profile
+  configure "$dir" -Dtests=false -Ddashboard=disabled -Doptimization=0 -Ddebug=false -Dprofile=record || return
+  build "$dir" "${programs[@]}" >&2 || return
+  profile=$(cd "$dir" && echo "$PWD/$(cat "${programs[@]}" | sha256sum | cut -c 1-16).profdata")
+  if [[ ! -f $profile ]]; then
+    quietly python3 -B bench/train.py "$dir" "$profile.new" && mv "$profile.new" "$profile" || return
+  fi
+  echo "$profile"
+}
+
 # Builds them on this very system, into packages/ and the name of its release.
 package_here() {
   prepare package
-  local version release suite directory
+  local version release suite directory profile='' build_dir=$build_dir
   suite=$(os_release VERSION_CODENAME)
   directory=$PWD/packages/$suite
+  if [[ " ${DEB_BUILD_OPTIONS:-} " == *' nopgo '* || ${CXX:-clang++} != *clang* ]]; then
+    say 'Building without profile-guided optimization'
+  else
+    profile=$(training_profile) || fail 'The training for profile-guided optimization failed. DEB_BUILD_OPTIONS=nopgo skips it.'
+    build_dir+=-optimized
+  fi
   configure "$build_dir" -Dtests=false --prefix=/usr --sysconfdir=/etc -Dservice_user=posthorn
+  [[ -z $profile ]] || quietly meson configure "$build_dir" "-Dprofile=$profile"
   build "$build_dir" >&2
   version=${PACKAGE_VERSION:-$(meson introspect "$build_dir" --projectinfo |
     python3 -c 'import json, sys; print(json.load(sys.stdin)["version"])')}
