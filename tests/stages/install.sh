@@ -44,13 +44,14 @@ stage_source() {
 stage_package() {
   # shellcheck source=deploy/package.sh
   . deploy/package.sh
-  local suite older root
+  local suite older root options=''
+  if only_changed; then options=nopgo; fi
   suite=$(os_release VERSION_CODENAME)
   older=$build_dir-roots/older
-  DEB_BUILD_OPTIONS=noautodbgsym PACKAGE_VERSION=0.0.1 package_for "$suite" with_own_headers
+  DEB_BUILD_OPTIONS="noautodbgsym $options" PACKAGE_VERSION=0.0.1 package_for "$suite" with_own_headers
   rm -rf "$older"
   cp -r "packages/$suite" "$older"
-  package_for "$suite" with_own_headers
+  DEB_BUILD_OPTIONS=$options package_for "$suite" with_own_headers
   check 'lintian finds nothing in the packages' lintian --allow-root --fail-on error,warning "packages/$suite"/*.deb
   root=$build_dir-roots/tried
   as_root rm -rf "$root"
