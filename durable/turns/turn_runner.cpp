@@ -163,7 +163,8 @@ bool turn_runner::poll_workers(effects& fx) {
   const bool retries = has_unknown_ && (news.retries_stopped || has_new_release);
   if (!retries && !has_new_release && news.unparked.empty()) return false;
   keep(fx);
-  box_.give_back(parked_, news.unparked, fx, blame::no);
+  // A counted delivery would be written, which costs a step a second commit.
+  box_.return_unsent(parked_, news.unparked, node_.now());
   if (retries) give_back_unknown(fx);
   if (retries || news.keeps_order) give_back_untaken(fx);
   // The release may fix what these messages have failed on.
