@@ -141,7 +141,7 @@ namespace {
 
 response error_of(const error& failure) { return error_response(failure, 409); }
 
-enum class actor_call : std::uint8_t { list, show, events, order };
+enum class supervision_call : std::uint8_t { list, show, events, order };
 
 struct question {
   std::optional<std::string> path;
@@ -150,7 +150,7 @@ struct question {
   event_range events{};
 };
 
-result<question> question_of(actor_call call, const http::call& asked) {
+result<question> question_of(supervision_call call, const http::call& asked) {
   const auto parameters = parse_query(asked.request.query);
   if (!parameters) return parameters.error();
   question out;
@@ -158,36 +158,36 @@ result<question> question_of(actor_call call, const http::call& asked) {
   for (const auto& [name, value] : *parameters) {
     if (std::find(seen.begin(), seen.end(), name) != seen.end()) return refused(name + " is given twice");
     seen.push_back(name);
-    if (call == actor_call::events && name == "count") {
+    if (call == supervision_call::events && name == "count") {
       const auto count = whole_number(name, value, 1, 10'000);
       if (!count) return count.error();
       out.events.count_max = *count;
-    } else if (call == actor_call::events && (name == "from" || name == "to")) {
+    } else if (call == supervision_call::events && (name == "from" || name == "to")) {
       const auto time = whole_number(name, value, 0, std::numeric_limits<std::int64_t>::max());
       if (!time) return time.error();
       (name == "from" ? out.events.from : out.events.to) = static_cast<std::int64_t>(*time);
-    } else if (call == actor_call::events) {
+    } else if (call == supervision_call::events) {
       return refused("unknown parameter " + as_utf8(name) + ": expected count, from or to");
     } else if (name == "path") {
       out.path = value;
     } else if (name == "node") {
       if (value != asked.node.broker.node_name())
         return error{errc::unreachable, "there is no node " + in_quotes(value)};
-    } else if (call == actor_call::list && name == "depth") {
+    } else if (call == supervision_call::list && name == "depth") {
       const auto depth = whole_number(name, value, 0, 1000);
       if (!depth) return depth.error();
       out.depth = *depth;
-    } else if (call == actor_call::list && name == "children_max") {
+    } else if (call == supervision_call::list && name == "children_max") {
       const auto count = whole_number(name, value, 1, children_limit);
       if (!count) return count.error();
       out.children_max = *count;
     } else {
       return refused(
           "unknown parameter " + as_utf8(name) +
-          (call == actor_call::list ? ": expected path, depth or children_max" : ": expected path"));
+          (call == supervision_call::list ? ": expected path, depth or children_max" : ": expected path"));
     }
   }
-  if (!out.path && call != actor_call::list && call != actor_call::events) {
+  if (!out.path && call != supervision_call::list && call != supervision_call::events) {
     return refused("the query parameter 'path' is missing, for example ?path=/vhosts");
   }
   return out;
@@ -195,7 +195,7 @@ result<question> question_of(actor_call call, const http::call& asked) {
 
 // Does something to the actor that the query names.
 response order(const call& asked, result<void> (actor_tree_view::*what)(std::string_view)) {
-  const auto wanted = question_of(actor_call::order, asked);
+  const auto wanted = question_of(supervision_call::order, asked);
   if (!wanted) return error_of(wanted.error());
   const auto outcome = (asked.node.actors.*what)(*wanted->path);
   return outcome ? done() : error_of(outcome.error());
@@ -204,7 +204,7 @@ response order(const call& asked, result<void> (actor_tree_view::*what)(std::str
 }  // namespace
 
 response list_actors(const call& asked) {
-  const auto wanted = question_of(actor_call::list, asked);
+  const auto wanted = question_of(supervision_call::list, asked);
   if (!wanted) return error_of(wanted.error());
   const auto found = asked.node.actors.list_actors(wanted->path.value_or("/"), wanted->depth,
                                                    wanted->children_max, actors_max);
@@ -218,7 +218,7 @@ response list_actors(const call& asked) {
 }
 
 response show_actor(const call& asked) {
-  const auto wanted = question_of(actor_call::show, asked);
+  const auto wanted = question_of(supervision_call::show, asked);
   if (!wanted) return error_of(wanted.error());
   const auto found = asked.node.actors.show_actor(*wanted->path);
   return found ? json_response(actor_as_json(*found)) : error_of(found.error());
@@ -227,7 +227,7 @@ response show_actor(const call& asked) {
 namespace {
 
 response events_response(const call& asked, bool with_node) {
-  auto wanted = question_of(actor_call::events, asked);
+  auto wanted = question_of(supervision_call::events, asked);
   if (!wanted) return error_of(wanted.error());
   wanted->events.with_node = with_node;
   const auto found = asked.node.actors.list_actor_events(wanted->events);
