@@ -49,7 +49,7 @@ result<std::vector<bool>> store::relieve(std::span<const mailbox_write> mailboxe
   if (auto r = empty_log(); !r) return r.error();
   std::vector<bool> done(mailboxes.size());
   std::vector<mailbox_write> some;
-  std::set<mailbox_id> failed;  // their writes found no room alone
+  std::set<mailbox_id> failed;  // their writes found no room alone, or depend on such a write
   unsigned failures = 0;
   // Batches that only free room go first: the others may need it.
   for (const bool with_others : {false, true}) {
@@ -73,6 +73,8 @@ result<std::vector<bool>> store::relieve(std::span<const mailbox_write> mailboxe
       }
       // An actor's messages must not be written before the record that the mailbox is its own.
       if (std::any_of(some.begin(), some.end(), [&](const auto& m) { return writes_into(m, failed); })) {
+        // A turn that is left out may be the one that creates its actor.
+        if (now.size() == 1) failed.insert(some.front().mailbox);
         if (now.size() > 1) halve();
         if (now.size() == 1 && may_create_actor(some.front())) failed.insert(some.front().mailbox);
         continue;
