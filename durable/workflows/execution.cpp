@@ -89,6 +89,8 @@ void execution::deliver(history_entry end, std::int64_t now) {
   present_ = now;
   resumes_losers_ = end.resumes_losers;
   end.spec = open_.at(end.step)->spec;
+  // The start of the next step usually follows.
+  if (new_entries_.empty()) new_entries_.reserve(2);
   const auto& added = new_entries_.emplace_back(std::move(end));
   end_step(added.step, added.outcome);
 }
