@@ -431,7 +431,8 @@ responder finished(const std::shared_ptr<const management>& m, const request& as
   };
   return [own = std::make_shared<const pending>(pending{m, asked_head{asked}, std::move(answer)})](
              response told) {
-    constexpr std::size_t little = 4096;
+    // The reply to a call may arrive on the committer, which must not compress it.
+    const std::size_t little = own->head.is_call && !own->head.accept_encoding.empty() ? 1023 : 4096;
     if (told.body.size() <= little) return finish(*own->m, own->head, std::move(told), own->answer);
     own->m->schedule(own->head.is_call, [own, told = std::move(told)]() mutable {
       finish(*own->m, own->head, std::move(told), own->answer);

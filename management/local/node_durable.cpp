@@ -119,6 +119,15 @@ http::typed_json in_words(const node_context& node, const actor_kind* kind, cons
   return {type, {reinterpret_cast<const char*>(body.data()), body.size()}};
 }
 
+// Returns true for an object without nesting, escapes, fractions or repeated names. The decoder accepts it if
+// `check_fields` does, and a trial would take 3 % of the CPU time of a call.
+bool is_flat_object(const boost::json::object& fields, std::string_view text) {
+  return text.find('\\') == text.npos && std::ranges::count(text, ':') == std::ssize(fields) &&
+         std::all_of(fields.begin(), fields.end(), [](const auto& one) {
+           return one.value().is_int64() || one.value().is_string() || one.value().is_bool();
+         });
+}
+
 // Cap'n Proto puts its source file and its condition before the reason, and its stack into further lines.
 std::string plain_complaint(std::string_view text) {
   text = text.substr(0, text.find('\n'));
@@ -327,6 +336,7 @@ result<void> node_durable::check_message(std::string_view actor, const http::typ
   if (!fields) return mismatch(fields.error().text);
   if (const auto& schema = form->second.schema) {
     if (const auto fits = http::check_fields(*schema, *fields); !fits) return mismatch(fits.error().text);
+    if (is_flat_object(fields->get_object(), message.json)) return {};
   }
   // The handler's own decoder has further limits, such as that of nesting.
   try {

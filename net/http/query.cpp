@@ -78,6 +78,8 @@ result<std::size_t> whole_number(std::string_view name, std::string_view value, 
 
 std::optional<std::vector<std::string>> path_segments(std::string_view path) {
   std::vector<std::string> segments;
+  constexpr std::size_t usual_count = 5;
+  segments.reserve(usual_count);
   while (!path.empty()) {
     path.remove_prefix(1);  // the slash
     const auto end = std::min(path.find('/'), path.size());

@@ -49,16 +49,17 @@ route_match find_route(std::span<const route> table, std::string_view method,
                        std::span<const std::string> path) {
   route_match out;
   path_values values;
+  values.reserve(path.size());
   for (const auto& line : table) {
     if (!fits(line.pattern, path, values)) continue;
+    const bool is_read = line.method == "GET";
+    if (line.method == method || line.method == "*" || (is_read && method == "HEAD")) {
+      return {&line, {}, line.who, std::move(values)};
+    }
     const bool is_first = out.allowed.empty();
     if (is_first) {
       out.who = line.who;
       out.values = values;
-    }
-    const bool is_read = line.method == "GET";
-    if (line.method == method || line.method == "*" || (is_read && method == "HEAD")) {
-      return {&line, {}, line.who, std::move(values)};
     }
     out.allowed += (is_first ? "" : ", ") + std::string{line.method} + (is_read ? ", HEAD" : "");
   }
