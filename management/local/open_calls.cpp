@@ -145,7 +145,8 @@ void open_calls::start(broker& running, http::actor_call call, completion done) 
 // `id` is 0 if no call waits for the confirm.
 void open_calls::post(queue_port& to, envelope_ptr message, call_id id) {
   // A thread that is woken may preempt this one, which must hold no lock then.
-  const woken_together at_the_end;
+  std::optional<woken_together> at_the_end;
+  if (!woken_together::is_active()) at_the_end.emplace();
   publish_batch batch{publisher_, id_, {}};
   const std::lock_guard in_order{order_mutex_};
   batch.messages.push_back({std::move(message), {id_.value << 16U | 1U}, ++last_number_});
