@@ -155,7 +155,8 @@ private:
 
   // A quorum queue always reports that it may load. Its thread switches took 8 % at 40 messages per second.
   [[nodiscard]] bool is_empty_replica() const {
-    return records_ && box_.ready_count() == 0 && !box_.has_unsent();
+    constexpr std::uint64_t erasures_max = 64;
+    return records_ && box_.ready_count() == 0 && (!box_.has_unsent() || box_.only_erases(erasures_max));
   }
 
   void count_unhandled(std::int64_t now) {
