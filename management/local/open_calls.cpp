@@ -1,6 +1,7 @@
 #include "management/local/open_calls.hpp"
 
 #include "actors/woken_together.hpp"
+#include "broker/interfaces/actor_names.hpp"
 #include "broker/interfaces/requests.hpp"
 #include "broker/publishing/publish_path.hpp"
 #include "durable/actor_registry.hpp"
@@ -25,6 +26,22 @@ using call_end = http::actor_call::end;
 // Ticks are multiples of this many milliseconds, so that many calls share one.
 constexpr std::int64_t call_tick = 20;
 constexpr std::int64_t first_reply_poll = 500, reply_poll_delay_max = 2000;
+
+// A callback may run inside the call that causes it, and a thread must not lock a `std::shared_mutex` twice.
+class nested_shared_lock {
+public:
+  explicit nested_shared_lock(std::shared_mutex& mutex) : outer_{std::exchange(held_, &mutex)} {
+    if (outer_ != &mutex) lock_ = std::shared_lock{mutex};
+  }
+  ~nested_shared_lock() { held_ = outer_; }
+  nested_shared_lock(const nested_shared_lock&) = delete;
+  nested_shared_lock& operator=(const nested_shared_lock&) = delete;
+
+private:
+  static inline thread_local std::shared_mutex* held_ = nullptr;
+  std::shared_mutex* outer_;
+  std::shared_lock<std::shared_mutex> lock_;
+};
 
 // An older member would repeat the request without the prefix.
 void add_key_header(const node_context& node, std::string_view key, field_table& to) {
@@ -71,7 +88,7 @@ void open_calls::open(broker& running) {
   timer_ = make_requester(*node_, {.on_reply = [weak](const reply& due) {
     const auto self = weak.lock();
     if (!self) return true;
-    const std::shared_lock working{self->working_};
+    const nested_shared_lock working{self->working_};
     if (!self->is_closed_) due.token == 0 ? self->on_tick() : self->ask_for_status(due.token);
     return false;
   }});
@@ -97,7 +114,7 @@ void open_calls::close() {
 }
 
 void open_calls::start(broker& running, http::actor_call call, completion done) {
-  const std::shared_lock working{working_};
+  const nested_shared_lock working{working_};
   if (is_closed_) return done(refusal{refusal::kind::resource_error, "the node is stopping"});
   std::call_once(opened_, [&] { open(running); });
   auto& properties = call.message.properties;
@@ -133,7 +150,7 @@ void open_calls::start(broker& running, http::actor_call call, completion done) 
   }
   call.message.is_admitted = true;
   route_publish(running, std::move(call.message), [self = shared_from_this(), id](routed_publish routed) {
-    const std::shared_lock still_working{self->working_};
+    const nested_shared_lock still_working{self->working_};
     if (self->is_closed_) return;
     if (routed.refused) return self->refuse(id, std::move(*routed.refused));
     if (routed.queues.empty())
@@ -142,7 +159,7 @@ void open_calls::start(broker& running, http::actor_call call, completion done) 
   });
 }
 
-// `id` is 0 if no call waits for the confirm.
+// `id` is 0 if no call waits for the confirm. The I/O thread wakes the actors of several calls together.
 void open_calls::post(queue_port& to, envelope_ptr message, call_id id) {
   // A thread that is woken may preempt this one, which must hold no lock then.
   std::optional<woken_together> at_the_end;
@@ -167,7 +184,12 @@ void open_calls::send_receipts(std::int64_t due_by) {
   const auto due = receipts_.take_due(due_by);
   held.unlock();
   const woken_together at_the_end;
-  for (const auto& [actor, keys] : due) post_poll(make_reply_poll(*node_, actor, "receipt", keys, {}));
+  for (const auto& [actor, keys] : due) {
+    // A finished run sleeps at once. Waking each run again would cost more than its record, which goes with the run.
+    const auto kind = node_->actors->find_kind(kind_in_name(actor));
+    if (kind && kind->is_workflow && !node_->actors->find_awake(actor)) continue;
+    post_poll(make_reply_poll(*node_, actor, "receipt", keys, {}));
+  }
 }
 
 template <class Change>
@@ -204,7 +226,7 @@ void open_calls::refuse(call_id id, refusal why) {
 }
 
 void open_calls::on_settled(const settled& confirms) {
-  const std::shared_lock working{working_};
+  const nested_shared_lock working{working_};
   if (is_closed_) return;
   const auto call_of = [this](std::uint64_t number) {
     const std::lock_guard guard{mutex_};
@@ -227,7 +249,7 @@ void open_calls::on_settled(const settled& confirms) {
 }
 
 void open_calls::on_reply(const envelope_ptr& message) {
-  const std::shared_lock working{working_};
+  const nested_shared_lock working{working_};
   if (is_closed_) return;
   auto digits = correlation_id_of(message->properties()).value_or("");
   if (digits.starts_with(requests::polled_prefix)) {

@@ -35,7 +35,7 @@ def test_a_reply_that_has_arrived_is_erased_unless_it_has_a_key(t):
         wait_for_run(node, "booking/r", "running", "signal")
         equal(call(node, "booking/r/Confirm", {"by": "anna"}).status, 204)
         equal(run.result().body, {"lastSeat": 2, "confirmedBy": "anna"})
-    poll("the replies are erased", lambda: (erased([node], "counter"), erased([node], "booking")) == (65, 2), WITHIN)
+    poll("the replies are erased", lambda: erased([node], "counter") == 65, WITHIN)
     poll("no timer is left", lambda: not any(has_key_timer(node, name) for name in ("counter/a", "counter/large", "booking/r")), WITHIN)
     equal((turns_of(node, "counter"), turns_of(node, "booking")), (67, 3), "receipts and the run's reply take no turns")
     equal((has_key_timer(node, "counter/keyed"), reply_at(node, "/actors/counter/keyed/replies/k").body), (True, {"count": 1}))
