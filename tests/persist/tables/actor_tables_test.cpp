@@ -214,6 +214,19 @@ TEST_CASE("a turn for which a full disk has no room leaves its message, and what
   CHECK(s->read_state("/a").value()->turn == 1);
 }
 
+TEST_CASE("on a full disk, a message waits for the turn that creates its receiver", "[persist]") {
+  scratch_directory directory;
+  auto s = a_store(directory);
+  a_turn large{std::size_t{2} << 20};
+  atomic_writes creating, sending;
+  creating.states = {{state("/new", {20}, 1)}};
+  creating.transfers = {{one, {7}, message_of("to a")}};
+  sending.transfers = {{{20}, {1}, message_of("to new")}};
+  const mailbox_write writes[] = {
+      {one, &large.batch, &large.writes}, {{20}, nullptr, &creating}, {two, nullptr, &sending}};
+  CHECK(s->relieve(writes).value() == std::vector{false, false, false});
+}
+
 TEST_CASE("one refused turn refuses the commit that it stands in", "[persist]") {
   scratch_directory directory;
   auto s = a_store(directory);
