@@ -22,7 +22,7 @@ namespace {
 // One change is written while the next one travels.
 constexpr std::size_t under_way_max = 2;
 // A small change with this many batches of outboxes travels alone. Parcels, receipts and turns come in one by one,
-// and would otherwise make 3.6 times as many changes as turns within a shard.
+// and would otherwise make smaller changes: bench/shards.py had 14 turns in each, and has 19.
 constexpr std::ptrdiff_t busy_outbox_count = 4;
 constexpr std::size_t lone_change_size_max = std::size_t{192} << 10U;
 // No batch joins a change that has so many octets.
