@@ -37,14 +37,13 @@ void encode_state(wire::GroupChange::State::Builder to, const state_write& write
   to.setType(now.type);
   to.setForget(write.forget);
   to.setLife(static_cast<std::uint8_t>(now.life));
-  if (now.questions.empty()) return;
   auto questions = to.initQuestions(wire_count(now.questions));
   for (unsigned i = 0; i < questions.size(); ++i) questions.set(i, wire_data(now.questions[i]));
 }
 
-// Most batches have none of these. Their empty lists would take a word each, which every replica has to check.
-void encode_timers_and_events(wire::GroupChange::Writes::Builder to, const atomic_writes& with) {
-  if (with.timers.empty() && with.events.empty() && with.prune_events.empty()) return;
+void encode_actors(wire::GroupChange::Writes::Builder to, const atomic_writes& with) {
+  for (std::size_t i = 0; auto state : to.initStates(wire_count(with.states)))
+    encode_state(state, with.states[i++]);
   for (std::size_t i = 0; auto timer : to.initTimers(wire_count(with.timers))) {
     const auto& [from, cancel] = with.timers[i++];
     timer.setPath(wire_data(from.path));
@@ -65,12 +64,6 @@ void encode_timers_and_events(wire::GroupChange::Writes::Builder to, const atomi
     event.setPath(wire_data(path));
     event.setNumber(last);
   }
-}
-
-void encode_actors(wire::GroupChange::Writes::Builder to, const atomic_writes& with) {
-  for (std::size_t i = 0; auto state : to.initStates(wire_count(with.states)))
-    encode_state(state, with.states[i++]);
-  encode_timers_and_events(to, with);
   if (with.entries.empty()) return;
   for (std::size_t i = 0; auto entry : to.initEntries(wire_count(with.entries))) {
     const auto& from = with.entries[i++];
@@ -83,7 +76,6 @@ void encode_actors(wire::GroupChange::Writes::Builder to, const atomic_writes& w
 
 void encode_writes(wire::GroupChange::Writes::Builder to, const atomic_writes& with) {
   encode_actors(to, with);
-  if (with.uses.empty() && with.binned.empty() && with.unbinned.empty() && with.records.empty()) return;
   for (std::size_t i = 0; auto use : to.initUses(wire_count(with.uses))) {
     const auto& from = with.uses[i++];
     use.setPath(wire_data(from.path));
@@ -109,7 +101,6 @@ void encode_writes(wire::GroupChange::Writes::Builder to, const atomic_writes& w
 // A mailbox that stops also says which messages were never delivered. That ends with the next leader's first delivery, so only
 // its counts are kept.
 void encode_counts(wire::GroupChange::Batch::Builder to, const journal_batch& batch) {
-  if (batch.counts.empty() && !batch.deliveries) return;
   auto all = batch.counts;
   if (batch.deliveries)
     all.insert(all.end(), batch.deliveries->returned.begin(), batch.deliveries->returned.end());
@@ -181,14 +172,9 @@ void encode_batch(wire::GroupChange::Batch::Builder to, const mailbox_write& wri
     encode_log(log, write.with->logs[i++], envelopes);
 }
 
-}  // namespace
-
-std::string encoded(const group_change& change) { return encoded_slice(change, {}, {}); }
-
-std::string encoded_slice(const group_change& content, std::string_view from, std::string_view to) {
-  // A reader takes a lock for each pointer into a further segment. The batch of a small turn fits into these words.
-  constexpr unsigned batch_words = 56;
-  capnp::MallocMessageBuilder head{std::max(256U, batch_words * wire_count(content.mailboxes))};
+std::string encode_group_change(const group_change& content, std::string_view from, std::string_view to,
+                                unsigned first_segment_words) {
+  capnp::MallocMessageBuilder head{first_segment_words};
   auto root = head.initRoot<wire::GroupChange>();
   root.setClockAhead(content.clock_ahead);
   if (!from.empty()) root.setSliceFrom(wire_data(from));
@@ -209,6 +195,20 @@ std::string encoded_slice(const group_change& content, std::string_view from, st
   capnp::writeMessage(into, head);
   for (const auto one : envelopes) out += one;
   return out;
+}
+
+}  // namespace
+
+std::string encoded(const group_change& change) {
+  // A reader takes a lock for each pointer into a further segment. The batch of a small turn fits into these words.
+  constexpr unsigned batch_words = 64;
+  return encode_group_change(change, {}, {}, std::max(256U, batch_words * wire_count(change.mailboxes)));
+}
+
+// Members of different versions compare checksums of these bytes. So their layout must never change, not even by an
+// empty list or the size of a segment.
+std::string encoded_slice(const group_change& content, std::string_view from, std::string_view to) {
+  return encode_group_change(content, from, to, 256);
 }
 
 }  // namespace posthorn
