@@ -83,6 +83,7 @@ fuzz_libraries = {
   'worker': {'sources': ['durable/workers/frame.cpp', 'durable/workers/hub_message.cpp', 'durable/workers/item.cpp',
     'durable/encoding/message_tree.cpp', 'durable/kinds/call_options.cpp', 'durable/runners/run_entries.cpp',
     'durable/served/run_items.cpp', 'durable/workers/run_fields.cpp', 'durable/workflows/step.cpp']},
+  'request': {'sources': ['broker/interfaces/requests.cpp', 'durable/encoding/direct_json.cpp'], 'packages': ['capnp-json']},
   'export': {'sources': ['durable/workflows/export_format.cpp']},
   'search': {'sources': ['durable/control/control_call.cpp', 'durable/search/run_query.cpp'], 'libraries': ['access']},
   'stubs': {'sources': ['cli/types/python_stubs.cpp', 'cli/types/stub_model.cpp', 'cli/types/stub_text.cpp',
@@ -99,7 +100,7 @@ fuzz_library_of = {'archive_fuzz': 'persist', 'cluster_frame_fuzz': 'consensus',
   'amqp10_address_fuzz': 'amqp10', 'amqp10_flow_fuzz': 'amqp10', 'stubs_fuzz': 'stubs',
   'amqp10_frame_fuzz': 'amqp10', 'amqp10_message_fuzz': 'amqp10',
   'manifest_fuzz': 'metadata', 'metadata_fuzz': 'metadata', 'raft_log_fuzz': 'consensus',
-  'worker_frame_fuzz': 'worker', 'worker_relay_fuzz': 'worker', 'run_query_fuzz': 'search',
+  'worker_frame_fuzz': 'worker', 'worker_relay_fuzz': 'worker', 'run_query_fuzz': 'search', 'actor_request_fuzz': 'request',
   'stomp_fuzz': 'stomp', 'token_fuzz': 'oauth', 'store_record_fuzz': 'persist', 'websocket_fuzz': 'websocket'}
 
 fuzz_deps = {'amqp10': amqp10_codec_dep, 'mqtt': mqtt_codec_dep, 'stomp': stomp_codec_dep, 'zmtp': zmtp_codec_dep, 'kafka_codec': kafka_codec_dep}

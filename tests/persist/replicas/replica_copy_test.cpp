@@ -1,6 +1,8 @@
 // A store without groups gets the same changes by `store::commit`, and is the model of what replicas have to show.
 #include "persist/replicas/replica_copy.hpp"
 
+#include "mailbox/message/outbox_ids.hpp"
+#include "persist/replicas/decoded_change.hpp"
 #include "tests/persist/replica_bench.hpp"
 
 #include <catch2/catch_get_random_seed.hpp>
@@ -256,4 +258,15 @@ TEST_CASE("the digest of a group tells a body, a count and a record apart", "[pe
     b.carry_out(change);
     CHECK(hashes.insert(b.digest().hash).second);
   }
+}
+
+// A member erases a replica whose checksum differs from the others, also during a rolling upgrade.
+TEST_CASE("a slice has the same bytes as in earlier versions", "[replicas]") {
+  journal_batch batch;
+  batch.erasures.push_back({{1}, {2}});
+  atomic_writes turn;
+  turn.states.emplace_back().now.path = "/actors/a/1";
+  const std::vector<mailbox_write> writes(20, {{7}, &batch, &turn});
+  const auto slice = encoded_slice({.mailboxes = writes}, "a", "b");
+  CHECK(lasting_hash(slice) == 15860008470068339835U);
 }
