@@ -28,10 +28,6 @@ bool writes_into(const mailbox_write& one, const std::set<mailbox_id>& those) {
                                             [&](const auto& t) { return those.contains(t.to); });
 }
 
-bool may_create_actor(const mailbox_write& write) {
-  return write.with != nullptr && !write.with->states.empty() && !write.with->states.front().is_update;
-}
-
 }  // namespace
 
 result<void> store::commit_definitions(const commit_request& request) {
@@ -76,7 +72,6 @@ result<std::vector<bool>> store::relieve(std::span<const mailbox_write> mailboxe
         // A turn that is left out may be the one that creates its actor.
         if (now.size() == 1) failed.insert(some.front().mailbox);
         if (now.size() > 1) halve();
-        if (now.size() == 1 && may_create_actor(some.front())) failed.insert(some.front().mailbox);
         continue;
       }
       const auto written = relieve_at_once(some, with_others ? room_.left_for_others() : UINT64_MAX / 2);

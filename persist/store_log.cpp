@@ -142,6 +142,12 @@ std::span<const std::byte> as_octets(const std::uint64_t& number) noexcept {
   return std::as_bytes(std::span{&number, 1});
 }
 
+error unusable_log(const std::filesystem::path& directory, const error& why) {
+  return corrupted("the store in " + directory.string() + " is damaged and was left as it is: " + why.text +
+                   "; " + damage_remedy(directory) + ", or delete " + commit_log::file_name +
+                   " and continue without the most recent writes");
+}
+
 }  // namespace
 
 result<void> store::open_log() {
@@ -159,12 +165,7 @@ result<void> store::open_log() {
     const auto content = log_content(settings_.directory);
     if (!content) return content.error();
     const auto entries = read_log(*content, epoch);
-    if (!entries) {
-      const auto directory = settings_.directory.string();
-      return corrupted("the store in " + directory + " is damaged and was left as it is: " +
-                       entries.error().text + "; " + damage_remedy(settings_.directory) + ", or delete " +
-                       commit_log::file_name + " and continue without the most recent writes");
-    }
+    if (!entries) return unusable_log(settings_.directory, entries.error());
     has_entries = !entries->empty();
     for (const auto& batches : *entries) {
       for (const auto& [mailbox, batch] : batches) recent_.add(mailbox, batch);
@@ -179,6 +180,8 @@ result<void> store::open_log() {
       commit_writer writer{txn, tables_, erasures_, *segments_, erased_at_once_max, settings_.at_point};
       return write_recent(writer, txn);
     });
+    if (!taken && has_entries && taken.error().code == errc::corrupted)
+      return unusable_log(settings_.directory, taken.error());
     if (!taken) return taken;
     epoch = next_epoch_;
     on_log_taken_over();

@@ -24,6 +24,12 @@ public:
   [[nodiscard]] bool accepts(const atomic_writes& turn);
 
 private:
+  static constexpr std::size_t erased_max = 64;
+
+  [[nodiscard]] bool can_write(const timer_write& write);
+  [[nodiscard]] bool can_write(const entry_write& write);
+  [[nodiscard]] bool can_cancel_timers(std::string_view path);
+  [[nodiscard]] const recent_actor* find_logged(std::string_view path) const;
   [[nodiscard]] bool accepts_state(const state_write& write);
   [[nodiscard]] bool owns(std::string_view path, mailbox_id mailbox);
   [[nodiscard]] bool create(std::string_view path, mailbox_id mailbox);

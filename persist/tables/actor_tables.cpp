@@ -462,9 +462,12 @@ result<std::vector<std::string>> actor_tables::select(MDB_txn* txn, const actor_
 }
 
 result<bool> actor_tables::has_timer(MDB_txn* txn, std::string_view path, std::string_view name) const {
-  const auto found = find(txn, timer_names_, as_key(name_key(path, name)));
+  const auto key = name_key(path, name);
+  const auto found = find(txn, timer_names_, as_key(key));
   if (!found) return found.error();
-  return found->has_value();
+  if (!*found) return false;
+  if (const auto due = read_timer_index(as_key(key), **found); !due) return due.error();
+  return true;
 }
 
 result<std::optional<actor_state>> actor_tables::actor_of(MDB_txn* txn, mailbox_id mailbox) const {

@@ -61,6 +61,28 @@ void check_second_turn(const store& s) {
 
 }  // namespace
 
+TEST_CASE("a turn that replaces a damaged record is not logged, and the store still opens", "[log]") {
+  const bool is_timer = GENERATE(false, true), removes = GENERATE(false, true);
+  logging_store b;
+  auto turn = turn_number(2);
+  turn.timers.push_back({{path, "tick", 100, 0, message_of("due")}});
+  turn.entries.push_back({path, {"istate", {std::byte{1}}}, entry_write::action::put});
+  REQUIRE(write(*b.s, turn, own, erasure_of(1, 1)));
+  REQUIRE(b.s->empty_log());
+  b.s.reset();
+  tamper(b.directory, is_timer ? "timer_names" : "entries", name_key(path, is_timer ? "tick" : "istate"),
+         "x");
+  b.s = open_store(b.directory, small_map, small_log);
+  if (removes) {
+    turn = turn_number(3);
+    turn.states.front().forget = true;
+  }
+  const auto logged = b.s->figures_of_log().commits;
+  const auto written = write(*b.s, turn, own, erasure_of(1, 1));
+  CHECK(b.s->figures_of_log().commits == logged);
+  CHECK(b.after_crash(b.log())->read_state(path).value().has_value() == !(removes && written));
+}
+
 TEST_CASE("a turn touches only the log, and is whole for readers, after a crash and in a backup", "[log]") {
   const logging_store b;
   const auto tables = b.directory.content();
