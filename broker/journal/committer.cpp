@@ -508,10 +508,10 @@ private:
       if (defined) forget_removed();
     }
     stop_unless_room(node_.store.erase_unfinished(unfinished()));
-    // A request must not be erased without the turn that has its result, and that turn may not fit.
+    // A call's result and the erasure of its request must share a transaction, so both wait for room.
     writes.resize(writing_.size());
-    for (auto& w : writing_) {
-      if (w.batch.with) w.batch.with->erasures.clear();
+    for (std::size_t i = 0; i < writing_.size(); ++i) {
+      if (const auto& with = writing_[i].batch.with; with && !with->erasures.empty()) writes[i] = {};
     }
     for (auto& w : writes) {
       w.parts_are_there = false;

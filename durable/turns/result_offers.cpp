@@ -46,12 +46,15 @@ result_offer::result_offer(std::shared_ptr<sender> from, std::shared_ptr<std::at
 
 result_offer::~result_offer() { decide(stage::declined); }
 
+// Either a rebuild of the activity sees the count, or this function sees that it has declined the offer.
+bool result_offer::claim() noexcept {
+  is_erasing_ = true;
+  ++from_->erasing_count;
+  return *is_ == stage::open;
+}
+
 result_offer::outcome result_offer::accept(std::shared_ptr<result_offer> offer, outgoing& batch) {
   outcome out{offer->is_, offer->reply().at};
-  // Either a rebuild of the activity sees this count, or this function sees the cancellation.
-  offer->is_erasing_ = true;
-  ++offer->from_->erasing_count;
-  if (offer->from_->is_cancelled) return out;
   auto& erasure = batch.erasures.emplace_back();
   erasure.mailbox = offer->from_->mailbox;
   erasure.batch.erasures.push_back({offer->request_, offer->request_});
@@ -123,7 +126,6 @@ std::optional<std::int64_t> result_offers::next_due() const {
 }
 
 void result_offers::cancel() {
-  self_->is_cancelled = true;
   for (const auto& one : std::exchange(waiting_, {})) {
     (void)close_offer(*one.is, result_offer::stage::declined);
     if (*one.is == result_offer::stage::declined) cancel_reservations(one.sent);

@@ -30,8 +30,8 @@ public:
   struct sender {
     std::weak_ptr<queue_port> port;
     mailbox_id mailbox{};
-    std::atomic<bool> has_news{false}, is_cancelled{false};
-    std::atomic<std::size_t> erasing_count{0};  // This many erasures are in unwritten batches of runs.
+    std::atomic<bool> has_news{false};
+    std::atomic<std::size_t> erasing_count{0};  // Runs have claimed this many offers, and may erase them.
   };
   struct outcome {
     std::shared_ptr<const std::atomic<stage>> is;
@@ -44,7 +44,8 @@ public:
   result_offer(const result_offer&) = delete;
   result_offer& operator=(const result_offer&) = delete;
 
-  [[nodiscard]] bool is_open() const noexcept { return *is_ == stage::open; }
+  // Returns false if the offer is decided. Otherwise, a rebuild of the activity waits for the run's batch.
+  [[nodiscard]] bool claim() noexcept;
   [[nodiscard]] const loaded_message& reply() const noexcept { return reply_.front(); }
   // Adds the erasure of the request to the run's next batch.
   static outcome accept(std::shared_ptr<result_offer> offer, outgoing& batch);

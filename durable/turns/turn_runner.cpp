@@ -4,6 +4,7 @@
 #include "base/random.hpp"
 #include "base/readable_text.hpp"
 #include "base/result.hpp"
+#include "broker/interfaces/requests.hpp"
 #include "broker/queues/salvaged_state.hpp"
 #include "durable/turns/remote_calls.hpp"
 #include "durable/turns/remote_turns.hpp"
@@ -248,8 +249,8 @@ void turn_runner::cancel_offers() {
 
 void turn_runner::take_offer(std::shared_ptr<result_offer> offer, effects& fx, std::int64_t now) {
   // The reply must not overtake a message, such as the step's timeout.
-  if (!handler_->accepts_offers() || !offer->is_open() || box_.whole_count() != 0 || !to_take_.empty() ||
-      !may_take(now))
+  if (!handler_->accepts_offers() || box_.whole_count() != 0 || !to_take_.empty() || !may_take(now) ||
+      !offer->claim())
     return;
   fx.deliveries.push_back({own_, offer->reply().at, offer->reply().message});
   offered_ = std::move(offer);
@@ -356,6 +357,9 @@ turn_runner::turn_end turn_runner::take_message(effects& fx, outgoing& to, turn_
   expects(message.at != sequence{} && message.message != nullptr, "a turn gets a message of the mailbox");
   expects(sent.parcels.empty() && sent.writes.transfers.empty(), "a turn sends nothing of an earlier one");
   const sequence_range which[] = {{message.at, message.at}};
+  // The confirmation of a cancellation must not overtake the call's result, or the run would not undo that call.
+  if (offers_ && text_property(message.message->properties(), property::type) == requests::cancel_type)
+    settle_offers(fx, to, INT64_MAX);
   const bool others_wait =
       box_.ready_count() + box_.held_count() + box_.delayed_count() > 1 || !timers_.empty();
   auto answer =
