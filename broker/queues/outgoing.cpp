@@ -27,11 +27,13 @@ bool add_subscribed(outgoing& write, const journal& from, const subscribed_actor
   return false;
 }
 
-// The mailbox reports a traced message to the tracer.
+// The mailbox reports a traced message to the tracer. Converting a large reply here would delay all commits.
 bool skips_mailbox(const outgoing::parcel& p) {
+  constexpr std::size_t size_max = 4096;
   return p.to->reply_sink && p.messages.stored.empty() &&
-         std::ranges::all_of(p.messages.unstored,
-                             [](const arrival& one) { return one.message->trace_mark() == 0; });
+         std::ranges::all_of(p.messages.unstored, [](const arrival& one) {
+           return one.message->trace_mark() == 0 && one.message->body().size() <= size_max;
+         });
 }
 
 }  // namespace

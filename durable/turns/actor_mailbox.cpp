@@ -289,8 +289,11 @@ private:
 
   void handle(publish_batch& message) {
     const bool had_messages = !message.messages.empty();
-    if (turns_.is_able())
+    if (turns_.is_able()) {
       replies_.take_queries(message, turns_.handler(), last_message_in_, batches_taken_ + 1);
+    } else {
+      pending_replies::reject_receipts(message);
+    }
     if (had_messages && message.messages.empty()) {
       message.from = nullptr;
       return run();

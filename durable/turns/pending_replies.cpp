@@ -1,5 +1,8 @@
 #include "durable/turns/pending_replies.hpp"
+
+#include "broker/interfaces/requests.hpp"
 #include "durable/turns/remote_turns.hpp"
+#include "mailbox/message/properties.hpp"
 
 #include <algorithm>
 #include <iterator>
@@ -23,6 +26,18 @@ void pending_replies::take_queries(publish_batch& publishes, const message_handl
                       publishes.from,
                       {std::make_move_iterator(first), std::make_move_iterator(all.end())}});
   all.erase(first, all.end());
+}
+
+void pending_replies::reject_receipts(publish_batch& publishes) {
+  queries receipts{0, publishes.from, {}};
+  std::erase_if(publishes.messages, [&receipts](const arrival& one) {
+    const auto properties = one.message->properties();
+    const bool is_receipt = text_property(properties, property::type) == requests::poll_type &&
+                            requests::options::of(properties).received;
+    if (is_receipt) receipts.messages.push_back(one);
+    return is_receipt;
+  });
+  if (!receipts.messages.empty()) receipts.settle(/*is_rejected=*/true);
 }
 
 bool pending_replies::run(message_handler& handler, batch_number written, batch_number last_turn,

@@ -29,6 +29,8 @@ public:
   // `next` if `publishes` has other messages, too.
   void take_queries(publish_batch& publishes, const message_handler& handler, batch_number last_message,
                     batch_number next);
+  // Callers send these periodically, so they would fill the mailbox of an actor that cannot start.
+  static void reject_receipts(publish_batch& publishes);
   // Runs the queries that are due, and returns true if there were any.
   bool run(message_handler& handler, batch_number written, batch_number last_turn, std::int64_t now);
   void add(std::shared_ptr<actor_command> order, batch_number after) {

@@ -132,8 +132,10 @@ void open_calls::start(broker& running, http::actor_call call, completion done) 
                   .needs_receipt = needs_receipt,
                   .deadline = deadline};
 
+  // Any handler may learn the shared address, so the id is what keeps it from answering the calls of others.
+  auto id = random_id(*node_);
   std::unique_lock held{mutex_};
-  const auto id = ++last_call_;
+  while (id == 0 || calls_.contains(id)) id = random_id(*node_);
   auto received = needs_receipt ? receipts_.take(entry.actor) : std::string{};
   // With many open calls, a late reply is more likely than a lost one.
   entry.poll_delay = first_reply_poll + std::ssize(calls_) / 2;

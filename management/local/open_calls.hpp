@@ -83,7 +83,6 @@ private:
   std::uint64_t last_number_ = 0;
 
   std::mutex mutex_;  // guards what follows; is never held during a post, which may call back at once
-  call_id last_call_ = 0;
   call_map calls_;
   std::unordered_map<std::uint64_t, call_id> unconfirmed_;  // by the number of the publish
   std::set<std::pair<std::int64_t, call_id>> due_;

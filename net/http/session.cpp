@@ -145,12 +145,13 @@ void session::start() {
   asio::dispatch(bytes_.get_executor(), [self = shared_from_this()] { self->wait_for_request(); });
 }
 
+// These two run on other threads. An upgrade may move the socket meanwhile, but the timer stays.
 void session::cut() {
-  asio::post(bytes_.get_executor(), [self = shared_from_this()] { self->bytes_.close(); });
+  asio::post(deadline_.get_executor(), [self = shared_from_this()] { self->bytes_.close(); });
 }
 
 void session::evict() {
-  asio::post(bytes_.get_executor(), [self = shared_from_this()] {
+  asio::post(deadline_.get_executor(), [self = shared_from_this()] {
     self->is_evicted_ = true;
     if (self->pool_ == connection_pool::reserve || self->idle_from() != time_without_end)
       self->bytes_.close();
