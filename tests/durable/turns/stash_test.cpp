@@ -147,7 +147,8 @@ TEST_CASE("a turn that fails sets nothing aside and brings nothing back", "[stas
 }
 
 TEST_CASE("more than stash_max fails, and says what to do", "[stash]") {
-  a_registry h{[](const auto& seen) { return kind(seen).stash_max(5); }};
+  // Without strict order, the last message could pass the sixth between two of its attempts.
+  a_registry h{[](const auto& seen) { return kind(seen).stash_max(5).strict_order(); }};
   h.send(1, 5);
   CHECK(h.eventually([&] { return h.ask().transfers == 5; }));
   CHECK(h.last_failure() == "");

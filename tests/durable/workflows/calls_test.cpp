@@ -124,6 +124,8 @@ struct second_run : outage {
     keys.clear();
   }
   node_context& context() { return node.broker().context(); }
+  // A test node writes the start of a run without waiting for its worker.
+  unsigned commits_before_first_turn() { return context().actors->find_kind("run")->served ? 1 : 0; }
 };
 
 TEST_CASE_METHOD(second_run, "a run of three calls takes four commits, and leaves memory at its end",
@@ -132,7 +134,7 @@ TEST_CASE_METHOD(second_run, "a run of three calls takes four commits, and leave
   node.send<Deposit>("run/1");
   node.run();
   CHECK(done == "a b c");
-  CHECK(context().counters.commits->value() - commits == 4);
+  CHECK(context().counters.commits->value() - commits == 4 + commits_before_first_turn());
   CHECK_FALSE(context().actors->find_awake("run/1"));
   CHECK(context().actors->state_of("run/1").value()->state.size() < 800);
   if (GENERATE(false, true)) node.crash_and_restart();
@@ -145,7 +147,7 @@ TEST_CASE_METHOD(second_run, "a run of three calls takes four commits, and leave
 TEST_CASE_METHOD(second_run, "a crash repeats only the call whose outcome was not committed", "[workflow]") {
   const auto commit = GENERATE(2U, 3U, 4U);
   const bool is_committed = GENERATE(false, true);
-  node.fail_at(is_committed ? "commit.done" : "commit.begun", commit);
+  node.fail_at(is_committed ? "commit.done" : "commit.begun", commit + commits_before_first_turn());
   node.send<Deposit>("run/1");
   node.run();
   REQUIRE(node.has_crashed());

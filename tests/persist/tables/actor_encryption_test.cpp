@@ -48,6 +48,9 @@ TEST_CASE("a store with a key reads clear and encrypted turns alike", "[encrypti
     auto turn = clear;
     for (int pass = 0; pass < passes; ++pass) encrypt_actor_data(s->keys(), turn);
     REQUIRE(write(*s, turn));
+    CHECK((directory.content(commit_log::file_name).find("MARKER") != std::string::npos) == (passes == 0));
+    CHECK(s->read_state(path).value() == clear.states[0].now);
+    REQUIRE(s->empty_log());
     CHECK((directory.content().find("MARKER") != std::string::npos) == (passes == 0));
     CHECK(s->read_state(path).value() == clear.states[0].now);
     CHECK(s->read_history(path, 1, 9).value() == clear.events);
