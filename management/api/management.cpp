@@ -467,8 +467,8 @@ admission admission_of(const node_parts& node, const caller& known, const route_
   call one{node, head, found.values, std::move(who), std::move(access)};
   one.external = known.external;
   if (is_actor_call(head)) {
-    auto no = refusal_to_call(one);
-    return {.may_be_large = !no, .refusal = std::move(no)};
+    if (auto no = refusal_to_call(one)) return {.refusal = std::move(no)};
+    return {.may_be_large = true};
   }
   auto refused = refusal_of(found.who, one);
   if (const auto* const queue = one.find("queue"); !refused && queue != nullptr)

@@ -2,6 +2,7 @@
 // the schema. The seed decides everything, and a step that breaks an invariant throws.
 #pragma once
 
+#include "cluster/consensus/peer_message.hpp"
 #include "cluster/groups/group_parts.hpp"
 #include "cluster/simulator/folder.hpp"
 #include "tests/cluster/injected_exceptions.hpp"
