@@ -21,7 +21,7 @@ def key_options(t):
 def found_in(node, texts):
     """The node must have ended."""
     stored = b"".join(each.read_bytes() for each in pathlib.Path(node.data_dir).rglob("*") if each.is_file())
-    return {text for text in texts if text.encode() in stored}
+    return {text for text in texts if actor_markers.is_in(text, stored)}
 
 
 class markers(set):
