@@ -9,6 +9,7 @@ from applications import GUEST, WITHIN, call
 from cluster_harness import cluster, write_secret
 from harness import equal, poll, require
 from link_stage import posthorn_site
+from markers import is_in
 from mqtt_raw import will_of
 from mqtt_stage import own_stage
 from turn_ledger import ledger_node, tell
@@ -21,7 +22,7 @@ def key_options(t):
 def found_in(node, texts):
     """The node must have ended."""
     stored = b"".join(each.read_bytes() for each in pathlib.Path(node.data_dir).rglob("*") if each.is_file())
-    return {text for text in texts if actor_markers.is_in(text, stored)}
+    return {text for text in texts if is_in(text, stored)}
 
 
 class markers(set):

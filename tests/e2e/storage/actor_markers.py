@@ -4,7 +4,6 @@ The nodes run `turn_ledger.ledger_node(t)` with ENVIRONMENT. `mark(feature)` ret
 The marker of "actor failure" is also in the node's text log.
 """
 import json
-import re
 import urllib.parse
 
 from applications import GUEST, WITHIN, request
@@ -61,9 +60,3 @@ def check(node, mark, name="a"):
     for queue, feature in (("diaries", "actor state"), ("diary.dead", "actor failure")):
         expect(node, "GET", f"/api/queues/%2F/{queue}/messages", [mark(feature)])
     write_diary(node, mark, name)
-
-
-def is_in(text, stored):
-    """Also finds the text in a run's history, whose packing may put a byte between two words."""
-    data = text.encode()
-    return re.search(b".?".join(re.escape(data[at:at + 8]) for at in range(0, len(data), 8)), stored, re.DOTALL) is not None

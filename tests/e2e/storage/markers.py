@@ -2,6 +2,7 @@
 import base64
 import contextlib
 import pathlib
+import re
 
 from harness import equal
 
@@ -10,6 +11,12 @@ def encodings(data):
     """Returns the bytes as they are, in hexadecimal, and in Base64 at each of its three alignments."""
     shifted = [data[skipped:] for skipped in range(3)]
     return [data, data.hex().encode(), data.hex().upper().encode(), *(base64.b64encode(each[:len(each) // 3 * 3]) for each in shifted)]
+
+
+def is_in(text, stored):
+    """Also finds the text in a run's history, whose packing may put a byte between two words."""
+    data = text.encode()
+    return re.search(b".?".join(re.escape(data[at:at + 8]) for at in range(0, len(data), 8)), stored, re.DOTALL) is not None
 
 
 def surroundings(data, wanted):
@@ -40,9 +47,10 @@ class marker_set:
         return {*self.strings, *self.derived}
 
     def names_in(self, data):
-        near = b"\0".join({each for form in encodings(self.prefix.encode()) for each in surroundings(data, form)})
-        return {name for name, marker in self.strings.items() if any(form in near for form in encodings(marker.encode()))} | {
-            name for name, form in self.derived.items() if form in data}
+        prefix = self.prefix.encode()
+        near = b"\0".join({each for form in (prefix[:8], *encodings(prefix)) for each in surroundings(data, form)})
+        plain = {name for name, marker in self.strings.items() if is_in(marker, near) or any(form in near for form in encodings(marker.encode()))}
+        return plain | {name for name, form in self.derived.items() if form in data}
 
     def find(self, *places):
         """Searches files and whole folders. Returns the files of each marker that occurs."""
@@ -60,6 +68,8 @@ def test_a_marker_is_found_in_every_encoding(t):
     mark, path = marker_set(t), pathlib.Path(t.directory, "folder", "file")
     path.parent.mkdir()
     mark("absent")
+    text = mark("present").encode()
+    equal(mark.names_in(text[:8] + b"\2" + text[8:24] + b"\7" + text[24:]), {"present"}, "in a packed history")
     for before in (b"", b"a", b"ab"):
         data = before + mark("present").encode() + b"after"
         for content in (data, data.hex().encode(), base64.b16encode(data), base64.b64encode(data), base64.urlsafe_b64encode(data)):
