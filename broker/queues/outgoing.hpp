@@ -41,7 +41,7 @@ struct outgoing {
     capacity_claim* claimed = nullptr;  // `messages.claim` owns it.
   };
 
-  // It erases messages of another mailbox of the same journal. On a full disk, a journal may drop it unwritten.
+  // It erases messages of another mailbox of the same journal. On a full disk, its whole batch waits for room.
   struct foreign_erasure {
     mailbox_id mailbox{};
     journal_batch batch;
