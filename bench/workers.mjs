@@ -125,7 +125,9 @@ function counting(kind, keys) {
   let next = 0;
   const seen = Array.from({ length: keys }, () => ({ calls: 0, sum: 0 }));
   // Calls on different connections may pass each other, so the replies are checked by their sum.
-  process.on('beforeExit', () => seen.forEach(({ calls, sum }) => assert.equal(sum, (calls * (calls + 1)) / 2)));
+  process.on('beforeExit', () => {
+    for (const { calls, sum } of seen) assert.equal(sum, (calls * (calls + 1)) / 2);
+  });
   return async () => {
     const key = next++ % keys;
     const expected = ++seen[key].calls;
