@@ -108,7 +108,7 @@ public:
   // Returns the `links::now` time until which no other lead has a lease. Returns 0 if this node has no lead,
   // or before the lead's first lease.
   [[nodiscard]] virtual std::chrono::milliseconds lease_end(group_id group) const = 0;
-  // A quiet node lets its leases expire between two heartbeats. Whoever waits for `on_lease` calls this, and
+  // A quiet node lets its leases expire between two heartbeats. Code that waits for `on_lease` calls this, and
   // then waits for one round trip only.
   virtual void request_lease(group_id group) = 0;
   // For the next two seconds, this node renews all its leases before they expire.

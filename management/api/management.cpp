@@ -228,7 +228,7 @@ std::optional<response> refusal_while_fenced(const management& m, const route& l
 enum class asked_at : std::uint8_t { this_node, another_node };
 
 void check_and_run(const management& m, const route_match& found, const call& one, const responder& answer,
-                   asked_at door) {
+                   asked_at origin) {
   const auto& asked = one.request;
   if (auto refused = refusal_of(found.who, one)) return answer(std::move(*refused));
   if (auto refused = refusal_of(found, asked)) return answer(std::move(*refused));
@@ -240,18 +240,18 @@ void check_and_run(const management& m, const route_match& found, const call& on
   if (auto refused = sends_to_actor(*found.line) ? refusal_of_key(one) : std::nullopt)
     return answer(std::move(*refused));
   if (auto refused = refusal_before_upgrade(*found.line, one)) return answer(std::move(*refused));
-  if (door == asked_at::another_node) return found.line->run(one, answer);
+  if (origin == asked_at::another_node) return found.line->run(one, answer);
   run_in_its_place(*found.line, one, answer);
 }
 
 // The node that was asked keeps the event, and chooses who answers.
 void run(const management& m, const caller& known, route_match& found, request& asked, const responder& told,
-         asked_at door) {
+         asked_at origin) {
   // `curl --data-binary @FILE` sends a body as an editor has saved it. Routes for files convert theirs later.
   if (found.line != nullptr && found.line->body != body_rule::file && needs_conversion(asked.body)) {
     if (auto text = saved_text(asked.body)) asked.body = std::move(*text);
   }
-  const auto answer = door == asked_at::this_node && is_action(found, asked)
+  const auto answer = origin == asked_at::this_node && is_action(found, asked)
                           ? kept_as_event(m, known.label(), asked, told)
                           : told;
   auto access = m.node.administration.access();
@@ -263,7 +263,7 @@ void run(const management& m, const caller& known, route_match& found, request& 
   }
   const call one{m.node,     asked,      std::move(found.values), std::move(who), std::move(access), &m.later,
                  &m.samples, &m.imports, known.external};
-  check_and_run(m, found, one, answer, door);
+  check_and_run(m, found, one, answer, origin);
 }
 
 // Runs a call for which `is_logged_in` holds.

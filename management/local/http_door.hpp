@@ -1,4 +1,4 @@
-// The management door of a broker that runs already: an HTTP server with threads of its own, and what it shows.
+// The HTTP listener of a running broker: an HTTP server with threads of its own, and what it shows.
 // posthornd does not use it, because its door opens before its broker is there (node/run.cpp).
 //
 // Ownership   refers to the broker and to the AMQP door; goes before them.

@@ -188,11 +188,11 @@ routed_publish route_now(broker* running, const http::publish_order& order, leas
   constexpr std::size_t usual_size = 400;
   properties.reserve(usual_size);
   encode_properties(order.properties, properties);
-  const auto octets = std::as_bytes(std::span{properties});
-  if (auto wrong = may.fault_in(octets)) return {refusal{precondition_failed, std::move(*wrong)}};
-  if (auto wrong = invalid_copies(octets)) return {refusal{precondition_failed, std::move(*wrong)}};
+  const auto bytes = std::as_bytes(std::span{properties});
+  if (auto wrong = may.fault_in(bytes)) return {refusal{precondition_failed, std::move(*wrong)}};
+  if (auto wrong = invalid_copies(bytes)) return {refusal{precondition_failed, std::move(*wrong)}};
   auto message =
-      make_envelope(order.exchange, order.routing_key, octets,
+      make_envelope(order.exchange, order.routing_key, bytes,
                     order.properties.delivery_mode == persistent_mode, std::as_bytes(std::span{order.body}));
   if (auto no = may.publish_topics(*exchange, *message)) return {std::move(*no)};
 
