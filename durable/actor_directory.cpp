@@ -1,5 +1,7 @@
 // The part of the registry that only the broker calls: its start, metrics and problems.
 #include "broker/interfaces/catalog_port.hpp"
+#include "broker/interfaces/internal_actors.hpp"
+#include "broker/interfaces/turn_totals.hpp"
 #include "broker/telemetry/metrics_text.hpp"
 #include "durable/activities/activity_calls.hpp"
 #include "durable/actor_registry.hpp"
@@ -66,6 +68,20 @@ void open_actor_directory(node_context& node, recovered_store& recovered,
   node.actors = std::make_shared<actor_registry>(node, std::move(recovered.actors),
                                                  std::move(recovered.mailboxes), data_directory);
   node.durable = node.actors.get();
+}
+
+turn_totals turn_totals_of(const node_context& node) {
+  turn_totals out;
+  if (!node.actors) return out;
+  node.actors->each_kind([&out](const actor_kind& kind, const kind_stats& stats) {
+    if (is_internal_actor(kind.name)) return;
+    out.turns += stats.turn_count();
+    out.failed_turns += stats.failure_count();
+    out.runs_started += stats.count_of(run_event::started);
+    out.runs_completed += stats.count_of(run_event::completed);
+    out.runs_failed += stats.count_of(run_event::failed);
+  });
+  return out;
 }
 
 bool actor_registry::has_kind(std::string_view kind) const { return find_kind(kind) != nullptr; }

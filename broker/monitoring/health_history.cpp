@@ -2,6 +2,7 @@
 
 #include "base/memory.hpp"
 #include "broker/broker.hpp"
+#include "broker/interfaces/turn_totals.hpp"
 #include "broker/telemetry/node_totals.hpp"
 
 #include <algorithm>
@@ -22,6 +23,7 @@ std::array<double, health_history::names.size()> health_totals(const broker& nod
   for (const auto& bucket : commits.buckets()) syncs += static_cast<double>(bucket.count.value());
   const auto retained =
       node.context().figures.queues[static_cast<std::size_t>(queue_type::stream)].ready.load();
+  const auto durable = turn_totals_of(node.context());
   return {at(node_total::publish),
           at(node_total::confirm),
           at(node_total::deliver) + at(node_total::deliver_no_ack) + at(node_total::get) +
@@ -35,7 +37,12 @@ std::array<double, health_history::names.size()> health_totals(const broker& nod
           at(node_total::channel_created) - at(node_total::channel_closed),
           static_cast<double>(own_memory()),
           static_cast<double>(node.space().disk_free),
-          std::max(0.0, at(node_total::ready) - static_cast<double>(retained))};
+          std::max(0.0, at(node_total::ready) - static_cast<double>(retained)),
+          static_cast<double>(durable.turns),
+          static_cast<double>(durable.failed_turns),
+          static_cast<double>(durable.runs_started),
+          static_cast<double>(durable.runs_completed),
+          static_cast<double>(durable.runs_failed)};
 }
 
 }  // namespace
@@ -50,7 +57,9 @@ void health_history::watch(const broker& node) {
   const auto before = std::exchange(totals_, figures);
   figures[sync_time] =
       (figures[sync_time] - before[sync_time]) / std::max(1.0, figures[syncs] - before[syncs]);
-  for (std::size_t i = 0; i <= syncs; ++i) figures[i] = (figures[i] - before[i]) / seconds;
+  for (std::size_t i = 0; i < names.size(); ++i) {
+    if (names[i].ends_with("_per_s")) figures[i] = std::max(0.0, figures[i] - before[i]) / seconds;
+  }
   note made{node.context().clock.date()};
   std::transform(figures.begin(), figures.end(), made.figures.begin(),
                  [](double x) { return static_cast<float>(x); });

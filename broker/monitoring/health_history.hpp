@@ -1,4 +1,4 @@
-// Samples thirteen metrics of the node every 10 s, and keeps them in memory for 24 hours, so that the overview
+// Samples the main metrics of the node every 10 s, and keeps them in memory for 24 hours, so that the overview
 // can show their history.
 //
 // Threads   `watch` from one thread at a time; `since` from any.
@@ -21,10 +21,11 @@ public:
   static constexpr std::int64_t interval_ms = 10'000;
   static constexpr std::size_t notes_max = 8640;
   // Rates and the sync latency are averages since the previous sample. `waiting` is `ready` without the messages that streams retain.
-  static constexpr std::array<std::string_view, 13> names{
+  static constexpr std::array<std::string_view, 18> names{
       "published_per_s", "confirmed_per_s", "delivered_per_s", "acknowledged_per_s", "syncs_per_s",
       "sync_us",         "ready",           "unacknowledged",  "connections",        "channels",
-      "memory_bytes",    "disk_free_bytes", "waiting"};
+      "memory_bytes",    "disk_free_bytes", "waiting",         "turns_per_s",        "failed_turns_per_s",
+      "runs_started_per_s", "runs_completed_per_s", "runs_failed_per_s"};
 
   struct note {
     std::int64_t at = 0;  // milliseconds since 1970

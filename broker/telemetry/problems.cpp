@@ -102,8 +102,8 @@ std::string remedy_of(const problem& which) {
     case problem_kind::damaged:
       return "restore a backup, or discard its messages: posthorn delete_queue" + queue;
     case problem_kind::replica_damaged:
-      return "start the other nodes of its group, which rebuild it. If none has an intact replica, restore a "
-             "backup of the cluster, or delete the damaged queue and restart this node";
+      return "start the other nodes of its Raft group, which rebuild it. If none has an intact replica, "
+             "restore a backup of the cluster, or delete the damaged queue and restart this node";
     case problem_kind::given_up:
       return which.cause == stop_cause::group_ended ? "the program must start this group again"
                                                     : "posthorn actors restart " + path;

@@ -78,7 +78,7 @@ std::string replica_in_words(const json::value& replica) {
 std::string groups_as_text(const json::array& groups, const terminal& screen) {
   if (groups.empty()) return {};
   constexpr auto right = text_table::align::right;
-  text_table table{{{"group"}, {"leader"}, {"term", right}, {"queues", right}, {"replicas"}}};
+  text_table table{{{"Raft group"}, {"leader"}, {"term", right}, {"queues", right}, {"replicas"}}};
   for (const auto& group : groups) {
     std::string replicas;
     for (const auto& one : items_at(group, "replicas"))
@@ -112,7 +112,7 @@ exit_code print_cluster_status(const command_context& context) {
 }
 
 void add_cluster_status(CLI::App& group, command_context& context) {
-  group.add_subcommand("status", "Show nodes and groups; exit 1 without a majority")->callback([&context] {
+  group.add_subcommand("status", "Show nodes, Raft groups; exit 1 without majority")->callback([&context] {
     context.action = [&context] { return print_cluster_status(context); };
   });
   const auto name = std::make_shared<std::string>();

@@ -1,6 +1,7 @@
 // posthorn actors: the supervision tree of a node, seen and steered. docs/supervision.md says what it all means.
 #include "base/answer_field.hpp"
 #include "cli/command.hpp"
+#include "cli/commands/activity_names.hpp"
 #include "cli/commands/actor_tree.hpp"
 #include "cli/terminal/human_time.hpp"
 #include "cli/terminal/text_table.hpp"
@@ -150,14 +151,24 @@ std::string as_text(const json::value& actor) {
   return table.to_string();
 }
 
+// The label replaces the kind, because other commands need the path.
+void name_activities(const command_context& context, json::array& actors) {
+  activity_names names{context};
+  for (auto& actor : actors) {
+    const auto path = text_at(actor, "path");
+    if (const auto label = names.label(path); label != path) actor.get_object()["kind"] = label;
+  }
+}
+
 exit_code show_tree(const command_context& context, const actors_options& options) {
   if (const auto fault = fault_of(options.path)) return wrong_path(context, *fault);
   std::string question = "/api/actors?path=" + percent_encoded(options.path);
   if (options.depth) question += "&depth=" + std::to_string(*options.depth);
   question += "&children_max=" +
               std::to_string(options.children.value_or(context.is_json ? children_limit : children_drawn));
-  const auto actors = http_get_list(context.access, question);
+  auto actors = http_get_list(context.access, question);
   if (!actors) return context.fail(actors.error());
+  if (!context.is_json) name_activities(context, *actors);
   context.out << (context.is_json ? json::serialize(*actors) + '\n'
                                   : draw_actor_tree(*actors, context.screen));
   return exit_code::ok;
@@ -220,9 +231,10 @@ exit_code show_events(const command_context& context, std::uint64_t count) {
   using align = text_table::align;
   text_table table{
       {{"TIME", align::left}, {"ACTOR", align::left}, {"WHAT", align::left}, {"WHY", align::left}}};
+  activity_names names{context};
   for (const auto& event : *events) {
-    table.add_row({human_time(static_cast<std::int64_t>(number_at(event, "at"))), text_at(event, "path"),
-                   text_at(event, "kind"), text_at(event, "reason")});
+    table.add_row({human_time(static_cast<std::int64_t>(number_at(event, "at"))),
+                   names.label(text_at(event, "path")), text_at(event, "kind"), text_at(event, "reason")});
   }
   context.out << table.to_string();
   return exit_code::ok;

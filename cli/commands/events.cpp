@@ -3,6 +3,7 @@
 #include "base/quantity.hpp"
 #include "cli/api_request.hpp"
 #include "cli/command.hpp"
+#include "cli/commands/activity_names.hpp"
 #include "cli/terminal/human_time.hpp"
 #include "cli/terminal/text_table.hpp"
 
@@ -52,10 +53,12 @@ exit_code show_node_events(const command_context& context, const event_options& 
   }
   auto events = http_get_list(context.access, path);
   if (!events) return context.fail(events.error());
+  activity_names names{context};
   for (auto& event : *events) {
     if (context.is_json || !event.is_object()) continue;
     const auto time = human_time(static_cast<std::int64_t>(number_at(event, "at")));
     event.get_object()["at"] = time;
+    event.get_object()["path"] = names.label(text_at(event, "path"));
   }
   return show_list(
       context, *events,

@@ -2,6 +2,7 @@
 #include "base/answer_field.hpp"
 #include "cli/api_request.hpp"
 #include "cli/command.hpp"
+#include "cli/commands/activity_names.hpp"
 #include "cli/commands/moves.hpp"
 #include "cli/terminal/terminal.hpp"
 #include "cli/terminal/text_table.hpp"
@@ -63,8 +64,10 @@ exit_code list_messages(const command_context& context, const messages_options& 
     context.out << json::serialize(*answer) << '\n';
     return exit_code::ok;
   }
+  activity_names names{context};
   for (const auto& m : *answer) {
-    const auto type = text_at(m, "type"), state = text_at(m, "state");
+    const auto type = text_at(m, part(m, "type_name").is_string() ? "type_name" : "type");
+    const auto state = text_at(m, "state");
     context.out << number_at(m, "place") << "  " << with_thousands(number_at(m, "payload_bytes"))
                 << " bytes to '" << printable(text_at(m, "exchange")) << "' with the key '"
                 << printable(text_at(m, "routing_key")) << '\''
@@ -72,7 +75,7 @@ exit_code list_messages(const command_context& context, const messages_options& 
                 << '\n';
     if (const auto& death = part(m, "death"); death.is_object()) {
       const auto text = text_at(death, "text");
-      context.out << "  died in " << printable(text_at(death, "queue")) << ": "
+      context.out << "  died in " << printable(names.label(text_at(death, "queue"))) << ": "
                   << printable(text_at(death, "reason")) << (text.empty() ? "" : ": " + printable(text))
                   << '\n';
     }

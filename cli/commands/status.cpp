@@ -3,6 +3,7 @@
 #include "base/json_parse.hpp"
 #include "cli/cluster/cluster_status.hpp"
 #include "cli/command.hpp"
+#include "cli/commands/activity_names.hpp"
 #include "cli/rabbitmq/rabbitmqctl_status.hpp"
 #include "cli/terminal/human_time.hpp"
 #include "cli/terminal/terminal.hpp"
@@ -63,7 +64,8 @@ std::string as_text(const json::value& overview, const std::string& health) {
   return table.to_string();
 }
 
-std::string problems_text(const json::array& problems) {
+std::string problems_text(const command_context& context, const json::array& problems) {
+  activity_names names{context};
   std::string out;
   for (const auto& one : problems) {
     const auto count = number_at(one, "count");
@@ -71,7 +73,7 @@ std::string problems_text(const json::array& problems) {
     const auto how_many = text_at(one, "code") == "dead_letters" ? " has " + with_thousands(count)
                           : count > 1 ? " and " + with_thousands(count - 1) + " more"
                                       : "";
-    out += "\nproblem  " + text_at(one, "code") + ": " + printable(text_at(one, "path")) +
+    out += "\nproblem  " + text_at(one, "code") + ": " + printable(names.label(text_at(one, "path"))) +
            (vhost.empty() || vhost == "/" ? "" : " in " + printable(vhost)) +
            (node.empty() ? "" : " on " + printable(node)) + how_many + ": " +
            printable(text_at(one, "reason")) + "\n         " + printable(text_at(one, "remedy")) + '\n';
@@ -119,7 +121,7 @@ exit_code status(const command_context& context, bool is_compat_command) {
     out["problems"] = problems;
     context.out << json::serialize(out) << '\n';
   } else {
-    context.out << as_text(*overview, reason) << problems_text(problems);
+    context.out << as_text(*overview, reason) << problems_text(context, problems);
   }
   return is_healthy || (is_compat_command && health->status == 200) ? exit_code::ok : exit_code::check_failed;
 }

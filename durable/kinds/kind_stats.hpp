@@ -79,6 +79,11 @@ public:
   [[nodiscard]] std::uint64_t failure_count() const noexcept {
     return static_cast<std::uint64_t>(failures_->value());
   }
+  // Returns 0 unless the kind is a workflow.
+  [[nodiscard]] std::uint64_t count_of(run_event what) const noexcept {
+    const auto* const counter = runs_[static_cast<std::size_t>(what)];
+    return counter == nullptr ? 0 : static_cast<std::uint64_t>(counter->value());
+  }
 
 private:
   std::shared_ptr<kind_meter> meter_ = std::make_shared<kind_meter>();

@@ -1,13 +1,12 @@
 #include "durable/state/state_loading.hpp"
 
 #include "broker/node_context.hpp"
+#include "durable/encoding/known_types.hpp"
 #include "durable/state/history.hpp"
 
 #include <capnp/message.h>
 #include <capnp/serialize.h>
 
-#include <array>
-#include <cstdio>
 #include <optional>
 
 namespace posthorn {
@@ -28,7 +27,8 @@ result<void> apply_event(const actor_kind& kind, const std::string& name, const 
   }
   const auto event = decode_event(one);
   if (!event) return event.error();
-  const auto which = "event " + std::to_string(number) + " of actor '" + name + "', of type " + event->type;
+  const auto which =
+      "event " + std::to_string(number) + " of actor '" + name + "', of type " + readable_type(event->type);
   const auto found = kind.journal.appliers.find(event->type);
   if (found == kind.journal.appliers.end()) {
     return refused(which + ", is not known to the kind '" + kind.name +
@@ -58,9 +58,8 @@ std::vector<std::byte> flat_bytes(capnp::MessageBuilder& message) {
 result<void> migrate_state(const actor_kind& kind, const std::string& name, actor_state& stored) {
   if (stored.state.empty()) return {};
   const auto text = [](std::uint64_t type) {
-    std::array<char, 19> out{};
-    (void)std::snprintf(out.data(), out.size(), "0x%016llx", static_cast<unsigned long long>(type));
-    return std::string{out.data()};
+    const auto schema = find_type(type);
+    return schema ? struct_name(*schema) + " (" + type_text(type) + ')' : type_text(type);
   };
   const auto fits = [&](std::uint64_t wanted) {
     return stored.type == 0 || wanted == 0 || stored.type == wanted ||
@@ -87,7 +86,7 @@ result<void> migrate_state(const actor_kind& kind, const std::string& name, acto
   if (fits(kind.state_type)) return {};
   return refused("the state of actor '" + name + "' has the type " + text(stored.type) + ", and the kind '" +
                  kind.name + "' has " + text(kind.state_type) +
-                 ": if the struct was only renamed, declare that with state_alias(" + text(stored.type) +
+                 ": if the struct was only renamed, declare that with state_alias(" + type_text(stored.type) +
                  "), otherwise migrate it; nothing was changed");
 }
 

@@ -193,6 +193,7 @@ constexpr route table[] = {
   {"POST",   "/api/actors/ask",                    any_tag,              ask_actor,          answered::home},
   {"GET",    "/api/actors/list",                   known_operators,      list_led_actors},
   {"GET",    "/api/actors/load",                   known_operators,      list_shard_load},
+  {"GET",    "/api/actors/activities",             known_operators,      list_activities},
   {"GET",    "/api/actors/search",                 known_operators,      search_actors},
   {"POST",   "/api/actors/forget",                 any_tag,              forget_actors},
   {"GET",    "/api/actors/shards",                 known_operators,      list_shards,        answered::surveyed},

@@ -39,6 +39,11 @@ std::vector<member_summary> members_or_self(const node_parts& node) {
 boost::json::object own_health_as_json(const broker_view& broker, const live_health& now) {
   const auto totals = broker.overview(nullptr);
   auto out = traffic_as_json(totals);
+  out["turns"] = now.durable.turns;
+  out["failed_turns"] = now.durable.failed_turns;
+  out["runs_started"] = now.durable.runs_started;
+  out["runs_completed"] = now.durable.runs_completed;
+  out["runs_failed"] = now.durable.runs_failed;
   out["syncs"] = now.syncs;
   out["sync_time_us"] = static_cast<std::int64_t>(now.sync_time_us);
   out["memory_bytes"] = now.memory;

@@ -5,6 +5,7 @@
 #pragma once
 
 #include "base/result.hpp"
+#include "broker/interfaces/turn_totals.hpp"
 
 #include <chrono>
 #include <cstddef>
@@ -27,6 +28,7 @@ struct live_health {
   double sync_time_us = 0;                     // the total time of those syncs
   std::uint64_t memory = 0, memory_limit = 0;  // bytes; the limit is 0 if there is none
   std::uint64_t disk_free = 0;                 // bytes
+  turn_totals durable{};
 };
 
 // One of the children of a supervisor.

@@ -8,6 +8,7 @@
 #include "broker/telemetry/metrics_text.hpp"
 #include "durable/actor_registry.hpp"
 #include "durable/control/control_hub.hpp"
+#include "durable/encoding/known_types.hpp"
 #include "durable/encoding/schema_fields.hpp"
 #include "durable/kinds/forgetting.hpp"
 #include "durable/kinds/retried_read.hpp"
@@ -106,7 +107,7 @@ std::vector<std::string> foremost_actors(const node_context& node, const http::d
 http::typed_json in_words(const node_context& node, const actor_kind* kind, const std::string& type,
                           std::span<const std::byte> body) {
   const bool is_named = kind != nullptr && kind->type_names.contains(type);
-  return {is_named ? kind->type_names.at(type) : type,
+  return {is_named ? kind->type_names.at(type) : readable_type(type),
           body.size() > printed_size_max ? "" : node.actors->print_message(type, body, kind)};
 }
 
@@ -193,6 +194,16 @@ std::vector<http::kind_summary> node_durable::list_kinds() const {
     found->memory += port.resident;
     found->last_turn_at = std::max(found->last_turn_at, last_turn_of(*node, port));
   });
+  return out;
+}
+
+std::vector<std::string> node_durable::list_activities() const {
+  std::vector<std::string> out;
+  if (const node_context* const node = node_) {
+    node->actors->each_kind([&out](const actor_kind& kind, const kind_stats&) {
+      if (kind.is_activity()) out.push_back(kind.name);
+    });
+  }
   return out;
 }
 

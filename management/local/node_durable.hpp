@@ -30,6 +30,7 @@ public:
   [[nodiscard]] const std::shared_ptr<http::call_stats>& call_stats() const noexcept { return call_stats_; }
 
   [[nodiscard]] std::vector<http::kind_summary> list_kinds() const override;
+  [[nodiscard]] std::vector<std::string> list_activities() const override;
   [[nodiscard]] std::vector<http::typed_json> list_forms(std::string_view kind) const override;
   [[nodiscard]] http::kind_description_ptr describe_kind(std::string_view kind) const override;
   [[nodiscard]] bool supports_keys() const override;

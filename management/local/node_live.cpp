@@ -68,6 +68,7 @@ http::live_health node_live::health() const {
   out.memory = own_memory();
   out.memory_limit = running->memory_high_watermark();
   out.disk_free = running->space().disk_free;
+  out.durable = turn_totals_of(running->context());
   return out;
 }
 

@@ -1,6 +1,7 @@
 #include "management/repair/browse_job.hpp"
 
 #include "durable/actor_registry.hpp"
+#include "durable/encoding/known_types.hpp"
 #include "mailbox/message/carbon_copies.hpp"
 #include "mailbox/message/properties.hpp"
 #include "mailbox/queue/dead_letter.hpp"
@@ -79,6 +80,7 @@ http::message_summary summary_of(const seen_message& seen, const node_context& n
   out.exchange = message.exchange();
   out.routing_key = message.routing_key();
   out.type = text(property::type);
+  out.type_name = readable_type(out.type);
   out.content_type = text(property::content_type);
   out.message_id = text(property::message_id);
   out.properties = without_blind_copies(properties).value_or(octets_as_text(properties));

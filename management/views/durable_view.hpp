@@ -180,6 +180,7 @@ public:
   virtual ~durable_view() = default;
 
   [[nodiscard]] virtual std::vector<kind_summary> list_kinds() const = 0;
+  [[nodiscard]] virtual std::vector<std::string> list_activities() const = 0;
   // Returns each message type that the kind handles, with its fields as durable/encoding/schema_fields.hpp
   // describes them, or with "null" if they are unknown.
   [[nodiscard]] virtual std::vector<typed_json> list_forms(std::string_view kind) const = 0;

@@ -19,6 +19,7 @@ namespace posthorn::http {
 struct message_summary {
   std::uint64_t place = 0;  // the position in its queue; positions only grow
   std::string exchange, routing_key, type, content_type, message_id;
+  std::string type_name;   // the name of the struct if `type` is a known id, and otherwise `type`
   std::uint64_t size = 0;  // bytes of the body
   // The shown part of the body: raw bytes, or JSON made from a Cap'n Proto message that the program knows.
   std::string body;

@@ -59,7 +59,7 @@ std::string voters_in_words(const group_summary& group) {
 }
 
 std::string groups_have(std::uint64_t count) {
-  return std::to_string(count) + (count == 1 ? " group has" : " groups have");
+  return std::to_string(count) + (count == 1 ? " Raft group has" : " Raft groups have");
 }
 
 }  // namespace

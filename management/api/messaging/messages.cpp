@@ -87,6 +87,7 @@ json::object to_json(const message_summary& m) {
                    {"payload_bytes", m.size}};
   const auto properties = decode_properties(std::as_bytes(std::span{m.properties}));
   out["properties"] = properties ? properties_as_json(*properties) : json::object{};
+  if (m.type_name != m.type) out["type_name"] = text_of(m.type_name);
   out["payload_cut"] = m.is_cut;
   out["state"] = m.state;
   out["failures"] = m.failures;

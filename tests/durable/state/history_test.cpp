@@ -200,7 +200,7 @@ TEST_CASE("an event that the program does not know stops the actor, and not its 
   CHECK(b.ask().amount == 6);
   b.reopen_as(kind);
   b.send(4);
-  CHECK(b.failed_with("event 1 of actor 'lab/1', of type " + type_of<bank::Deposit>() +
+  CHECK(b.failed_with("event 1 of actor 'lab/1', of type Deposit"
                       ", is not known to the kind 'lab': start a program whose kind has on_event for it"));
   b.send(5);  // the mailbox takes it
   CHECK(history(b) == count(1, 3));
@@ -218,7 +218,7 @@ TEST_CASE("an event that cannot be applied when the actor wakes stops it, with i
     });
   });
   b.send(4);
-  CHECK(b.failed_with("event 2 of actor 'lab/1', of type " + type_of<bank::Deposit>() +
+  CHECK(b.failed_with("event 2 of actor 'lab/1', of type Deposit"
                       ", cannot be applied: two is not liked"));
 }
 
