@@ -49,7 +49,7 @@ exit_code show_shard_load(const command_context& c, const shard_options& o) {
   }
   if (c.is_json) return show_json(c, shards);
   constexpr auto right = text_table::align::right;
-  text_table table{{{"NAME"}, {"RAFT GROUP", right}, {"LEADER"}, {"TURNS/S", right}, {"ACTORS", right}}};
+  text_table table{{{"NAME"}, {"SHARD", right}, {"LEADER"}, {"TURNS/S", right}, {"ACTORS", right}}};
   for (const auto& one : shards) {
     const auto& actors = part(one, "actors");
     table.add_row(
@@ -68,7 +68,7 @@ exit_code show_shards(const command_context& c, const shard_options& o) {
   if (c.is_json) return show_json(c, *shards);
   constexpr auto right = text_table::align::right;
   text_table table{
-      {{"NAME"}, {"RAFT GROUP", right}, {"SHARE", right}, {"LEADER"}, {"REPLICAS"}, {"SPLITS INTO", right}}};
+      {{"NAME"}, {"SHARD", right}, {"SHARE", right}, {"LEADER"}, {"REPLICAS"}, {"SPLITS INTO", right}}};
   for (const auto& one : *shards) {
     std::string replicas;
     for (const auto& replica : items_at(one, "replicas"))

@@ -1,5 +1,6 @@
 // Finds things for the palette by their names, and what can be done to them: "orders", "/user/work", "empty orders.dead".
 
+import { actorLabel } from '../live/names';
 import { supervisionOf } from '../parts/problem';
 import { ask } from './api';
 import { link } from './link';
@@ -109,7 +110,7 @@ async function findThings(text: string, signal: AbortSignal): Promise<Found[]> {
         href: `/access?user=${encodeURIComponent(name)}`,
         verbs: ['password', 'delete'],
       })),
-    ...durable.map(name => ({ kind: 'actor', name, href: `/actors?actor=${encodeURIComponent(name)}` })),
+    ...durable.map(name => ({ kind: 'actor', name: actorLabel(name), href: `/actors?actor=${encodeURIComponent(name)}` })),
     ...tree
       .filter(one => fits(one.path) && (isPath || !['queue', 'durable actor'].includes(one.kind)))
       .slice(0, most)

@@ -56,7 +56,7 @@ function Search() {
   }, [text]);
 
   const pages = seenEntries()
-    .filter(entry => entry.name.toLowerCase().includes(text.toLowerCase()))
+    .filter(entry => `${entry.name} ${entry.path.slice(1)}`.toLowerCase().includes(text.toLowerCase()))
     .map((entry): Found => ({ kind: 'page', name: entry.name, href: entry.path }));
   const all = [
     ...pages,

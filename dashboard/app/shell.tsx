@@ -13,7 +13,7 @@ import { SheetPlace } from '../parts/sheet';
 import { Toasts } from '../parts/toasts';
 import { duration, rate, shortened, time } from '../parts/words';
 import { useKey } from './keys';
-import { type Entry, entries, seenEntries } from './menu';
+import { type Entry, entries, sections, seenEntries, tabEntries } from './menu';
 import { isNews, news } from './news';
 import { isPaletteOpen, Palette } from './palette';
 import { address, go, names } from './router';
@@ -105,12 +105,24 @@ function Say() {
 function Menu() {
   return (
     <nav class="menu" aria-label="Pages">
-      {entries.map((entry, index) =>
-        entry === null ? <hr key={index} /> : entry.isSeen() && <MenuLink key={entry.path} entry={entry} />,
-      )}
-      {entries.map(entry => entry?.key && entry.isSeen() && <GoKey key={entry.path} entry={entry} />)}
+      <Sections shown={seenEntries()} />
+      {seenEntries().map(entry => entry.key && <GoKey key={entry.path} entry={entry} />)}
     </nav>
   );
+}
+
+function Sections({ shown }: { shown: Entry[] }) {
+  return Object.entries(sections).map(([heading, all]) => {
+    const links = all.filter(entry => shown.includes(entry)).map(entry => <MenuLink key={entry.path} entry={entry} />);
+    return heading && links.length > 0 ? (
+      <fieldset key={heading} class="pages">
+        <legend>{heading}</legend>
+        {links}
+      </fieldset>
+    ) : (
+      links
+    );
+  });
 }
 
 function MenuLink({ entry, short }: { entry: Entry; short?: boolean }) {
@@ -149,18 +161,15 @@ function GoKey({ entry }: { entry: Entry }) {
   return null;
 }
 
-// A phone has four tabs at its foot; the last one has all the rest.
+// A phone has tabs at its foot; the last one has all the rest.
 function Tabs() {
-  const seen = seenEntries();
-  const tabs = seen.slice(0, 3);
-  const rest = seen.slice(3);
+  const tabs = tabEntries();
+  const rest = seenEntries().filter(entry => !tabs.includes(entry));
   return (
     <nav class="tabs" aria-label="Pages">
       {isMoreOpen.value && (
         <div class="more">
-          {rest.map(entry => (
-            <MenuLink key={entry.path} entry={entry} />
-          ))}
+<Sections shown={rest} />
           <hr />
           <Settings />
         </div>
@@ -308,7 +317,7 @@ function Announcer() {
     const problems = allProblems.value;
     const { text, kind } = headline(problems);
     const shown =
-      names.value.length > 1 ? shortened(names.value.at(-1) ?? '') : entries.find(one => one && isAt(one.path))?.name;
+      names.value.length > 1 ? shortened(names.value.at(-1) ?? '') : entries.find(one => isAt(one.path))?.name;
     document.title = [kind !== 'calm' && `(${problems.length}) ${text}`, shown, 'Posthorn'].filter(Boolean).join(' – ');
     if (!health.value || healthError.value || text === last.current.text) return;
     window.clearTimeout(last.current.timer);

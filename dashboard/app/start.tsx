@@ -103,9 +103,9 @@ function Page() {
     case 'workflows':
       return needs('monitoring', 'Workflows', Workflows);
     case 'links':
-      return isPolicymaker.value ? <Links /> : needs('monitoring', 'Links', Links);
+      return isPolicymaker.value ? <Links /> : needs('monitoring', 'Shovels and federation', Links);
     case 'cluster':
-      return needs('monitoring', 'Cluster', Cluster);
+      return needs('monitoring', 'Nodes', Cluster);
     case 'access':
       return needs('administrator', 'Access', Access);
     case 'policies':

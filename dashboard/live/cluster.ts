@@ -160,7 +160,7 @@ export function verdictOf(
   const trouble = worst && troubleOf(worst);
   if (trouble) return { kind: trouble.kind, title: `${shortened(worst.name, 40)} is ${trouble.text}`, detail };
   if (leaderless.length > 0)
-    return { kind: 'bad', title: `No leader for ${counted(leaderless.length, 'group')}`, detail };
+    return { kind: 'bad', title: `No leader for ${counted(leaderless.length, 'Raft group')}`, detail };
   for (const one of standbys) {
     const its = troubleOfStandby(one);
     if (its) return { kind: its.kind, title: `The standby ${shortened(one.name, 40)} is ${its.text}`, detail };

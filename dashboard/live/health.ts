@@ -1,6 +1,7 @@
 // The cluster's health, and what it was since the page was opened, up to 15 minutes ago. The header needs it on every page, so it is followed as long as somebody is
 // signed in.
 
+import { noteActivities } from './names';
 import { computed, effect, signal } from '@preact/signals';
 import { chosenNode } from '../app/scope';
 import { mergeFailures } from './problems';
@@ -41,6 +42,7 @@ export function followHealth(): void {
   watched.value = now;
   const stop = now.picture.subscribe(picture => {
     if (!picture) return;
+    noteActivities(picture.value.activities);
     const last = samples.peek().at(-1);
     if (last && last.at >= picture.at) return;
     samples.value = [
@@ -59,4 +61,5 @@ export function leaveHealth(): void {
   unfollow = () => {};
   watched.value = null;
   samples.value = [];
+  noteActivities();
 }

@@ -7,6 +7,8 @@ export interface Message {
   exchange: string;
   routing_key: string;
   type: string;
+  /** The name of the struct, if `type` is an id that the node knows. */
+  type_name?: string;
   content_type: string;
   message_id: string;
   payload_bytes: number;

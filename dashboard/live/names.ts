@@ -1,9 +1,7 @@
 // Names for the queues of activities. Their addresses, such as `card/3579139413`, end in a position that the node has chosen.
 
 import { signal } from '@preact/signals';
-
-/** For each activity, the shard of each of its queues. It is empty unless the activity has several shards. */
-export type Activities = Record<string, Record<string, number>>;
+import type { Activities } from './protocol';
 
 const activities = signal<Activities>({});
 

@@ -87,6 +87,9 @@ export interface Problem {
   since?: number;
 }
 
+/** These count since the node's start. */
+export type TurnCounter = 'turns' | 'failed_turns' | 'runs_started' | 'runs_completed' | 'runs_failed';
+
 /** A node that does not reply has only `running`, and one of an older release has no resources. */
 export type NodeHealth = { running: boolean } & Partial<
   Record<
@@ -97,6 +100,7 @@ export type NodeHealth = { running: boolean } & Partial<
     | 'consumers'
     | 'connections'
     | 'uptime_ms'
+    | TurnCounter
     | 'syncs'
     | 'sync_time_us'
     | 'memory_bytes'
@@ -108,9 +112,13 @@ export type NodeHealth = { running: boolean } & Partial<
   >
 >;
 
-/** `nodes` and `problems` are the cluster's. The rest is about the node that serves the page. */
+/** For each activity, the shard of each of its queues. It is empty unless the activity has several shards. */
+export type Activities = Record<string, Record<string, number>>;
+
+/** `nodes`, `activities` and `problems` are the cluster's. The rest is about the node that serves the page. */
 export interface Health {
   nodes: Record<string, NodeHealth>;
+  activities: Activities;
   problems: Problem[];
   published: number;
   confirmed: number;

@@ -1,7 +1,7 @@
 // The nodes' traffic is kept from second to second. Each node measures its own rates, so no sum jumps when a node's
 // counters disappear or begin anew.
 
-import type { NodeHealth } from './protocol';
+import type { NodeHealth, TurnCounter } from './protocol';
 
 export interface Sample {
   at: number;
@@ -31,6 +31,20 @@ export function total(
 ): number | null {
   const known = nodesIn(sample, node).flatMap(([, one]) => one[what] ?? []);
   return known.length > 0 ? known.reduce((sum, one) => sum + one) : null;
+}
+
+/** The rate of a counter over the last five samples, by each node's own clock. A node that has just restarted is left out. */
+export function ratesOf(all: Sample[], node: string | null, what: TurnCounter): (number | null)[] {
+  return all.map((sample, index) => {
+    let sum: number | null = null;
+    for (const [name, now] of nodesIn(sample, node)) {
+      const before = all[Math.max(0, index - 5)]!.nodes[name];
+      if (now[what] === undefined || before?.[what] === undefined) continue;
+      const passed = now.uptime_ms! - before.uptime_ms!;
+      if (passed > 0) sum = (sum ?? 0) + (Math.max(0, now[what] - before[what]) * 1000) / passed;
+    }
+    return sum;
+  });
 }
 
 /** The mean time of the syncs since the sample before, in microseconds. Without a sync, it stays as it was. */

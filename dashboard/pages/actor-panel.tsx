@@ -1,5 +1,6 @@
 // The inside of one durable actor: its state, its mailbox, its journal, its reminders and its timers.
 
+import { actorLabel } from '../live/names';
 import type { ComponentChildren } from 'preact';
 import { useRef } from 'preact/hooks';
 import { apiPath, ask } from '../app/api';
@@ -85,7 +86,7 @@ export function ActorPanel({ name, failure, isRun }: Props) {
   return (
     <section class="panel" aria-label="The actor">
       <header>
-        <h2>{shortened(name, 80)}</h2>
+        <h2>{shortened(actorLabel(name), 80)}</h2>
         <button type="button" class="quiet" aria-label="Close" onClick={() => setQuery({ actor: null })}>
           ×
         </button>
@@ -220,7 +221,7 @@ function Mailbox({ name, waiting }: { name: string; waiting: number }) {
       aside={waiting > 0 ? <a href={link('queues', '/', name)}>{count(waiting)} waiting</a> : 'empty'}
     >
       {first.answer.value.value?.map(one => (
-        <Entry key={one.place} title={one.type} aside={`position ${count(one.place)}`} body={bodyOf(one).line} />
+        <Entry key={one.place} title={one.type_name ?? one.type} aside={`position ${count(one.place)}`} body={bodyOf(one).line} />
       ))}
     </Part>
   );

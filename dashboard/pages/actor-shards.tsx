@@ -41,7 +41,7 @@ export function Shards({ kind }: { kind: string }) {
           </caption>
           <thead>
             <tr>
-              <th>Group</th>
+              <th>Shard</th>
               <th>Leader</th>
               <th class="number">Keys</th>
               <th class="number">Actors</th>

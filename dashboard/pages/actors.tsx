@@ -1,5 +1,6 @@
 // What does this actor know?
 
+import { actorLabel } from '../live/names';
 import '../style/workflows.css';
 import { address, setQuery } from '../app/router';
 import { chosenNode } from '../app/scope';
@@ -161,7 +162,7 @@ export function Actors() {
             <Table
               label="Durable actors"
               columns={[
-                { title: 'Name', sort: 'name', width: 'minmax(110px, 2fr)', cell: row => shortened(row.name, 80) },
+                { title: 'Name', sort: 'name', width: 'minmax(110px, 2fr)', cell: row => shortened(actorLabel(row.name), 80) },
                 { title: 'State', width: 'minmax(76px, 1fr)', cell: stateOf },
                 ...withNode<ListedActor>(figures),
               ]}
@@ -172,7 +173,7 @@ export function Actors() {
               sort={sort}
               onSort={to => setQuery({ sort: to })}
               phone={row => ({
-                title: shortened(row.name, 34),
+                title: shortened(actorLabel(row.name), 34),
                 figure: row.waiting > 0 && `${count(row.waiting)} waiting`,
                 detail: (
                   <>

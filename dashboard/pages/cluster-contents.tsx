@@ -51,7 +51,7 @@ function GroupQueues({ group }: { group: Group }) {
   const path = `/api/cluster/groups/${group.id}/queues?name=${encodeURIComponent(part)}`;
   const { answer } = usePath<{ total: number; queues: QueueName[] }>(path, 5000);
   return (
-    <Sheet title={`Queues of group ${group.id}`}>
+    <Sheet title={`Queues of Raft group ${group.id}`}>
       <label class="field">
         <span>Name contains</span>
         <input type="search" maxLength={60} onInput={event => setPart(event.currentTarget.value)} />

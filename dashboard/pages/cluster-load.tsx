@@ -1,4 +1,4 @@
-// The load of the nodes on the Cluster page.
+// The load of the nodes on the page Nodes.
 
 import { useEffect, useState } from 'preact/hooks';
 import { chosenNode } from '../app/scope';
@@ -10,7 +10,7 @@ import { shortened } from '../parts/words';
 export function LoadFigures({ node }: { node: string }) {
   return (
     <dl class="strip load">
-      {(['cpu_percent', 'in', 'depth', 'p99_us'] as const).map(metric => (
+      {(['cpu_percent', 'in', 'out', 'depth'] as const).map(metric => (
         <LoadFigure key={metric} node={node} metric={metric} />
       ))}
     </dl>

@@ -1,4 +1,4 @@
-// The sheets of the page Cluster. All but Drain tell of the cluster as it was when the sheet opened.
+// The sheets of the page Nodes. All but Drain tell of the cluster as it was when the sheet opened.
 
 import { useState } from 'preact/hooks';
 import { apiPath, ask } from '../app/api';
@@ -14,7 +14,7 @@ export function LeadElsewhere({ group, cluster }: { group: Group; cluster: Clust
   const [to, setTo] = useState(heirs[0]?.name ?? '');
   return (
     <Sheet
-      title={`Transfer leadership of group ${group.id}`}
+      title={`Transfer leadership of Raft group ${group.id}`}
       verb={`Let ${shortened(to, 30)} lead`}
       run={async () => {
         await ask('POST', '/api/cluster/transfer', { group: group.id, to });
@@ -32,7 +32,7 @@ export function LeadElsewhere({ group, cluster }: { group: Group; cluster: Clust
             <input type="radio" name="to" checked={to === one.name} onChange={() => setTo(one.name)} />
             <b class="name">{shortened(one.name, 30)}</b>
             <span>
-              leads {counted(shareOf(one, cluster).leads, 'group')}
+              leads {counted(shareOf(one, cluster).leads, 'Raft group')}
               {one.zone && `, in zone ${shortened(one.zone, 20)}`}
             </span>
           </label>
@@ -48,7 +48,7 @@ export function Drain({ member, cluster: atClick }: { member: Member; cluster: C
   const name = shortened(member.name, 30);
   const led = cluster.groups.filter(one => one.leader === member.name);
   const kept = led.filter(one => heirsOf(one, cluster).length === 0).length;
-  const groups = counted(led.length - kept, 'group');
+  const groups = counted(led.length - kept, 'Raft group');
   const unreplicated = member.queues - led.reduce((sum, one) => sum + one.queues, 0);
   return (
     <Sheet
@@ -64,7 +64,7 @@ export function Drain({ member, cluster: atClick }: { member: Member; cluster: C
         {led.length > kept ? `Other nodes take over leadership of ${groups}. ` : ''}
         {name} fails its readiness checks, so load balancers send clients elsewhere until it is resumed or restarted.
       </p>
-      {kept > 0 && <p class="why">It still leads {counted(kept, 'group')} that no other node can take over.</p>}
+      {kept > 0 && <p class="why">It still leads {counted(kept, 'Raft group')} that no other node can take over.</p>}
       {unreplicated > 0 && (
         <p class="why">
           It keeps {counted(unreplicated, 'queue')} with one replica, which will be unavailable if it stops.
@@ -83,11 +83,11 @@ export function Rebalance({ cluster }: { cluster: ClusterState }) {
   return (
     <Sheet
       title="Rebalance"
-      verb={`Rebalance ${counted(cluster.groups.length, 'group')}`}
+      verb={`Rebalance ${counted(cluster.groups.length, 'Raft group')}`}
       isCareful
       run={async fields => {
         await ask('POST', `/api/cluster/rebalance?reset=${fields.has('reset')}`);
-        return 'The groups are being rebalanced';
+        return 'The Raft groups are being rebalanced';
       }}
     >
       <p>
@@ -98,7 +98,7 @@ export function Rebalance({ cluster }: { cluster: ClusterState }) {
         <thead>
           <tr>
             <th>Node</th>
-            <th class="number">Groups led</th>
+            <th class="number">Raft groups led</th>
             <th class="number">Replicas</th>
           </tr>
         </thead>
@@ -115,7 +115,7 @@ export function Rebalance({ cluster }: { cluster: ClusterState }) {
       {chosen > 0 && (
         <label class="check">
           <input type="checkbox" name="reset" />
-          Also move the replicas that were placed by hand, in {counted(chosen, 'group')}
+          Also move the replicas that were placed by hand, in {counted(chosen, 'Raft group')}
         </label>
       )}
     </Sheet>

@@ -1,4 +1,4 @@
-// The standby site on the page Cluster: what would a disaster cost now?
+// The standby site on the page Nodes: what would a disaster cost now?
 
 import { isAdministrator } from '../app/session';
 import { type ClusterState, type Member, troubleOfStandby } from '../live/cluster';

@@ -32,7 +32,7 @@ export function Cluster() {
   const { answer } = usePath<ClusterState>('/api/cluster');
   return (
     <>
-      <h1 class="unseen">Cluster</h1>
+      <h1 class="unseen">Nodes</h1>
       <Answer of={answer.value}>{now => (now.clustered ? <Members all={now} /> : <Alone nodes={now.nodes} />)}</Answer>
     </>
   );
@@ -78,7 +78,7 @@ function Members({ all }: { all: ClusterState }) {
       {cluster.groups.length > 0 && <Groups cluster={cluster} />}
       <p class="hint">
         The cluster is called {shortened(cluster.name)}, and is in term {count(cluster.term)}. <b>Outbox</b> counts dead
-        letters and other messages that wait for another node. <b>Schema lag</b> counts the changes to queues,
+        letters and other messages that wait for another node. <b>Metadata lag</b> counts the changes to queues,
         exchanges, users and policies that a node has not applied yet.
         {cluster.groups.length > 0 && (
           <>
@@ -128,10 +128,10 @@ function Card({ member, cluster }: { member: Member; cluster: ClusterState }) {
           [member.connections === 1 ? 'connection' : 'connections']: known(member.connections),
           outbox: known(member.outbox),
           ...(cluster.groups.length > 0 && {
-            [share.leads === 1 ? 'group led' : 'groups led']: count(share.leads),
+            [share.leads === 1 ? 'Raft group led' : 'Raft groups led']: count(share.leads),
             'log lag': known(share.lag),
           }),
-          'schema lag': known(lag),
+          'metadata lag': known(lag),
         }}
       />
       {member.answers && (cluster.nodes.length > 1 || member.links.length > 0) && (
@@ -189,7 +189,7 @@ function Links({ member, cluster }: { member: Member; cluster: ClusterState }) {
           </>
         ) : (
           <td colSpan={4}>
-            <Shape kind={link ? 'trying' : 'bad'} word="" /> {link ? 'reconnecting' : 'no link'}
+            <Shape kind={link ? 'trying' : 'bad'} word="" /> {link ? 'reconnecting' : 'not connected'}
           </td>
         )}
       </tr>
@@ -199,7 +199,7 @@ function Links({ member, cluster }: { member: Member; cluster: ClusterState }) {
     <table>
       <thead>
         <tr>
-          {['Link to', 'Round trip', 'Sent', 'Received', 'Drops'].map(title => (
+          {['Peer', 'Round trip', 'Sent', 'Received', 'Drops'].map(title => (
             <th key={title}>{title}</th>
           ))}
         </tr>
@@ -214,10 +214,10 @@ function Groups({ cluster }: { cluster: ClusterState }) {
   return (
     <section>
       <div class="bar">
-        <h3>Groups</h3>
+        <h3>Raft groups</h3>
         {cluster.spreading && (
           <span class="muted">
-            <Shape kind="starting" word="" /> leads and replicas may yet move
+            <Shape kind="starting" word="" /> leaders and replicas may still move
           </span>
         )}
         {mayAct && cluster.majority && cluster.nodes.length > 1 && (
@@ -226,10 +226,10 @@ function Groups({ cluster }: { cluster: ClusterState }) {
           </div>
         )}
       </div>
-      <table class="plain groups" aria-label="Groups">
+      <table class="plain groups" aria-label="Raft groups">
         <thead>
           <tr>
-            <th>Group</th>
+            <th>ID</th>
             <th>Leader</th>
             <th class="contains">Contains</th>
             {!isNarrow.value && <th class="number">Term</th>}

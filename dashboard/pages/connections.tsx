@@ -441,7 +441,7 @@ function Sessions({ connection }: { connection: Connection }) {
           />
           <h2 class="above">Senders and receivers</h2>
           <Rows
-            label="Links"
+            label="Senders and receivers"
             rows={all.flatMap(session =>
               [...session.incoming_links, ...session.outgoing_links].map(one => ({ ...one, session })),
             )}

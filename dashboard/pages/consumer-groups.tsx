@@ -214,7 +214,7 @@ function Reset({ group, path }: { group: Group; path: string }) {
 function Delete({ name, path }: { name: string; path: string }) {
   return (
     <Sheet
-      title={`Delete the group ${shortened(name)}`}
+      title={`Delete the consumer group ${shortened(name)}`}
       verb="Delete it"
       isDangerous
       run={async () => {

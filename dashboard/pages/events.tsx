@@ -1,5 +1,6 @@
 // What happened at 03:07?
 
+import { actorLabel } from '../live/names';
 import { ask } from '../app/api';
 import { useOrder } from '../app/orders';
 import { address, go, setQuery } from '../app/router';
@@ -62,7 +63,7 @@ const columns: Column<Event>[] = [
     title: 'Where',
     sort: 'path',
     width: 'minmax(140px, 2fr)',
-    cell: one => <span class="mono">{shortened(one.path, 80)}</span>,
+    cell: one => <span class="mono">{shortened(actorLabel(one.path), 80)}</span>,
   },
   { title: 'Reason', width: 'minmax(140px, 2fr)', cell: one => <span class="muted">{printable(one.reason)}</span> },
   {

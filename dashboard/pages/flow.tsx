@@ -249,7 +249,7 @@ function LinkProblems({ map: { boxes, omitted } }: { map: FlowMap }) {
           <b>{title}</b> <Facts box={box} />
         </a>
       ))}
-      {omitted > 0 && <a href="/links">{counted(omitted, 'more link')}</a>}
+      {omitted > 0 && <a href="/links">{counted(omitted, 'more shovel or upstream', 'more shovels or upstreams')}</a>}
     </div>
   );
 }

@@ -18,7 +18,7 @@ import { openSheet, Sheet } from '../parts/sheet';
 import { Empty, When } from '../parts/states';
 import { type Column, Table } from '../parts/table';
 import { useVhostColumn } from '../parts/vhost';
-import { count, counted, printable, rate, shortened } from '../parts/words';
+import { count, printable, rate, shortened } from '../parts/words';
 import { NewShovel, NewUpstream } from './link-forms';
 
 type Named = Pick<Link, 'vhost' | 'name'>;
@@ -69,10 +69,10 @@ export function Links() {
   return (
     <>
       <div class="bar">
-        <h1>Links</h1>
+        <h1>Shovels and federation</h1>
         <Filter label="Filter" matching={list.answer.value.value?.matching} total={answer.value?.length} />
         <span class="muted">
-          {links.length > 0 && counted(links.length, 'link')}
+          {links.length > 0 && `${count(links.length)} in total`}
           {troubled > 0 && `, ${count(troubled)} down or blocked`}
         </span>
         {mayCreate && (
@@ -87,7 +87,7 @@ export function Links() {
         <IdleParameters links={links} />
       )}
       <Table
-        label="Links"
+        label="Shovels and federation"
         columns={[columns[0]!, ...vhostColumn, ...columns.slice(1)]}
         list={list}
         keyOf={one => `${keyOf(one)}\n${one.node}`}
@@ -102,7 +102,7 @@ export function Links() {
           detail: (hasProblem(one) && errorOf(one)) || `${rate(one.rate)}/s, lag ${lagOf(one)}, ${wayOf(one)}`,
         })}
         empty={
-          <Empty title="No link yet">
+          <Empty title="No shovel or upstream yet">
             <p>
               A shovel moves messages from one queue or exchange to another, here or on another broker. Federation feeds
               exchanges and queues from an upstream broker.
@@ -148,7 +148,7 @@ function Details({ first }: { first: Link }) {
   const { value = [first] } = usePath<Link[]>(apiPath('links', first.vhost)).answer.value;
   const link = value.find(one => keyOf(one) === keyOf(first));
   const title = shortened(first.name);
-  if (!link) return <Sheet title={title}>No node reports this link any more.</Sheet>;
+  if (!link) return <Sheet title={title}>No node reports it any more.</Sheet>;
   const what = link.kind === 'shovel' ? 'shovel' : 'upstream';
   return (
     <Sheet
@@ -209,7 +209,7 @@ function Delete({ of: { vhost, name }, what }: { of: Named; what: 'shovel' | 'up
       <p>
         {what === 'shovel'
           ? 'It stops moving messages. A source queue keeps its backlog; the backlog from a source exchange is discarded.'
-          : 'All links of this upstream stop. Messages that wait upstream for federated exchanges are discarded. Policies that name it are kept.'}
+          : 'All federation links of this upstream stop. Messages that wait upstream for federated exchanges are discarded. Policies that name it are kept.'}
       </p>
     </Sheet>
   );

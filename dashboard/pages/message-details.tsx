@@ -1,5 +1,6 @@
 // One message, with all that is known of it and what can be done to it.
 
+import { actorLabel } from '../live/names';
 import { useState } from 'preact/hooks';
 import { apiPath, ask } from '../app/api';
 import { link } from '../app/router';
@@ -46,7 +47,7 @@ export function MessageFacts(props: Props & { mayMove: boolean }) {
       {message.death && (
         <div class="why">
           <b>{message.death.text ? printable(message.death.text) : deathWord(message.death.reason)}</b>
-          <p>Dead-lettered from {shortened(message.death.queue, 60)}.</p>
+          <p>Dead-lettered from {shortened(actorLabel(message.death.queue), 60)}.</p>
           {!!handledBy && <p>The run {shortened(`${handledBy}`, 60)} has handled this failure.</p>}
         </div>
       )}
@@ -101,7 +102,7 @@ function factsOf(message: Message): [string, string][] {
     ['state', stateWord(message)],
     ['age', message.age_ms === undefined ? '' : duration(message.age_ms)],
     ['failures', message.failures ? count(message.failures) : ''],
-    ...Object.entries(properties).map(([name, value]): [string, unknown] => [name.replace('_', ' '), value]),
+    ...Object.entries({ ...properties, type: message.type_name ?? message.type }).map(([name, value]): [string, unknown] => [name.replace('_', ' '), value]),
     // The box above the body tells of its death.
     ...Object.entries(headers ?? {}).filter(([name]) => !/^x-(first|last)-death-/.test(name)),
   ];

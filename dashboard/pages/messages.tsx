@@ -1,5 +1,6 @@
 // This list shows the messages of a queue. Looking changes nothing: no delivery, no mark, no order.
 
+import { actorLabel } from '../live/names';
 import { useEffect, useState } from 'preact/hooks';
 import { apiPath } from '../app/api';
 import { useKey } from '../app/keys';
@@ -30,7 +31,7 @@ export const mayTake = ({ vhost, name, exclusive, arguments: given }: QueueRow):
 export const mayMove = (queue: QueueRow): boolean =>
   queue.type !== 'stream' && mayTake(queue) && (isAdministrator.value || may('write', queue.vhost, 'amq.default'));
 
-const origin = (message: Message): string => message.death?.queue || message.exchange || 'default exchange';
+const origin = (message: Message): string => actorLabel(message.death?.queue ?? '') || message.exchange || 'default exchange';
 
 function columnsOf(isStream: boolean, hasDeaths: boolean, last: number): Column<Message>[] {
   return [
@@ -63,7 +64,7 @@ function columnsOf(isStream: boolean, hasDeaths: boolean, last: number): Column<
           },
         ]
       : []),
-    { title: 'Key', width: 'minmax(90px, 1fr)', cell: one => shortened(one.routing_key, 50) },
+    { title: 'Key', width: 'minmax(90px, 1fr)', cell: one => shortened(actorLabel(one.routing_key), 50) },
     {
       title: 'Body',
       width: 'minmax(140px, 3fr)',
@@ -270,7 +271,7 @@ function List({ queue, answer, isStream }: ListProps) {
         sort=""
         onSort={() => {}}
         phone={one => ({
-          title: shortened(one.death?.queue || one.routing_key || origin(one), 34),
+          title: shortened(actorLabel(one.death?.queue || one.routing_key) || origin(one), 34),
           figure: <span class="muted">{bytes(one.payload_bytes)}</span>,
           detail: <span class="mono">{bodyOf(one).line}</span>,
         })}

@@ -4,11 +4,12 @@ import { useMemo } from 'preact/hooks';
 import { apiPath, ask } from '../app/api';
 import { chosenNode, nodeQuery } from '../app/scope';
 import { isAdministrator } from '../app/session';
+import type { Count } from '../live/durable';
 import { health, healthError, isOfChosenNode, samples } from '../live/health';
 import { usePath } from '../live/polled';
 import { mergeFailures } from '../live/problems';
-import type { NodeHealth, Problem } from '../live/protocol';
-import { nodesIn, spanMs, syncTimes, total } from '../live/samples';
+import type { NodeHealth, Problem, TurnCounter } from '../live/protocol';
+import { nodesIn, ratesOf, spanMs, syncTimes, total } from '../live/samples';
 import { Act } from '../parts/act';
 import { onChosenNode, onNode } from '../parts/node';
 import { actorName, headline, summary, tell } from '../parts/problem';
@@ -64,7 +65,6 @@ export function Overview() {
         </p>
       )}
       <Charts key={chosenNode.value} />
-      <Limits />
     </div>
   );
 }
@@ -92,7 +92,7 @@ function About() {
           ) : (
             `Up for ${duration(uptime)}`
           )}
-          , with <a href="/queues">{counted(queues, 'queue')}</a>,{' '}
+          , with <OpenRuns /><a href="/queues">{counted(queues, 'queue')}</a>,{' '}
           <a href="/connections">{counted(total(last, node, 'connections') ?? 0, 'connection')}</a> and{' '}
           {counted(total(last, node, 'consumers') ?? 0, 'consumer')}.
         </>
@@ -100,6 +100,17 @@ function About() {
       {kept.map(([name, one]) => ` Queued messages include ${count(one.waiting!)} last seen${onNode(name)}.`)}
       &nbsp;
     </p>
+  );
+}
+
+function OpenRuns() {
+  const { value } = usePath<{ workflows: { runs: Record<string, Count> }[] }>(`/api/workflows?${nodeQuery.value}`, 10_000).answer.value;
+  const open = value?.workflows.flatMap(({ runs }) => [runs.running!, runs.compensating!]) ?? [];
+  const sum = open.reduce((all, one) => all + one.count, 0);
+  return open.length > 0 && (
+    <>
+      <a href="/workflows">{open.some(one => !one.exact) && 'at least '}{counted(sum, 'open run')}</a>,{' '}
+    </>
   );
 }
 
@@ -168,7 +179,7 @@ function EndDrill({ resource }: { resource: string }) {
   );
 }
 
-type History = Record<'at' | 'published_per_s' | 'delivered_per_s' | 'waiting' | 'sync_us', number[]>;
+type History = Record<'at' | `${'published' | 'delivered' | TurnCounter}_per_s` | 'waiting' | 'sync_us', number[]>;
 
 function Charts() {
   const all = samples.value;
@@ -190,8 +201,22 @@ function Charts() {
   const [into, out, waiting] = (['in', 'out', 'waiting'] as const).map(what => all.map(one => total(one, node, what)));
   const syncs = syncTimes(all, node);
   const now = (...lines: (number | null)[][]) => lines.map(one => one.at(-1) ?? null);
+  const counters = (title: string, lines: [TurnCounter, label: string, colour: string][]) => {
+    const rates = lines.map(([what]) => ratesOf(all, node, what));
+    return (
+      <Timeline
+        title={title}
+        lines={lines.map(([, label, colour]) => ({ label, colour, isFilled: colour === 'accent' }))}
+        values={[times, ...lines.map(([what], index) => since(`${what}_per_s`, rates[index]!))]}
+        now={now(...rates)}
+        format={rate}
+      />
+    );
+  };
   return (
     <div class="charts">
+      {counters('Turns per second', [['turns', 'all', 'accent'], ['failed_turns', 'failed', 'bad']])}
+      {counters('Runs per second', [['runs_started', 'new', 'muted'], ['runs_completed', 'done', 'accent'], ['runs_failed', 'failed', 'bad']])}
       <Timeline
         title="Messages per second"
         lines={[
@@ -216,6 +241,7 @@ function Charts() {
         now={now(syncs)}
         format={micros}
       />
+      <Limits />
     </div>
   );
 }
@@ -249,7 +275,7 @@ function Limits() {
         name={diskName}
         used={disk.store_bytes}
         limit={disk.store_bytes + spare(disk)}
-        text={`${bytes(disk.disk_free_bytes)} free, ${bytes(disk.store_bytes)} of messages`}
+        text={`${bytes(disk.disk_free_bytes)} free, ${bytes(disk.store_bytes)} stored`}
         beyond={`publishers are blocked below ${bytes(disk.disk_free_limit_bytes)}`}
       />
     </div>

@@ -1,5 +1,6 @@
 // The messages on which durable actors fail go to the queue `parked`, so that the actors go on.
 
+import { actorLabel } from '../live/names';
 import { apiPath, ask } from '../app/api';
 import { link } from '../app/router';
 import type { Move, MovePlan } from '../live/moves';
@@ -59,7 +60,7 @@ export function ParkSheet({ actors }: { actors: string[] }) {
   const { value: plans, error } = usePoll(plan, actors.join('\n'), 10_000).answer.value;
   const count = plans?.reduce((sum, one) => sum + (one.count ?? 0), 0);
   const fault = error?.reason ?? plans?.map(part => part.error ?? part.why).find(Boolean);
-  const who = actors.length === 1 ? shortened(actors[0] ?? '') : counted(actors.length, 'actor');
+  const who = actors.length === 1 ? shortened(actorLabel(actors[0] ?? '')) : counted(actors.length, 'actor');
   return (
     <Sheet
       title={`Park the messages that fail in ${who}`}

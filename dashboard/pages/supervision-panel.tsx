@@ -1,5 +1,6 @@
 // One actor: why it fails, on which message, and what can be done.
 
+import { activityOf } from '../live/names';
 import { useMemo } from 'preact/hooks';
 import { apiPath } from '../app/api';
 import { useKey } from '../app/keys';
@@ -212,9 +213,9 @@ function Message({ actor, isFailing, mayMend, alike }: MessageProps) {
         <span>{bytes(message.payload_bytes)}</span>
       </h3>
       <p class="muted name">
-        {printable(message.type) || 'without a type'}
+        {printable(message.type_name ?? message.type) || 'without a type'}
         {message.exchange && `, from ${printable(message.exchange)}`}
-        {message.routing_key && `, key ${printable(message.routing_key)}`}
+        {message.routing_key && message.routing_key !== box?.[1] && `, key ${printable(message.routing_key)}`}
       </p>
       <pre>{body.text.slice(0, 2048)}</pre>
       {isMendable && box && (
@@ -261,8 +262,8 @@ function Restarts({ actor, parent }: { actor: Actor; parent: Supervisor | undefi
           : actor.path === '/'
             ? 'At 0, one more failure stops the node, which then restarts from its store.'
             : isAlone
-              ? 'At 0, one more failure stops this group permanently. Others are not affected.'
-              : `At 0, one more failure stops this group and escalates to ${!parent?.parent ? 'the root' : parent?.name}.`}
+              ? 'At 0, one more failure stops this supervisor permanently. Others are not affected.'
+              : `At 0, one more failure stops this supervisor and escalates to ${!parent?.parent ? 'the root' : parent?.name}.`}
       </p>
     </section>
   );
@@ -277,7 +278,7 @@ interface Known {
 /** Shows the state of a durable actor. */
 function State({ path }: { path: string }) {
   const durable = /^\/actors\/([^/]+)\/([^/]+)$/.exec(path);
-  const isDurable = durable !== null && durable[1] !== 'clients';
+  const isDurable = durable !== null && durable[1] !== 'clients' && !activityOf(path);
   const name = isDurable ? `${readableRaw(durable[1])}/${readableRaw(durable[2])}` : '';
   const answer = usePath<Known>(
     isDurable && may('read', '/', name) ? `/api/actors/state?${new URLSearchParams({ name })}` : null,
@@ -320,7 +321,7 @@ function Work({ actor, isFailing }: { actor: Actor; isFailing: boolean }) {
         ? 'running, but failing on this message'
         : (words[actor.state] ?? actor.state),
     ],
-    ['kind', actor.kind.replaceAll('_', ' ')],
+    ['kind', activityOf(actor.path) ? 'activity' : actor.kind.replaceAll('_', ' ')],
     ['since', actor.since ? <When at={actor.since} /> : null],
     ['children', actor.children === null ? null : count(actor.children)],
     ['when a child fails', actor.strategy ? (strategies[actor.strategy] ?? actor.strategy) : null],
@@ -331,7 +332,7 @@ function Work({ actor, isFailing }: { actor: Actor; isFailing: boolean }) {
     ['restarts', actor.restarts > 0 ? count(actor.restarts) : null],
     ['last failure', actor.last_failure ? <When at={actor.last_failure.at} /> : null],
   ];
-  return <Facts title="Activity" facts={facts} />;
+  return <Facts title="Details" facts={facts} />;
 }
 
 function ConsumerFacts({ actor, consumer }: { actor: Actor; consumer: Consumer }) {

@@ -77,7 +77,7 @@ export function TopicPage() {
         <a key="name" href={link('consumer-groups', vhost, group.name)}>
           {shortened(group.name, 40)}
         </a>,
-        'group',
+        'consumer group',
         known(one.lag),
       ]),
   );

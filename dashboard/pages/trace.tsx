@@ -1,5 +1,6 @@
 // Where did this message go?
 
+import { actorLabel } from '../live/names';
 import { useEffect, useRef, useState } from 'preact/hooks';
 import { ask, reasonOf } from '../app/api';
 import { address, setQuery } from '../app/router';
@@ -33,7 +34,7 @@ const choose = (number: number, node: string) =>
 
 const lastOf = ({ last }: Row) => (
   <>
-    <Shape kind={shapeOf(last)} word="" /> {wordOf(last)} <span class="muted">{shortened(last.where, 40)}</span>
+    <Shape kind={shapeOf(last)} word="" /> {wordOf(last)} <span class="muted">{shortened(actorLabel(last.where), 40)}</span>
   </>
 );
 
@@ -46,7 +47,7 @@ const columns: Column<Row>[] = [
     width: 'minmax(70px, 1fr)',
     cell: row => shortened(row.exchange) || <span class="muted">default</span>,
   },
-  { title: 'Key', sort: 'routing_key', width: 'minmax(80px, 1fr)', cell: row => shortened(row.routing_key) },
+  { title: 'Key', sort: 'routing_key', width: 'minmax(80px, 1fr)', cell: row => shortened(actorLabel(row.routing_key)) },
   { title: 'Last stage', width: 'minmax(150px, 2fr)', cell: lastOf },
   { title: 'After', sort: 'took', width: '80px', isNumber: true, cell: row => micros(row.took) },
 ];
@@ -104,7 +105,7 @@ export function Trace() {
             filter={filterOf()}
             onClear={() => setQuery({ name: null })}
             phone={row => ({
-              title: shortened(row.routing_key, 30) || 'without a key',
+              title: shortened(actorLabel(row.routing_key), 30) || 'without a key',
               figure: micros(row.took),
               detail: (
                 <>
@@ -286,7 +287,7 @@ function Way({ message }: { message: Traced }) {
           <li key={index}>
             <Shape kind={shapeOf(one)} word="" />
             <div class="name">
-              <b>{wordOf(one)}</b> {shortened(one.where)}
+              <b>{wordOf(one)}</b> {shortened(actorLabel(one.where))}
               <p class="hint">
                 {one.message ? <>as {other(one.message)}</> : printable(withClientName(one.detail, clients))}
               </p>

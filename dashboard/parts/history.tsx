@@ -31,10 +31,13 @@ export const metrics: Record<Metric, [label: string, format: (value: number) => 
   in: ['in/s', rate],
   out: ['out/s', rate],
   depth: ['queued', count],
-  p50_us: ['p50 latency', latency],
-  p99_us: ['p99 latency', latency],
+  p50_us: ['p50 time in queue', latency],
+  p99_us: ['p99 time in queue', latency],
   cpu_percent: ['CPU', percent],
 };
+
+/** The time from a message's arrival until it is handled grows with a backlog, so it is not a node's latency. */
+const waitTitles = { queue: 'Time in the queue', kind: 'Time in the mailbox', node: 'Time in queues and mailboxes' };
 
 /** The last 15 minutes of one metric. */
 export function usePoints(subject: Subject, metric: Metric): Points {
@@ -132,7 +135,7 @@ export function HistoryCharts({ children, ...subject }: Subject & { children?: C
         {subject.of === 'node' && chart('CPU, of one core', { cpu_percent: 'CPU' })}
         {chart('Messages per second', { in: 'in', out: 'out' })}
         {chart(series?.stream ? 'Retained messages' : 'Queued messages', { depth: 'queued' })}
-        {!series?.stream && chart('Latency', { p99_us: 'p99', p50_us: 'p50' })}
+        {!series?.stream && chart(waitTitles[subject.of], { p99_us: 'p99', p50_us: 'p50' })}
       </div>
     </section>
   );

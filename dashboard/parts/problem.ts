@@ -1,5 +1,6 @@
 // Each problem gets a sentence, and a place where one mends it. The node decides what is a problem.
 
+import { activityOf, actorLabel } from '../live/names';
 import { link } from '../app/link';
 import type { Problem } from '../live/protocol';
 import { count, counted, printable, shortened } from './words';
@@ -32,6 +33,7 @@ export function namesIn(path: string): string[] {
 export function actorName(path: string): string {
   const [area, second, third, ...rest] = namesIn(path);
   if (area === undefined) return 'the node';
+  if (activityOf(path)) return shortened(actorLabel(path));
   if ((area === 'actors' || area === 'user') && second !== undefined) {
     return shortened([second, third, ...rest].filter(Boolean).join('/'));
   }
@@ -45,6 +47,7 @@ export function actorName(path: string): string {
 /** Many fail alike: those of the same kind, or in the same group. */
 function alike(problem: Problem): string {
   const [area, second] = namesIn(problem.path ?? '');
+  if (activityOf(problem.path ?? '')) return `${count(problem.count ?? 1)} queues of the activity ${shortened(second!, 30)}`;
   const group = (area === 'actors' || area === 'user') && second ? ` ${shortened(second, 30)} actors` : ' actors';
   return `${count(problem.count ?? 1)}${group}`;
 }
@@ -64,7 +67,7 @@ export function tell(problem: Problem): ToldProblem {
   if (problem.code === 'clock_skew') {
     return { ...inCluster, title: `Clock skew on ${shortened(problem.path ?? '', 40)}` };
   }
-  const groups = counted(problem.count ?? 1, 'group');
+  const groups = counted(problem.count ?? 1, 'Raft group');
   if (problem.code === 'no_leader') return { ...inCluster, title: `No leader for ${groups}` };
   if (problem.code === 'few_replicas') return { ...inCluster, title: `Replicas are missing in ${groups}` };
   const told = tellOfNode(problem);
@@ -85,6 +88,7 @@ function tellOfNode(problem: Problem): ToldProblem {
   const queue = shortened(path, 40) + (vhost === '/' ? '' : ` (${shortened(vhost, 20)})`);
   const others = many ? ` and ${counted((problem.count ?? 1) - 1, 'more queue')}` : '';
   const inQueue = { ...seen, href: link('queues', vhost, path), detail };
+  const activity = activityOf(path);
   switch (problem.code) {
     case 'memory':
     case 'disk':
@@ -128,6 +132,7 @@ function tellOfNode(problem: Problem): ToldProblem {
         detail,
       };
     case 'failing':
+      if (activity) return { ...seen, title: `The activity ${shortened(activity.kind)} is failing and retrying`, detail };
       return {
         ...seen,
         title: many
@@ -146,7 +151,7 @@ function tellOfNode(problem: Problem): ToldProblem {
         ...seen,
         href: many ? `${link('workflows', kind)}?state=${state}` : link('workflows', kind, id.join('/')),
         look: many ? 'See the runs' : 'See the run',
-        title: many ? `${alike(problem)} have ${what}` : `The run ${actorName(path)} has ${what}`,
+        title: many ? `${count(problem.count!)} runs of ${shortened(kind, 30)} have ${what}` : `The run ${actorName(path)} has ${what}`,
         detail,
       };
     }
@@ -176,10 +181,9 @@ function tellOfNode(problem: Problem): ToldProblem {
     case 'link':
       return {
         ...seen,
-        title: `${many ? `${count(problem.count!)} links are` : 'A link is'} not forwarding messages`,
+        title: `${many ? `${count(problem.count!)} shovels or upstreams are` : 'A shovel or upstream is'} not forwarding messages`,
         detail,
         href: '/links',
-        look: 'See the links',
       };
     case 'partition': {
       const [, where = '', , name = ''] = namesIn(path);
@@ -276,10 +280,11 @@ export function summary(problems: Problem[]): string {
     sum('damaged') > 0 && `${counted(sum('damaged'), 'queue')} ${sum('damaged') === 1 ? 'is' : 'are'} damaged`,
     ended > 0 && `${counted(ended, 'actor')} failed permanently`,
     trying > 0 && `${ended > 0 ? count(trying) : counted(trying, 'actor')} ${trying === 1 ? 'is' : 'are'} retrying`,
+    sum('workflow_stopped') > 0 && `${counted(sum('workflow_stopped'), 'run')} stopped`,
     sum('no_worker') > 0 && 'workers are missing',
     sum('discarded') > 0 && 'messages were discarded',
     sum('subscription_refused') > 0 && 'subscriptions were refused',
-    sum('link') > 0 && `${counted(sum('link'), 'link')} down or blocked`,
+    sum('link') > 0 && `${counted(sum('link'), 'shovel or upstream', 'shovels or upstreams')} down or blocked`,
     piled > 0 && `backlog in ${counted(piled, 'queue')}`,
     sum('dead_letters') > 0 && 'dead letters are waiting',
   ].filter(part => part !== false);

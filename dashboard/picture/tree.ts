@@ -2,6 +2,7 @@
 // for each of the others. The node sends it whole once, then what changed. In a cluster, every path begins with the name of its
 // node: `mq2:/journal`.
 
+import { activityOf } from '../live/names';
 import type { Actor, CellFrame, ChildState, Frame, Group, WantError } from '../live/protocol';
 import { childStates } from '../live/protocol';
 import { micros, printable, rate } from '../parts/words';
@@ -91,6 +92,8 @@ export function readable(name: string): string {
 
 /** The name of a child. That of a consumer is its queue, without the id that ends its path. */
 export function ownName(path: string): string {
+  const activity = activityOf(localPath(path));
+  if (activity) return activity.part || 'calls';
   const name = readable(lastName(path));
   return localPath(path).startsWith('/amqp/connections/consumers/') ? name.replace(/ #\d+$/, '') : name;
 }
@@ -264,6 +267,7 @@ function seenOf({ id, facts, singles, cellsVersion }: Supervisor): string {
     [
       actor.path,
       actor.client,
+      ownName(actor.path),
       actor.state,
       actor.mailbox_depth,
       rate(speed),

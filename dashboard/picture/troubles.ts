@@ -1,5 +1,6 @@
 // The list of failures and the cells themselves say what fails, where, and why.
 
+import { activityOf, actorLabel } from '../live/names';
 import type { ChildState, Failure } from '../live/protocol';
 import { counted } from '../parts/words';
 import {
@@ -136,7 +137,7 @@ export function reasonsOf(
       title: `${nameOf(group.path)}: ${low.left === 0 ? 'no restarts' : counted(low.left, 'restart')} left`,
       text:
         low.left === 0
-          ? 'one more failure stops this group'
+          ? 'one more failure stops this supervisor'
           : `of ${low.of.toLocaleString()}: its children fail too often`,
       since: 0,
       count: 1,
@@ -159,6 +160,7 @@ export function restartsAreLow(group: Supervisor): { left: number; of: number } 
 export function nameOf(pathWithNode: string): string {
   const path = localPath(pathWithNode);
   if (path === '/') return 'the node';
+  if (activityOf(path)) return readable(actorLabel(path));
   const parent = parentOf(path);
   const own = ownName(path);
   const isOneOfMany = /^\/(actors|user)\/./.test(parent);
@@ -170,6 +172,7 @@ function titleOf(paths: readonly string[], severity: 'bad' | 'trying'): string {
   if (paths.length === 1) return `${nameOf(first)} ${severity === 'bad' ? 'has failed permanently' : 'is failing'}`;
   const parent = parentOf(localPath(first));
   const isFamily = paths.every(path => parentOf(localPath(path)) === parent);
+  if (isFamily && severity === 'trying' && activityOf(localPath(first))) return `The activity ${readable(lastName(parent))} is failing`;
   const of = isFamily ? ` ${readable(lastName(parent)) || 'top-level'} actors` : '';
   return `${paths.length.toLocaleString()}${of} ${severity === 'bad' ? 'have failed permanently' : 'are failing with the same error'}`;
 }

@@ -3,7 +3,7 @@ import { test } from 'node:test';
 import { keepPlaces } from '../live/places';
 import { mergeFailures } from '../live/problems';
 import { mergeRows, readCells } from '../live/rows';
-import { sampleOf, syncTimes, total } from '../live/samples';
+import { ratesOf, sampleOf, syncTimes, total } from '../live/samples';
 import { timesShown } from '../parts/chart';
 
 test('a difference changes the fields that it names', () => {
@@ -90,4 +90,14 @@ test('a chart has an axis before it has values', () => {
     const [from, to] = timesShown(first, last, 900_000);
     assert.ok(to - from >= 60_000 && to - from <= 900_000, `${from} to ${to}`);
   }
+});
+
+test('the rate of turns leaves out a node that has restarted, and one of an older release', () => {
+  const node = (uptime_ms: number, turns: number) => ({ running: true, uptime_ms, turns });
+  const all = [
+    { at: 0, nodes: { a: node(1000, 10), b: node(9000, 500), old: { running: true, uptime_ms: 1000 } } },
+    { at: 2000, nodes: { a: node(3000, 30), b: node(500, 2), old: { running: true, uptime_ms: 3000 } } },
+  ];
+  assert.deepEqual(ratesOf(all, null, 'turns'), [null, 10]);
+  assert.deepEqual(ratesOf(all, 'old', 'turns'), [null, null]);
 });

@@ -3,6 +3,7 @@
 #include "base/json_text.hpp"
 #include "base/readable_text.hpp"
 #include "management/api/core/internal_access.hpp"
+#include "management/api/durable/durable_overview.hpp"
 #include "management/live/live_json.hpp"
 #include "management/live/live_nodes.hpp"
 #include "management/views/cluster_view.hpp"
@@ -100,6 +101,7 @@ live_snapshots::made live_snapshots::health(const live_subscription& want, const
     auto nodes = health_of_nodes(node_, now, want, viewer.polling_user(), peers_);
     if (!nodes) return nullptr;
     row["nodes"] = std::move(*nodes);
+    row["activities"] = activities_as_json(node_);
   }
   if (const auto syncs = now.syncs - before_.syncs; syncs > 0 && now.syncs >= before_.syncs)
     sync_us_ = (now.sync_time_us - before_.sync_time_us) / static_cast<double>(syncs);

@@ -1,4 +1,4 @@
-// The page Cluster, and what other pages say in a cluster, with three real nodes.
+// The page Nodes, and what other pages say in a cluster, with three real nodes.
 
 import assert from 'node:assert/strict';
 import { after, afterEach, test } from 'node:test';
@@ -49,7 +49,7 @@ test('a node of three goes down, is named with its queues, and is forgotten', as
   await closePages();
 });
 
-longTest('a replicated queue shows its leader and replicas, and the page Cluster its group', async t => {
+longTest('a replicated queue shows its leader and replicas, and the page Nodes its group', async t => {
   const nodes = await TestNode.startCluster(3);
   t.after(() => Promise.all(nodes.map(one => one.end())));
   const [mq1, mq2, mq3] = nodes as [TestNode, TestNode, TestNode];
@@ -103,12 +103,12 @@ longTest('an administrator moves a lead, drains and resumes a node, and rebalanc
   await sheet.getByRole('button', { name: 'Let mq3 lead' }).click();
   await page.getByText(`mq3 leads group ${group}`).waitFor();
   await until(async () => (await orders()).leader === 'mq3');
-  await until(async () => /1\s+group led/.test(await card.innerText()));
+  await until(async () => /1\s+Raft group led/.test(await card.innerText()));
 
   await card.getByRole('button', { name: 'Drain…' }).click();
-  await sheet.getByRole('button', { name: 'Drain, hand over 1 group' }).click();
+  await sheet.getByRole('button', { name: 'Drain, hand over 1 Raft group' }).click();
   await page.getByRole('heading', { name: 'mq3 is being drained' }).waitFor();
-  await until(async () => /0\s+groups led/.test(await card.innerText()));
+  await until(async () => /0\s+Raft groups led/.test(await card.innerText()));
   assert.equal(await isInService(), false);
   await page.getByRole('button', { name: 'Change leader…' }).first().click();
   assert.equal(await sheet.getByRole('radio').count(), 1);
@@ -127,10 +127,10 @@ longTest('an administrator moves a lead, drains and resumes a node, and rebalanc
   await page.getByText('placed by hand').waitFor();
   await until(async () => (await orders()).online.length === 2);
   await page.getByRole('button', { name: 'Rebalance…' }).click();
-  await sheet.getByRole('checkbox', { name: /placed by hand, in 1 group/ }).check();
+  await sheet.getByRole('checkbox', { name: /placed by hand, in 1 Raft group/ }).check();
   await checkFitness(page);
-  await sheet.getByRole('button', { name: /^Rebalance \d+ group/ }).click();
-  await page.getByText('The groups are being rebalanced').waitFor();
+  await sheet.getByRole('button', { name: /^Rebalance \d+ Raft group/ }).click();
+  await page.getByText('The Raft groups are being rebalanced').waitFor();
   await until(async () => (await orders()).online.length === 3);
   await closePages();
 });

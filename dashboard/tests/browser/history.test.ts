@@ -92,7 +92,7 @@ test('wrong requests get a reason, and a user sees only the history of its own v
   assert.equal(await status('of=node&name=mq1'), 401);
 });
 
-longTest('the Cluster page shows the load of each node, and what each group contains', async () => {
+longTest('the page Nodes shows the load of each node, and what each group contains', async () => {
   const inGroup = () => mq1.ask<{ total: number }>('GET', `cluster/groups/${group}/queues`);
   for (let number = 0; (await inGroup()).total < 4; number++)
     await mq1.declare(`orders.${number}`, { 'x-queue-type': 'quorum' });
@@ -108,7 +108,7 @@ longTest('the Cluster page shows the load of each node, and what each group cont
     .getByText(/^[\d.]+ %$/)
     .waitFor();
 
-  const groups = page.getByRole('table', { name: 'Groups' });
+  const groups = page.getByRole('table', { name: 'Raft groups' });
   assert.equal(await groups.getByRole('link', { name: 'customer' }).count(), 6);
   await groups.getByRole('row', { name: markup }).getByRole('button', { name: 'and 1 more…' }).click();
   const sheet = page.getByRole('dialog');
@@ -130,14 +130,14 @@ longTest('a queue has a sparkline and charts for three ranges, which say when a 
   const { messages } = await mq1.ask<{ messages: number }>('GET', `queues/%2F/${encoded}`);
   await figures(page, 'Queued messages').getByText(String(messages), { exact: true }).waitFor();
   await chart(page, 'Queued messages').locator('.plot').hover();
-  await chart(page, 'Latency').locator('header time').waitFor();
+  await chart(page, 'Time in the queue').locator('header time').waitFor();
   await page.mouse.move(0, 0);
-  await chart(page, 'Latency').locator('header time').waitFor({ state: 'detached' });
+  await chart(page, 'Time in the queue').locator('header time').waitFor({ state: 'detached' });
   for (const [label, range] of Object.entries({ '1 hour': '1h', '1 day': '1d' })) {
     const answered = page.waitForResponse(new RegExp(`history.*range=${range}`));
     await page.getByRole('button', { name: label }).click();
     assert.ok((await answered).ok());
-    await chart(page, 'Latency').locator('path[d^=M]').first().waitFor({ state: 'attached' });
+    await chart(page, 'Time in the queue').locator('path[d^=M]').first().waitFor({ state: 'attached' });
   }
   await checkFitness(page);
 

@@ -1,4 +1,4 @@
-// The page Links, its forms, and links in the flow map, with two real brokers.
+// The page Shovels and federation, its forms, and links in the flow map, with two real brokers.
 
 import assert from 'node:assert/strict';
 import { after, afterEach, before, test } from 'node:test';
@@ -86,7 +86,7 @@ longTest(
     await page.locator('.flow-map .link-down', { hasText: 'Upstream paris' }).getByText(reason).waitFor();
     await checkFitness(page);
     await visit(page, '/');
-    await page.getByRole('link', { name: 'See the links' }).click();
+    await page.getByRole('listitem').filter({ hasText: 'A shovel or upstream is' }).getByRole('link', { name: 'Inspect' }).click();
     await rowOf(page, 'paris').click();
     await press(page, 'Delete the upstream…');
     await press(page, 'Delete it');

@@ -220,7 +220,7 @@ longTest('[23] each page says why it is empty, and what to do next', async t => 
     '/access?name=zzz': /0 of 1 match “zzz”.*Clear/,
     '/policies': /No policy yet.*posthorn policies set/,
     '/events?to=1000': /No events in this period.*Show all/,
-    '/links': /No link yet/,
+    '/links': /No shovel or upstream yet/,
     '/trace': /No trace yet/,
     '/queues/%2F/nowhere': /Not found/,
     '/nowhere': /Page not found/,

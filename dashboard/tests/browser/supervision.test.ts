@@ -214,7 +214,7 @@ describe('the past', withShop, () => {
       await page.mouse.up();
       await page.getByText('not live').waitFor();
       await card(page, 'workers/mailer has failed permanently').click();
-      await panel(page).getByText('Activity').waitFor();
+      await panel(page).getByRole('heading', { name: 'Details' }).waitFor();
       const orders = panel(page).getByRole('button', { name: /Kill|Restart|Park/ });
       assert.equal(await orders.count(), 0);
       await page.keyboard.press('l');

@@ -251,24 +251,27 @@ void list_shard_load(const call& asked, const responder& answer) {
   merge_from_leaders(list_own_shards, asked, join, answer);
 }
 
-response list_activities(const call& asked) {
-  if (asked.node.durable == nullptr) return nothing_here(asked);
+json::object activities_as_json(const node_parts& node) {
   json::object out;
-  for (const auto& name : asked.node.durable->list_activities()) out[name].emplace_object();
+  const auto access = node.administration.access();
+  if (node.durable == nullptr || !access) return out;
+  for (const auto& name : node.durable->list_activities()) out[name].emplace_object();
   // The cluster metadata also has the activities that this node's program lacks.
-  for (const auto& group : asked.access->groups()) {
+  for (const auto& group : access->groups()) {
     for (const auto& [kind, key] : group->keys) {
       if (key.from == shard_key::part::position) out[kind].emplace_object();
     }
   }
   for (auto& activity : out) {
-    const auto* const placed = asked.access->placement_of(activity.key());
+    const auto* const placed = access->placement_of(activity.key());
     if (placed == nullptr || placed->groups.size() < 2) continue;
     for (const auto& [first, group] : placed->groups)
       activity.value().get_object()[std::to_string(first)] = group.value;
   }
-  return json_response(out);
+  return out;
 }
+
+response list_activities(const call& asked) { return json_response(activities_as_json(asked.node)); }
 
 void list_workflows(const call& asked, const responder& answer) {
   if (const auto wrong = query_for_leaders(asked).fault()) return answer(error_response(*wrong));

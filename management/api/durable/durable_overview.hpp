@@ -9,10 +9,13 @@
 
 #include "management/api/core/call.hpp"
 
+#include <boost/json/object.hpp>
+
 namespace posthorn::http {
 
 void list_led_actors(const call& asked, const responder& answer);
 void list_shard_load(const call& asked, const responder& answer);
+[[nodiscard]] boost::json::object activities_as_json(const node_parts& node);
 response list_activities(const call& asked);
 void list_workflows(const call& asked, const responder& answer);
 void list_step_attempts(const call& asked, const responder& answer);
