@@ -38,6 +38,7 @@ management_api_cold = static_library('management_api_cold',
   'live/live_subscription.cpp', 'live/live_supervision.cpp', 'live/live_tables.cpp', 'live/live_tree.cpp',
   'live/live_updates.cpp', 'live/peer_readings.cpp', 'views/audit.cpp', 'views/flow_graph.cpp', 'views/message_filter.cpp',
   'views/rated_counter.cpp',
+  'api/durable/release_verdict.cpp', 'api/durable/service_parts.cpp',
   override_options: cold_code, cpp_pch: small_pch['json'], kwargs: management_api_settings)
 management_api_dep = declare_dependency(link_with: [management_api, management_api_cold], include_directories: root_inc,
   dependencies: [dashboard_assets_dep, access_dep, net_dep])
@@ -57,6 +58,7 @@ management_cold = static_library('management_cold',
   'peers/member_watch.cpp', 'peers/queue_updates.cpp', 'peers/surveys.cpp', 'peers/wire_values.cpp',
   'repair/background_jobs.cpp', 'repair/browse_job.cpp', 'repair/move_job.cpp', 'repair/moved_copy.cpp',
   'repair/partition_reader.cpp', 'repair/queue_handle.cpp', 'repair/undo_job.cpp', management_capnp[1],
+  'local/node_services.cpp', 'local/release_runs.cpp',
   override_options: cold_code, cpp_pch: small_pch['broker'], kwargs: management_settings)
 management_dep = declare_dependency(link_with: [management, management_cold, management_schema], include_directories: root_inc,
   dependencies: [management_api_dep, gateway_dep, cluster_dep])

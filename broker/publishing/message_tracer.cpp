@@ -1,5 +1,6 @@
 #include "broker/publishing/message_tracer.hpp"
 
+#include "base/stack_trace.hpp"
 #include "broker/queues/outgoing.hpp"
 #include "broker/queues/queue_port.hpp"
 #include "broker/queues/vhost.hpp"
@@ -252,7 +253,7 @@ void message_tracer::note_answers(const answer_held& answers) {
 void message_tracer::note_death(std::string_view queue, const dead_letter& dead, const envelope& copy) {
   copy.set_trace_mark(dead.message->trace_mark());
   note(copy, station_kind::dead_lettered, queue,
-       std::string{to_string(dead.why)} + (dead.text.empty() ? "" : ": " + dead.text));
+       std::string{to_string(dead.why)} + (dead.text.empty() ? "" : ": " + without_stack(dead.text)));
 }
 
 void message_tracer::note_sent(const envelope& cause, std::string_view actor, const outgoing& sent) {

@@ -1,5 +1,7 @@
 #include "broker/telemetry/problems.hpp"
 
+#include "base/stack_trace.hpp"
+
 #include <algorithm>
 #include <cctype>
 
@@ -153,16 +155,20 @@ std::string remedy_of(const problem& which) {
 
 void problem_list::begin(problem_kind what, const std::string& path, std::string reason, std::int64_t now,
                          stop_cause cause) {
+  auto stack = reason.substr(std::min(reason.find(frame_prefix), reason.size()));
+  reason.resize(reason.size() - stack.size());
   const std::lock_guard guard{mutex_};
   const auto found = entries_.find({what, path});
   version_.fetch_add(1, std::memory_order_relaxed);
   if (found != entries_.end()) {
     found->second.reason = std::move(reason);
+    found->second.stack = std::move(stack);
     found->second.last_at = now;
     found->second.cause = cause;
     ++found->second.count;
   } else if (entries_.size() < entries_max) {
-    entries_.emplace(std::pair{what, path}, known_problem{std::move(reason), now, now, 1, cause});
+    entries_.emplace(std::pair{what, path},
+                     known_problem{std::move(reason), now, now, 1, cause, std::move(stack)});
   }
 }
 

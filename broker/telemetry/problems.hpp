@@ -141,6 +141,7 @@ struct known_problem {
   std::int64_t since = 0, last_at = 0;  // first and last report, in milliseconds since 1970
   std::uint64_t count = 1;              // how often it was reported
   stop_cause cause{};
+  std::string stack{};  // the frames that ended the reason; only for users who may read the actor's messages
 };
 
 class problem_list {

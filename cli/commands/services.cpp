@@ -1,6 +1,7 @@
-// posthorn services and posthorn workers: the services that workers have registered, their releases, and their workers.
+// posthorn services and posthorn workers: services, their releases, and their workers.
 #include "base/answer_field.hpp"
 #include "base/json_text.hpp"
+#include "base/stack_trace.hpp"
 #include "cli/api_request.hpp"
 #include "cli/terminal/human_time.hpp"
 #include "cli/terminal/text_table.hpp"
@@ -76,20 +77,49 @@ void print_served_kinds(const command_context& c, const boost::json::value& mani
   c.out << table.to_string(c.screen) << '\n' << subscriptions << (subscriptions.empty() ? "" : "\n");
 }
 
-void print_service(const command_context& c, const boost::json::value& service) {
+std::string can_stop_cell(const boost::json::value& release) {
+  if (number_at(release, "workers") == 0) return "-";
+  const auto* const verdict = part(release, "can_stop").if_bool();
+  const auto reason = text_at(release, "stop_reason");
+  if (verdict == nullptr) return reason.empty() ? "unknown" : "unknown: " + reason;
+  return *verdict ? "yes" : "no: " + reason;
+}
+
+void print_releases(const command_context& c, const boost::json::value& service) {
   constexpr auto right = text_table::align::right;
-  text_table table{{{"RELEASE"}, {"REGISTERED"}, {"WORKERS", right}, {"BACKLOG", right}, {"CURRENT"}}};
+  text_table table{
+      {{"RELEASE"}, {"REGISTERED"}, {"WORKERS", right}, {"BACKLOG", right}, {"CURRENT"}, {"CAN STOP"}}};
   for (const auto& release : items_at(service, "releases")) {
     const bool is_current = part(release, "name") == part(service, "current");
     if (is_current) print_served_kinds(c, part(release, "manifest"));
-    table.add_row({text_at(release, "name"),
-                   human_time(static_cast<std::int64_t>(number_at(release, "registered_at"))),
-                   with_thousands(number_at(release, "workers")),
-                   with_thousands(number_at(release, "backlog")), is_current ? "yes" : ""});
+    table.add_row(
+        {text_at(release, "name"), human_time(static_cast<std::int64_t>(number_at(release, "registered_at"))),
+         with_thousands(number_at(release, "workers")), with_thousands(number_at(release, "backlog")),
+         is_current ? "yes" : "no", is_current ? "no" : can_stop_cell(release)});
   }
   c.out << table.to_string(c.screen);
   if (const auto former = text_at(service, "fell_back_from"); !former.empty())
     c.out << "\nthe release " << printable(former) << " was current until it had no worker for a minute\n";
+}
+
+void print_service(const command_context& c, const boost::json::value& service) {
+  if (items_at(service, "releases").empty()) {
+    c.out << "kinds: " << printable(cell_of(part(service, "kinds"))) << '\n';
+  } else {
+    print_releases(c, service);
+  }
+  text_table programs{{{"RUNS IN NODE"}, {"RELEASE"}, {"SHARDS LED", text_table::align::right}}};
+  for (const auto& one : items_at(service, "programs"))
+    programs.add_row(
+        {text_at(one, "node"), text_at(one, "release"), with_thousands(number_at(one, "shards_led"))});
+  if (!items_at(service, "programs").empty()) c.out << '\n' << programs.to_string(c.screen);
+  for (const auto& one : items_at(service, "failing")) {
+    auto text =
+        printable(text_at(one, "name") + " (" + text_at(one, "state") + "): " + text_at(one, "reason"));
+    for (auto at = text.find(frame_prefix); at != std::string::npos; at = text.find(frame_prefix, at))
+      text.replace(at, frame_prefix.size(), "\n    at ");
+    c.out << '\n' << text << '\n';
+  }
 }
 
 void print_workers(const command_context& c, const boost::json::value& all) {
@@ -137,7 +167,7 @@ exit_code run_workers(const command_context& c, const service_options& o) {
 }  // namespace
 
 void add_services(CLI::App& app, command_context& context) {
-  auto& group = *app.add_subcommand("services", "Manage the services that run in workers");
+  auto& group = *app.add_subcommand("services", "Manage services and their releases");
   group.require_subcommand(1);
   group.fallthrough();
   add_verb(group, context, "list", "List services with their current releases", run_services_list);
@@ -149,7 +179,7 @@ void add_services(CLI::App& app, command_context& context) {
         ->option_text(" ");
     return verb;
   };
-  add_named("show", "Show a service's kinds and releases", run_services_show);
+  add_named("show", "Show a service's kinds, failures, and the releases that can stop", run_services_show);
   const auto [use, used] = add_named("use", "Make a release current, as for a rollback", run_services_use);
   use->add_option("RELEASE", used->release, "As listed by `posthorn services show`")
       ->required()

@@ -158,7 +158,7 @@ message_handler::answer actor_handler::run_turn(request& asked, const actor_kind
   } catch (const run_stopped& e) {
     return ended({.what = verdict::unknown, .why = e.what(), .problem = problem_kind::workflow_stopped});
   } catch (const std::exception& e) {
-    return ended(of(verdict::failed, e.what()));
+    return ended({.what = verdict::failed, .why = e.what(), .thrown = kind_->served ? nullptr : &typeid(e)});
   } catch (...) {
     return ended(of(verdict::failed, "a handler threw an exception that is not a std::exception"));
   }

@@ -3,6 +3,7 @@
 #include "base/answer_field.hpp"
 #include "base/json_text.hpp"
 #include "base/readable_text.hpp"
+#include "base/stack_trace.hpp"
 #include "broker/node_context.hpp"
 #include "durable/schedules/schedule_state.hpp"
 #include "durable/turns/key_epochs.hpp"
@@ -39,7 +40,7 @@ public:
     if (firing == state_.open.end()) return state_.created == 0 ? turn_.forget() : void();
     std::optional<std::string> failure;
     if (text_property(turn_.message().properties(), property::type) == error_reply_type)
-      failure = cut_between_characters(error_in(turn_.message()), 500);
+      failure = cut_between_characters(without_stack(error_in(turn_.message())), 500);
     const bool is_first_reply = firing->joined_at == 0;
     if (is_first_reply)
       state_.refusal = failure ? in_quotes(firing->to) + " has refused its message: " + *failure : "";

@@ -2,6 +2,7 @@
 
 #include "base/answer_field.hpp"
 #include "base/readable_text.hpp"
+#include "base/stack_trace.hpp"
 
 #include <algorithm>
 #include <array>
@@ -110,7 +111,7 @@ void job_record::note_reason(const std::string& run, std::string reason) {
   const auto name = in_quotes(run);
   if (const auto at = reason.find(name); at != std::string::npos)
     reason.replace(at, name.size(), in_quotes(workflow() + "/ID"));
-  reason.resize(cut_between_characters(reason, reason_size_max).size());
+  reason.resize(cut_between_characters(without_stack(reason), reason_size_max).size());
   auto& group =
       refusals[refusals.contains(reason) || refusals.size() < reason_count_max ? reason : "other reasons"];
   ++group.count;

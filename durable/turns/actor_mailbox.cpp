@@ -1,5 +1,6 @@
 #include "durable/turns/actor_mailbox.hpp"
 
+#include "base/stack_trace.hpp"
 #include "broker/queues/mailbox_actor.hpp"
 #include "durable/actor_registry.hpp"
 #include "durable/kinds/kind_share.hpp"
@@ -202,7 +203,7 @@ private:
         std::max(turns_.pause_end(), box_.delayed_count() != 0 ? box_.next_expiry().value_or(0) : 0);
     port_.next_try_at.store(next_try > now ? next_try : 0, std::memory_order_relaxed);
     if (const auto why = turns_.failure()) {
-      if (!origin_.journal.is_over()) fail(*why);
+      if (!origin_.journal.is_over()) fail(without_stack(*why));
     } else if (turns_.wants_turn(now)) {
       self_->send(self_, tick{turn_runner::next_turn_tick});
     }

@@ -17,6 +17,7 @@
 #include <optional>
 #include <string>
 #include <string_view>
+#include <typeinfo>
 #include <utility>
 #include <vector>
 
@@ -64,8 +65,9 @@ public:
     bool retries_unknown = false;                       // the messages with that verdict come again
     // A handler that `prepares` applies the delivery limit itself, by these two.
     bool is_last_attempt = false;
-    std::int64_t retry_delay = 0;  // milliseconds; 0: the mailbox's rules decide
-    bool may_offer = false;        // The turn has ended a step's call: see result_offers.hpp.
+    std::int64_t retry_delay = 0;            // milliseconds; 0: the mailbox's rules decide
+    bool may_offer = false;                  // The turn has ended a step's call: see result_offers.hpp.
+    const std::type_info* thrown = nullptr;  // is set if a handler in this process has thrown
   };
 
   virtual ~message_handler() = default;

@@ -156,7 +156,7 @@ void raw_turn::reply_refusal(const reply_address& caller, std::string_view why, 
 
 void raw_turn::note_failed_attempt(std::string_view correlation, std::uint32_t count,
                                    std::string_view why) const {
-  context().node.actors->step_failures().note(correlation, count, why, now());
+  context().node.actors->step_failures().note(correlation, count, why, now(), self());
 }
 
 void raw_turn::reply_error(const std::string& why) { reply_error(caller(), why, reply_way::now); }

@@ -4,11 +4,14 @@
 #include "base/random.hpp"
 #include "base/readable_text.hpp"
 #include "base/result.hpp"
+#include "base/stack_trace.hpp"
 #include "broker/interfaces/requests.hpp"
 #include "broker/queues/salvaged_state.hpp"
 #include "durable/turns/remote_calls.hpp"
 #include "durable/turns/remote_turns.hpp"
 #include "mailbox/message/properties.hpp"
+
+#include <boost/core/demangle.hpp>
 
 #include <algorithm>
 #include <vector>
@@ -35,6 +38,14 @@ constexpr std::chrono::milliseconds slowest_trial{1000};
 // If the message was given up just now, its dead letter says why.
 void note_death(effects& fx, sequence at, const std::string& why) {
   if (!fx.dead_letters.empty() && fx.dead_letters.back().at == at) fx.dead_letters.back().text = why;
+}
+
+// The stack of a C++ exception is gone when the node catches it, so this is the only frame.
+std::string frame_of_handler(const message_handler& handler, const envelope& message,
+                             const std::type_info& thrown) {
+  return std::string{frame_prefix} + "the handler of " +
+         handler.name_of_type(text_property(message.properties(), property::type).value_or("")) +
+         ", which threw " + boost::core::demangle(thrown.name());
 }
 
 std::size_t size_of_sent(const outgoing& all) {
@@ -340,7 +351,7 @@ message_handler::answer turn_runner::run_traced(const delivery& message, outgoin
   }
   if (answer.what != verdict::done && answer.what != verdict::stashed) {
     tracer.note(traced, answer.what == verdict::rejected ? station_kind::rejected : station_kind::failed,
-                actor, answer.why);
+                actor, without_stack(answer.why));
     return answer;
   }
   tracer.note(traced, station_kind::turn, actor, answer.what == verdict::done ? type : type + ", set aside");
@@ -413,6 +424,7 @@ turn_runner::turn_end turn_runner::take_message(effects& fx, outgoing& to, turn_
   }
   note_death(fx, message.at, answer.why);
   failed_ = std::move(answer.why);
+  if (answer.thrown != nullptr) *failed_ += frame_of_handler(*handler_, *message.message, *answer.thrown);
   wait_after_failure(now, message.attempts);
   return turn_end::failed;
 }

@@ -4,6 +4,7 @@
 
 #include "base/json_parse.hpp"
 #include "base/readable_text.hpp"
+#include "base/stack_trace.hpp"
 #include "durable/encoding/message_tree.hpp"
 
 namespace posthorn::workers {
@@ -111,15 +112,23 @@ bool is_json_body(std::span<const std::byte> body) {
 }
 
 std::string reason_in(const fields& result) {
-  constexpr std::size_t reason_size_max = 2000;
+  constexpr std::size_t reason_size_max = 2000, read_size_max = 8 * reason_size_max;
   const auto given = result.text_or("reason");
   if (given.empty()) return "the worker gave no reason";
-  std::string out{cut_between_characters(given, reason_size_max)};
-  if (result.text_or("verdict") == "rejected") return out;
-  // Logs and problems show a stack trace on one line.
-  for (auto at = out.find('\n'); at != std::string::npos; at = out.find('\n', at))
-    out.replace(at, out.find_first_not_of(" \n", at) - at, " ");
-  return out;
+  if (result.text_or("verdict") == "rejected")
+    return std::string{cut_between_characters(given, reason_size_max)};
+  constexpr std::string_view frame_line = "\n    at ";
+  std::string out{cut_between_characters(given, read_size_max)};
+  for (auto at = out.find('\n'); at != std::string::npos; at = out.find('\n', at)) {
+    const auto next = std::min(out.find_first_not_of(" \n", at), out.size());
+    const auto last_break = out.rfind('\n', next);
+    if (out.compare(last_break, frame_line.size(), frame_line) == 0) {
+      out.replace(at, last_break + frame_line.size() - at, frame_prefix);
+    } else {
+      out.replace(at, next - at, " ");
+    }
+  }
+  return cut_reason(out, reason_size_max);
 }
 
 std::string grant_text(grant_id grant) {

@@ -101,7 +101,7 @@ public:
   }
 
   std::vector<worker_report> workers() const override {
-    return read([](const hub_state& state) { return state.pool.reports(); });
+    return read([this](const hub_state& state) { return state.pool.reports(node_.now()); });
   }
   std::vector<backlog_report> backlog() const override { return read(backlog_of); }
   bool has_workers(std::string_view service, std::string_view release) const override {

@@ -39,6 +39,8 @@ struct worker_report {
   bool is_draining = false;
   std::array<std::size_t, 3> open{};  // tasks, by `lane`
   std::uint64_t ended = 0;
+  std::int64_t active_at = 0;  // when it connected or last had a task, by the node's clock for durations
+  std::int64_t idle_for = 0;   // milliseconds since then; 0 while it has a task
 };
 
 struct backlog_report {

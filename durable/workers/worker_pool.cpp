@@ -49,6 +49,7 @@ void worker_pool::attach(worker_id id, worker_info info, std::shared_ptr<worker_
   const auto [added, is_new] =
       workers_.emplace(id, worker{{id, std::move(info), out_.date}, std::move(connection), std::move(gate)});
   expects(is_new, "a worker's id is unique");
+  added->second.report.active_at = out_.now;
   broadcast(offer_message(added->second.report));
 }
 
@@ -253,6 +254,7 @@ void worker_pool::erase(worker& at, task& which) {
   const auto grant = which.claim.grant;
   at.gate.remove(which.claim);
   at.tasks.erase(grant);
+  at.report.active_at = out_.now;
 }
 
 void worker_pool::admit(worker& at) {
@@ -348,9 +350,11 @@ service_counters& worker_pool::counters_of(const worker& which) {
   return out_.counters[which.report.info.manifest->service];
 }
 
-std::vector<worker_report> worker_pool::reports() const {
+std::vector<worker_report> worker_pool::reports(std::int64_t now) const {
   std::vector<worker_report> out;
-  for (const auto& [id, one] : workers_) out.push_back(one.report);
+  for (const auto& [id, one] : workers_)
+    out.emplace_back(one.report).idle_for =
+        one.tasks.empty() ? std::max<std::int64_t>(0, now - one.report.active_at) : 0;
   return out;
 }
 

@@ -41,7 +41,8 @@ public:
   void on_time();
   [[nodiscard]] std::int64_t next_due() const;
 
-  [[nodiscard]] std::vector<worker_report> reports() const;
+  // Only `idle_for` depends on `now`.
+  [[nodiscard]] std::vector<worker_report> reports(std::int64_t now = 0) const;
   [[nodiscard]] std::vector<stuck_report> stuck() const;
 
 private:

@@ -1,5 +1,6 @@
 // The part of a run's turn that ends the run: cancellations, compensations, retries, and an operator's commands.
 #include "base/readable_text.hpp"
+#include "base/stack_trace.hpp"
 #include "broker/interfaces/requests.hpp"
 #include "broker/node_context.hpp"
 #include "durable/kinds/actor_command.hpp"
@@ -21,8 +22,8 @@ std::string unresolved_in_words(const step_state& step) {
   const auto which =
       "step " + std::to_string(step.start->step) + " (" + step_in_words(step.start->spec) + ")";
   if (step.is_unknown()) return "the outcome of " + which + " is unknown";
-  return "the compensation in " + which +
-         " has failed: " + std::string{cut_between_characters(step.end->outcome.reason, reason_size_max)};
+  return "the compensation in " + which + " has failed: " +
+         std::string{cut_between_characters(without_stack(step.end->outcome.reason), reason_size_max)};
 }
 
 }  // namespace

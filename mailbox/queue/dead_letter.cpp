@@ -1,6 +1,7 @@
 #include "mailbox/queue/dead_letter.hpp"
 
 #include "base/readable_text.hpp"
+#include "base/stack_trace.hpp"
 #include "mailbox/message/delivered_properties.hpp"
 #include "mailbox/message/field_table.hpp"
 #include "mailbox/message/properties.hpp"
@@ -126,8 +127,7 @@ result<envelope_ptr> make_dead_letter(const envelope& message, const death& even
   describe("x-last-death");
   headers.erase("x-last-death-text");
   if (!event.text.empty())
-    headers.add("x-last-death-text",
-                field_value::of_string(cut_between_characters(event.text, death_text_max)));
+    headers.add("x-last-death-text", field_value::of_string(cut_reason(event.text, death_text_max)));
 
   std::string properties;
   if (auto written = rewrite_properties(message.properties(),

@@ -189,6 +189,7 @@ constexpr route table[] = {
   {"GET",    "/api/actors/kinds",                  known_operators,      list_actor_kinds,   answered::joined},
   {"GET",    "/api/actors/durable",                known_operators,      list_durable_actors, answered::shards},
   {"GET",    "/api/actors/inside",                 any_tag,              show_actor_inside,  answered::home},
+  {"GET",    "/api/actors/failure",                any_tag,              show_actor_failure, answered::home},
   {"POST",   "/api/actors/send",                   any_tag,              send_to_actor,      answered::home},
   {"POST",   "/api/actors/ask",                    any_tag,              ask_actor,          answered::home},
   {"GET",    "/api/actors/list",                   known_operators,      list_led_actors},

@@ -2,6 +2,7 @@
 
 #include "base/json_text.hpp"
 #include "base/readable_text.hpp"
+#include "base/stack_trace.hpp"
 #include "broker/interfaces/internal_actors.hpp"
 #include "broker/interfaces/requests.hpp"
 #include "broker/queues/queue_port.hpp"
@@ -77,7 +78,7 @@ std::optional<http::run_summary> run_summary_of(const node_context& node, std::s
   return http::run_summary{has_stopped                   ? "stopped"
                            : run.has_failed_compensation ? "compensation_failed"
                                                          : std::string{workflows::to_string(run.state)},
-                           std::string{cut_between_characters(run.failure, failure_size_max)},
+                           std::string{cut_between_characters(without_stack(run.failure), failure_size_max)},
                            run.started_at,
                            run.ended_at,
                            run.step_count,

@@ -7,6 +7,7 @@
 #include "gateway/core/awaited_replies.hpp"
 #include "management/local/led_actors.hpp"
 #include "management/local/open_calls.hpp"
+#include "management/local/release_runs.hpp"
 #include "management/views/durable_view.hpp"
 #include "net/http/call_stats.hpp"
 
@@ -55,6 +56,12 @@ public:
   bool give_up(const std::string& mailbox) override { return answers_->give_up(mailbox); }
   void count_response(unsigned status) override;
   [[nodiscard]] std::string metrics() const override;
+  [[nodiscard]] std::vector<http::program_kind> list_program_kinds() const override;
+  [[nodiscard]] std::optional<http::actor_failure> failure_of(const std::string& actor) const override;
+  [[nodiscard]] std::vector<http::actor_failure> list_failures(
+      const std::set<std::string>& kinds) const override;
+  [[nodiscard]] std::map<std::string, http::open_runs_count> count_open_runs(
+      const std::set<std::string>& workflows) override;
   [[nodiscard]] std::shared_ptr<const workers::worker_hub> hub() const override;
   void use_release(std::string service, std::string release, service_outcome done) override;
   void delete_service(std::string service, service_outcome done) override;
@@ -77,6 +84,7 @@ private:
   const std::shared_ptr<awaited_replies> answers_ = std::make_shared<awaited_replies>();
   const std::shared_ptr<http::call_stats> call_stats_ = std::make_shared<http::call_stats>();
   led_actor_counts counts_;
+  release_runs release_runs_;
 
   mutable std::mutex mutex_;                               // guards what follows
   std::map<unsigned, std::uint64_t> responses_{{200, 0}};  // by status

@@ -6,6 +6,7 @@
 
 #include "base/result.hpp"
 #include "management/views/actor_call.hpp"
+#include "management/views/service_view.hpp"
 
 #include <algorithm>
 #include <chrono>
@@ -15,6 +16,7 @@
 #include <map>
 #include <memory>
 #include <optional>
+#include <set>
 #include <string>
 #include <string_view>
 #include <variant>
@@ -229,6 +231,15 @@ public:
   virtual void count_response(unsigned status) = 0;
   // Returns those counts in the Prometheus text format.
   [[nodiscard]] virtual std::string metrics() const = 0;
+
+  [[nodiscard]] virtual std::vector<program_kind> list_program_kinds() const = 0;
+  [[nodiscard]] virtual std::optional<actor_failure> failure_of(const std::string& actor) const = 0;
+  // These two are for background jobs. The first returns one actor for each of a few reasons.
+  // The second leaves out the workflows whose count has not ended yet.
+  [[nodiscard]] virtual std::vector<actor_failure> list_failures(
+      const std::set<std::string>& kinds) const = 0;
+  [[nodiscard]] virtual std::map<std::string, open_runs_count> count_open_runs(
+      const std::set<std::string>& workflows) = 0;
 
   // Returns null while the node starts.
   [[nodiscard]] virtual std::shared_ptr<const workers::worker_hub> hub() const = 0;

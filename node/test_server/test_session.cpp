@@ -127,8 +127,10 @@ void test_session::report() {
     for (const auto& found : node->whole.problems()) {
       // A simulated node never syncs.
       if (found.what == problem_kind::not_durable) continue;
-      problems.push_back(boost::json::object{
-          {"kind", to_string(found.what)}, {"path", found.path}, {"reason", found.reason}});
+      const auto known = node->whole.context().problems.find({&found.what, 1}, found.path);
+      problems.push_back(boost::json::object{{"kind", to_string(found.what)},
+                                             {"path", found.path},
+                                             {"reason", found.reason + (known ? known->stack : "")}});
     }
   }
   out_.push_back(control_item({{"t", "report"},

@@ -6,9 +6,13 @@
 #include "durable/workers/worker_hub.hpp"
 #include "management/api/core/handlers.hpp"
 #include "management/api/core/json_answer.hpp"
-#include "management/api/core/other_nodes.hpp"
 #include "management/api/durable/leader_parts.hpp"
+#include "management/api/durable/release_verdict.hpp"
+#include "management/api/durable/service_parts.hpp"
 
+#include <algorithm>
+#include <optional>
+#include <set>
 #include <utility>
 
 namespace posthorn::http {
@@ -16,73 +20,8 @@ namespace {
 
 namespace json = boost::json;
 
-struct workers_of_cluster {
-  json::array workers, backlog;
-};
-
-json::object worker_as_json(const workers::worker_report& worker, std::string_view node) {
-  constexpr std::array lanes{"turns", "queries", "steps"};
-  json::object open, credit;
-  for (std::size_t index = 0; index < lanes.size(); ++index) {
-    const auto& limit = worker.info.credit[index];
-    open[lanes[index]] = worker.open[index];
-    credit[lanes[index]] = {{"tasks", limit.tasks}, {"bytes", limit.bytes}};
-  }
-  return {{"id", std::to_string(worker.id)},
-          {"name", text_of(worker.info.name)},
-          {"service", text_of(worker.info.manifest->service)},
-          {"release", text_of(worker.info.manifest->release)},
-          {"node", text_of(node)},
-          {"sdk", text_of(worker.info.sdk)},
-          {"user", text_of(worker.info.user)},
-          {"address", text_of(worker.info.address)},
-          {"connected_at", worker.connected_at},
-          {"state", worker.is_draining ? "draining" : "serving"},
-          {"open", std::move(open)},
-          {"credit", std::move(credit)},
-          {"tasks_ended", worker.ended}};
-}
-
-response workers_of_this_node(const call& asked) {
-  const auto hub = asked.node.durable == nullptr ? nullptr : asked.node.durable->hub();
-  if (!hub) return nothing_here(asked);
-  workers_of_cluster own;
-  for (const auto& one : hub->workers())
-    own.workers.push_back(worker_as_json(one, asked.node.broker.node_name()));
-  for (const auto& one : hub->backlog()) {
-    own.backlog.push_back(json::object{
-        {"service", text_of(one.service)}, {"release", text_of(one.release)}, {"tasks", one.tasks}});
-  }
-  return json_response(
-      json::object{{"workers", std::move(own.workers)}, {"backlog", std::move(own.backlog)}});
-}
-
-// A node that does not answer causes a warning.
-void answer_with_workers(const call& asked, const responder& answer,
-                         std::function<response(const workers_of_cluster&)> make) {
-  const auto join = [make = std::move(make)](const std::vector<part_of_answer>& parts) {
-    workers_of_cluster all;
-    std::vector<std::string> missing;
-    for (const auto& [from, told] : parts) {
-      if (!told) {
-        missing.push_back(told.error().text);
-      } else if (told->status == 200) {
-        const auto page = parse_json(told->body).value;
-        for (const auto& one : items_at(page, "workers")) all.workers.push_back(one);
-        for (const auto& one : items_at(page, "backlog")) all.backlog.push_back(one);
-      } else if (told->status != 404) {  // An older member lacks the route, and has no workers.
-        missing.push_back("the node " + in_quotes(from.name) + " says " + told->body);
-      }
-    }
-    auto out = make(all);
-    add_warnings(out, missing);
-    return out;
-  };
-  merge_from_nodes(workers_of_this_node, asked, join, answer);
-}
-
 // An empty `release` stands for all.
-void add_worker_counts(json::object& to, const workers_of_cluster& all, std::string_view service,
+void add_worker_counts(json::object& to, const service_parts& all, std::string_view service,
                        std::string_view release) {
   const auto is_meant = [&](const json::value& one) {
     return text_at(one, "service") == service && (release.empty() || text_at(one, "release") == release);
@@ -93,26 +32,77 @@ void add_worker_counts(json::object& to, const workers_of_cluster& all, std::str
   to["backlog"] = backlog;
 }
 
-json::object service_as_json(const stored_service& service, const workers_of_cluster& all,
-                             bool with_manifests) {
-  const auto kinds = service.kinds();
-  json::object out{{"name", text_of(service.name)},
-                   {"current", text_of(service.current)},
-                   {"fell_back_from", nullptr},
-                   {"kinds", list_of({kinds.begin(), kinds.end()})}};
-  if (!service.fell_back_from.empty()) out["fell_back_from"] = text_of(service.fell_back_from);
-  add_worker_counts(out, all, service.name, {});
-  auto& releases = out["releases"].emplace_array();
+json::array releases_as_json(const access_registry& access, const stored_service& service,
+                             const service_parts& all, bool in_detail) {
+  json::array out;
   for (const auto& release : service.releases) {
-    json::object one{{"name", text_of(release.manifest->release)}, {"registered_at", release.registered_at}};
-    add_worker_counts(one, all, service.name, release.manifest->release);
-    if (with_manifests) one["manifest"] = parse_json(manifest_text(*release.manifest)).value;
-    releases.push_back(std::move(one));
+    const auto& name = release.manifest->release;
+    json::object one{{"name", text_of(name)}, {"registered_at", release.registered_at}};
+    add_worker_counts(one, all, service.name, name);
+    if (in_detail) {
+      const auto verdict = judge_release(access, service, name, all);
+      one["open_runs"] = verdict.open_runs ? json::value(*verdict.open_runs) : json::value(nullptr);
+      one["can_stop"] = verdict.can_stop ? json::value(*verdict.can_stop) : json::value(nullptr);
+      one["stop_reason"] = text_of(verdict.reason);
+      one["manifest"] = parse_json(manifest_text(*release.manifest)).value;
+    }
+    out.push_back(std::move(one));
   }
   return out;
 }
 
-response no_such_service(const std::string& name) {
+// A service has both releases and programs while it moves between workers and the nodes.
+json::object service_as_json(const access_registry& access, const std::string& name, const service_parts& all,
+                             bool in_detail) {
+  const auto* const stored = access.find_service(name);
+  auto kinds = stored != nullptr ? stored->kinds() : std::set<std::string>{};
+  std::set<std::string> nodes;
+  std::uint64_t newest = 0;
+  json::array programs;
+  for (const auto& kind : all.program_kinds) {
+    if (text_at(kind, "service") != name) continue;
+    kinds.insert(text_at(kind, "name"));
+    newest = std::max(newest, number_at(kind, "release"));
+    if (!nodes.insert(text_at(kind, "node")).second) continue;
+    programs.push_back(json::object{{"node", part(kind, "node")},
+                                    {"release", std::to_string(number_at(kind, "release"))},
+                                    {"shards_led", part(kind, "shards_led")}});
+  }
+  json::object out{{"name", text_of(name)},
+                   {"current", text_of(stored != nullptr ? stored->current : std::to_string(newest))},
+                   {"fell_back_from", nullptr},
+                   {"kinds", list_of({kinds.begin(), kinds.end()})}};
+  if (stored != nullptr && !stored->fell_back_from.empty())
+    out["fell_back_from"] = text_of(stored->fell_back_from);
+  add_worker_counts(out, all, name, {});
+  out["releases"] = stored != nullptr ? releases_as_json(access, *stored, all, in_detail) : json::array{};
+  out["programs"] = std::move(programs);
+  if (!in_detail) return out;
+  out["failing"] = all.failing;
+  out["incomplete"] = all.gap.empty() ? json::value(nullptr) : json::value(text_of(all.gap));
+  return out;
+}
+
+std::set<std::string> service_names(const access_registry& access, const service_parts& all) {
+  std::set<std::string> out;
+  for (const auto& [name, service] : access.services()) out.insert(name);
+  for (const auto& kind : all.program_kinds) out.insert(text_at(kind, "service"));
+  return out;
+}
+
+std::optional<response> refusal_of_program(const call& asked) {
+  const auto& name = asked["service"];
+  const auto is_meant = [&name](const program_kind& one) { return one.service == name; };
+  if (asked.access->find_service(name) != nullptr ||
+      std::ranges::none_of(asked.node.durable->list_program_kinds(), is_meant))
+    return std::nullopt;
+  return error_response(409, "the service " + in_quotes(name) +
+                                 " runs in the node's program: deploy another program to change it");
+}
+
+response no_such_service(const std::string& name, const service_parts& all) {
+  if (all.has_silent_node)
+    return error_response(503, "cannot find the service " + in_quotes(name) + ": " + all.gap);
   return error_response(404,
                         "there is no service " + in_quotes(name) + ": `posthorn services list` lists them");
 }
@@ -128,25 +118,27 @@ response response_to_service_change(const result<void>& outcome) {
 
 void list_services(const call& asked, const responder& answer) {
   if (const auto wrong = query_for_leaders(asked).fault()) return answer(error_response(*wrong));
-  answer_with_workers(asked, answer, [access = asked.access](const workers_of_cluster& all) {
+  answer_with_service_parts(asked, answer, [access = asked.access](const service_parts& all) {
     json::array out;
-    for (const auto& [name, service] : access->services())
-      out.push_back(service_as_json(service, all, /*with_manifests=*/false));
+    for (const auto& name : service_names(*access, all))
+      out.push_back(service_as_json(*access, name, all, /*in_detail=*/false));
     return json_response(out);
   });
 }
 
 void show_service(const call& asked, const responder& answer) {
   if (const auto wrong = query_for_leaders(asked).fault()) return answer(error_response(*wrong));
-  const auto* const found = asked.access->find_service(asked["service"]);
-  if (found == nullptr) return answer(no_such_service(asked["service"]));
-  answer_with_workers(asked, answer, [service = *found](const workers_of_cluster& all) {
-    return json_response(service_as_json(service, all, /*with_manifests=*/true));
-  });
+  answer_with_service_parts(asked, answer,
+                            [access = asked.access, name = asked["service"]](const service_parts& all) {
+                              if (!service_names(*access, all).contains(name))
+                                return no_such_service(name, all);
+                              return json_response(service_as_json(*access, name, all, /*in_detail=*/true));
+                            });
 }
 
 void use_service_release(const call& asked, const responder& answer) {
   if (asked.node.durable == nullptr) return answer(nothing_here(asked));
+  if (auto no = refusal_of_program(asked)) return answer(std::move(*no));
   auto given = given_values::in_body(asked.request);
   const auto release = given.text("release").value_or("");
   if (const auto wrong = given.fault()) return answer(error_response(*wrong));
@@ -164,6 +156,7 @@ void use_service_release(const call& asked, const responder& answer) {
 
 void delete_stored_service(const call& asked, const responder& answer) {
   if (asked.node.durable == nullptr) return answer(nothing_here(asked));
+  if (auto no = refusal_of_program(asked)) return answer(std::move(*no));
   asked.node.durable->delete_service(
       asked["service"], [answer](const result<void>& how) { answer(response_to_service_change(how)); });
 }
@@ -172,14 +165,27 @@ void list_workers(const call& asked, const responder& answer) {
   auto given = query_for_leaders(asked);
   const auto service = given.text("service");
   if (const auto wrong = given.fault()) return answer(error_response(*wrong));
-  if (service && asked.access->find_service(*service) == nullptr) return answer(no_such_service(*service));
-  answer_with_workers(asked, answer, [service](const workers_of_cluster& all) {
+  answer_with_service_parts(asked, answer, [access = asked.access, service](const service_parts& all) {
+    if (service && !service_names(*access, all).contains(*service)) return no_such_service(*service, all);
     json::array out;
     for (const auto& one : all.workers) {
       if (!service || text_at(one, "service") == *service) out.push_back(one);
     }
     return json_response(out);
   });
+}
+
+response show_actor_failure(const call& asked) {
+  if (asked.node.durable == nullptr) return nothing_here(asked);
+  auto given = given_values::in_query(asked.request);
+  const auto name = given.text("name");
+  if (const auto wrong = given.fault()) return error_response(*wrong);
+  if (!name) return error_response(400, "the query parameter 'name' is missing, for example ?name=order/7");
+  if (auto no = refusal_to_see(asked, "/", *name)) return *no;
+  json::object out{{"failure", nullptr}};
+  if (const auto found = asked.node.durable->failure_of(*name))
+    out["failure"] = failure_as_json(*found, /*with_stack=*/true);
+  return json_response(out);
 }
 
 }  // namespace posthorn::http

@@ -1,5 +1,6 @@
 #include "durable/turns/failed_attempts.hpp"
 
+#include "base/stack_trace.hpp"
 #include "broker/interfaces/requests.hpp"
 #include "durable/actor_registry.hpp"
 #include "tests/durable/workflows/saga.hpp"
@@ -18,7 +19,7 @@ TEST_CASE("a step keeps only its last failed attempt, apart from other runs and 
   failed_attempts table;
   table.note(id_of_step("run/1", "7.2"), 1, "first", 10);
   table.note(id_of_step("run/1", "7.2"), 2, "second", 20);
-  table.note(id_of_step("run/1", "8.2"), 1, std::string(1000, 'x'), 30);
+  table.note(id_of_step("run/1", "8.2"), 1, std::string(5000, 'x'), 30);
   table.note(id_of_step("run/2", "7.2"), 5, "other", 40);
   const auto found = table.of_run("run/1");
   REQUIRE(found.size() == 2);
@@ -68,6 +69,16 @@ TEST_CASE_METHOD(world, "the failed attempts of an activity and of workers belon
   CHECK(found[1].step == 2);
   CHECK(found[1].count == 2);
   CHECK_THAT(found[1].reason, ContainsSubstring("no worker replied"));
+}
+
+TEST_CASE("a shortened reason keeps its innermost frames whole", "[workflow]") {
+  const std::string error(100, 'x'), frames = " | at inner | at middle | at outer";
+  CHECK(cut_reason("x" + frames, 35) == "x" + frames);
+  CHECK(cut_reason("x" + frames, 34) == "x | at inner | at middle | at ...");
+  CHECK(cut_reason(error + frames, 80) == error.substr(0, 46) + frames);
+  CHECK(cut_reason(error + frames, 40) == error.substr(0, 20) + " | at inner | at ...");
+  for (std::size_t size = 0; size < 140; ++size) CHECK(cut_reason(error + frames, size).size() <= size);
+  CHECK(without_stack(error + frames) == error);
 }
 
 }  // namespace failed_attempts_test
