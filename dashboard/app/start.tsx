@@ -63,6 +63,7 @@ const Groups = later(() => tables().then(module => module.Groups));
 const GroupPage = later(() => tables().then(module => module.GroupPage));
 const Trace = later(() => tables().then(module => module.Trace));
 const Actors = later(() => tables().then(module => module.Actors));
+const Services = later(() => tables().then(module => module.Services));
 const Workflows = later(() => tables().then(module => module.Workflows));
 const Flow = later(() => tables().then(module => module.Flow));
 const Links = later(() => tables().then(module => module.Links));
@@ -100,6 +101,8 @@ function Page() {
       return needs('administrator', 'Trace', Trace);
     case 'actors':
       return needs('monitoring', 'Durable actors', Actors);
+    case 'services':
+      return needs('monitoring', 'Services', Services);
     case 'workflows':
       return needs('monitoring', 'Workflows', Workflows);
     case 'links':

@@ -8,9 +8,10 @@ import { bodyOf, deathWord, editableText, type Message, stateWord } from '../liv
 import { usePath } from '../live/polled';
 import type { Consumer } from '../live/queue';
 import { Act } from '../parts/act';
+import { StackTrace } from '../parts/failure';
 import { openSheet } from '../parts/sheet';
 import { say } from '../parts/toasts';
-import { bytes, count, duration, printable, printableText, shortened } from '../parts/words';
+import { bytes, count, duration, printable, printableText, shortened, summaryOf } from '../parts/words';
 import { MoveSheet, type Way } from './move-sheet';
 
 const wholeMax = 1 << 20;
@@ -46,9 +47,10 @@ export function MessageFacts(props: Props & { mayMove: boolean }) {
     <>
       {message.death && (
         <div class="why">
-          <b>{message.death.text ? printable(message.death.text) : deathWord(message.death.reason)}</b>
+          <b>{message.death.text ? printable(summaryOf(message.death.text)) : deathWord(message.death.reason)}</b>
           <p>Dead-lettered from {shortened(actorLabel(message.death.queue), 60)}.</p>
           {!!handledBy && <p>The run {shortened(`${handledBy}`, 60)} has handled this failure.</p>}
+          <StackTrace text={message.death.text} />
         </div>
       )}
       {message.state === 'held' && <Holder vhost={props.vhost} id={message.consumer_id} />}

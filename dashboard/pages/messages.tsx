@@ -17,7 +17,7 @@ import { Filter, filterOf } from '../parts/filter';
 import { openSheet, Sheet } from '../parts/sheet';
 import { Empty } from '../parts/states';
 import { type Column, Table } from '../parts/table';
-import { bytes, count, counted, duration, printable, shortened } from '../parts/words';
+import { bytes, count, counted, duration, printable, shortened, summaryOf } from '../parts/words';
 import { MessageFacts } from './message-details';
 import { MoveSheet } from './move-sheet';
 
@@ -60,7 +60,7 @@ function columnsOf(isStream: boolean, hasDeaths: boolean, last: number): Column<
             title: 'Why',
             width: 'minmax(130px, 1.3fr)',
             from: 900,
-            cell: (one: Message) => one.death && shortened(one.death.text || deathWord(one.death.reason), 80),
+            cell: (one: Message) => one.death && shortened(summaryOf(one.death.text) || deathWord(one.death.reason), 80),
           },
         ]
       : []),
@@ -119,7 +119,7 @@ function Reasons({ queue, filter }: { queue: QueueRow; filter: string }) {
           aria-pressed={filter === group.filter}
           onClick={() => setQuery({ name: filter === group.filter ? null : group.filter, from: null }, 'push')}
         >
-          <b>{printable(group.text || deathWord(group.reason))}</b>
+          <b>{printable(summaryOf(group.text) || deathWord(group.reason))}</b>
           <em>{count(group.count)}</em>
           <span>
             from {shortened(group.queue, 40)}

@@ -7,7 +7,7 @@ import { isAdministrator, may } from '../app/session';
 import { deathWord, type Message } from '../live/message';
 import { usePath } from '../live/polled';
 import type { Problem } from '../live/protocol';
-import { bytes, shortened } from '../parts/words';
+import { bytes, shortened, summaryOf } from '../parts/words';
 
 export function Particulars({ problem }: { problem: Problem }) {
   if (problem.code === 'memory' || problem.code === 'disk') return <Largest />;
@@ -20,7 +20,7 @@ function Deaths({ vhost, queue }: { vhost: string; queue: string }) {
   const { value = [] } = usePath<Message[]>(`${apiPath('queues', vhost, queue, 'messages')}?count=50`, 30_000).answer
     .value;
   const reasons = new Set(
-    value.flatMap(({ death }) => (death ? shortened(`${death.text || deathWord(death.reason)} (${activityOf(death.queue)?.kind ?? death.queue})`) : [])),
+    value.flatMap(({ death }) => (death ? shortened(`${summaryOf(death.text) || deathWord(death.reason)} (${activityOf(death.queue)?.kind ?? death.queue})`) : [])),
   );
   return reasons.size > 0 ? <p>Reasons for the oldest: {[...reasons].slice(0, 3).join('; ')}</p> : null;
 }

@@ -13,6 +13,7 @@ import { usePath } from '../live/polled';
 import type { Actor } from '../live/protocol';
 import { useWatched, watchOne } from '../live/stores';
 import { Act, Open } from '../parts/act';
+import { LastFailure } from '../parts/failure';
 import { Fields } from '../parts/fields';
 import { kindOf, Shape } from '../parts/shapes';
 import { openSheet, Sheet } from '../parts/sheet';
@@ -113,6 +114,7 @@ function Why({ path, actor, failure, reason, severity }: WhyProps) {
   const next = failure?.next_try_at ?? actor?.next_try_at;
   const times = failure?.count ?? 0;
   const since = failure?.first_at ?? 0;
+  const durable = actor?.path.startsWith('/actors/') && mailboxOf(actor.path)?.[1];
   const others = reason?.paths.filter(one => one !== path) ?? [];
   return (
     <section class={`why ${severity}`}>
@@ -127,6 +129,7 @@ function Why({ path, actor, failure, reason, severity }: WhyProps) {
             ? `Next try ${next > Date.now() ? `in ${soon(next - Date.now())}` : 'now'}.`
             : 'It is being retried.'}
       </p>
+      {durable && <LastFailure name={durable} />}
       {others.length > 0 && (
         <details>
           <summary>{counted(others.length, 'other fails', 'others fail')} for the same reason</summary>

@@ -13,6 +13,7 @@ export { Links } from './links';
 export { Policies } from './policies';
 export { Queue } from './queue';
 export { Queues } from './queues';
+export { Services } from './services';
 export { StreamPage } from './stream';
 export { Streams } from './streams';
 export { TopicPage, Topics } from './topics';

@@ -101,3 +101,7 @@ export function hex(octets: Uint8Array, max = 4096): string {
   if (octets.length > max) lines.push(`… and ${count(octets.length - max)} more`);
   return lines.join('\n');
 }
+
+/** The reason of a failure may end with the frames of a stack trace: see base/stack_trace.hpp. */
+export const framePrefix = ' | at ';
+export const summaryOf = (reason: string): string => reason.split(framePrefix)[0]!;

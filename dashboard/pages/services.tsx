@@ -1,0 +1,50 @@
+// The list of services.
+
+import { link, names } from '../app/router';
+import { usePath } from '../live/polled';
+import { type Service, useKindLoads } from '../live/services';
+import { Shape } from '../parts/shapes';
+import { Answer, Command, Empty } from '../parts/states';
+import { shortened } from '../parts/words';
+import { ServicePage } from './service';
+import { hostsOf, loadOf, Records } from './service-parts';
+
+export function Services() {
+  const name = names.value[1];
+  return name ? <ServicePage key={name} name={name} /> : <ServiceList />;
+}
+
+function ServiceList() {
+  const loads = useKindLoads();
+  const rowOf = (service: Service) => ({
+    Service: <a href={link('services', service.name)}>{shortened(service.name)}</a>,
+    'Runs in': (
+      <>
+        {service.workers + service.programs.length === 0 && <Shape kind="bad" word="" />} {hostsOf(service)}
+      </>
+    ),
+    Release: shortened(service.current),
+    ...loadOf(service.kinds, loads),
+  });
+  return (
+    <>
+      <div class="bar">
+        <h1>Services</h1>
+      </div>
+      <Answer of={usePath<Service[]>('/api/services', 2000).answer.value}>
+        {all =>
+          all.length > 0 ? (
+            <div class="run">
+              <Records label="Services" rows={all.map(rowOf)} />
+            </div>
+          ) : (
+            <Empty title="No service yet">
+              <p>A service is a set of actors and workflows that are deployed together. To create one:</p>
+              <Command text="posthorn new shop" />
+            </Empty>
+          )
+        }
+      </Answer>
+    </>
+  );
+}
