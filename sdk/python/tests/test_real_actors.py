@@ -26,6 +26,9 @@ PROGRAM = """
             os.read(0, 1)
             return self.add()
 
+        def fail(self) -> None:
+            raise ValueError("sold out")
+
         def die(self) -> None:
             os._exit(7)
 
@@ -62,6 +65,14 @@ def call(real_node):
 
     with ThreadPoolExecutor() as pool, posthorn.Client(url=real_node.url, connect_timeout=60) as client:
         yield start
+
+
+def test_the_node_shows_the_stack_trace_of_a_failing_message(real_node):
+    with real_node.spawn(PROGRAM, KIND="failing"):
+        real_node.wait_for_kind("failing")
+        assert real_node.http("/api/actors/send", {"name": "failing/a", "type": "fail"})[0] == 204
+        path = "/api/actors/failure?name=failing/a"
+        until(lambda: "ValueError: sold out | at <string>:18 in fail" in str(real_node.http(path)))
 
 
 def test_sigterm_lets_a_running_handler_finish(real_node, call):

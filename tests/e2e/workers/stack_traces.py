@@ -19,7 +19,7 @@ await serve('shop', [actor('cart', { state: {}, on }), actor('coupon', { state: 
 def test_only_readers_get_the_frames(t):
     node = t.node()
     worker(t, node, FAULTY, "one")
-    command(t, node, "users", "add", "watcher", "--password", "secret", "--tags", "monitoring")
+    command(t, node, "users", "add", "watcher", "secret", "--tags", "monitoring")
 
     def get(path, login="guest:guest"):
         return request(node.http_port, "/api/" + path, login=login)
