@@ -58,6 +58,26 @@ describe('workflows and durable actors in a cluster', () => {
     assert.equal((await fetch(`${node.address}/api/workflows/booking/declined/attempts`, { headers })).status, 401);
   });
 
+  test('the overview has turns and runs, and pages and commands name an activity and its message', async () => {
+    type Counters = Record<'turns' | 'runs_started' | 'runs_completed' | 'runs_failed', number>;
+    await until(async () => {
+      const all = await node.ask<Counters[]>('GET', 'health/now?node=*');
+      const sum = (what: keyof Counters) => all.reduce((total, one) => total + one[what], 0);
+      return sum('turns') > customers && sum('runs_started') >= 4 && sum('runs_completed') && sum('runs_failed');
+    });
+    const { page } = await look(node, '/');
+    assert.deepEqual(await page.locator('.menu legend').allTextContents(), ['Services', 'Messaging', 'Cluster', 'Administration']);
+    await page.getByRole('link', { name: '3 open runs' }).waitFor();
+    for (const title of ['Turns per second', 'Runs per second'])
+      await page.locator('.timeline', { hasText: title }).locator('b', { hasText: /\d/ }).first().waitFor();
+    await visit(page, '/queues/%2F/card.dead');
+    await page.getByRole('row', { name: /card \(shard \d+\)/ }).first().click();
+    await page.locator('.facts').getByText('Charge', { exact: true }).waitFor();
+    const words = ['--url', node.address, 'messages', 'list', 'card.dead'];
+    const { stdout } = await promisify(execFile)(installed('posthorn'), words);
+    assert.match(stdout, /type Charge\n {2}died in activity card \(shard \d+\)/);
+  });
+
   test('runs are counted and listed by state, and the problem of a stopped one leads to it', async () => {
     const { page } = await look(node, '/workflows');
     // The stopped run also counts as running.
