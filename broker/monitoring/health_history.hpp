@@ -21,11 +21,24 @@ public:
   static constexpr std::int64_t interval_ms = 10'000;
   static constexpr std::size_t notes_max = 8640;
   // Rates and the sync latency are averages since the previous sample. `waiting` is `ready` without the messages that streams retain.
-  static constexpr std::array<std::string_view, 18> names{
-      "published_per_s", "confirmed_per_s", "delivered_per_s", "acknowledged_per_s", "syncs_per_s",
-      "sync_us",         "ready",           "unacknowledged",  "connections",        "channels",
-      "memory_bytes",    "disk_free_bytes", "waiting",         "turns_per_s",        "failed_turns_per_s",
-      "runs_started_per_s", "runs_completed_per_s", "runs_failed_per_s"};
+  static constexpr std::array<std::string_view, 18> names{"published_per_s",
+                                                          "confirmed_per_s",
+                                                          "delivered_per_s",
+                                                          "acknowledged_per_s",
+                                                          "syncs_per_s",
+                                                          "sync_us",
+                                                          "ready",
+                                                          "unacknowledged",
+                                                          "connections",
+                                                          "channels",
+                                                          "memory_bytes",
+                                                          "disk_free_bytes",
+                                                          "waiting",
+                                                          "turns_per_s",
+                                                          "failed_turns_per_s",
+                                                          "runs_started_per_s",
+                                                          "runs_completed_per_s",
+                                                          "runs_failed_per_s"};
 
   struct note {
     std::int64_t at = 0;  // milliseconds since 1970

@@ -110,7 +110,11 @@ async function findThings(text: string, signal: AbortSignal): Promise<Found[]> {
         href: `/access?user=${encodeURIComponent(name)}`,
         verbs: ['password', 'delete'],
       })),
-    ...durable.map(name => ({ kind: 'actor', name: actorLabel(name), href: `/actors?actor=${encodeURIComponent(name)}` })),
+    ...durable.map(name => ({
+      kind: 'actor',
+      name: actorLabel(name),
+      href: `/actors?actor=${encodeURIComponent(name)}`,
+    })),
     ...tree
       .filter(one => fits(one.path) && (isPath || !['queue', 'durable actor'].includes(one.kind)))
       .slice(0, most)

@@ -47,4 +47,5 @@ export const sections: Record<string, Entry[]> = {
 };
 export const entries = Object.values(sections).flat();
 export const seenEntries = (): Entry[] => entries.filter(entry => entry.isSeen());
-export const tabEntries = (): Entry[] => seenEntries().filter((entry, index) => (monitoring() ? entry.short : index < 3));
+export const tabEntries = (): Entry[] =>
+  seenEntries().filter((entry, index) => (monitoring() ? entry.short : index < 3));

@@ -169,7 +169,7 @@ function Tabs() {
     <nav class="tabs" aria-label="Pages">
       {isMoreOpen.value && (
         <div class="more">
-<Sections shown={rest} />
+          <Sections shown={rest} />
           <hr />
           <Settings />
         </div>

@@ -1,9 +1,9 @@
 // The cluster's health, and what it was since the page was opened, up to 15 minutes ago. The header needs it on every page, so it is followed as long as somebody is
 // signed in.
 
-import { noteActivities } from './names';
 import { computed, effect, signal } from '@preact/signals';
 import { chosenNode } from '../app/scope';
+import { noteActivities } from './names';
 import { mergeFailures } from './problems';
 import type { Health, Problem } from './protocol';
 import { type Sample, sampleOf, spanMs } from './samples';

@@ -1,6 +1,5 @@
 // The inside of one durable actor: its state, its mailbox, its journal, its reminders and its timers.
 
-import { actorLabel } from '../live/names';
 import type { ComponentChildren } from 'preact';
 import { useRef } from 'preact/hooks';
 import { apiPath, ask } from '../app/api';
@@ -9,6 +8,7 @@ import { isAdministrator, may } from '../app/session';
 import type { DurableActor } from '../live/durable';
 import { isInternal } from '../live/durable';
 import { bodyOf, type Message } from '../live/message';
+import { actorLabel } from '../live/names';
 import { usePath, usePoll } from '../live/polled';
 import type { Failure } from '../live/protocol';
 import { Act, Open } from '../parts/act';
@@ -221,7 +221,12 @@ function Mailbox({ name, waiting }: { name: string; waiting: number }) {
       aside={waiting > 0 ? <a href={link('queues', '/', name)}>{count(waiting)} waiting</a> : 'empty'}
     >
       {first.answer.value.value?.map(one => (
-        <Entry key={one.place} title={one.type_name ?? one.type} aside={`position ${count(one.place)}`} body={bodyOf(one).line} />
+        <Entry
+          key={one.place}
+          title={one.type_name ?? one.type}
+          aside={`position ${count(one.place)}`}
+          body={bodyOf(one).line}
+        />
       ))}
     </Part>
   );

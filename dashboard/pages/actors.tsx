@@ -162,7 +162,12 @@ export function Actors() {
             <Table
               label="Durable actors"
               columns={[
-                { title: 'Name', sort: 'name', width: 'minmax(110px, 2fr)', cell: row => shortened(actorLabel(row.name), 80) },
+                {
+                  title: 'Name',
+                  sort: 'name',
+                  width: 'minmax(110px, 2fr)',
+                  cell: row => shortened(actorLabel(row.name), 80),
+                },
                 { title: 'State', width: 'minmax(76px, 1fr)', cell: stateOf },
                 ...withNode<ListedActor>(figures),
               ]}

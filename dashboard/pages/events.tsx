@@ -1,6 +1,5 @@
 // What happened at 03:07?
 
-import { actorLabel } from '../live/names';
 import { ask } from '../app/api';
 import { useOrder } from '../app/orders';
 import { address, go, setQuery } from '../app/router';
@@ -8,6 +7,7 @@ import { isAdministrator } from '../app/session';
 import { isUtc } from '../app/settings';
 import { type NodeEvent as Event, eventKey, eventsKept, useEvents } from '../live/events';
 import { useWhole } from '../live/lists';
+import { actorLabel } from '../live/names';
 import { usePath } from '../live/polled';
 import { hello } from '../live/socket';
 import { Open } from '../parts/act';

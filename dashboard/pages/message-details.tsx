@@ -1,10 +1,10 @@
 // One message, with all that is known of it and what can be done to it.
 
-import { actorLabel } from '../live/names';
 import { useState } from 'preact/hooks';
 import { apiPath, ask } from '../app/api';
 import { link } from '../app/router';
 import { bodyOf, deathWord, editableText, type Message, stateWord } from '../live/message';
+import { actorLabel } from '../live/names';
 import { usePath } from '../live/polled';
 import type { Consumer } from '../live/queue';
 import { Act } from '../parts/act';
@@ -104,7 +104,9 @@ function factsOf(message: Message): [string, string][] {
     ['state', stateWord(message)],
     ['age', message.age_ms === undefined ? '' : duration(message.age_ms)],
     ['failures', message.failures ? count(message.failures) : ''],
-    ...Object.entries({ ...properties, type: message.type_name ?? message.type }).map(([name, value]): [string, unknown] => [name.replace('_', ' '), value]),
+    ...Object.entries({ ...properties, type: message.type_name ?? message.type }).map(
+      ([name, value]): [string, unknown] => [name.replace('_', ' '), value],
+    ),
     // The box above the body tells of its death.
     ...Object.entries(headers ?? {}).filter(([name]) => !/^x-(first|last)-death-/.test(name)),
   ];

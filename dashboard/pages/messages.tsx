@@ -1,6 +1,5 @@
 // This list shows the messages of a queue. Looking changes nothing: no delivery, no mark, no order.
 
-import { actorLabel } from '../live/names';
 import { useEffect, useState } from 'preact/hooks';
 import { apiPath } from '../app/api';
 import { useKey } from '../app/keys';
@@ -9,6 +8,7 @@ import { isAdministrator, may } from '../app/session';
 import { isNarrow } from '../app/settings';
 import { useWhole } from '../live/lists';
 import { bodyOf, type DeathGroup, deathWord, type Message, stateWord } from '../live/message';
+import { actorLabel } from '../live/names';
 import { type Polled, refreshCount, usePath } from '../live/polled';
 import type { QueueRow } from '../live/queue';
 import { useScan } from '../live/scan';
@@ -31,7 +31,8 @@ export const mayTake = ({ vhost, name, exclusive, arguments: given }: QueueRow):
 export const mayMove = (queue: QueueRow): boolean =>
   queue.type !== 'stream' && mayTake(queue) && (isAdministrator.value || may('write', queue.vhost, 'amq.default'));
 
-const origin = (message: Message): string => actorLabel(message.death?.queue ?? '') || message.exchange || 'default exchange';
+const origin = (message: Message): string =>
+  actorLabel(message.death?.queue ?? '') || message.exchange || 'default exchange';
 
 function columnsOf(isStream: boolean, hasDeaths: boolean, last: number): Column<Message>[] {
   return [
@@ -60,7 +61,8 @@ function columnsOf(isStream: boolean, hasDeaths: boolean, last: number): Column<
             title: 'Why',
             width: 'minmax(130px, 1.3fr)',
             from: 900,
-            cell: (one: Message) => one.death && shortened(summaryOf(one.death.text) || deathWord(one.death.reason), 80),
+            cell: (one: Message) =>
+              one.death && shortened(summaryOf(one.death.text) || deathWord(one.death.reason), 80),
           },
         ]
       : []),

@@ -1,10 +1,10 @@
 // Some problems need more than a sentence: the largest queues, the consumers that do not answer, why letters died.
 
-import { activityOf } from '../live/names';
 import { apiPath } from '../app/api';
 import { link } from '../app/link';
 import { isAdministrator, may } from '../app/session';
 import { deathWord, type Message } from '../live/message';
+import { activityOf } from '../live/names';
 import { usePath } from '../live/polled';
 import type { Problem } from '../live/protocol';
 import { bytes, shortened, summaryOf } from '../parts/words';
@@ -20,7 +20,13 @@ function Deaths({ vhost, queue }: { vhost: string; queue: string }) {
   const { value = [] } = usePath<Message[]>(`${apiPath('queues', vhost, queue, 'messages')}?count=50`, 30_000).answer
     .value;
   const reasons = new Set(
-    value.flatMap(({ death }) => (death ? shortened(`${summaryOf(death.text) || deathWord(death.reason)} (${activityOf(death.queue)?.kind ?? death.queue})`) : [])),
+    value.flatMap(({ death }) =>
+      death
+        ? shortened(
+            `${summaryOf(death.text) || deathWord(death.reason)} (${activityOf(death.queue)?.kind ?? death.queue})`,
+          )
+        : [],
+    ),
   );
   return reasons.size > 0 ? <p>Reasons for the oldest: {[...reasons].slice(0, 3).join('; ')}</p> : null;
 }

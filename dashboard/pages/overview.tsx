@@ -92,7 +92,8 @@ function About() {
           ) : (
             `Up for ${duration(uptime)}`
           )}
-          , with <OpenRuns /><a href="/queues">{counted(queues, 'queue')}</a>,{' '}
+          , with <OpenRuns />
+          <a href="/queues">{counted(queues, 'queue')}</a>,{' '}
           <a href="/connections">{counted(total(last, node, 'connections') ?? 0, 'connection')}</a> and{' '}
           {counted(total(last, node, 'consumers') ?? 0, 'consumer')}.
         </>
@@ -104,13 +105,22 @@ function About() {
 }
 
 function OpenRuns() {
-  const { value } = usePath<{ workflows: { runs: Record<string, Count> }[] }>(`/api/workflows?${nodeQuery.value}`, 10_000).answer.value;
+  const { value } = usePath<{ workflows: { runs: Record<string, Count> }[] }>(
+    `/api/workflows?${nodeQuery.value}`,
+    10_000,
+  ).answer.value;
   const open = value?.workflows.flatMap(({ runs }) => [runs.running!, runs.compensating!]) ?? [];
   const sum = open.reduce((all, one) => all + one.count, 0);
-  return open.length > 0 && (
-    <>
-      <a href="/workflows">{open.some(one => !one.exact) && 'at least '}{counted(sum, 'open run')}</a>,{' '}
-    </>
+  return (
+    open.length > 0 && (
+      <>
+        <a href="/workflows">
+          {open.some(one => !one.exact) && 'at least '}
+          {counted(sum, 'open run')}
+        </a>
+        ,{' '}
+      </>
+    )
   );
 }
 
@@ -215,8 +225,15 @@ function Charts() {
   };
   return (
     <div class="charts">
-      {counters('Turns per second', [['turns', 'all', 'accent'], ['failed_turns', 'failed', 'bad']])}
-      {counters('Runs per second', [['runs_started', 'new', 'muted'], ['runs_completed', 'done', 'accent'], ['runs_failed', 'failed', 'bad']])}
+      {counters('Turns per second', [
+        ['turns', 'all', 'accent'],
+        ['failed_turns', 'failed', 'bad'],
+      ])}
+      {counters('Runs per second', [
+        ['runs_started', 'new', 'muted'],
+        ['runs_completed', 'done', 'accent'],
+        ['runs_failed', 'failed', 'bad'],
+      ])}
       <Timeline
         title="Messages per second"
         lines={[

@@ -1,9 +1,9 @@
 // The messages on which durable actors fail go to the queue `parked`, so that the actors go on.
 
-import { actorLabel } from '../live/names';
 import { apiPath, ask } from '../app/api';
 import { link } from '../app/router';
 import type { Move, MovePlan } from '../live/moves';
+import { actorLabel } from '../live/names';
 import { usePoll } from '../live/polled';
 import { Act } from '../parts/act';
 import { untilOver } from '../parts/moves';

@@ -1,6 +1,5 @@
 // One actor: why it fails, on which message, and what can be done.
 
-import { activityOf } from '../live/names';
 import { useMemo } from 'preact/hooks';
 import { apiPath } from '../app/api';
 import { useKey } from '../app/keys';
@@ -9,6 +8,7 @@ import { useOrder } from '../app/orders';
 import { isAdministrator, may } from '../app/session';
 import { isNarrow } from '../app/settings';
 import { bodyOf, type Message as MessageRow } from '../live/message';
+import { activityOf } from '../live/names';
 import { usePath } from '../live/polled';
 import type { Actor } from '../live/protocol';
 import { useWatched, watchOne } from '../live/stores';

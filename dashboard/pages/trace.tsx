@@ -1,12 +1,12 @@
 // Where did this message go?
 
-import { actorLabel } from '../live/names';
 import { useEffect, useRef, useState } from 'preact/hooks';
 import { ask, reasonOf } from '../app/api';
 import { address, setQuery } from '../app/router';
 import { nodeQuery } from '../app/scope';
 import { isNarrow, tracerAddress } from '../app/settings';
 import { useWhole } from '../live/lists';
+import { actorLabel } from '../live/names';
 import { refresh, usePath, usePoll } from '../live/polled';
 import { hello, isOnline } from '../live/socket';
 import { type Station, type TraceAnswer, type Traced, traceIdOf, tracerLink } from '../live/trace';
@@ -34,7 +34,8 @@ const choose = (number: number, node: string) =>
 
 const lastOf = ({ last }: Row) => (
   <>
-    <Shape kind={shapeOf(last)} word="" /> {wordOf(last)} <span class="muted">{shortened(actorLabel(last.where), 40)}</span>
+    <Shape kind={shapeOf(last)} word="" /> {wordOf(last)}{' '}
+    <span class="muted">{shortened(actorLabel(last.where), 40)}</span>
   </>
 );
 
@@ -47,7 +48,12 @@ const columns: Column<Row>[] = [
     width: 'minmax(70px, 1fr)',
     cell: row => shortened(row.exchange) || <span class="muted">default</span>,
   },
-  { title: 'Key', sort: 'routing_key', width: 'minmax(80px, 1fr)', cell: row => shortened(actorLabel(row.routing_key)) },
+  {
+    title: 'Key',
+    sort: 'routing_key',
+    width: 'minmax(80px, 1fr)',
+    cell: row => shortened(actorLabel(row.routing_key)),
+  },
   { title: 'Last stage', width: 'minmax(150px, 2fr)', cell: lastOf },
   { title: 'After', sort: 'took', width: '80px', isNumber: true, cell: row => micros(row.took) },
 ];

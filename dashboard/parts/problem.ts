@@ -1,7 +1,7 @@
 // Each problem gets a sentence, and a place where one mends it. The node decides what is a problem.
 
-import { activityOf, actorLabel } from '../live/names';
 import { link } from '../app/link';
+import { activityOf, actorLabel } from '../live/names';
 import type { Problem } from '../live/protocol';
 import { count, counted, printable, shortened } from './words';
 
@@ -47,7 +47,8 @@ export function actorName(path: string): string {
 /** Many fail alike: those of the same kind, or in the same group. */
 function alike(problem: Problem): string {
   const [area, second] = namesIn(problem.path ?? '');
-  if (activityOf(problem.path ?? '')) return `${count(problem.count ?? 1)} queues of the activity ${shortened(second!, 30)}`;
+  if (activityOf(problem.path ?? ''))
+    return `${count(problem.count ?? 1)} queues of the activity ${shortened(second!, 30)}`;
   const group = (area === 'actors' || area === 'user') && second ? ` ${shortened(second, 30)} actors` : ' actors';
   return `${count(problem.count ?? 1)}${group}`;
 }
@@ -132,7 +133,8 @@ function tellOfNode(problem: Problem): ToldProblem {
         detail,
       };
     case 'failing':
-      if (activity) return { ...seen, title: `The activity ${shortened(activity.kind)} is failing and retrying`, detail };
+      if (activity)
+        return { ...seen, title: `The activity ${shortened(activity.kind)} is failing and retrying`, detail };
       return {
         ...seen,
         title: many
@@ -151,7 +153,9 @@ function tellOfNode(problem: Problem): ToldProblem {
         ...seen,
         href: many ? `${link('workflows', kind)}?state=${state}` : link('workflows', kind, id.join('/')),
         look: many ? 'See the runs' : 'See the run',
-        title: many ? `${count(problem.count!)} runs of ${shortened(kind, 30)} have ${what}` : `The run ${actorName(path)} has ${what}`,
+        title: many
+          ? `${count(problem.count!)} runs of ${shortened(kind, 30)} have ${what}`
+          : `The run ${actorName(path)} has ${what}`,
         detail,
       };
     }

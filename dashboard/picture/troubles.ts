@@ -172,7 +172,8 @@ function titleOf(paths: readonly string[], severity: 'bad' | 'trying'): string {
   if (paths.length === 1) return `${nameOf(first)} ${severity === 'bad' ? 'has failed permanently' : 'is failing'}`;
   const parent = parentOf(localPath(first));
   const isFamily = paths.every(path => parentOf(localPath(path)) === parent);
-  if (isFamily && severity === 'trying' && activityOf(localPath(first))) return `The activity ${readable(lastName(parent))} is failing`;
+  if (isFamily && severity === 'trying' && activityOf(localPath(first)))
+    return `The activity ${readable(lastName(parent))} is failing`;
   const of = isFamily ? ` ${readable(lastName(parent)) || 'top-level'} actors` : '';
   return `${paths.length.toLocaleString()}${of} ${severity === 'bad' ? 'have failed permanently' : 'are failing with the same error'}`;
 }

@@ -86,7 +86,11 @@ longTest(
     await page.locator('.flow-map .link-down', { hasText: 'Upstream paris' }).getByText(reason).waitFor();
     await checkFitness(page);
     await visit(page, '/');
-    await page.getByRole('listitem').filter({ hasText: 'A shovel or upstream is' }).getByRole('link', { name: 'Inspect' }).click();
+    await page
+      .getByRole('listitem')
+      .filter({ hasText: 'A shovel or upstream is' })
+      .getByRole('link', { name: 'Inspect' })
+      .click();
     await rowOf(page, 'paris').click();
     await press(page, 'Delete the upstream…');
     await press(page, 'Delete it');

@@ -66,12 +66,20 @@ describe('workflows and durable actors in a cluster', () => {
       return sum('turns') > customers && sum('runs_started') >= 4 && sum('runs_completed') && sum('runs_failed');
     });
     const { page } = await look(node, '/');
-    assert.deepEqual(await page.locator('.menu legend').allTextContents(), ['Services', 'Messaging', 'Cluster', 'Administration']);
+    assert.deepEqual(await page.locator('.menu legend').allTextContents(), [
+      'Services',
+      'Messaging',
+      'Cluster',
+      'Administration',
+    ]);
     await page.getByRole('link', { name: '3 open runs' }).waitFor();
     for (const title of ['Turns per second', 'Runs per second'])
       await page.locator('.timeline', { hasText: title }).locator('b', { hasText: /\d/ }).first().waitFor();
     await visit(page, '/queues/%2F/card.dead');
-    await page.getByRole('row', { name: /card \(shard \d+\)/ }).first().click();
+    await page
+      .getByRole('row', { name: /card \(shard \d+\)/ })
+      .first()
+      .click();
     await page.locator('.facts').getByText('Charge', { exact: true }).waitFor();
     const words = ['--url', node.address, 'messages', 'list', 'card.dead'];
     const { stdout } = await promisify(execFile)(installed('posthorn'), words);

@@ -200,8 +200,9 @@ TEST_CASE("an event that the program does not know stops the actor, and not its 
   CHECK(b.ask().amount == 6);
   b.reopen_as(kind);
   b.send(4);
-  CHECK(b.failed_with("event 1 of actor 'lab/1', of type Deposit"
-                      ", is not known to the kind 'lab': start a program whose kind has on_event for it"));
+  CHECK(
+      b.failed_with("event 1 of actor 'lab/1', of type Deposit"
+                    ", is not known to the kind 'lab': start a program whose kind has on_event for it"));
   b.send(5);  // the mailbox takes it
   CHECK(history(b) == count(1, 3));
   b.reopen_as(every(100));
@@ -218,8 +219,9 @@ TEST_CASE("an event that cannot be applied when the actor wakes stops it, with i
     });
   });
   b.send(4);
-  CHECK(b.failed_with("event 2 of actor 'lab/1', of type Deposit"
-                      ", cannot be applied: two is not liked"));
+  CHECK(
+      b.failed_with("event 2 of actor 'lab/1', of type Deposit"
+                    ", cannot be applied: two is not liked"));
 }
 
 TEST_CASE("an event that is missing from the store is damage", "[journal]") {
