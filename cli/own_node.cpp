@@ -28,6 +28,7 @@ directory_guess guess_data_directory(const node_choice& given) {
   auto sources = sources_of_process();
   // A mistake in another setting must not hide the directory.
   std::erase_if(sources.environment, [](const auto& each) { return each.first != data_dir_variable; });
+  sources.skips_added_tables = true;
   directory_guess out{{}, !sources.environment.empty() || sources.file.has_value()};
   const auto add = [&] {
     if (const auto read = load_settings(sources)) out.candidates.push_back(read->values.node_data_dir);

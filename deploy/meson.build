@@ -46,7 +46,8 @@ endif
 if is_variable('actors_dep')
   posthorn_parts = [hot_libraries, amqp_client, client, worker_client, posthorn_api, cluster_simulator, durable_controls,
     access_cold, persist_cold, broker_cold, durable_cold, cluster_core_cold, cluster_cold, gateway_cold, management_api_cold, management_cold,
-    mailbox_schema, persist_schema, lease_schema, cluster_messages, link_actor_schema, mqtt_schema, management_schema]
+    mailbox_schema, persist_schema, lease_schema, cluster_messages, link_actor_schema, mqtt_schema, management_schema,
+    posthorn_run, node, node_base, test_server]
   header_folders = ['base', 'mailbox', 'access', 'persist', 'actors', 'net', 'broker', 'durable', 'cluster', 'gateway', 'client', 'management',
     'posthorn', 'dashboard/assets.hpp']
   if meson.is_subproject()
@@ -76,7 +77,9 @@ if is_variable('actors_dep')
   posthorn_library = shared_library('posthorn',
     link_whole: posthorn_parts,
     dependencies: [resolver_dep, capnp_dep, capnp_json_dep, lmdb_dep, openssl_dep, sodium_dep, re2_dep, compression_deps, threads_dep,
-      cctz_dep, cjose_dep, ldap_deps, caf_dep.partial_dependency(compile_args: true)],
+      cctz_dep, cjose_dep, ldap_deps, toml_dep, spdlog_dep, caf_dep.partial_dependency(compile_args: true)],
+    link_args: '-Wl,--version-script=' + meson.current_source_dir() / 'libposthorn.map',
+    link_depends: 'libposthorn.map',
     version: meson.project_version(),
     soversion: '0',
     install: true)

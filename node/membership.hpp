@@ -45,6 +45,7 @@ public:
   result<void> prepare(broker_settings& wanted);
   // Returns null on a standalone node.
   [[nodiscard]] cluster::cluster_node* part() const noexcept { return part_.get(); }
+  [[nodiscard]] std::shared_ptr<cluster::cluster_node> shared_part() const noexcept { return part_; }
   // Returns the address at which other nodes reach this one. It is empty on a standalone node.
   [[nodiscard]] std::string address() const;
   // Returns true if the store's users come from a cluster, so that the node must not create an initial user.

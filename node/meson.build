@@ -1,4 +1,4 @@
-# posthornd. All but its main function is in libraries, so that tests can reach it.
+# posthornd. All but its main function is in libraries, which `posthorn::run` and the tests use too.
 
 # `posthorn init` writes the file that an installation begins with.
 configure_file(input: 'sample_settings.hpp.in', output: 'sample_settings.hpp',
@@ -11,7 +11,7 @@ node_base = static_library('node_base',
   'config/rabbitmq_formation.cpp', 'config/setting_faults.cpp', 'config/setting_table.cpp', 'config/setting_value.cpp',
   'config/settings.cpp', 'config/settings_file.cpp', 'config/settings_given.cpp', 'config/endpoint_setting.cpp',
   'config/config_term.cpp', 'config/login_setting.cpp', 'config/rabbitmq_ldap_queries.cpp', 'config/rabbitmq_logins.cpp',
-  'config/process_setting.cpp',
+  'config/process_setting.cpp', 'config/added_settings.cpp',
   include_directories: root_inc, cpp_args: version_args,
   dependencies: [access_dep, cluster_core_dep, amqp091_codec_dep, cli11_dep, toml_dep, spdlog_dep], override_options: cold_code,
   cpp_pch: small_pch['json'])
@@ -30,11 +30,15 @@ node = static_library('node',
   'store_change.cpp',
   'config/auth_config.cpp', 'config/otlp_config.cpp', 'config/part_settings.cpp', 'config/protocol_settings.cpp',
   'processes/child_process.cpp', 'processes/process_run.cpp', 'processes/run_connection.cpp',
-  'processes/supervised_program.cpp', 'processes/worker_processes.cpp',
+  'processes/supervised_program.cpp', 'processes/worker_processes.cpp', 'worker_mode.cpp',
   include_directories: root_inc, dependencies: [node_base_dep, management_dep, spdlog_dep], override_options: cold_code,
   cpp_pch: small_pch['broker'])
 node_dep = declare_dependency(link_with: [node, test_server], include_directories: root_inc,
   dependencies: [node_base_dep, management_dep, hot_first_dep])
+
+if not is_product
+  subdir_done()
+endif
 
 posthornd_program = executable('posthornd', 'posthornd.cpp', include_directories: root_inc, dependencies: node_dep,
   install: true, install_tag: 'node')

@@ -26,6 +26,7 @@
 #include "net/http/server.hpp"
 #include "node/admin_socket.hpp"
 #include "node/announcement.hpp"
+#include "node/config/added_settings.hpp"
 #include "node/config/auth_config.hpp"
 #include "node/config/log.hpp"
 #include "node/config/otlp_config.hpp"
@@ -69,6 +70,7 @@ constexpr std::size_t idle_memory_max = std::size_t{8} << 20;
 constexpr auto stop_time = 4500ms;
 // How long clients may take to answer connection.close.
 constexpr auto client_timeout = 1000ms;
+constexpr auto program_retry_delay = 1s;
 
 // Each connection is a file. What the administrator allows is there to be used.
 void raise_file_limit() {
@@ -81,16 +83,19 @@ void raise_file_limit() {
 // Everything of one node that runs. Built from top to bottom, and taken down from bottom to top.
 class running_node {
 public:
-  running_node(const settings& chosen, const settings_reader& read_again, const fault_plan& faults)
+  running_node(const settings& chosen, const settings_reader& read_again, const fault_plan& faults,
+               const node_program& program)
       : settings_{chosen},
         read_again_{read_again},
         faults_{faults},
+        program_{program},
         log_{std::cerr, chosen.level, chosen.format},
         status_{chosen.node_name} {
     administration_.audit_by([this](const http::audit_entry& entry) { write_audit(log_, entry); });
   }
 
   ~running_node() {
+    stop_program();
     outside_.stop();
     if (outside_thread_.joinable()) outside_thread_.join();
     if (http_ != nullptr) http_->stop();
@@ -105,7 +110,7 @@ public:
   running_node(const running_node&) = delete;
   running_node& operator=(const running_node&) = delete;
 
-  int run(const node_addition& add) {
+  int run() {
     for (const auto& hint : settings_.hints) log_.write(log_level::info, hint);
     raise_file_limit();
     std::signal(SIGPIPE, SIG_IGN);
@@ -160,29 +165,23 @@ public:
     const auto on_run = [this](int descriptor) { processes_.serve_command(descriptor); };
     admin_ = open_admin_socket(outside_, {settings_.node_data_dir, *http_, management, limits, on_run}, log_);
     if (membership_.is_forgotten()) peers_.mark_forgotten();
-    // A program begins on a standby when that is promoted, and on a forgotten node when that is reset.
-    const bool serves = !membership_.is_standby() && !membership_.is_forgotten();
-    if (const auto added = add && serves ? add(*broker_) : result<void>{}; !added)
-      return to_int(fail(exit_code_of(added.error()), added.error().text));
+    if (const auto code = start_program()) return to_int(*code);
     if (const auto code = start_amqp(); code != exit_code::ok) return to_int(code);
     announce();
     asio::post(outside_, [this] { watch_idle_memory(); });
-    stop_asked_.get_future().wait();
+    stop_request_.wait();
     return to_int(stop());
   }
 
-  [[nodiscard]] bool starts_anew() const noexcept { return starts_anew_ && !is_signalled_; }
+  [[nodiscard]] bool starts_anew() const noexcept { return starts_anew_ && !must_exit_; }
   // Nothing: the program does not stay when the node has stopped.
   [[nodiscard]] std::optional<node_standing> stays_as() const {
-    return is_signalled_ ? std::nullopt : standing_;
+    return must_exit_ ? std::nullopt : standing_;
   }
 
 private:
   exit_code fail(exit_code code, const std::string& text) {
-    if (settings_.format == log_format::json)
-      log_.write(log_level::error, text);
-    else
-      std::cerr << "posthornd: " << text << '\n';
+    report_failure(settings_, log_, text);
     return code;
   }
 
@@ -272,7 +271,7 @@ private:
       return found;
     };
     const auto began = std::chrono::steady_clock::now();
-    damage_guard_.emplace("posthornd", settings_.node_data_dir);
+    damage_guard_.emplace(settings_.program_name.c_str(), settings_.node_data_dir);
     auto started = broker::start(std::move(wanted));
     if (!started || (*started)->unread_queue_count() == 0) damage_guard_.reset();
     if (!started) {
@@ -307,6 +306,38 @@ private:
     log_.write(log_level::info, "the node waits for its cluster");
     status_.tell_stage(node_status::stage::waiting_for_cluster);
     start_.on_waiting_for_cluster();
+  }
+
+  // Returns nullopt if the start goes on.
+  std::optional<exit_code> start_program() {
+    // A program begins on a standby when that is promoted, and on a forgotten node when that is reset.
+    if (membership_.is_standby() || membership_.is_forgotten()) return std::nullopt;
+    has_started_program_ = true;
+    const node_handles handles{*broker_, membership_.shared_part(),
+                               [this] { asio::post(outside_, [this] { on_exit_request(); }); }};
+    std::string last_reason;
+    do {
+      const auto started = program_.start(handles);
+      if (started) return std::nullopt;
+      const auto& why = started.error();
+      if (!handles.part || (why.code != errc::overloaded && why.code != errc::unreachable))
+        return fail(exit_code_of(why), why.text);
+      if (last_reason.empty()) on_waiting_for_cluster();
+      if (std::exchange(last_reason, why.text) != why.text)
+        log_.write(log_level::warning, "the service cannot start yet, and is retried: " + why.text);
+    } while (stop_request_.wait_for(program_retry_delay) == std::future_status::timeout);
+    return stop();
+  }
+
+  void stop_program() {
+    if (std::exchange(has_started_program_, false)) program_.stop();
+  }
+
+  // A request from the program's `stop` must not turn a restart into an exit.
+  void on_exit_request() {
+    if (is_stopping_) return;
+    must_exit_ = true;
+    ask_to_stop("its program");
   }
 
   exit_code start_amqp() {
@@ -399,6 +430,7 @@ private:
       log_.write(log_level::warning, name + " again: exiting immediately");
       std::_Exit(128 + signal);
     }
+    must_exit_ = true;
     log_.write(log_level::info, name + ": the node stops");
     // Nobody was promised anything yet, and the store is sound at every moment.
     if (is_starting_) std::_Exit(to_int(exit_code::ok));
@@ -444,6 +476,11 @@ private:
       keep_settings_event(row->name(), row->live ? "changed" : "changed, and needs a restart");
       if (row->live) continue;
       log_.write(log_level::warning, "SIGHUP: a changed setting needs a restart", {{"key", row->name()}});
+    }
+    for (const auto& name : changed_added_settings(settings_, read->values)) {
+      has_change = true;
+      keep_settings_event(name, "changed, and needs a restart");
+      log_.write(log_level::warning, "SIGHUP: a changed setting needs a restart", {{"key", name}});
     }
     if (read->values.level != settings_.level) {
       settings_.level = read->values.level;
@@ -501,8 +538,9 @@ private:
   }
 
   exit_code stop() {
-    tell_service(log_, is_signalled_ ? "STOPPING=1\nSTATUS=stopping" : "RELOADING=1\nSTATUS=restarting");
+    tell_service(log_, must_exit_ ? "STOPPING=1\nSTATUS=stopping" : "RELOADING=1\nSTATUS=restarting");
     drain_processes();
+    stop_program();
     close_http();
     key_reloader_.stop();
     const auto has_changed = membership_.record_change();
@@ -555,6 +593,8 @@ private:
   settings settings_;  // from the start of `outside_thread_` on, its level is that thread's
   const settings_reader& read_again_;
   const fault_plan faults_;
+  const node_program& program_;
+  bool has_started_program_ = false;
   node_log log_;
   // These serve the HTTP connections and the calls of actors. They outlive all that may hold a connection.
   net::io_threads http_threads_{static_cast<unsigned>(settings_.threads_io)};
@@ -585,6 +625,7 @@ private:
   std::string stop_cause_ = "its program";  // is set before the stop is asked for
   std::atomic<bool> is_starting_ = true;
   std::atomic<bool> is_signalled_ = false;
+  std::atomic<bool> must_exit_ = false;  // A signal or the program has asked for it.
   bool starts_anew_ = false;
   std::optional<node_standing> standing_;
   start_watch start_{outside_, log_};
@@ -595,6 +636,7 @@ private:
   };
   node_membership membership_{settings_, log_, later_, [this] { on_change_of_cluster(); }};
   std::promise<void> stop_asked_;
+  std::future<void> stop_request_ = stop_asked_.get_future();
   std::unique_ptr<http::live_server> live_door_;
   std::unique_ptr<http::server> http_, metrics_;
   std::unique_ptr<admin_socket> admin_;
@@ -611,11 +653,11 @@ private:
 }  // namespace
 
 std::optional<int> run_node(const settings& chosen, const settings_reader& read_again,
-                            const fault_plan& faults, const node_addition& add) {
+                            const fault_plan& faults, const node_program& program) {
   std::optional<node_standing> standing;
   {
-    running_node node{chosen, read_again, faults};
-    const int code = node.run(add);
+    running_node node{chosen, read_again, faults, program};
+    const int code = node.run();
     if (node.starts_anew()) return std::nullopt;
     standing = node.stays_as();
     if (!standing) return code;

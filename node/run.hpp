@@ -3,19 +3,11 @@
 
 #include "broker/node_context.hpp"
 #include "node/config/settings.hpp"
+#include "node/node_program.hpp"
 
-#include <functional>
 #include <optional>
 
 namespace posthorn {
-
-class broker;
-
-// A test program adds its kinds of actors by this, before the node takes clients.
-using node_addition = std::function<result<void>(broker&)>;
-
-// Reads the settings again, as on SIGHUP.
-using settings_reader = std::function<result<effective_settings>()>;
 
 // Returns what the process is to end with, once a signal ended the node or it could not start; then it has said why,
 // in one sentence, on standard error. Installs signal handlers, so it is called once in a process.
@@ -26,6 +18,6 @@ using settings_reader = std::function<result<effective_settings>()>;
 //   the same again    end at once; what was confirmed is safe
 //   SIGHUP            read the settings again, and apply those that can change while the node runs
 [[nodiscard]] std::optional<int> run_node(const settings& chosen, const settings_reader& read_again,
-                                          const fault_plan& faults, const node_addition& add = {});
+                                          const fault_plan& faults, const node_program& program);
 
 }  // namespace posthorn

@@ -5,6 +5,8 @@
 
 #include <unistd.h>
 
+#include <iostream>
+
 namespace posthorn {
 
 exit_code exit_code_of(const error& failure) {
@@ -20,6 +22,13 @@ exit_code exit_code_of(const error& failure) {
 
 exit_code exit_code_of_port(const error& failure) {
   return failure.code == errc::refused ? exit_code::no_permission : exit_code_of(failure);
+}
+
+void report_failure(const settings& chosen, node_log& log, const std::string& text) {
+  if (chosen.format == log_format::json)
+    log.write(log_level::error, text);
+  else
+    std::cerr << chosen.program_name << ": " << text << '\n';
 }
 
 std::optional<start_failure> prepare_data_directory(const std::filesystem::path& directory) {

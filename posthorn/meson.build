@@ -12,3 +12,9 @@ if get_option('sanitize') == 'address' and cpp.get_id() == 'clang' and cpp.versi
 endif
 posthorn_api_dep = declare_dependency(link_with: posthorn_api, include_directories: root_inc, compile_args: coroutine_args,
   dependencies: [management_dep, client_dep, capnp_dep, capnp_json_dep, hot_first_dep])
+
+# `posthorn::run` has a library of its own, so that other programs do not link node/.
+posthorn_run = static_library('posthorn_run', 'slim/run.cpp', link_with: [posthorn_api, node, test_server],
+  include_directories: root_inc, dependencies: [management_dep, client_dep, node_base_dep], override_options: cold_code,
+  cpp_pch: small_pch['broker'])
+posthorn_run_dep = declare_dependency(link_with: posthorn_run, dependencies: posthorn_api_dep)

@@ -109,6 +109,7 @@ subdir('languages')
 subdir('light_driver')
 subdir('traced_node')
 subdir('cpp_worker')
+subdir('run_service')
 
 # The end-to-end tests bring their own programs: a load driver, and the layers that cut the power and move clocks. Preloading
 # mixes with no sanitizer.

@@ -1,16 +1,11 @@
 // A booking saga as one function. Its payments are made by pay.py, and book.js calls it over HTTP.
 #include "booking.capnp.h"
 
-#include <posthorn/amqp.hpp>
-#include <posthorn/slim/deploy_check.hpp>
-#include <posthorn/slim/http.hpp>
+#include <posthorn/slim/run.hpp>
 #include <posthorn/slim/workflow_kind.hpp>
 
-#include <csignal>
-#include <cstdlib>
-#include <iostream>
+#include <cstdint>
 #include <string>
-#include <string_view>
 
 namespace {
 
@@ -50,52 +45,19 @@ auto seats() {
       });
 }
 
-int fail(const posthorn::error& why) {
-  std::cerr << "booking: " << why.text << '\n';
-  return EXIT_FAILURE;
+posthorn::service tickets(std::uint32_t card_attempts) {
+  return posthorn::service("tickets").with(posthorn::workflow_kind<Book, Ticket>("booking", book), seats(),
+                                           posthorn::activity<Charge, Charged>("card").by_workers().retry(
+                                               {.attempts_max = card_attempts, .first_delay = 1s}));
 }
 
 }  // namespace
 
 int main(int argc, char** argv) {
-  const auto bookings = posthorn::workflow_kind<Book, Ticket>("booking", book);
-  if (argc == 3 && std::string_view{argv[1]} == "--check") {
-    const auto report = posthorn::check_runs(argv[2], bookings);
-    std::cout << report.text();
-    return report.passed() ? EXIT_SUCCESS : EXIT_FAILURE;
-  }
-  if (argc > 1 && argv[1][0] == '-') {
-    std::cout << "usage: booking [DIRECTORY [AMQP-PORT [HTTP-PORT]]]\n       booking --check URL-OR-FILE\n";
-    return std::string_view{argv[1]} == "--help" ? 0 : 2;
-  }
-  const auto port = [&](int at, int usual) {
-    return static_cast<std::uint16_t>(argc > at ? std::atoi(argv[at]) : usual);
-  };
-  sigset_t until;
-  sigemptyset(&until);
-  sigaddset(&until, SIGINT);
-  sigaddset(&until, SIGTERM);
-  pthread_sigmask(SIG_BLOCK, &until, nullptr);
-
-  const auto node =
-      posthorn::node::start({.data_directory = argc > 1 ? argv[1] : "booking-data", .strict_sends = true});
-  if (!node) return fail(node.error());
-  const auto added = (*node)->add(
-      posthorn::service("tickets").with(bookings, seats(),
-                                        posthorn::activity<Charge, Charged>("card").by_workers().retry(
-                                            {.attempts_max = 5, .first_delay = 1s})));
-  if (!added) return fail(added.error());
-  posthorn::amqp_settings settings;
-  settings.host = "127.0.0.1";
-  settings.port = port(2, 5672);
-  const auto amqp = posthorn::listen_for_amqp(**node, settings);
-  if (!amqp) return fail(amqp.error());
-  const auto http =
-      posthorn::listen_for_http(**node, {.host = "127.0.0.1", .port = port(3, 15672)}, amqp->get());
-  if (!http) return fail(http.error());
-  std::cout << "bookings are open" << std::endl;
-
-  int signal = 0;
-  sigwait(&until, &signal);
-  return EXIT_SUCCESS;
+  std::uint32_t attempts = 5;
+  const posthorn::run_options options{
+      .settings = {posthorn::app_setting("card_attempts", attempts, "attempts of a payment").between(1, 100)},
+      .defaults = {{"node.data_dir", "booking-data"}, {"access.strict_sends", "true"}}};
+  const auto make_service = [&] { return tickets(attempts); };
+  return posthorn::run(argc, argv, make_service, options);
 }

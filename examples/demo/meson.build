@@ -4,6 +4,6 @@ demo_schema = static_library('demo_schema', demo_capnp, build_by_default: get_op
   override_options: warnings_off, cpp_args: '-w')
 demo_dep = declare_dependency(link_with: demo_schema, sources: demo_capnp[1], dependencies: posthorn_api_dep,
   include_directories: include_directories('.', is_system: true))
-executable('demo_node', 'node.cpp', build_by_default: get_option('tests'), dependencies: [demo_dep, node_dep])
+executable('demo_node', 'node.cpp', build_by_default: get_option('tests'), dependencies: [demo_dep, posthorn_run_dep])
 executable('demo_traffic', 'traffic.cpp', build_by_default: get_option('tests'), override_options: 'optimization=0',
   dependencies: [demo_dep, caf_dep, boost_dep])

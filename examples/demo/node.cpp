@@ -1,11 +1,8 @@
 // posthornd with the booking service of the demo. It takes the same options.
 #include "demo.capnp.h"
 
-#include "broker/broker.hpp"
-#include "durable/actor_registry.hpp"
-#include "node/daemon.hpp"
 #include "posthorn/slim/activity.hpp"
-#include "posthorn/slim/service.hpp"
+#include "posthorn/slim/run.hpp"
 #include "posthorn/slim/workflow_kind.hpp"
 
 #include <stdexcept>
@@ -80,19 +77,13 @@ void charge(posthorn::activity_call& call, Charge::Reader wish, Charged::Builder
   out.setReceipt("R" + std::to_string(std::hash<std::string>{}(call.idempotency_key()) % 1'000'000));
 }
 
-posthorn::result<void> add_service(posthorn::broker& node) {
-  auto kinds =
-      posthorn::service("tickets")
-          .shards(6)
-          .with(posthorn::workflow_kind<Book, Ticket>("booking", book).retention(1h), shows(), customers(),
-                posthorn::activity<Charge, Charged>("card", charge)
-                    .retry({.attempts_max = 5, .first_delay = 2s}))
-          .kinds();
-  if (!kinds) return kinds.error();
-  return node.context().actors->add(std::move(*kinds));
+posthorn::service tickets() {
+  return posthorn::service("tickets").shards(6).with(
+      posthorn::workflow_kind<Book, Ticket>("booking", book).retention(1h), shows(), customers(),
+      posthorn::activity<Charge, Charged>("card", charge).retry({.attempts_max = 5, .first_delay = 2s}));
 }
 
 }  // namespace
 }  // namespace demo
 
-int main(int argc, char** argv) { return posthorn::run_daemon(argc, argv, {}, demo::add_service); }
+int main(int argc, char** argv) { return posthorn::run(argc, argv, demo::tickets()); }

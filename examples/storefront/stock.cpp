@@ -1,9 +1,7 @@
-// The stock of the shop: one durable actor for each article. It runs as a worker of a plain posthornd.
+// The stock of the shop: one durable actor for each article. With --worker, it runs as a worker of a plain posthornd.
 #include "stock.capnp.h"
 
-#include <posthorn/serve.hpp>
-
-#include <iostream>
+#include <posthorn/slim/run.hpp>
 
 namespace {
 
@@ -22,9 +20,7 @@ void left(const posthorn::view<Level>& view, Left::Reader, Level::Builder level)
 
 }  // namespace
 
-int main() {
+int main(int argc, char** argv) {
   const auto stock = posthorn::durable<Level>("stock").on<Add>(add).on<Take>(take).query<Left, Level>(left);
-  const auto served = posthorn::serve({}, posthorn::service("warehouse").with(stock));
-  if (!served) std::cerr << served.error().text << '\n';
-  return served ? 0 : 1;
+  return posthorn::run(argc, argv, posthorn::service("warehouse").with(stock));
 }

@@ -1,14 +1,11 @@
 // Each MQTT device has a durable actor, "device/<serial number>", which its first reading creates. See README.md.
 #include "telemetry.capnp.h"
 
-#include <posthorn/amqp.hpp>
-#include <posthorn/mqtt.hpp>
+#include <posthorn/slim/node.hpp>
+#include <posthorn/slim/run.hpp>
 
 #include <algorithm>
 #include <chrono>
-#include <csignal>
-#include <cstdlib>
-#include <iostream>
 #include <string>
 #include <string_view>
 
@@ -69,57 +66,24 @@ void on_silence(turn& t, Silence::Reader) {
   publish_summary(t);
 }
 
-posthorn::result<void> add_actors(posthorn::node& node) {
-  auto added = node.add(posthorn::durable<Device>("device")
-                            .on<Reading>(on_reading)
-                            .on<AskSummary>(on_ask)
-                            .on<Silence>(on_silence)
-                            .idle_after(30s)
-                            .shards(8));
-  if (added) added = node.add(posthorn::durable<Intake>("intake").on_untyped<Reading>(on_published));
-  return added ? node.bind("intake/readings", "amq.topic", "readings.*") : added;
+posthorn::service fleet() {
+  return posthorn::service("fleet").shards(8).with(
+      posthorn::durable<Device>("device")
+          .on<Reading>(on_reading)
+          .on<AskSummary>(on_ask)
+          .on<Silence>(on_silence)
+          .idle_after(30s),
+      posthorn::durable<Intake>("intake").on_untyped<Reading>(on_published));
+}
+
+posthorn::result<void> bind_intake(posthorn::node& node) {
+  return node.bind("intake/readings", "amq.topic", "readings.*");
 }
 
 }  // namespace
 
 int main(int argc, char** argv) {
-  if (argc > 1 && argv[1][0] == '-') {
-    std::cout << "usage: telemetry [DIRECTORY [PORT]]\n";
-    return std::string_view{argv[1]} == "--help" ? 0 : 2;
-  }
-  const std::string directory = argc > 1 ? argv[1] : "telemetry-data";
-  const auto port = static_cast<std::uint16_t>(argc > 2 ? std::atoi(argv[2]) : 5672);
-
-  sigset_t until;
-  sigemptyset(&until);
-  sigaddset(&until, SIGINT);
-  sigaddset(&until, SIGTERM);
-  pthread_sigmask(SIG_BLOCK, &until, nullptr);
-
-  auto node = posthorn::node::start({.data_directory = directory, .strict_sends = true});
-  if (!node) {
-    std::cerr << "telemetry: " << node.error().text << '\n';
-    return EXIT_FAILURE;
-  }
-  const auto added = add_actors(**node);
-  if (!added) {
-    std::cerr << "telemetry: " << added.error().text << '\n';
-    return EXIT_FAILURE;
-  }
-  posthorn::amqp_settings door_settings;
-  door_settings.host = "127.0.0.1";
-  door_settings.port = port;
-  door_settings.protocols = {posthorn::mqtt_protocol()};  // The same port serves MQTT.
-  auto door = posthorn::listen_for_amqp(**node, door_settings);
-  if (!door) {
-    std::cerr << "telemetry: " << door.error().text << '\n';
-    return EXIT_FAILURE;
-  }
-  std::cout << "MQTT devices publish to mqtt://127.0.0.1:" << (*door)->port() << '\n';
-  std::cout << "devices are waited for at amqp://guest:guest@127.0.0.1:" << (*door)->port() << std::endl;
-
-  int signal = 0;
-  sigwait(&until, &signal);
-  (*door)->stop(1s);
-  return EXIT_SUCCESS;
+  return posthorn::run(argc, argv, fleet(),
+                       {.defaults = {{"node.data_dir", "telemetry-data"}, {"access.strict_sends", "true"}},
+                        .on_start = bind_intake});
 }

@@ -29,8 +29,10 @@ bool ends_with_key(std::string_view name, std::string_view key) {
 
 }  // namespace
 
-std::string unknown_key(std::string_view name) {
+std::string unknown_key(std::string_view name, const std::string& program_name) {
   std::string text = "unknown key " + std::string{name};
+  if (name == "app" || name.starts_with("app."))
+    return text + ": the table [app] is for the settings that a program declares for its service";
   if (name.ends_with("cluster_name"))
     return text + ": the name is kept in the store: run posthorn set_cluster_name NAME";
   if (name.starts_with("cluster_formation")) return text + ": cluster.nodes lists the nodes of a cluster";
@@ -48,7 +50,7 @@ std::string unknown_key(std::string_view name) {
   for (const auto& row : setting_table()) {
     if (ends_with_key(name, row.key) || last == row.key) return text + ": did you mean " + row.name() + "?";
   }
-  return text + ": `posthornd --print-config` lists all settings";
+  return text + ": `" + program_name + " --print-config` lists all settings";
 }
 
 std::string bad_value(const setting& row, std::string_view name, const found_value& found) {

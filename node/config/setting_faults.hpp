@@ -48,7 +48,7 @@ std::optional<std::string> nearest_setting(std::string_view name, NameOf name_of
 }
 
 // The sentence about a key of the file that no setting has.
-[[nodiscard]] std::string unknown_key(std::string_view name);
+[[nodiscard]] std::string unknown_key(std::string_view name, const std::string& program_name);
 
 // The sentence about a value that the setting does not take. `name` is the setting's name in this source.
 [[nodiscard]] std::string bad_value(const setting& row, std::string_view name, const found_value& found);

@@ -1,6 +1,7 @@
 #include "node/config/settings.hpp"
 
 #include "mailbox/kafka/topic_defaults.hpp"
+#include "node/config/added_settings.hpp"
 #include "node/config/login_setting.hpp"
 #include "node/config/process_setting.hpp"
 #include "node/config/setting_faults.hpp"
@@ -144,19 +145,25 @@ std::string padded(std::string text, std::size_t width) {
   return text;
 }
 
-}  // namespace
+void apply_program(const program_description& program, effective_settings& effective, setting_faults& wrong) {
+  effective.values.program_name = program.name;
+  effective.values.added = program.added;
+  const origin from{origin_kind::built_in, "the program's defaults"};
+  const auto rows = setting_table();
+  for (const auto& [name, text] : program.defaults) {
+    const auto found = value_from_text(text);
+    if (apply_added(name, found, from, effective.values, wrong)) continue;
+    const auto row = std::ranges::find(rows, name, &setting::name);
+    if (row == rows.end())
+      wrong.add(from.where + ": " + unknown_key(name, program.name));
+    else if (assign(*row, found, effective.values))
+      effective.origins[static_cast<std::size_t>(row - rows.begin())] = from;
+    else
+      wrong.add(from.where + ": " + bad_value(*row, name, found));
+  }
+}
 
-result<effective_settings> load_settings(const setting_sources& sources, std::string_view file_text,
-                                         std::string_view file_name) {
-  auto effective = defaults(sources.host_name);
-  if (!sources.data_dir.empty()) effective.values.node_data_dir = sources.data_dir;
-  effective.values.settings_file = file_name;
-  setting_faults wrong;
-  apply_rabbitmq_environment(sources.environment, effective, wrong);
-  apply_file(file_text, file_name, effective, wrong);
-  apply_environment(sources.environment, effective, wrong);
-  apply_command_line(sources.command_line, effective, wrong);
-  take_paths(sources.home, effective.values, wrong);
+void check_node_settings(effective_settings& effective, setting_faults& wrong) {
   settle_first_user(effective, wrong);
   if (!wrong.any()) check_cluster(effective.values, wrong);
   if (!wrong.any()) check_tls_listeners(effective.values, wrong);
@@ -169,6 +176,66 @@ result<effective_settings> load_settings(const setting_sources& sources, std::st
     effective.values.hints.push_back(from.where + " is used as " + setting_table()[i].name() +
                                      "; Posthorn's own variable is " + setting_table()[i].variable());
   }
+}
+
+// Nodes and workers may share a file or an environment, so the settings of the other role are not an error.
+void note_unused_settings(bool is_worker, effective_settings& effective) {
+  std::string names;
+  const auto note = [&names](const std::string& name, origin_kind source) {
+    if (source != origin_kind::built_in) names += (names.empty() ? "" : ", ") + name;
+  };
+  if (is_worker) {
+    for (std::size_t i = 0; i < setting_table().size(); ++i) {
+      if (setting_table()[i].table != "log") note(setting_table()[i].name(), effective.origins[i].kind);
+    }
+    if (!effective.values.workers_processes.empty()) note(std::string{process_table_name}, origin_kind::file);
+  } else {
+    for (const auto& row : effective.values.added) {
+      if (row.table == worker_table_name) note(row.name(), row.from.kind);
+    }
+  }
+  const std::string role = is_worker ? "a worker" : "a node";
+  if (!names.empty()) effective.values.hints.push_back(role + " does not use these settings: " + names);
+}
+
+std::string printed_line(std::string_view key, const std::string& value, const origin& from) {
+  return padded(std::string{key} + " = " + value, 40) + "  # " +
+         (from.kind == origin_kind::built_in ? "default" : "from " + from.where) + '\n';
+}
+
+std::string printed_secret(std::string_view key, const origin& from) {
+  return "# " + std::string{key} + " is set in " + from.where + ", and not shown\n";
+}
+
+std::string printed_added_settings(const settings& values) {
+  std::string out, table;
+  for (const auto& row : values.added) {
+    if (std::exchange(table, row.table) != row.table) out += "\n[" + table + "]\n";
+    if (!row.is_secret)
+      out += printed_line(row.key, shown_value(row), row.from);
+    else if (!row.from.where.empty())
+      out += printed_secret(row.key, row.from);
+  }
+  return out;
+}
+
+}  // namespace
+
+result<effective_settings> load_settings(const setting_sources& sources, std::string_view file_text,
+                                         std::string_view file_name) {
+  auto effective = defaults(sources.host_name);
+  if (!sources.data_dir.empty()) effective.values.node_data_dir = sources.data_dir;
+  effective.values.settings_file = file_name;
+  setting_faults wrong;
+  apply_program(sources.program, effective, wrong);
+  apply_rabbitmq_environment(sources.environment, effective, wrong);
+  apply_file(file_text, file_name, effective, wrong, sources.skips_added_tables);
+  apply_environment(sources.environment, effective, wrong);
+  apply_command_line(sources.command_line, effective, wrong);
+  take_paths(sources.home, effective.values, wrong);
+  if (!sources.is_for_worker) check_node_settings(effective, wrong);
+  if (!wrong.any()) finish_added_settings(effective.values, wrong);
+  note_unused_settings(sources.is_for_worker, effective);
   if (wrong.any()) return std::move(wrong).as_error();
   return effective;
 }
@@ -258,15 +325,13 @@ std::string print_config(const effective_settings& effective) {
     const origin& from = effective.origins[i];
     const auto* const hidden = std::get_if<std::optional<hidden_text> settings::*>(&row.member);
     if (hidden != nullptr) {
-      if (effective.values.*(*hidden))
-        out += "# " + std::string{row.key} + " is set in " + from.where + ", and not shown\n";
+      if (effective.values.*(*hidden)) out += printed_secret(row.key, from);
       continue;
     }
-    out += padded(std::string{row.key} + " = " + shown_value(row, effective.values), 40) + "  # " +
-           (from.kind == origin_kind::built_in ? "default" : "from " + from.where) + '\n';
+    out += printed_line(row.key, shown_value(row, effective.values), from);
   }
   for (const auto& one : effective.values.workers_processes) out += process_as_section(one);
-  return out;
+  return out + printed_added_settings(effective.values);
 }
 
 std::string setting_reference() {

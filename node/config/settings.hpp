@@ -9,6 +9,7 @@
 // Threads   everything here is a plain value.
 #pragma once
 
+#include "base/program_setting.hpp"
 #include "base/result.hpp"
 #include "broker/auth/ldap_settings.hpp"
 #include "net/network.hpp"
@@ -174,6 +175,36 @@ enum class log_level : std::uint8_t { debug, info, warning, error };
 enum class log_format : std::uint8_t { text, json };
 
 [[nodiscard]] std::string_view to_string(log_level level) noexcept;
+
+// The sources of a value. A later one counts more. `rabbitmq` stands for the variables that RabbitMQ's image is given, such
+// as RABBITMQ_DEFAULT_USER.
+enum class origin_kind : std::uint8_t { built_in, rabbitmq, file, environment, command_line };
+
+struct origin {
+  origin_kind kind = origin_kind::built_in;
+  std::string where;  // "posthorn.toml:7", "POSTHORN_AMQP_HEARTBEAT", "--amqp-heartbeat"; empty if built in
+};
+
+// A setting of the tables [app] and [worker]: see node/config/added_settings.hpp.
+struct added_setting : program_setting {
+  origin from{};
+
+  [[nodiscard]] std::string name() const;      // app.card_limit
+  [[nodiscard]] std::string variable() const;  // POSTHORN_APP_CARD_LIMIT
+  [[nodiscard]] std::string flag() const;      // --app-card-limit
+};
+
+// The program that reads the settings: posthornd, or one that calls `posthorn::run`.
+struct program_description {
+  std::string name = "posthornd";
+  std::string version{};
+  std::vector<added_setting> added{};
+  std::map<std::string, std::string>
+      defaults{};  // They replace the built-in ones. The keys are names of settings.
+
+  // Such a program has at least the table [worker].
+  [[nodiscard]] bool has_service() const noexcept { return !added.empty(); }
+};
 
 // Fixed after start, except where the table says `live`. An empty optional is "auto", or "none" of an address or a path.
 struct settings {
@@ -384,6 +415,9 @@ struct settings {
 
   std::vector<std::string> hints;  // for the log: what was taken though it is another broker's
   std::string settings_file;       // that was read; empty: none
+
+  std::string program_name = "posthornd";
+  std::vector<added_setting> added;  // empty unless the program has a service
 };
 
 // The member that a setting fills. Its type says how the setting is written.
@@ -425,15 +459,6 @@ struct setting {
 
 [[nodiscard]] std::span<const setting> setting_table();
 
-// The sources of a value. A later one counts more. `rabbitmq` stands for the variables that RabbitMQ's image is given, such
-// as RABBITMQ_DEFAULT_USER.
-enum class origin_kind : std::uint8_t { built_in, rabbitmq, file, environment, command_line };
-
-struct origin {
-  origin_kind kind = origin_kind::built_in;
-  std::string where;  // "posthorn.toml:7", "POSTHORN_AMQP_HEARTBEAT", "--amqp-heartbeat"; empty if built in
-};
-
 // The settings in effect, and for each row of the table, in its order, where its value came from.
 struct effective_settings {
   settings values;
@@ -449,7 +474,14 @@ struct setting_sources {
   std::string host_name = "localhost";                            // for the default of node.name
   std::string home;                                               // for ~ in paths; empty: there is none
   std::string data_dir;  // for the default of node.data_dir, where another than usual is needed
+  program_description program{};
+  bool is_for_worker = false;  // Of the node's settings, only the table [log] is used then.
+  // The command line reads the file of any program, and cannot know its tables [app] and [worker].
+  bool skips_added_tables = false;
 };
+
+// Reads the settings again, as on SIGHUP.
+using settings_reader = std::function<result<effective_settings>()>;
 
 // An error here is one sentence (or several lines of one sentence each) for the operator.
 [[nodiscard]] result<effective_settings> load_settings(const setting_sources& sources);

@@ -1,6 +1,7 @@
 #include "node/config/settings_file.hpp"
 
 #include "base/saved_text.hpp"
+#include "node/config/added_settings.hpp"
 #include "node/config/endpoint_setting.hpp"
 #include "node/config/process_setting.hpp"
 #include "node/config/rabbitmq_config.hpp"
@@ -134,6 +135,15 @@ void apply_entry(const setting& row, const file_entry& entry, std::string_view f
   }
 }
 
+void apply_added_entry(const file_entry& entry, const std::string& where, settings& values,
+                       setting_faults& wrong) {
+  const bool is_empty_table = !entry.value.is_typed && entry.name.find('.') == std::string::npos;
+  if (is_empty_table || apply_added(entry.name, entry.value, {origin_kind::file, where}, values, wrong))
+    return;
+  wrong.add(where + ": unknown key " + entry.name + ": " +
+            advice_on_added(entry.name, origin_kind::file, values));
+}
+
 void apply_parsed(const toml::table& parsed, std::string_view file_name, effective_settings& effective,
                   setting_faults& wrong) {
   std::vector<file_entry> entries;
@@ -147,8 +157,10 @@ void apply_parsed(const toml::table& parsed, std::string_view file_name, effecti
                                   [&](const setting& candidate) { return candidate.name() == entry.name; });
     if (entry.name == process_table_name) {
       apply_processes(entry, file_name, effective.values.workers_processes, wrong);
+    } else if (is_in_added_table(entry.name) && !effective.values.added.empty()) {
+      apply_added_entry(entry, where, effective.values, wrong);
     } else if (row == setting_table().end()) {
-      wrong.add(where + ": " + unknown_key(entry.name));
+      wrong.add(where + ": " + unknown_key(entry.name, effective.values.program_name));
     } else {
       apply_entry(*row, entry, file_name, effective.values, wrong);
       effective.origins[static_cast<std::size_t>(row - setting_table().begin())] = {origin_kind::file,
@@ -179,8 +191,15 @@ std::string with_plain_gaps(std::string_view text) {
   return out;
 }
 
+bool may_be_secret_key(std::string_view key, const settings& values) {
+  return key.ends_with("password") || key.ends_with("secret") || key.ends_with("_pass") ||
+         std::ranges::any_of(values.added, [key](const added_setting& row) {
+           return row.is_secret && key.find(row.key) != std::string_view::npos;
+         });
+}
+
 // Says what to write instead of a slip that people often make, or else what the library says of the line.
-std::string syntax_fault(std::string_view text, const toml::parse_error& failure) {
+std::string syntax_fault(std::string_view text, const toml::parse_error& failure, const settings& values) {
   for (std::size_t line = 1; line < failure.source().begin.line; ++line)
     text.remove_prefix(std::min(text.size(), text.find('\n') + 1));
   text = text.substr(0, text.find_first_of("\r\n"));
@@ -196,7 +215,7 @@ std::string syntax_fault(std::string_view text, const toml::parse_error& failure
   if (value.empty() || value.starts_with('#')) return "missing value after " + std::string{key} + " =";
   if (value.starts_with('"') && value.find('"', 1) == std::string_view::npos)
     return "the string after " + std::string{key} + " = has no closing quote";
-  if (key.ends_with("password") || key.ends_with("secret") || key.ends_with("_pass"))
+  if (may_be_secret_key(key, values))
     return std::string{key} + " must be set once, to a string in 'single quotes'";
   const auto word = value.substr(0, value.find_first_of(" \t#\""));
   const bool is_text = std::isalpha(static_cast<unsigned char>(value.front())) != 0 ||
@@ -219,7 +238,7 @@ found_value value_from_toml(std::string_view text) {
 }
 
 void apply_file(std::string_view file_text, std::string_view file_name, effective_settings& effective,
-                setting_faults& wrong) {
+                setting_faults& wrong, bool skips_added_tables) {
   auto text = saved_text(file_text);
   if (!text) return wrong.add(std::string{file_name} + ": " + text.error().text);
   if (is_rabbitmq_config(*text)) {
@@ -230,11 +249,14 @@ void apply_file(std::string_view file_text, std::string_view file_name, effectiv
   // The library tells of a syntax error by an exception, and is asked only here.
   const auto plain = with_plain_gaps(*text);
   try {
-    const toml::table parsed = toml::parse(plain, file_name);
+    toml::table parsed = toml::parse(plain, file_name);
+    if (skips_added_tables) {
+      for (const auto table : {app_table_name, worker_table_name}) parsed.erase(table);
+    }
     apply_parsed(parsed, file_name, effective, wrong);
   } catch (const toml::parse_error& failure) {
     wrong.add(std::string{file_name} + ':' + std::to_string(failure.source().begin.line) +
-              ": invalid TOML: " + syntax_fault(plain, failure));
+              ": invalid TOML: " + syntax_fault(plain, failure, effective.values));
   }
 }
 

@@ -1,6 +1,7 @@
 #include "node/config/settings_given.hpp"
 
 #include "base/typed_text.hpp"
+#include "node/config/added_settings.hpp"
 #include "node/config/password_text.hpp"
 #include "node/config/setting_value.hpp"
 
@@ -32,12 +33,26 @@ constexpr std::array<std::pair<std::string_view, std::string_view>, 3> rabbitmq_
     {"RABBITMQ_DEFAULT_VHOST", "access.default_vhost"},
 }};
 
+// Returns false unless the variable belongs to a table that the program has added.
+bool apply_added_variable(const std::string& variable, const std::string& value, settings& values,
+                          setting_faults& wrong) {
+  if (values.added.empty() ||
+      !(variable.starts_with("POSTHORN_APP_") || variable.starts_with("POSTHORN_WORKER_")))
+    return false;
+  const origin from{origin_kind::environment, variable};
+  if (!apply_added(variable, value_from_text(value), from, values, wrong) && !is_service_link(variable))
+    wrong.add("environment: unknown variable " + variable + ": " +
+              advice_on_added(variable, from.kind, values));
+  return true;
+}
+
 }  // namespace
 
 void apply_environment(const std::map<std::string, std::string>& environment, effective_settings& effective,
                        setting_faults& wrong) {
   for (const auto& [variable, value] : environment) {
-    if (!variable.starts_with("POSTHORN_")) continue;
+    if (!variable.starts_with("POSTHORN_") || apply_added_variable(variable, value, effective.values, wrong))
+      continue;
     const auto row =
         std::find_if(setting_table().begin(), setting_table().end(),
                      [&name = variable](const setting& candidate) { return candidate.variable() == name; });
@@ -65,8 +80,8 @@ void apply_environment(const std::map<std::string, std::string>& environment, ef
     if (near && (is_ours || letters_between(*near, variable) <= 2)) {
       wrong.add("environment: unknown variable " + variable + ": did you mean " + *near + "?");
     } else if (is_ours) {
-      wrong.add("environment: unknown variable " + variable +
-                ": `posthornd --print-config` shows all settings");
+      wrong.add("environment: unknown variable " + variable + ": `" + effective.values.program_name +
+                " --print-config` shows all settings");
     }
   }
 }
@@ -74,6 +89,8 @@ void apply_environment(const std::map<std::string, std::string>& environment, ef
 void apply_command_line(const std::vector<std::pair<std::string, std::string>>& command_line,
                         effective_settings& effective, setting_faults& wrong) {
   for (const auto& [flag, value] : command_line) {
+    if (apply_added(flag, value_from_text(value), {origin_kind::command_line, flag}, effective.values, wrong))
+      continue;
     const auto row =
         std::find_if(setting_table().begin(), setting_table().end(),
                      [&name = flag](const setting& candidate) { return candidate.flag == name; });

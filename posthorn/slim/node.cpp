@@ -33,7 +33,8 @@ result<std::unique_ptr<node>> node::start_with(std::shared_ptr<cluster::cluster_
   if (!started) return started.error();
   auto inner = part ? http_door::for_other_nodes(**started, *part) : nullptr;
   if (part) part->serve(**started);
-  std::unique_ptr<node> out{new node{std::move(part), std::move(*started)}};
+  std::unique_ptr<node> out{new node{std::move(part), **started, {}}};
+  out->owned_broker_ = std::move(*started);
   out->inner_door_ = std::move(inner);
   out->broker_->context().log(node_context::severity::info,
                               "node '" + out->broker_->node_name() + "' is running; messages waiting: " +
@@ -41,24 +42,29 @@ result<std::unique_ptr<node>> node::start_with(std::shared_ptr<cluster::cluster_
   return out;
 }
 
-node::node(std::shared_ptr<cluster::cluster_node> part, std::unique_ptr<posthorn::broker> b)
+node::node(std::shared_ptr<cluster::cluster_node> part, posthorn::broker& running,
+           std::function<void()> ask_to_exit)
     : part_{std::move(part)},
-      broker_{std::move(b)},
+      broker_{&running},
       others_{part_ ? &part_->actors() : nullptr},
       client_{std::make_unique<client>(*broker_)},
       own_{std::make_unique<plain_actors>(broker_->system(), broker_->tree(),
-                                          broker_->context().on_supervision_event, others_)} {}
+                                          broker_->context().on_supervision_event, others_)},
+      ask_to_exit_{std::move(ask_to_exit)} {}
 
-node::~node() { stop(); }
+node::~node() { shut_down(); }
 
-void node::stop() {
+void node::stop() { ask_to_exit_ ? ask_to_exit_() : shut_down(); }
+
+void node::shut_down() {
   inner_door_.reset();
   own_.reset();
-  if (others_) others_->stop();
+  if (others_ != nullptr && owned_broker_) others_->stop();
   others_ = nullptr;
   client_.reset();
-  if (broker_) broker_->stop();
-  broker_.reset();
+  if (owned_broker_) owned_broker_->stop();
+  broker_ = nullptr;
+  owned_broker_.reset();
   part_.reset();
 }
 

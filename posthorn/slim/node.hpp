@@ -59,6 +59,9 @@ namespace cluster {
 class cluster_node;
 class remote_actors;
 }  // namespace cluster
+namespace detail {
+class service_host;
+}
 
 class node : public run_calls<node> {
 public:
@@ -73,7 +76,8 @@ public:
   node(const node&) = delete;
   node& operator=(const node&) = delete;
 
-  // Stops the node. All confirmed messages are already on disk.
+  // Stops the node. All confirmed messages are already on disk. For the node of `posthorn::run`, the call
+  // returns at once, and the program then stops as after SIGTERM.
   void stop();
 
   // Adds actor kinds. Their actors with pending messages wake as soon as all of these kinds are added. Add
@@ -261,13 +265,16 @@ public:
 
 private:
   friend class run_calls<node>;
+  friend class detail::service_host;
   result<envelope_ptr> send_and_wait(const detail::request_sender& request, std::chrono::milliseconds) {
     return request(*client_).get();
   }
 
   static result<std::unique_ptr<node>> start_with(std::shared_ptr<cluster::cluster_node> part,
                                                   broker_settings settings);
-  node(std::shared_ptr<cluster::cluster_node> part, std::unique_ptr<posthorn::broker> b);
+  node(std::shared_ptr<cluster::cluster_node> part, posthorn::broker& running,
+       std::function<void()> ask_to_exit);
+  void shut_down();
 
   // The parts of the templates above that do not depend on their arguments.
   [[nodiscard]] result<void> add_kinds(std::initializer_list<std::shared_ptr<const actor_kind>> kinds);
@@ -285,11 +292,14 @@ private:
                                           std::function<child(std::uint64_t)> starter_for);
 
   std::shared_ptr<cluster::cluster_node> part_;  // null on a standalone node
-  std::unique_ptr<posthorn::broker> broker_;
+  posthorn::broker* broker_;
   cluster::remote_actors* others_;  // null on a standalone node
   std::unique_ptr<client> client_;
   std::unique_ptr<plain_actors> own_;
   std::unique_ptr<http_door> inner_door_;
+  // The node either owns its broker, or asks `posthorn::run` to stop it.
+  std::unique_ptr<posthorn::broker> owned_broker_;
+  std::function<void()> ask_to_exit_;
 };
 
 }  // namespace posthorn

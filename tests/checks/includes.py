@@ -30,8 +30,8 @@ LAYERS = {
     "gateway": ["core", "amqp091", "mqtt", "stomp", "kafka", "amqp10", "zmtp", "worker", "links"],
     "client": [],
     "management": ["views", "api", "live", "peers", "repair", "local"],
-    "posthorn": ["slim"],
     "node": ["config", "processes", "test_server"],
+    "posthorn": ["slim"],
     "cli": ["terminal", "bench", "cluster", "rabbitmq", "migrate", "types", "commands"],
 }
 # The children of each folder that has any. A layer is a child of "".

@@ -39,7 +39,7 @@ LEFT_OUT = {
     "they make the actors of one process throw; cluster_exceptions.py has those of several": ["exceptions."],
     "they make one process throw through a pipe, which two would share": ["connection_exceptions."],
     "in a cluster these messages wait in an outbox, which cluster_outbox.py tests": ["delayed.due_messages_wait"],
-    "their node is a part of an example's program": ["bank.", "examples.", "languages.each_calls_each_with_cpp_in_the_node"],
+    "their node is a part of an example's program": ["bank.", "examples.", "run_service.", "languages.each_calls_each_with_cpp_in_the_node"],
     "they are about the HTTP or TLS port of one process, whatever queues there are": ["http_clients.", "http_limits.", "every_route.", "tls.",
                                                                                       "applications.", "http_calls.", "send_rights."],
 }

@@ -5,6 +5,7 @@
 //   1. What --print-config writes has the same values when it is read again.
 //   2. What import-config writes is valid TOML.
 #include "base/readable_text.hpp"
+#include "node/config/added_settings.hpp"
 #include "node/config/rabbitmq_config.hpp"
 #include "node/config/setting_value.hpp"
 #include "node/config/settings_file.hpp"
@@ -17,9 +18,22 @@ using namespace posthorn::fuzz;
 
 namespace {
 
+// The program has a setting of each type. It has no secret, because an input could then name any file.
+setting_sources program_sources() {
+  setting_sources sources;
+  sources.program.added = declare_settings({{"app", "text", "", std::string{}},
+                                            {"app", "flag", "", false},
+                                            {"app", "count", "", std::int64_t{0}},
+                                            {"app", "rate", "", 0.5},
+                                            {"app", "time", "", std::chrono::milliseconds{1}},
+                                            {"app", "list", "", std::vector<std::string>{}}})
+                              .value();
+  return sources;
+}
+
 // Unlike `load_settings`, this does not miss the passwords that a printed file leaves out.
 result<settings> read_file(std::string_view text) {
-  static const auto defaults = load_settings({}).value();
+  static const auto defaults = load_settings(program_sources()).value();
   auto read = defaults;
   setting_faults wrong;
   apply_file(text, "posthorn.toml", read, wrong);
@@ -39,7 +53,7 @@ void check_round_trip(const result<effective_settings>& loaded) {
 }
 
 setting_sources environment_of(std::string_view input) {
-  setting_sources sources;
+  auto sources = program_sources();
   std::istringstream lines{std::string{input.substr(0, input.find('\0'))}};
   for (std::string name, value; std::getline(lines, name, '=') && std::getline(lines, value);)
     sources.environment[name] = value;
@@ -68,7 +82,7 @@ extern "C" int LLVMFuzzerTestOneInput(const std::uint8_t* data, std::size_t size
   if (size == 0) return 0;
   const std::string_view input{reinterpret_cast<const char*>(data) + 1, size - 1};
   switch (data[0]) {
-    case 't': check_round_trip(load_settings({}, input, "posthorn.toml")); break;
+    case 't': check_round_trip(load_settings(program_sources(), input, "posthorn.toml")); break;
     case 'e': check_environment(input); break;
     case 'r': check_import(input); break;
     default: break;

@@ -26,7 +26,7 @@ sed "s|^prefix=.*|prefix=$prefix|" "$pc" >"$work/posthorn.pc"
 export LD_LIBRARY_PATH=$library
 
 # Adds 40 and 2 to a durable actor, each in a node of its own.
-run() { [[ $("$work/$1/tally" "$work/$1.data") == '40 42' ]]; }
+run() { [[ $("$work/$1/tally" "$work/$1.data") == '40 42' && $("$work/$1/tally" --version) == 'tally (Posthorn '* ]]; }
 
 with_cmake() {
   cmake -S "$here/outside" -B "$work/cmake" -G Ninja -DCMAKE_PREFIX_PATH="$prefix" &&

@@ -9,6 +9,7 @@
 #include <posthorn/slim/http.hpp>
 #include <posthorn/slim/node.hpp>
 #include <posthorn/slim/router.hpp>
+#include <posthorn/slim/run.hpp>
 #include <posthorn/slim/run_search.hpp>
 #include <posthorn/slim/schedules.hpp>
 #include <posthorn/slim/service.hpp>
@@ -69,6 +70,12 @@ void use_node() {
   (void)node.update_with_start<note, note, note>("run/1", fill, fill);
   (void)posthorn::check_runs("runs.jsonl", kind());
   (void)posthorn::listen_for_http(node, {.port = 0});
+}
+
+int use_run(int argc, char** argv) {
+  std::size_t limit = 1;
+  return posthorn::run(argc, argv, posthorn::service("all").with(kind()),
+                       {.settings = {{"limit", limit, "a limit"}}});
 }
 
 void use_test_node() {

@@ -6,7 +6,7 @@ import sys
 import urllib.request
 
 from client_languages import needed
-from examples import program, running
+from examples import node_options, program, running
 from harness import equal, poll, require
 from ports import free_port
 from subjects import ROOT
@@ -19,8 +19,8 @@ def test_a_saga_with_a_python_worker_answers_a_javascript_caller(t):
     amqp, http = free_port(), free_port()
 
     def start():
-        service = running(t, program(t, "booking"), f"{t.directory}/data", amqp, http)
-        service.wait_for("bookings are open")
+        service = running(t, program(t, "booking"), *node_options(f"{t.directory}/data", amqp, http))
+        service.wait_for("the node is ready")
         return service
 
     def spawn(*command):
@@ -70,7 +70,7 @@ def test_the_saga_and_its_clients_are_short(t):
 
 def test_the_example_checks_the_open_runs_of_a_node_or_an_export(t):
     http = free_port()
-    running(t, program(t, "booking"), f"{t.directory}/data", free_port(), http).wait_for("bookings are open")
+    running(t, program(t, "booking"), *node_options(f"{t.directory}/data", http=http)).wait_for("the node is ready")
     url = f"http://127.0.0.1:{http}"
     equal(t.posthorn("--url", url, "workflows", "start", "booking/1", '{"seat": "a1", "cents": 5}').returncode, 0)
     export = t.posthorn("--url", url, "workflows", "export", "--open", "--workflow", "booking").stdout

@@ -16,7 +16,7 @@ def test_each_order_takes_its_article_once(t):
     node.is_clustered = False
     mount(t, node, "tmpfs", 200)
     node.start()
-    workers = [native(t, node, "examples/storefront/stock"), python_sdk.program(t, node, STOREFRONT / "orders.py")]
+    workers = [native(t, node, "examples/storefront/stock", "--worker"), python_sdk.program(t, node, STOREFRONT / "orders.py")]
     wait_for_workers(node, 2)
 
     def post(path, body):

@@ -78,7 +78,7 @@ def web_front(t, node, port):
 
 def test_the_storefront_survives_the_end_of_each_process(t):
     node, port = t.node(), free_port()
-    workers = [native(t, node, "examples/storefront/stock"), python_sdk.program(t, node, STOREFRONT / "orders.py")]
+    workers = [native(t, node, "examples/storefront/stock", "--worker"), python_sdk.program(t, node, STOREFRONT / "orders.py")]
     web = web_front(t, node, port).start().wait_for("the shop is at")
     wait_for_workers(node, 2)
 

@@ -3,6 +3,7 @@
 
 #include <actors/durable/history.hpp>  // a path of an earlier release
 #include <posthorn/node.hpp>
+#include <posthorn/run.hpp>
 
 #include <chrono>
 #include <cstdint>
@@ -39,7 +40,9 @@ std::int64_t add(const std::filesystem::path& directory, std::int64_t number) {
 }  // namespace
 
 int main(int count, char** arguments) {
-  if (count != 2) return 2;
+  if (count < 2) return 2;
+  if (arguments[1][0] == '-')
+    return posthorn::run(count, arguments, posthorn::service("sums").with(tallies()));
   const auto first = add(arguments[1], 40);
   const auto second = add(arguments[1], 2);
   std::printf("%lld %lld\n", static_cast<long long>(first), static_cast<long long>(second));

@@ -1,0 +1,54 @@
+// The main function of a service. The program is a whole node, with the flags, configuration, protocols, cluster,
+// signals and exit codes of `posthornd`. With `--worker URL`, it is a worker instead. See docs/running-services.md.
+//
+//   int main(int argc, char** argv) {
+//     return posthorn::run(argc, argv, posthorn::service("shop").with(stock(), orders()));
+//   }
+//
+// Threads   call it once in a process. It handles SIGTERM, SIGINT and SIGHUP.
+// Restarts  a node that joins or leaves a cluster, or starts after `stop_app`, executes the program again in the same
+//           process. `run` does not return then, and `main` starts anew.
+#pragma once
+
+#include "posthorn/standard.hpp"
+
+#include "base/result.hpp"
+#include "posthorn/slim/app_setting.hpp"
+#include "posthorn/slim/service.hpp"
+
+#include <functional>
+#include <map>
+#include <string>
+#include <vector>
+
+namespace posthorn {
+
+// A program that uses it in `on_start` includes posthorn/slim/node.hpp.
+class node;
+
+// What a program has besides its service.
+struct run_options {
+  // `--version` prints it before the version of Posthorn.
+  std::string version{};
+  // The program's own settings.
+  std::vector<app_setting> settings{};
+  // Other defaults for the settings of the node or the worker, such as {"kafka.listen", "*:9092"}.
+  std::map<std::string, std::string> defaults{};
+  // Runs on a node after the service is added, and before clients are accepted. It may declare queues, add routers and
+  // further kinds, and start consumers or threads. An error or an exception ends the program, but a member of a cluster
+  // calls it again after `overloaded` or `unreachable`. A worker has no node, and does not call it.
+  std::function<result<void>(node&)> on_start{};
+  // Runs once before the node stops or restarts, also after a failed `on_start`. It must end all use of the node, within
+  // about 3 seconds. A worker does not call it.
+  std::function<void()> on_stop{};
+};
+
+// Runs the service until a signal stops it, and returns the exit code for `main`.
+[[nodiscard]] int run(int argc, const char* const* argv, const service& all, const run_options& options = {});
+
+// The same for a service that depends on the program's settings: `make_service` is called after they are read. Its error
+// or exception counts as an invalid configuration.
+[[nodiscard]] int run(int argc, const char* const* argv, const std::function<result<service>()>& make_service,
+                      const run_options& options = {});
+
+}  // namespace posthorn

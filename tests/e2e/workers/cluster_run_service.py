@@ -1,0 +1,25 @@
+"""A program around `posthorn::run` joins and leaves a cluster: docs/running-services.md."""
+from cluster_harness import cluster
+from harness import equal, poll, require
+from run_service import WITH_TOKEN, greet, greeter, hooks
+from service_api import command
+
+
+def test_the_service_starts_again_after_a_join_and_a_leave(t):
+    group = cluster(t, 0, environment=WITH_TOKEN, start=False)
+    first, second = group.add(binary=greeter(t), options=["--app-failure", "once"]), group.add(binary=greeter(t))
+    for each in group:
+        each.listed = []
+        each.start(30)
+    require("is retried: on_start has failed: it is too early" in first.log(), "the first attempt is not in the log")
+    equal(greet(first)["count"], 1)
+
+    for words in (["stop_app"], ["reset"], ["join_cluster", first.address], ["start_app"]):
+        command(t, second, *words)
+    group.wait_formed()
+    equal(greet(second)["count"], 2)
+
+    poll("the node has left", lambda: second.posthorn("cluster", "leave", "--force").returncode == 0, 60, 0.2)
+    poll("it runs alone", lambda: hooks(second).count("stop") == 2 and second.healthy(), 60)
+    equal(greet(second)["count"], 1)
+    equal([each.terminate()[0] for each in group], [0, 0])
