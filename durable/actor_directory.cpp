@@ -6,11 +6,12 @@
 #include "durable/activities/activity_calls.hpp"
 #include "durable/actor_registry.hpp"
 #include "durable/control/builtin_feature.hpp"
+#include "durable/kinds/kind_metrics.hpp"
 #include "durable/kinds/poison_problems.hpp"
+#include "durable/search/run_gauges.hpp"
 #include "durable/workers/worker_hub.hpp"
 #include "durable/workflows/run_problems.hpp"
 
-#include <algorithm>
 #include <utility>
 
 namespace posthorn {
@@ -35,30 +36,6 @@ void add_releases(const service_map& services, metrics_text& lines) {
       lines.add(std::uint64_t{release == service.current}, {{"service", name}, {"release", release}});
     }
   }
-}
-
-void add_kinds(const node_context& node, metrics_text& out) {
-  struct figures {
-    std::uint64_t waiting = 0;
-    std::int64_t longest = 0;  // milliseconds
-  };
-  std::map<std::string, figures, std::less<>> kinds;
-  const auto now = node.now();
-  node.actors->each_awake([&](const std::string& name, const queue_port& port) {
-    if (!port.durable) return;
-    auto& its = kinds[name.substr(0, name.find('/'))];
-    its.waiting += port.ready.load(std::memory_order_relaxed) + port.held.load(std::memory_order_relaxed) +
-                   port.delayed.load(std::memory_order_relaxed);
-    const auto since = port.stands_since.load(std::memory_order_relaxed);
-    if (since != 0) its.longest = std::max(its.longest, now - since);
-  });
-  out.begin("posthorn_actor_messages_waiting", "gauge",
-            "Messages waiting in the mailboxes of durable actors.");
-  for (const auto& [kind, its] : kinds) out.add(its.waiting, {{"kind", kind}});
-  out.begin("posthorn_actor_standstill_seconds", "gauge",
-            "Longest time that an actor with waiting messages has made no progress, per kind.");
-  for (const auto& [kind, its] : kinds)
-    out.add(static_cast<std::uint64_t>(its.longest / 1000), {{"kind", kind}});
 }
 
 }  // namespace
@@ -96,7 +73,8 @@ void actor_registry::each_meter(
 }
 
 void actor_registry::add_metrics(metrics_text& out) const {
-  add_kinds(node_, out);
+  add_kind_metrics(node_, out);
+  run_gauges_->add_metrics(out);
   add_led_shards(*this, out);
   add_releases(node_.access->snapshot()->services(), out);
   workers_->add_metrics(out);

@@ -16,6 +16,7 @@
 #include "durable/kinds/kind_sweeps.hpp"
 #include "durable/kinds/served_kind.hpp"
 #include "durable/limits/permit_keeper.hpp"
+#include "durable/search/run_gauges.hpp"
 #include "durable/state/history.hpp"
 #include "durable/timers/reminders.hpp"
 #include "durable/turns/actor_port.hpp"
@@ -105,6 +106,7 @@ actor_registry::actor_registry(node_context& node, std::map<mailbox_id, std::str
           [log = node.log](const std::string& line) { log(node_context::severity::error, line); })},
       step_failures_{std::make_unique<failed_attempts>()},
       sweeps_{std::make_unique<kind_sweeps>(node)},
+      run_gauges_{std::make_unique<run_gauges>(node)},
       workers_{posthorn::workers::make_worker_hub(node)},
       controls_{std::make_unique<control::control_hub>(node)},
       permits_{permits::make_permit_keeper(node)},

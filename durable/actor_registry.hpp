@@ -35,6 +35,7 @@ class crash_log;
 class failed_attempts;
 class kind_sweeps;
 class message_handler;
+class run_gauges;
 struct key_epochs;
 struct reminder_port;
 namespace control {
@@ -235,6 +236,7 @@ private:
   std::shared_ptr<crash_log> crashes_;
   std::unique_ptr<failed_attempts> step_failures_;
   std::unique_ptr<kind_sweeps> sweeps_;
+  std::unique_ptr<run_gauges> run_gauges_;
   std::shared_ptr<posthorn::workers::worker_hub> workers_;
   std::unique_ptr<control::control_hub> controls_;
   std::shared_ptr<permits::permit_keeper> permits_;

@@ -59,7 +59,7 @@ durable_controls = static_library('durable_controls',
   'schedules/schedule_actor.cpp', 'schedules/schedule_feature.cpp', 'schedules/schedule_spec.cpp', 'schedules/schedule_state.cpp',
   'schedules/zoned_cron.cpp',
   'builtin_features.cpp', 'control/builtin_feature.cpp', 'control/control_call.cpp', 'control/control_hub.cpp',
-  'control/definition_follower.cpp', 'control/open_requests.cpp',
+  'control/definition_follower.cpp', 'control/open_requests.cpp', 'kinds/kind_metrics.cpp', 'search/run_gauges.cpp',
   workflow_capnp[1],
   override_options: cold_code, cpp_pch: small_pch['broker'], kwargs: durable_settings)
 durable_runners = static_library('durable_runners',

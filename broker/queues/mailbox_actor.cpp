@@ -476,12 +476,12 @@ void mailbox_actor::publish_lengths() {
   if (port_.is_federated.load(std::memory_order_relaxed)) [[unlikely]]
     port_.is_starved = box_.has_starved_consumer();
   stored_.set(box_.whole_count(), box_.whole_size());
+  // A durable actor reports its own head, because its held messages wait, too.
+  if (!port_.path.empty()) return;
   const auto next = box_.next_in_turn();
   if (next) arrivals_.forget_before(*next);
   port_.head_since.store(next ? arrivals_.time_of(*next) : 0, std::memory_order_relaxed);
-  // The messages of durable actors are not shown as those of a queue.
-  const auto seconds =
-      next && port_.path.empty() ? head_timestamp_.of(*next, box_, node_.store, port_.id) : 0;
+  const auto seconds = next ? head_timestamp_.of(*next, box_, node_.store, port_.id) : 0;
   if (seconds != 0 || port_.known_figures() != nullptr)
     port_.figures().head_timestamp.store(seconds, std::memory_order_relaxed);
   if (rules_->single_active) [[unlikely]]

@@ -1,12 +1,15 @@
 #include "durable/kinds/kind_stats.hpp"
 
+#include "durable/kinds/kind_metrics.hpp"
+
 #include <caf/telemetry/metric_registry.hpp>
 
 namespace posthorn {
 
 kind_stats::kind_stats(caf::actor_system& system, const std::string& kind, bool is_workflow) {
   auto& registry = system.metrics();
-  constexpr double bounds[] = {0.0001, 0.001, 0.01, 0.1, 1.0, 10.0, 60.0};
+  constexpr double bounds[] = {0.0001, 0.0003, 0.001, 0.003, 0.01, 0.03, 0.1,
+                               0.3,    1.0,    3.0,   10.0,  30.0, 60.0};
   seconds_ = registry
                  .histogram_family<double>("posthorn", "actor-turn-duration", {"kind"}, bounds,
                                            "Time of one turn of a durable actor.", "seconds")
@@ -47,6 +50,7 @@ kind_stats::kind_stats(caf::actor_system& system, const std::string& kind, bool 
 
 void kind_stats::add_run_counters(caf::actor_system& system, const std::string& kind) {
   auto& registry = system.metrics();
+  count_failed_steps(system, kind, 0);
   auto* runs = registry.counter_family("posthorn", "workflow-runs", {"kind", "event"},
                                        "Runs of workflows that started or ended.", "1", true);
   auto counter = runs_.begin();

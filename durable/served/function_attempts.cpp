@@ -2,6 +2,7 @@
 
 #include "broker/node_context.hpp"
 #include "durable/activities/activity_calls.hpp"
+#include "durable/kinds/kind_metrics.hpp"
 #include "durable/turns/key_epochs.hpp"
 #include "durable/workflows/step_heartbeats.hpp"
 #include "durable/workflows/step_states.hpp"
@@ -241,6 +242,8 @@ void function_attempts::end_current(function& own, const task_event& event, cons
   if (result->what == type::failed && ended.permit && ended.permit->status() == permit_state::lost)
     result = {type::lost, nullptr, "its permit was lost"};
   if (result->what != type::done && !ended.failure.empty()) result = {type::failed, nullptr, ended.failure};
+  if (result->what == type::failed)
+    count_failed_steps(channel_.actor.node.system, channel_.actor.kind->name, 1);
   if (result->what != type::stopped || event.content.head.contains("started"))
     own.status.may_have_started = true;
 }

@@ -97,6 +97,9 @@ private:
       poll_workers(now);
     turns_.settle_offers(fx(), next_, now);
     share_.watch(fx().deliveries, arrivals_, now);
+    // A handler that never returns must show in the age of its message.
+    if (!fx().deliveries.empty() && port_.head_since.load(std::memory_order_relaxed) == 0)
+      port_.head_since.store(now, std::memory_order_relaxed);
     if (is_creation_due_ ? take_first_turns(now) : turns_.take(fx(), next_, now)) last_used_ = now;
     if (writer_.is_finishing()) turns_.settle_offers(fx(), next_, INT64_MAX);
     share_.on_turns(turns_.count() - before, turns_.has_failed(), box_);
@@ -192,6 +195,7 @@ private:
     if (is_creation_due_ && !is_write_held_) create_now();
     const auto depth = box_.ready_count() + box_.held_count() + box_.delayed_count();
     share_.report(port_, depth);
+    port_.head_since.store(depth == 0 ? 0 : oldest_arrival(), std::memory_order_relaxed);
     const bool some_wait = depth != 0;
     const bool has_moved = std::exchange(turns_seen_, turns_.count()) != turns_.count();
     if (!some_wait) {
@@ -209,6 +213,12 @@ private:
     }
     if (!replies_.empty()) serve_replies(now);
     has_served_ = has_served_ || has_moved;
+  }
+
+  // Returns 0 if no message waits for its turn.
+  [[nodiscard]] std::int64_t oldest_arrival() const {
+    const auto first = std::min(turns_.next_to_take(), box_.next_in_turn().value_or(sequence_end));
+    return first == sequence_end ? 0 : arrivals_.time_of(first);
   }
 
   void serve_replies(std::int64_t now) {

@@ -209,7 +209,7 @@ bool turn_runner::take(effects& fx, outgoing& to, std::int64_t now) {
     if (taken != 0 && (batch_is_full_ = sends_enough())) break;
     const auto end = timer ? take_timer(fx, to, now) : take_message(fx, to, buffers, now);
     if (end >= turn_end::pending) [[unlikely]] {
-      is_pending_ = end == turn_end::pending;
+      note_wait(end, begun);
       if (is_pending_) break;
       continue;
     }
@@ -217,11 +217,9 @@ bool turn_runner::take(effects& fx, outgoing& to, std::int64_t now) {
     const bool went_well = end == turn_end::taken;
     // The end of one turn is the begin of the next.
     const auto ended = clock();
-    const auto took = ended - std::exchange(begun, ended) + prepared_for_.count();
-    port_.response.note(took);
+    const auto took = ended - begun + prepared_for_.count();
+    note_duration(std::exchange(begun, ended), took, !went_well);
     if (took > shared_snapshot_time) buffers.where.reset();
-    if (const auto* figures = handler_->figures())
-      figures->on_turn(std::chrono::nanoseconds{took}, !went_well);
     last_failed_ = !went_well;
     port_.turns.last_at.store(now, std::memory_order_relaxed);
     if (!went_well) {
@@ -234,11 +232,26 @@ bool turn_runner::take(effects& fx, outgoing& to, std::int64_t now) {
   }
   if (handler_->prepares()) take_due_work(fx, to, now);
   tell_of_failures();
+  // The pending message may have been removed.
+  if (!is_pending_) pending_since_ = 0;
   box_.set_credit(own_, plenty);
   save(to);
   node_.reached("turn.finished");
   arm_timers(now);
   return true;
+}
+
+void turn_runner::note_wait(turn_end end, std::int64_t begun) {
+  is_pending_ = end == turn_end::pending;
+  if (!is_pending_ || pending_since_ == 0) pending_since_ = is_pending_ ? begun : 0;
+}
+
+// The metric includes the wait for a worker's result, because the handler runs in that time.
+void turn_runner::note_duration(std::int64_t begun, std::int64_t took, bool has_failed) {
+  port_.response.note(took);
+  const auto waited = pending_since_ == 0 ? 0 : begun - std::exchange(pending_since_, 0);
+  if (const auto* stats = handler_->figures())
+    stats->on_turn(std::chrono::nanoseconds{took + waited}, has_failed);
 }
 
 bool turn_runner::make_offer(const delivery& request, outgoing& sent, std::int64_t now) {

@@ -76,6 +76,10 @@ public:
   [[nodiscard]] sequence pending() const noexcept {
     return is_pending_ && !to_take_.empty() ? to_take_.front().at : sequence{};
   }
+  // Returns `sequence_end` if no delivered message waits for its turn.
+  [[nodiscard]] sequence next_to_take() const noexcept {
+    return to_take_.empty() ? sequence_end : to_take_.front().at;
+  }
   [[nodiscard]] remote_turns* remote() const noexcept { return remote_; }
   [[nodiscard]] remote_calls* calls_in_workers() const noexcept { return calls_; }
   void on_timer_tick() noexcept { armed_ = 0; }
@@ -127,6 +131,8 @@ private:
   turn_end take_message(effects& fx, outgoing& to, turn_buffers& buffers, std::int64_t now);
   [[nodiscard]] bool make_offer(const delivery& request, outgoing& sent, std::int64_t now);
   turn_end end_offered_turn(outgoing& sent, message_handler::answer& answer, outgoing& to, effects& fx);
+  void note_wait(turn_end end, std::int64_t begun);
+  void note_duration(std::int64_t begun, std::int64_t took, bool has_failed);
   turn_end take_timer(effects& fx, outgoing& to, std::int64_t now);
   message_handler::answer run(const delivery& message, outgoing& sent, const occasion& when);
   message_handler::answer run_traced(const delivery& message, outgoing& sent, const occasion& when);
@@ -178,6 +184,8 @@ private:
   bool batch_is_full_ = false;
   bool is_pending_ = false;  // the next turn waits for a worker
   sequence traced_{};        // the tracer knows that this pending message was delivered
+  // The next turn first asked for a worker at this time of the steady clock, or never if it is 0.
+  std::int64_t pending_since_ = 0;
 };
 
 }  // namespace posthorn

@@ -32,6 +32,7 @@ void dispatcher::submit(grant_id grant, task_spec spec, item content, std::share
   auto& added = at->second;
   ++in.task_count;
   if (among.count++ == 0) among.since = out_.date;
+  added.submitted_at = out_.now;
   added.rank = ++last_rank_;
   enter(added, task::phase::queued);
   const auto& wish = added.spec;

@@ -23,6 +23,7 @@ struct waiting_report {
   std::size_t tasks = 0;
   std::int64_t since = 0;
   enum class cause : std::uint8_t { credit, no_worker, old_version } waits_for = cause::credit;
+  std::int64_t oldest_at = never_due;  // The oldest queued task was submitted at this `hub_effects::now`.
 };
 
 class dispatcher {
@@ -95,7 +96,7 @@ private:
     backlog* among = nullptr;  // null once it has started
     phase is = phase::asking;
     std::uint64_t rank = 0;
-    std::int64_t slow_at = never_due;
+    std::int64_t submitted_at = 0, slow_at = never_due;
     std::vector<claim> claims{};
   };
 
@@ -117,6 +118,7 @@ private:
   void withdraw_from(worker& leaving, bool is_gone);
   [[nodiscard]] channel& channel_of(const task_spec& spec);
   static void add_candidate(channel& to, std::string_view service, std::string_view kind, worker& which);
+  [[nodiscard]] static std::int64_t oldest_submission(const backlog& of);
   void mark_dirty(channel& which);
   [[nodiscard]] bool send_next_claim(channel& from);
   [[nodiscard]] candidate* choose(const task& which) const;

@@ -144,6 +144,18 @@ bool dispatcher::has_workers(std::string_view service, std::string_view release)
   });
 }
 
+// The ranks follow the order of submission, except that a busy worker moves a task back by a limited step.
+std::int64_t dispatcher::oldest_submission(const backlog& of) {
+  constexpr std::size_t examined_max = 2048;
+  auto out = never_due;
+  std::size_t examined = 0;
+  for (const auto& [rank, one] : of.queued) {
+    out = std::min(out, one->submitted_at);
+    if (++examined == examined_max) break;
+  }
+  return out;
+}
+
 std::vector<waiting_report> dispatcher::waiting() const {
   using cause = waiting_report::cause;
   std::vector<waiting_report> out;
@@ -155,8 +167,8 @@ std::vector<waiting_report> dispatcher::waiting() const {
       const auto why = any_suits(in, release, version) ? cause::credit
                        : any_suits(in, release, 0)     ? cause::old_version
                                                        : cause::no_worker;
-      out.push_back(
-          {std::get<0>(key), std::get<1>(key), std::string{release}, version, one.count, one.since, why});
+      out.push_back({std::get<0>(key), std::get<1>(key), std::string{release}, version, one.count, one.since,
+                     why, oldest_submission(one)});
     }
   }
   return out;

@@ -18,7 +18,17 @@ release_counts waiting_by_release(const hub_state& state) {
   return out;
 }
 
-void add_release_gauges(const hub_state& state, const service_map& services, metrics_text& out) {
+release_counts oldest_task_seconds(const hub_state& state, std::int64_t now) {
+  release_counts out;
+  for (const auto& one : state.tasks.waiting()) {
+    auto& seconds = out[{one.service, one.release}];
+    seconds = std::max(seconds, static_cast<std::size_t>((now - std::min(one.oldest_at, now)) / 1000));
+  }
+  return out;
+}
+
+void add_release_gauges(const hub_state& state, const service_map& services, std::int64_t now,
+                        metrics_text& out) {
   const auto gauge = [&](std::string_view family, std::string_view help, release_counts counts) {
     // An autoscaler needs the zero.
     for (const auto& [name, service] : services) counts.try_emplace({name, service.current});
@@ -33,6 +43,8 @@ void add_release_gauges(const hub_state& state, const service_map& services, met
   }
   gauge("posthorn_worker_backlog", "Tasks of this node's actors that wait for a worker or for credit.",
         waiting_by_release(state));
+  gauge("posthorn_worker_oldest_task_seconds", "Age of the oldest task in the backlog.",
+        oldest_task_seconds(state, now));
   gauge("posthorn_workers", "Workers that are connected to this node.", std::move(connected));
   gauge("posthorn_worker_tasks_open", "Tasks that run in this node's workers.", std::move(open));
 }
@@ -79,13 +91,17 @@ std::vector<backlog_report> backlog_of(const hub_state& state) {
   return out;
 }
 
-void add_worker_metrics(const hub_state& state, const service_map& services, metrics_text& out) {
+void add_worker_metrics(const hub_state& state, const service_map& services, std::int64_t now,
+                        metrics_text& out) {
   if (services.empty()) return;
-  add_release_gauges(state, services, out);
+  add_release_gauges(state, services, now, out);
+  // Prometheus misses the first increase of a counter that it has not seen at zero.
+  auto counters = state.out.counters;
+  for (const auto& [name, service] : services) counters.try_emplace(name);
   const auto counter = [&](std::string_view family, std::string_view help,
                            std::uint64_t service_counters::*which) {
     out.begin(family, "counter", help);
-    for (const auto& [service, counts] : state.out.counters) out.add(counts.*which, {{"service", service}});
+    for (const auto& [service, counts] : counters) out.add(counts.*which, {{"service", service}});
   };
   counter("posthorn_worker_tasks_total", "Tasks that this node's workers have started.",
           &service_counters::tasks);

@@ -108,7 +108,7 @@ public:
     return read([&](const hub_state& state) { return state.tasks.has_workers(service, release); });
   }
   void add_metrics(metrics_text& out) const override {
-    read([&](const hub_state& state) { add_worker_metrics(state, services_, out); });
+    read([&](const hub_state& state) { add_worker_metrics(state, services_, node_.now(), out); });
   }
   void find_problems(std::vector<problem>& out) const override {
     read([&](const hub_state& state) { find_worker_problems(state, services_, out); });

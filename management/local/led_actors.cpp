@@ -4,26 +4,12 @@
 #include "broker/interfaces/internal_actors.hpp"
 #include "broker/interfaces/requests.hpp"
 #include "durable/actor_registry.hpp"
+#include "durable/kinds/kind_metrics.hpp"
 
 #include <algorithm>
 #include <iterator>
 
 namespace posthorn {
-namespace {
-
-// The group 0 stands for actors that are not replicated.
-std::vector<group_id> led_groups_of(const node_context& node, const std::string& kind) {
-  const auto access = node.access->snapshot();
-  const auto* const placed = access->placement_of(kind);
-  if (node.others == nullptr || placed == nullptr) return std::vector<group_id>(1);
-  std::vector<group_id> out;
-  for (const auto& [first, group] : placed->groups) {
-    if (node.actors->lead_of(group)) out.push_back(group);
-  }
-  return out;
-}
-
-}  // namespace
 
 bool is_listed_actor(std::string_view name, std::string_view prefix) {
   return !is_internal_actor(name) || is_internal_actor(prefix);
