@@ -117,3 +117,85 @@ groups:
         annotations:
           summary: "{{ $labels.instance }} reaches no majority: nothing can be declared, bound or deleted there"
           description: "Start the other nodes, or mend the network between them"
+  # Actors move between nodes, so these rules aggregate all nodes of a job. If one job has several clusters, add their label to each `by` and `on`.
+  - name: posthorn-services
+    rules:
+      - alert: PosthornTurnsFail
+        expr: >-
+          sum by (job, kind) (rate(posthorn_actor_turns_failed_total[5m]))
+          / sum by (job, kind) (rate(posthorn_actor_turn_duration_seconds_count[5m])) > 0.05
+        for: 10m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $value | humanizePercentage }} of the turns of {{ $labels.kind }} fail"
+          description: "`posthorn status` shows the error. Fix its cause, or roll back"
+      - alert: PosthornTurnsAreSlow
+        expr: >-
+          histogram_quantile(0.99, sum by (job, kind, le) (rate(posthorn_actor_turn_duration_seconds_bucket[5m]))) > 1
+          and on (job, kind) posthorn_actor_kind_info{type=~"actor|workflow"}
+        for: 10m
+        labels: {severity: warning}
+        annotations:
+          summary: "The p99 duration of the turns of {{ $labels.kind }} is {{ $value | humanizeDuration }}"
+          description: "Move slow work into an activity or a step. If workers have a backlog, add some"
+      - alert: PosthornActorMessagesWait
+        expr: max by (job, kind) (posthorn_actor_oldest_message_seconds) > 60
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "A message for {{ $labels.kind }} has waited for {{ $value | humanizeDuration }}"
+          description: "`posthorn status` shows stuck actors, and `posthorn actors list` busy ones. Spread the load over more actors, or let an activity run more calls at once"
+      - alert: PosthornStepsFail
+        expr: sum by (job, kind) (rate(posthorn_workflow_step_failures_total[5m])) * 60 > 5
+        for: 10m
+        labels: {severity: warning}
+        annotations:
+          summary: "The steps of {{ $labels.kind }} fail {{ $value | humanize }} times a minute"
+          description: "`posthorn workflows show RUN` shows the error. Check the system that the step calls"
+      - alert: PosthornRunsFail
+        expr: >-
+          sum by (job, kind) (rate(posthorn_workflow_runs_total{event="failed"}[10m]))
+          / sum by (job, kind) (rate(posthorn_workflow_runs_total{event=~"completed|failed"}[10m])) > 0.25
+        for: 15m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $value | humanizePercentage }} of the runs of {{ $labels.kind }} fail"
+          description: "`posthorn workflows search {{ $labels.kind }} --state failed` finds them. Fix the cause, then use `posthorn jobs retry`"
+      - alert: PosthornRunsAreStopped
+        expr: sum by (job, kind) (posthorn_workflow_runs_stopped) > 0
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $value }} runs of {{ $labels.kind }} have stopped"
+          description: "`posthorn status` shows why. Deploy code that matches their history and does not throw, or cancel them"
+      - alert: PosthornCompensationHasFailed
+        expr: sum by (job, kind) (posthorn_workflow_runs_in_state{state="compensation_failed"}) > 0
+        for: 1m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $value }} runs of {{ $labels.kind }} are not fully undone"
+          description: "Fix the cause and use `posthorn workflows retry`, or undo the step by hand and use `posthorn workflows skip`"
+      - alert: PosthornServiceHasNoWorker
+        expr: >-
+          sum by (job, service, release) (posthorn_worker_backlog) > 0
+          unless sum by (job, service, release) (posthorn_workers) > 0
+        for: 2m
+        labels: {severity: critical}
+        annotations:
+          summary: "{{ $value }} tasks wait, because release {{ $labels.release }} of {{ $labels.service }} has no worker"
+          description: "Start a worker, or choose another release with `posthorn services use`"
+      - alert: PosthornWorkersAreBehind
+        expr: >-
+          max by (job, service, release) (posthorn_worker_oldest_task_seconds) > 30
+          and sum by (job, service, release) (posthorn_workers) > 0
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "A task of {{ $labels.service }} has waited for a worker for {{ $value | humanizeDuration }}"
+          description: "Add workers, unless `posthorn status` shows another cause"
+      - alert: PosthornWorkersAreLost
+        expr: sum by (job, service) (increase(posthorn_worker_losses_total[15m])) >= 3
+        labels: {severity: warning}
+        annotations:
+          summary: "Workers of {{ $labels.service }} keep dying or falling silent"
+          description: "Read their logs, and check their memory limits. Stop workers with SIGTERM"

@@ -32,7 +32,8 @@ LEFT_OUT = {
     "they are about the settings, the start or the output of one process": [
         "settings.", "commands.", "operating.", "rabbitmq_tools.", "start.", "transport.mistakes_of_tls_settings", "problems.a_certificate_becomes"],
     "they are about the metrics, the traces or the tree of actors of one process, which are each node's own": [
-        "monitoring.", "opentelemetry_export.", "following.a_trace_has_every_station", "following.a_trace_follows", "live.a_failure_is_seen"],
+        "monitoring.", "exported_metrics.", "opentelemetry_export.",
+        "following.a_trace_has_every_station", "following.a_trace_follows", "live.a_failure_is_seen"],
     "they are about the directory or the disk of one process": ["faults.", "disk.", "powercut.", "backup.", "stored.", "unread.",
                                                               "many_queues.a_body", "keys.", "encrypted_messages.", "actor_encryption.", "full_disk_"],
     "nodes hear of each other's quotas a moment later, which cluster_quotas.py tests": ["quotas."],

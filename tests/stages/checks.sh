@@ -38,6 +38,8 @@ stage_checks() {
   check 'the check of includes can fail' python3 tests/checks/includes.py --self-test
   check 'there is one JSON parser, and no search in the text of an error' python3 tests/checks/single_ways.py
   check 'the check of these two can fail' python3 tests/checks/single_ways.py --self-test
+  check 'every metric is in the manual' python3 tests/checks/metrics.py
+  check 'the check of metrics can fail' python3 tests/checks/metrics.py --self-test
   check 'every numbered behaviour of AMQP has its line and its test' python3 tests/checks/behaviours.py
   check 'the check of behaviours can fail' python3 tests/checks/behaviours.py --self-test
   check 'every numbered behaviour of MQTT, STOMP and links has its line and its test' python3 tests/checks/cited_behaviours.py

@@ -80,6 +80,7 @@ TEST_CASE("with a strict order, those behind a message that fails wait for it", 
   const auto metrics = node.broker().metrics();
   for (const auto* line :
        {"posthorn_actor_messages_waiting{kind=\"account\"} 2\n",
+        "posthorn_actor_oldest_message_seconds{kind=\"account\"} 10",
         "posthorn_actor_standstill_seconds{kind=\"account\"} 10\n", "posthorn_problems{code=\"failing\"} 1\n",
         "posthorn_actor_turn_duration_seconds_count{kind=\"account\"}"}) {
     INFO(line);

@@ -105,6 +105,8 @@ TEST_CASE_METHOD(outage, "code that throws keeps its last outcome and its compen
   node.run();
   CHECK(steps() == "call:done on_failure:done");
   CHECK(problems() == "workflow_stopped 1");
+  CHECK_THAT(node.broker().metrics(), ContainsSubstring("runs_stopped{kind=\"run\"} 1\n"));
+  CHECK_THAT(node.broker().metrics(), ContainsSubstring("runs_in_state{kind=\"run\",state=\"running\"} 1\n"));
   node.cancel_run("run/1");
   node.run();
   CHECK(done == "charge refund");

@@ -6,15 +6,18 @@ import glob
 import importlib.util
 import json
 import os
+import re
 import shutil
 import subprocess
 import urllib.parse
 import urllib.request
 
+from exported_metrics import SHOP, text_of
 from harness import equal, free_port, poll, require, skip
 from kafka_stage import stage
 from management import door
 from subjects import ROOT
+from typescript_sdk import worker
 
 DEPLOY = os.path.join(ROOT, "deploy", "monitoring")
 CONFIGURATION = """
@@ -28,14 +31,25 @@ scrape_configs:
     static_configs: [{{targets: ["127.0.0.1:{port}"]}}]
 """
 # Grafana puts these in for the names in a query.
-GIVEN = {"$__rate_interval": "4s", "$__range": "30s", "$__interval": "4s", "$instance": ".*", "$namespace": ""}
+GIVEN = {"$__rate_interval": "4s", "$__range": "30s", "$__interval": "4s", "$instance": ".*", "$namespace": "",
+         "$service": "shop", "$kind": "(order|stock)"}
 
 
 def test_the_rules_for_alerts_are_valid(_t):
     if shutil.which("promtool") is None:
         raise skip("promtool is not there")
-    done = subprocess.run(["promtool", "check", "rules", os.path.join(DEPLOY, "alerts.yaml")], capture_output=True, text=True, check=False)
-    equal(done.returncode, 0, done.stdout + done.stderr)
+    for verb, file in (("check", "alerts.yaml"), ("test", "alerts_test.yaml")):
+        done = subprocess.run(["promtool", verb, "rules", os.path.join(DEPLOY, file)], capture_output=True, text=True, check=False)
+        equal(done.returncode, 0, done.stdout + done.stderr)
+
+
+def test_each_alert_has_two_tests_and_a_remedy(_t):
+    alerts = set(re.findall(r"- alert: Posthorn(\w+)", text_of("deploy/monitoring/alerts.yaml")))
+    require(alerts, "there are alerts")
+    for outcome in ("fires", "is quiet"):
+        equal(set(re.findall(rf"- name: (\w+) {outcome}", text_of("deploy/monitoring/alerts_test.yaml"))), alerts, outcome)
+    with_remedy = re.findall(r"^\| (.+) \| .+ \| .+ \|$", text_of("docs/monitoring.md"), re.MULTILINE)
+    equal(alerts - set(re.findall(r"\w+", " ".join(with_remedy))), set())
 
 
 def test_open_metrics_have_the_same_series(t):
@@ -88,6 +102,7 @@ def test_each_panel_of_the_boards_has_data(t):
         raise skip("prometheus is not there")
     metrics_port = free_port()
     node = t.node(options=["--metrics", f"127.0.0.1:{metrics_port}"], listeners=["kafka"])
+    worker(t, node, SHOP)
     kafka = stage(t, [node])
     kafka.commit("billing", kafka.topic(), 0)
     api = door(node)
