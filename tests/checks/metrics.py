@@ -26,7 +26,7 @@ def pattern_of(name: str) -> str:
 
 
 def defined_in(source: str) -> set[str]:
-    return {*DEFINITION.findall(source), *re.findall(r'"(posthorn_\w+)"', source)} if EXPORTS.search(source) else set()
+    return {*DEFINITION.findall(source), *re.findall(r'\(\s*"(posthorn_\w+)"', source)} if EXPORTS.search(source) else set()
 
 
 def findings_in(sources: dict[str, str], page: str) -> list[str]:

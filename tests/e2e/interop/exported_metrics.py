@@ -1,9 +1,9 @@
 """The metrics of services on a standalone node: docs/metrics.md."""
 import pathlib
 import re
+import urllib.request
 
 from harness import equal, poll, require
-from link_management import metrics_of
 from subjects import ROOT
 from typescript_sdk import worker
 from worker_client import body, caller
@@ -44,7 +44,9 @@ def start_runs(client, how, count=1):
 
 
 def undocumented(node, page):
-    exported = node.http_get("/metrics", 30)[1] + metrics_of(node, "/metrics/per-object")
+    asked = urllib.request.Request(f"http://127.0.0.1:{node.http_port}/metrics/per-object", headers={"Authorization": "Basic Z3Vlc3Q6Z3Vlc3Q="})
+    with urllib.request.urlopen(asked, timeout=30) as response:
+        exported = response.read().decode() + node.http_get("/metrics", 30)[1]
     return set(re.findall(r"^# TYPE (\w+)", exported, re.MULTILINE)) - set(re.findall(r"^\| `(\w+)", page, re.MULTILINE))
 
 
