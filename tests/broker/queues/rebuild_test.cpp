@@ -1,7 +1,7 @@
 // The node's own code throws in the middle of the messages of durable actors. tests/e2e/resilience/exceptions.py has the other mailboxes.
 #include "bank.capnp.h"
-#include "base/fault_injection.hpp"
 #include "posthorn/testing.hpp"
+#include "tests/broker/queues/armed_site.hpp"
 
 #include <catch2/catch_test_macros.hpp>
 
@@ -10,7 +10,6 @@
 #include <chrono>
 #include <cstddef>
 #include <cstdint>
-#include <stdexcept>
 #include <string_view>
 #include <vector>
 
@@ -20,27 +19,6 @@ using namespace posthorn;
 using namespace std::chrono_literals;
 
 namespace {
-
-// While it lives, the site throws once, when it is reached for the given time.
-class armed_site {
-public:
-  armed_site(std::string_view site, unsigned on) {
-    site_ = site;
-    left_ = on;
-    installed_fault_injector = [](std::string_view reached, std::string_view) {
-      if (reached == site_ && left_ != 0 && --left_ == 0) throw std::logic_error{"a bug"};
-    };
-  }
-  ~armed_site() { installed_fault_injector = nullptr; }
-  armed_site(const armed_site&) = delete;
-  armed_site& operator=(const armed_site&) = delete;
-
-  [[nodiscard]] static bool has_thrown() noexcept { return left_ == 0; }
-
-private:
-  static inline std::string_view site_;
-  static inline unsigned left_ = 0;
-};
 
 durable<bank::Account> accounts() {
   return durable<bank::Account>("account")

@@ -1,8 +1,10 @@
 // The calls of workflows during an outage: back-off, cancellation and dead letters.
 #include "durable/actor_registry.hpp"
+#include "tests/broker/queues/armed_site.hpp"
 #include "tests/durable/workflows/outage.hpp"
 
 #include <catch2/generators/catch_generators.hpp>
+#include <catch2/generators/catch_generators_range.hpp>
 
 namespace calls_test {
 
@@ -175,6 +177,44 @@ TEST_CASE_METHOD(second_run, "a result that its run cannot take is stored, and i
   node.advance(1min);
   CHECK(charges == 2);
   CHECK(field("state", "trapped/1") == "completed");
+}
+
+TEST_CASE_METHOD(second_run, "a rebuilt activity or run repeats no call whose outcome is committed",
+                 "[workflow][rebuild]") {
+  const auto* const site =
+      GENERATE("mailbox.arrived", "mailbox.dispatched", "mailbox.batch_sent", "mailbox.written");
+  const auto on = GENERATE(2U, 3U);
+  const armed_site armed{site, on};
+  const auto sent = node.send<Deposit>("run/1");
+  node.advance(1h);
+  CAPTURE(site, on, done);
+  REQUIRE(armed_site::has_thrown());
+  if (!sent.confirmed()) start();
+  // Only the call in progress may be repeated.
+  CHECK(std::set<std::string>{"a b c", "a a b c", "a b b c", "a b c c"}.contains(done));
+  for (const auto& [call, its_keys] : keys) CHECK(its_keys.size() == 1);
+  CHECK(steps() == "call:done call:done call:done");
+}
+
+TEST_CASE("a cancellation that meets a call's result leads to one compensation", "[workflow]") {
+  world all{GENERATE(range(1U, 13U))};
+  unsigned calls = 0;
+  all.node.add(activity<Transfer, Balance>("trap", [&](activity_call&, Transfer::Reader, Balance::Builder) {
+    if (++calls == 2) all.node.cancel_run("run/1");
+  }));
+  all.add([](workflow& w, Deposit::Reader) -> flow<Balance> {
+    w.on_failure<Transfer>("seat/1", amount(7));
+    for (int n = 0; n < 2; ++n) co_await w.call<Transfer, Balance>("trap");
+    co_await w.signal<Remind>();
+    co_return amount(0);
+  });
+  all.start();
+  all.node.crash_and_restart();
+  all.node.advance(1h);
+  CHECK(calls == 2);
+  CHECK(all.digits() == 7);
+  CHECK(all.field("state") == "cancelled");
+  CHECK(all.node.broker().problems().empty());
 }
 
 }  // namespace calls_test
