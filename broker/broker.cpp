@@ -192,7 +192,7 @@ result<std::unique_ptr<broker>> broker::start(broker_settings settings) {
     }
   }
   if (auto ready = made->prepare(*recovered); !ready) return ready.error();
-  made->runtime_->load = std::make_unique<load_history>(*made);
+  made->runtime_->load = std::make_unique<load_history>(*made, made->runtime_->history);
   if (auto started = made->start_tree(std::move(*recovered)); !started) return started.error();
   keep_start(made->context(), made->data_directory());
   made->runtime_->unread.start();

@@ -26,6 +26,7 @@ broker = static_library('broker',
   'telemetry/failure_streak.cpp', 'telemetry/flow_meter.cpp', 'telemetry/node_totals.cpp', 'telemetry/problems.cpp',
   'telemetry/trace_context.cpp', 'publishing/service_subscriptions.cpp', 'queues/subscribed_actor.cpp',
   'publishing/event_exchange.cpp',
+  'monitoring/history_format.cpp',
   override_options: hot_code, cpp_pch: caf_pch, kwargs: broker_settings)
 broker_cold = static_library('broker_cold',
   'broker_access.cpp', 'broker_metrics.cpp', 'broker_problems.cpp', 'auth/access_token.cpp', 'auth/jwks_cache.cpp',
@@ -35,7 +36,7 @@ broker_cold = static_library('broker_cold',
   'catalog/vhost_keys.cpp', 'monitoring/health_history.cpp', 'monitoring/queue_problems.cpp',
   'queues/broker_events.cpp', 'queues/mailbox_repairs.cpp', 'queues/topology_proposer.cpp',
   'queues/vhost_start.cpp', 'queues/vhost_topics.cpp', 'restore/former_member.cpp', 'restore/stranded_messages.cpp',
-  'telemetry/metrics_text.cpp', 'telemetry/node_events.cpp',
+  'telemetry/metrics_text.cpp', 'telemetry/node_events.cpp', 'monitoring/history_file.cpp',
   override_options: cold_code, cpp_pch: small_pch['caf'], kwargs: broker_settings)
 # A program also needs `durable_dep`, which implements interfaces/actor_directory.hpp.
 broker_dep = declare_dependency(link_with: [broker, broker_cold], include_directories: root_inc,

@@ -8,6 +8,7 @@
 #include "node/exit_code.hpp"
 
 #include <functional>
+#include <optional>
 #include <ostream>
 #include <string>
 
@@ -26,6 +27,8 @@ struct command_context {
   std::function<exit_code()> action;
   std::string* last_failure = nullptr;  // `fail` leaves its sentence there
   std::string named_node{};             // from -n; empty if the option is absent
+  // The node was not found. Only support-bundle runs in spite of that.
+  std::optional<error> node_failure{};
 
   // One line to `err`; the exit code that fits the error.
   [[nodiscard]] exit_code fail(const error& failure) const;
@@ -65,6 +68,7 @@ void add_backup(CLI::App& app, command_context& context);
 void add_verify(CLI::App& app, command_context& context);
 void add_bench(CLI::App& app, command_context& context);
 void add_new(CLI::App& app, command_context& context);
+void add_support_bundle(CLI::App& app, command_context& context);
 void add_health(CLI::App& app, command_context& context);
 void add_rabbitmqctl_checks(CLI::App& app, command_context& context);
 void add_rabbitmqctl_cluster(CLI::App& app, command_context& context);

@@ -92,6 +92,7 @@ constexpr auto cluster_wide = std::to_array<std::string_view>({"users",
                                                                "delete_shovel",
                                                                "federation_status",
                                                                "restart_federation_link",
+                                                               "support-bundle",
                                                                "check_alarms"});
 
 // These commands check -n themselves.
@@ -115,8 +116,8 @@ constexpr std::pair<std::string_view, std::string_view> shared_lines[] = {
     {"topics,consumer-groups", "Manage Kafka topics, feeds and consumer groups"},
     {"queues,delayed", "Manage queues; list and cancel delayed messages"},
     {"migrate,import-config", "Move a running RabbitMQ here; convert its settings"},
-    {"trace,events", "Trace messages; show past failures and alarms"},
-    {"health,alarms", "Check node health; show memory and disk alarms"}};
+    {"trace,events,alarms", "Trace messages; show past failures, and alarms"},
+    {"health,support-bundle", "Check node health; collect data for a bug report"}};
 
 // Commands come before options: a reader looks for what can be done, then for how.
 class commands_first : public CLI::Formatter {
@@ -245,11 +246,13 @@ exit_code run_parsed(CLI::App& app, command_context& context, const std::string&
   auto choice = node_choice_of(app);
   if (!context.access.bearer_token.empty()) choice.has_credentials = true;
   if (is_workers_run(command)) choice.has_credentials = false;  // They are meant for the worker.
-  if (const auto found = find_own_node(choice, context.access); !found) return context.fail(found.error());
-  if (std::find(checking_node.begin(), checking_node.end(), asked) == checking_node.end()) {
-    if (const auto meant = check_named_node(context, reach_of(command)); !meant)
-      return context.fail(meant.error());
-  }
+  auto found = find_own_node(choice, context.access);
+  if (found && std::find(checking_node.begin(), checking_node.end(), asked) == checking_node.end())
+    found = check_named_node(context, reach_of(command));
+  if (found) return context.action();
+  if (asked != "support-bundle" || found.error().code != errc::unreachable)
+    return context.fail(found.error());
+  context.node_failure = found.error();
   return context.action();
 }
 
@@ -328,6 +331,7 @@ void add_commands(CLI::App& app, command_context& context) {
   add_consumer_groups(app, context);
   add_trace(app, context);
   add_health(app, context);
+  add_support_bundle(app, context);
   add_alarms(app, context);
   add_keys(app, context);
   add_events(app, context);

@@ -38,7 +38,7 @@ management_api_cold = static_library('management_api_cold',
   'live/live_subscription.cpp', 'live/live_supervision.cpp', 'live/live_tables.cpp', 'live/live_tree.cpp',
   'live/live_updates.cpp', 'live/peer_readings.cpp', 'views/audit.cpp', 'views/flow_graph.cpp', 'views/message_filter.cpp',
   'views/rated_counter.cpp',
-  'api/durable/release_verdict.cpp', 'api/durable/service_parts.cpp',
+  'api/durable/release_verdict.cpp', 'api/durable/service_parts.cpp', 'api/core/health_steps.cpp',
   override_options: cold_code, cpp_pch: small_pch['json'], kwargs: management_api_settings)
 management_api_dep = declare_dependency(link_with: [management_api, management_api_cold], include_directories: root_inc,
   dependencies: [dashboard_assets_dep, access_dep, net_dep])

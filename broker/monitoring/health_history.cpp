@@ -3,10 +3,12 @@
 #include "base/memory.hpp"
 #include "broker/broker.hpp"
 #include "broker/interfaces/turn_totals.hpp"
+#include "broker/monitoring/history_format.hpp"
 #include "broker/telemetry/node_totals.hpp"
 
 #include <algorithm>
 #include <iterator>
+#include <span>
 #include <utility>
 
 namespace posthorn {
@@ -45,6 +47,41 @@ std::array<double, health_history::names.size()> health_totals(const broker& nod
           static_cast<double>(durable.runs_failed)};
 }
 
+constexpr auto health_span_ms =
+    health_history::interval_ms * static_cast<std::int64_t>(health_history::notes_max);
+
+std::size_t health_column(std::string_view name) {
+  const auto& names = health_history::names;
+  return static_cast<std::size_t>(std::find(names.begin(), names.end(), name) - names.begin());
+}
+
+// A row ends with an interval of the shortest range that shows it, or where the node was down.
+bool is_same_health_row(std::int64_t before, std::int64_t at, std::int64_t now) {
+  const auto is_in = [&](load_range range) {
+    return at / load_tick_ms >= resolution_of(range).first_tick(now / load_tick_ms);
+  };
+  if (is_in(load_range::quarter_hour) || at < before || at - before > 2 * health_history::interval_ms)
+    return false;
+  const auto length =
+      resolution_of(is_in(load_range::hour) ? load_range::hour : load_range::day).ticks * load_tick_ms;
+  return before / length == at / length;
+}
+
+saved_health::row health_row_of(std::span<const health_history::note> notes) {
+  const auto syncs = health_column("syncs_per_s"), sync_time = health_column("sync_us");
+  saved_health::row out{notes.front().at, notes.back().at, static_cast<std::uint16_t>(notes.size())};
+  for (std::size_t column = 0; column < health_history::names.size(); ++column) {
+    double sum = 0, weights = 0;
+    for (const auto& one : notes) {
+      const auto weight = column == sync_time ? static_cast<double>(one.figures[syncs]) : 1;
+      sum += static_cast<double>(one.figures[column]) * weight;
+      weights += weight;
+    }
+    out.means.push_back(weights > 0 ? static_cast<float>(sum / weights) : 0);
+  }
+  return out;
+}
+
 }  // namespace
 
 void health_history::watch(const broker& node) {
@@ -64,7 +101,8 @@ void health_history::watch(const broker& node) {
   std::transform(figures.begin(), figures.end(), made.figures.begin(),
                  [](double x) { return static_cast<float>(x); });
   const std::lock_guard guard{mutex_};
-  if (notes_.size() == notes_max) notes_.pop_front();
+  while (notes_.size() >= notes_max || (!notes_.empty() && notes_.front().at < made.at - health_span_ms))
+    notes_.pop_front();
   notes_.push_back(made);
 }
 
@@ -74,6 +112,33 @@ std::vector<health_history::note> health_history::since(std::int64_t from) const
   std::copy_if(notes_.begin(), notes_.end(), std::back_inserter(out),
                [&](const note& n) { return n.at >= from; });
   return out;
+}
+
+saved_health health_history::to_save(std::int64_t now) const {
+  const auto notes = since(0);
+  saved_health out{{names.begin(), names.end()}};
+  for (std::size_t begin = 0, end = 1; begin < notes.size(); begin = end++) {
+    while (end < notes.size() && is_same_health_row(notes[end - 1].at, notes[end].at, now)) ++end;
+    out.rows.push_back(health_row_of(std::span{notes}.subspan(begin, end - begin)));
+  }
+  return out;
+}
+
+void health_history::restore(const saved_health& saved, std::int64_t now) {
+  const std::lock_guard guard{mutex_};
+  for (auto left = saved.rows.size(); left > 0; --left) {
+    const auto& row = saved.rows[left - 1];
+    note made;
+    for (std::size_t index = 0; index < saved.names.size(); ++index) {
+      if (const auto column = health_column(saved.names[index]); column < names.size())
+        made.figures[column] = row.means[index];
+    }
+    for (int index = row.count - 1; index >= 0 && notes_.size() < notes_max; --index) {
+      made.at = row.first_at + (row.last_at - row.first_at) * index / std::max(1, row.count - 1);
+      if (made.at >= now - health_span_ms && made.at < (notes_.empty() ? now : notes_.front().at))
+        notes_.push_front(made);
+    }
+  }
 }
 
 }  // namespace posthorn

@@ -1,7 +1,7 @@
 // Samples the main metrics of the node every 10 s, and keeps them in memory for 24 hours, so that the overview
 // can show their history.
 //
-// Threads   `watch` from one thread at a time; `since` from any.
+// Threads   `watch` from one thread at a time; everything else from any.
 #pragma once
 
 #include <array>
@@ -15,6 +15,7 @@
 namespace posthorn {
 
 class broker;
+struct saved_health;
 
 class health_history {
 public:
@@ -49,6 +50,11 @@ public:
   void watch(const broker& node);
   // Returns the samples from this time on, the oldest first.
   [[nodiscard]] std::vector<note> since(std::int64_t from) const;
+
+  // Returns the samples at the resolutions of mailbox/queue/load_series.hpp. Times are in milliseconds since 1970.
+  [[nodiscard]] saved_health to_save(std::int64_t now) const;
+  // Adds the samples of earlier runs. Each gets the means of its row.
+  void restore(const saved_health& saved, std::int64_t now);
 
 private:
   std::int64_t noted_at_ = 0;

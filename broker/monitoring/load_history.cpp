@@ -2,6 +2,7 @@
 
 #include "broker/broker.hpp"
 #include "broker/interfaces/actor_directory.hpp"
+#include "broker/monitoring/health_history.hpp"
 #include "broker/queues/queue_port.hpp"
 #include "broker/queues/working_port.hpp"
 #include "broker/telemetry/failure_streak.hpp"
@@ -13,6 +14,7 @@
 #include <algorithm>
 #include <chrono>
 #include <ctime>
+#include <set>
 #include <utility>
 
 namespace posthorn {
@@ -50,10 +52,29 @@ queue_meter* meter_of(const queue_port& port) {
   return stats == nullptr ? nullptr : stats->meter();
 }
 
+template <class Visit>
+void each_sampled_queue(const broker& node, Visit visit) {
+  for (const auto& vhost : node.vhosts()) {
+    vhost->snapshot()->for_each_queue([&](const queue_ptr& queue) {
+      if (queue->port && !queue->of_actor) visit(*queue);
+    });
+  }
+}
+
+void record_kind_load(load_series& series, std::int64_t tick, const load_sample& change) {
+  if (change.in != 0 || change.out != 0 || change.depth != series.depth()) {
+    series.add(tick, change);
+  } else {
+    series.expire(tick);
+  }
+}
+
 }  // namespace
 
-load_history::load_history(const broker& node)
+load_history::load_history(const broker& node, health_history& health)
     : node_{node},
+      health_{health},
+      file_{node},
       first_tick_{node.context().clock.date() / load_tick_ms},
       last_tick_{first_tick_ - 1},
       queues_{history_size_within(node.memory_high_watermark())},
@@ -62,6 +83,7 @@ load_history::load_history(const broker& node)
       cpu_ms_{process_cpu_ms()} {}
 
 void load_history::start() {
+  restore();
   thread_ = std::thread{[this] { run(); }};
 }
 
@@ -77,15 +99,18 @@ void load_history::stop() {
 void load_history::run() {
   ::pthread_setname_np(::pthread_self(), "history");
   const auto& context = node_.context();
-  for (;;) {
+  for (bool is_last = false; !is_last;) {
     const auto before = context.clock.date();
     const std::chrono::milliseconds rest{load_tick_ms - before % load_tick_ms};
-    if (std::unique_lock lock{stop_mutex_}; stop_signal_.wait_for(lock, rest, [this] { return is_stopped_; }))
-      return;
+    {
+      std::unique_lock lock{stop_mutex_};
+      is_last = stop_signal_.wait_for(lock, rest, [this] { return is_stopped_; });
+    }
     const auto tick = context.clock.date() / load_tick_ms;
-    if (tick == before / load_tick_ms) continue;
+    if (tick == before / load_tick_ms && !is_last) continue;
     try {
-      sample(tick - 1);
+      sample(is_last ? tick : tick - 1);
+      if (is_last || file_.is_due()) save();
     } catch (...) {
       context.log(log_severity::error,
                   "sampling the history failed and will be retried: " + cause_of_failure());
@@ -93,14 +118,52 @@ void load_history::run() {
   }
 }
 
+void load_history::restore() {
+  auto saved = file_.read();
+  if (!saved) return;
+  auto& node = saved->node;
+  health_.restore(node.health, node_.context().clock.date());
+  const std::lock_guard guard{mutex_};
+  gaps_ = std::move(node.gaps);
+  gaps_.push_back({node.sampled.last + 1, last_tick_});
+  for (auto& gap : gaps_) gap.last = std::min(gap.last, last_tick_);  // The clock may have been set back.
+  std::erase_if(gaps_, [oldest = resolution_of(load_range::day).first_tick(last_tick_ - 1)](tick_span gap) {
+    return gap.last < std::max(gap.first, oldest);
+  });
+  first_tick_ = std::min(first_tick_, node.sampled.first);
+  total_ = std::move(node.total);
+  cpu_ = std::move(node.cpu);
+  kinds_ = std::move(node.kinds);
+  if (saved->queues.empty()) return;
+  each_sampled_queue(node_, [&](const queue_definition& queue) {
+    if (auto found = saved->queues.extract(saved_queue_key::of(queue.id, queue.name)))
+      queues_.restore(queue.id, std::move(found.mapped()));
+  });
+}
+
+// Only this thread changes the series, so it reads them without the mutex and delays no request.
+void load_history::save() {
+  history_encoder out{{{first_tick_, last_tick_},
+                       gaps_,
+                       total_,
+                       cpu_,
+                       kinds_,
+                       health_.to_save(node_.context().clock.date())}};
+  each_sampled_queue(node_, [&](const queue_definition& queue) {
+    if (queue.owner) return;
+    const auto key = saved_queue_key::of(queue.id, queue.name);
+    if (const auto* const series = queues_.find(queue.id)) return out.add(key, *series);
+    const working_port port{queue};
+    if (const auto* const meter = meter_of(*port); meter != nullptr && meter->sampled.depth != 0)
+      out.add(key, {meter->sampled.idle_since, meter->sampled.depth});
+  });
+  file_.write(std::move(out).finish());
+}
+
 void load_history::sample(std::int64_t tick) {
   const std::lock_guard guard{mutex_};
   load_sample total;
-  for (const auto& vhost : node_.vhosts()) {
-    vhost->snapshot()->for_each_queue([&](const queue_ptr& queue) {
-      if (queue->port && !queue->of_actor) sample_queue(*queue, tick, total);
-    });
-  }
+  each_sampled_queue(node_, [&](const queue_definition& queue) { sample_queue(queue, tick, total); });
   queues_.end_round(tick);
   sample_kinds(tick, total);
   // The node's own counters also cover the queues that were deleted since the last sample.
@@ -129,7 +192,8 @@ void load_history::sample_queue(const queue_definition& queue, std::int64_t tick
   auto& before = meter->sampled;
   const bool has_traffic = now.in != before.in || now.out != before.out;
   if (before.idle_since == 0) {
-    before.idle_since = tick;
+    const auto* const saved = queues_.find(queue.id);
+    before.idle_since = saved != nullptr && saved->empty() && saved->depth() == depth ? saved->since() : tick;
     if (!has_traffic) before.depth = depth;
   }
   if (!has_traffic && depth == before.depth) return queues_.keep(queue.id, tick, depth);
@@ -140,18 +204,20 @@ void load_history::sample_queue(const queue_definition& queue, std::int64_t tick
 }
 
 void load_history::sample_kinds(std::int64_t tick, load_sample& total) {
+  std::set<std::string> present;
   node_.context().durable->each_meter([&](const std::string& kind, kind_meter& meter) {
     const load_sample change{meter.in.exchange(0), meter.out.exchange(0),
                              static_cast<std::uint64_t>(std::max<std::int64_t>(0, meter.depth.load())),
                              take_latencies(meter.latency)};
-    auto& series = kinds_.try_emplace(kind, tick, 0).first->second;
-    if (change.in != 0 || change.out != 0 || change.depth != series.depth()) {
-      series.add(tick, change);
-    } else {
-      series.expire(tick);
-    }
+    record_kind_load(kinds_.try_emplace(kind, tick, 0).first->second, tick, change);
+    present.insert(kind);
     total += change;
   });
+  // A kind that the node no longer has keeps its series for a day.
+  for (auto& [kind, series] : kinds_) {
+    if (!present.contains(kind)) record_kind_load(series, tick, {});
+  }
+  std::erase_if(kinds_, [&](const auto& one) { return one.second.empty() && !present.contains(one.first); });
 }
 
 std::optional<load_recording> load_history::of_queue(const queue_definition& queue) const {
@@ -167,6 +233,7 @@ std::optional<load_recording> load_history::of_queue(const queue_definition& que
                          ? *series
                          : load_series{idle.idle_since == 0 ? last_tick_ + 1 : idle.idle_since, idle.depth},
                      first_tick_, last_tick_, port->stream != nullptr};
+  out.gaps = gaps_;
   out.is_limited = idle.first_change != 0 && idle.first_change < out.series.since() &&
                    out.series.since() > resolution_of(load_range::day).first_tick(last_tick_);
   return out;
@@ -176,12 +243,13 @@ std::optional<load_recording> load_history::of_kind(std::string_view kind) const
   const std::lock_guard guard{mutex_};
   const auto found = kinds_.find(kind);
   if (found == kinds_.end()) return std::nullopt;
-  return load_recording{found->second, first_tick_, last_tick_};
+  return load_recording{
+      .series = found->second, .first_tick = first_tick_, .last_tick = last_tick_, .gaps = gaps_};
 }
 
 load_recording load_history::of_node() const {
   const std::lock_guard guard{mutex_};
-  return {.series = total_, .first_tick = first_tick_, .last_tick = last_tick_, .cpu = cpu_};
+  return {.series = total_, .first_tick = first_tick_, .last_tick = last_tick_, .cpu = cpu_, .gaps = gaps_};
 }
 
 void load_history::add_metrics(metrics_text& out) const {
@@ -193,6 +261,7 @@ void load_history::add_metrics(metrics_text& out) const {
   out.gauge("posthorn_history_queues", "Queues that have a recorded history.", queues_.count());
   out.begin("posthorn_history_dropped_total", "counter", "Histories of queues dropped at the memory limit.");
   out.add(queues_.dropped_count());
+  file_.add_metrics(out);
 }
 
 }  // namespace posthorn

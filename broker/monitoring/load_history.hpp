@@ -1,5 +1,6 @@
 // Records the rates, depth and latency of this node, its queues and its kinds of durable actors for a day.
-// Every ten seconds it reads their counters, and wakes no actor.
+// Every ten seconds it reads their counters, and wakes no actor. It saves its series and the overview's samples in a
+// `history_file`.
 //
 // Threads   it samples on a thread of its own, so that many queues delay no commit. `start` and `stop` are
 //           called from one thread; everything else from any.
@@ -7,6 +8,7 @@
 //           to `load_series::size_max` more.
 #pragma once
 
+#include "broker/monitoring/history_file.hpp"
 #include "mailbox/queue/load_series.hpp"
 #include "mailbox/queue/load_table.hpp"
 
@@ -20,10 +22,12 @@
 #include <string>
 #include <string_view>
 #include <thread>
+#include <vector>
 
 namespace posthorn {
 
 class broker;
+class health_history;
 class metrics_text;
 struct queue_definition;
 
@@ -32,14 +36,17 @@ public:
   static constexpr std::size_t size_max = std::size_t{96} << 20;
 
   // With a memory watermark, the history takes at most a twentieth of it.
-  explicit load_history(const broker& node);
+  load_history(const broker& node, health_history& health);
   ~load_history() { stop(); }
   load_history(const load_history&) = delete;
   load_history& operator=(const load_history&) = delete;
 
-  // A test's node is not started, and its test calls `sample`.
+  // `start` restores the saved history, and `stop` saves it. A test's node is not started, and its test calls
+  // `restore`, `sample` and `save` from one thread.
   void start();
   void stop();
+  void restore();
+  void save();
   // Records what has happened since the last call as the load of this tick.
   void sample(std::int64_t tick);
 
@@ -57,9 +64,12 @@ private:
   void sample_kinds(std::int64_t tick, load_sample& total);
 
   const broker& node_;
+  health_history& health_;
+  history_file file_;
 
   mutable std::mutex mutex_;  // guards the fields up to `cpu_ms_`
   std::int64_t first_tick_, last_tick_;
+  std::vector<tick_span> gaps_;
   load_table queues_;
   std::map<std::string, load_series, std::less<>> kinds_;
   load_series total_, cpu_;

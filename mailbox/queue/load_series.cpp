@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <limits>
 #include <numeric>
+#include <utility>
 
 namespace posthorn {
 namespace {
@@ -103,6 +104,15 @@ std::vector<load_sample> load_series::read(load_range range, std::int64_t last) 
     ++interval;
   }
   return out;
+}
+
+bool load_series::restore(load_range range, std::vector<point> saved) {
+  const auto is_out_of_order = [](const point& a, const point& b) { return a.interval >= b.interval; };
+  if (std::ssize(saved) > resolution_of(range).points ||
+      std::adjacent_find(saved.begin(), saved.end(), is_out_of_order) != saved.end())
+    return false;
+  tiers_[static_cast<std::size_t>(range)] = std::move(saved);
+  return true;
 }
 
 std::size_t load_series::size() const noexcept {

@@ -51,6 +51,13 @@ class load_series {
 public:
   static constexpr std::size_t size_max = 24'600;
 
+  struct point {
+    std::uint32_t interval = 0;  // the tick, divided by the length of an interval
+    std::uint32_t in = 0, out = 0, depth = 0;
+    std::uint32_t depth_before = 0;  // also that of the intervals without a point before this one
+    std::array<std::uint16_t, std::tuple_size_v<latency_buckets>> latency{};
+  };
+
   // The depth has been `depth` since the tick `since`, and nothing else has happened.
   load_series(std::int64_t since, std::uint64_t depth) : since_{since}, depth_{depth} {}
 
@@ -62,6 +69,12 @@ public:
   // Returns one sample for each interval of the range that ends with the tick `last`, the oldest first.
   [[nodiscard]] std::vector<load_sample> read(load_range range, std::int64_t last) const;
 
+  [[nodiscard]] const std::vector<point>& points(load_range range) const noexcept {
+    return tiers_[static_cast<std::size_t>(range)];
+  }
+  // Replaces the points of a range. Returns false if there are too many, or if they are out of order.
+  [[nodiscard]] bool restore(load_range range, std::vector<point> saved);
+
   // Nothing is known before this tick.
   [[nodiscard]] std::int64_t since() const noexcept { return since_; }
   [[nodiscard]] std::uint64_t depth() const noexcept { return depth_; }
@@ -70,25 +83,25 @@ public:
   [[nodiscard]] std::size_t size() const noexcept;
 
 private:
-  struct point {
-    std::uint32_t interval = 0;  // the tick, divided by the length of an interval
-    std::uint32_t in = 0, out = 0, depth = 0;
-    std::uint32_t depth_before = 0;  // also that of the intervals without a point before this one
-    std::array<std::uint16_t, std::tuple_size_v<latency_buckets>> latency{};
-  };
-
   std::array<std::vector<point>, 3> tiers_;  // by load_range; the oldest point first
   std::int64_t since_;
   std::uint64_t depth_;
 };
 
+// Both ends belong to the span.
+struct tick_span {
+  std::int64_t first = 0, last = 0;
+};
+
 // A copy of what one node has recorded about a queue, a kind or itself.
 struct load_recording {
   load_series series;
-  std::int64_t first_tick = 0, last_tick = 0;  // the node has sampled these, and those between them
+  std::int64_t first_tick = 0,
+               last_tick = 0;  // the node has sampled these, and all between them but the gaps
   bool is_stream = false;
   bool is_limited = false;           // earlier points were dropped at the memory limit
   std::optional<load_series> cpu{};  // only for a node: `in` counts milliseconds of CPU time
+  std::vector<tick_span> gaps{};     // the node was down, or has lost these samples in a crash
 };
 
 }  // namespace posthorn

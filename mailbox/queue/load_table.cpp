@@ -30,6 +30,15 @@ void load_table::keep(mailbox_id queue, std::int64_t tick, std::uint64_t depth) 
   if (found->second.series.depth() != depth) extend(found->second, tick, {.depth = depth});
 }
 
+void load_table::restore(mailbox_id queue, load_series series) {
+  double traffic = 0;
+  for (const auto& sample : series.points(load_range::quarter_hour))
+    traffic += (static_cast<double>(sample.in) + sample.out) * load_tick_weight;
+  const auto [found, is_new] = entries_.try_emplace(queue.value, entry{std::move(series), traffic, false});
+  if (is_new) size_ += entry_size + found->second.series.size();
+  if (size_ > size_max_) drop_least_busy();
+}
+
 void load_table::extend(entry& to, std::int64_t tick, const load_sample& sample) {
   size_ -= to.series.size();
   to.series.add(tick, sample);

@@ -25,6 +25,9 @@ public:
   // Drops the series of deleted queues, and of those that have been idle for a day.
   void end_round(std::int64_t tick);
 
+  // Adds a saved series before the first round.
+  void restore(mailbox_id queue, load_series series);
+
   // Returns null if the queue has no series.
   [[nodiscard]] const load_series* find(mailbox_id queue) const;
   [[nodiscard]] std::size_t count() const noexcept { return entries_.size(); }

@@ -53,6 +53,8 @@ constexpr route table[] = {
   {"GET",    "/api/cluster/backups/{backup}/{node}/piece", administrators, read_for_backup},
   {"GET",    "/api/nodes",                         operators,            list_nodes,         answered::joined},
   {"GET",    "/api/nodes/{node}",                  operators,            show_node,          answered::named_node},
+  {"GET",    "/api/nodes/{node}/metrics",          operators,            show_node_metrics,  answered::named_node},
+  {"GET",    "/api/nodes/{node}/settings",         administrators,       show_node_settings, answered::named_node},
   {"GET",    "/api/nodes/{node}/memory",           operators,            show_memory,        answered::named_node},
   {"GET",    "/api/nodes/{node}/memory/relative",  operators,            show_memory_in_percent, answered::named_node},
   {"DELETE", "/api/reset",                         administrators,       forget_samples,     answered::everywhere},

@@ -32,7 +32,7 @@ LAYERS = {
     "management": ["views", "api", "live", "peers", "repair", "local"],
     "node": ["config", "processes", "test_server"],
     "posthorn": ["slim"],
-    "cli": ["terminal", "bench", "cluster", "rabbitmq", "migrate", "types", "commands"],
+    "cli": ["terminal", "bench", "cluster", "rabbitmq", "migrate", "types", "support", "commands"],
 }
 # The children of each folder that has any. A layer is a child of "".
 CHILDREN = {"": list(LAYERS), **LAYERS,

@@ -37,7 +37,7 @@ fuzz_libraries = {
       'persist/store/store_copy.cpp', 'persist/tables/actor_records.cpp', 'persist/tables/trash_table.cpp',
       'persist/tables/definitions.cpp', 'persist/tables/message_record.cpp', 'persist/tables/shared_bodies.cpp',
       'persist/tools/archive.cpp', 'persist/tools/segment_backup.cpp', 'persist/segments/segment_files.cpp',
-      'persist/segments/segment_record.cpp'],
+      'persist/segments/segment_record.cpp', 'broker/monitoring/history_format.cpp'],
     'packages': ['lmdb'],
   },
   'consensus': {
@@ -77,7 +77,7 @@ fuzz_libraries = {
       'node/config/rabbitmq_config.cpp', 'node/config/rabbitmq_formation.cpp', 'node/config/rabbitmq_logins.cpp',
       'node/config/setting_faults.cpp', 'node/config/setting_table.cpp', 'node/config/setting_value.cpp', 'node/config/process_setting.cpp',
       'node/config/settings.cpp', 'node/config/settings_file.cpp', 'node/config/settings_given.cpp', 'net/network.cpp',
-      'node/config/added_settings.cpp'],
+      'node/config/added_settings.cpp', 'cli/support/allow_lists.cpp'],
     'libraries': ['ldap'],
     'packages': ['tomlplusplus'],
   },

@@ -5,6 +5,7 @@
 //   1. What --print-config writes has the same values when it is read again.
 //   2. What import-config writes is valid TOML.
 #include "base/readable_text.hpp"
+#include "cli/support/allow_lists.hpp"
 #include "node/config/added_settings.hpp"
 #include "node/config/rabbitmq_config.hpp"
 #include "node/config/setting_value.hpp"
@@ -85,6 +86,7 @@ extern "C" int LLVMFuzzerTestOneInput(const std::uint8_t* data, std::size_t size
     case 't': check_round_trip(load_settings(program_sources(), input, "posthorn.toml")); break;
     case 'e': check_environment(input); break;
     case 'r': check_import(input); break;
+    case 'b': (void)allowed_settings(input); break;
     default: break;
   }
   return 0;

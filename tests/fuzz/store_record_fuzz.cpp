@@ -6,6 +6,7 @@
 //   2. The commit log drops a damaged last entry, reports an earlier one, and ignores other epochs.
 //   3. Definitions and crash records survive a round trip.
 //   4. The messages of a replicated change lie within its bytes, in order.
+#include "broker/monitoring/history_format.hpp"
 #include "persist/lmdb/crash_record.hpp"
 #include "persist/lmdb/keys.hpp"
 #include "persist/lmdb/record.hpp"
@@ -156,6 +157,16 @@ void check_change(std::string_view input) {
   }
 }
 
+void check_history(std::string_view input) {
+  (void)decode_history(input);
+  auto saved = decode_history_content(input);
+  if (!is_accepted(saved)) return;
+  saved->node.total.add(saved->node.sampled.last, {.in = 1});
+  history_encoder again{saved->node};
+  for (const auto& [queue, series] : saved->queues) again.add(queue, series);
+  require(static_cast<bool>(decode_history(std::move(again).finish())), "a history can be saved again");
+}
+
 }  // namespace
 
 extern "C" int LLVMFuzzerTestOneInput(const std::uint8_t* data, std::size_t size) {
@@ -170,6 +181,7 @@ extern "C" int LLVMFuzzerTestOneInput(const std::uint8_t* data, std::size_t size
     case 'b': check_definition(input, decode_binding); break;
     case 'g': check_change(input); break;
     case 's': check_segment_record(input); break;
+    case 'h': check_history(input); break;
     default: break;
   }
   return 0;

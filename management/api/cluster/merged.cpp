@@ -3,6 +3,7 @@
 #include "base/json_parse.hpp"
 #include "base/readable_text.hpp"
 #include "management/api/core/handlers.hpp"
+#include "management/api/core/health_steps.hpp"
 #include "management/api/core/json_answer.hpp"
 #include "management/api/core/other_nodes.hpp"
 #include "management/views/json_body.hpp"
@@ -246,7 +247,16 @@ void list_merged_actor_events(const call& asked, const responder& answer) {
 }
 
 void show_merged_health_history(const call& asked, const responder& answer) {
-  merge_if_asked<show_health_history>(asked, merged_health_history, answer);
+  const auto step = health_step_in(asked.request.query);
+  if (!step) return answer(error_response(step.error()));
+  if (*step == 0) return merge_if_asked<show_health_history>(asked, merged_health_history, answer);
+  const auto merge = [step_ms = *step](std::vector<node_body>& bodies, std::vector<std::string>&) {
+    std::vector<json::value> nodes;
+    nodes.reserve(bodies.size());
+    for (auto& one : bodies) nodes.push_back(std::move(one.body));
+    return json_response(health_in_steps(nodes, step_ms));
+  };
+  merge_if_asked<show_health_history>(asked, merge, answer);
 }
 
 void show_merged_health_now(const call& asked, const responder& answer) {

@@ -81,6 +81,8 @@ response show_cluster_name(const call& asked);
 response list_nothing(const call& asked);
 response enable_feature(const call& asked);
 response show_settings(const call& asked);
+response show_node_settings(const call& asked);
+response show_node_metrics(const call& asked);
 
 // queues.cpp
 response list_queues(const call& asked);

@@ -11,6 +11,7 @@
 #include "base/version.hpp"
 #include "management/api/cluster/members.hpp"
 #include "management/api/core/handlers.hpp"
+#include "management/api/core/health_steps.hpp"
 #include "management/api/core/json_answer.hpp"
 #include "management/api/core/open_metrics.hpp"
 #include "management/api/topics/group_lag.hpp"
@@ -29,6 +30,7 @@
 #include <string>
 #include <string_view>
 #include <utility>
+#include <vector>
 
 namespace posthorn::http {
 
@@ -72,7 +74,13 @@ response show_health_history(const call& asked) {
   const auto from =
       whole_number("from", parameter_in(asked.request.query, "from").value_or("0"), 0, INT64_MAX);
   if (!from) return error_response(from.error());
-  return json_response(asked.node.broker.health_since(static_cast<std::int64_t>(*from)));
+  const auto step = health_step_in(asked.request.query);
+  if (!step) return error_response(step.error());
+  auto columns = asked.node.broker.health_since(static_cast<std::int64_t>(*from));
+  if (*step == 0) return json_response(columns);
+  std::vector<json::value> nodes;
+  nodes.emplace_back(std::move(columns));
+  return json_response(health_in_steps(nodes, *step));
 }
 
 response list_problems(const call& asked) {

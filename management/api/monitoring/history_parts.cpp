@@ -27,25 +27,35 @@ std::optional<double> history_number_in(const json::value* value) {
 
 bool is_metric_wanted(std::string_view name, std::string_view only) { return only.empty() || only == name; }
 
+// Returns the time that was sampled of each interval, or nullopt if nothing is known about it.
+std::vector<std::optional<double>> sampled_seconds_of(const load_recording& recorded, history_window window) {
+  const auto length = resolution_of(window.range).ticks;
+  std::vector<std::optional<double>> out;
+  for (auto begin = window.first_tick(); std::ssize(out) < resolution_of(window.range).points;
+       begin += length) {
+    const auto first = std::max(begin, std::min(recorded.first_tick, recorded.series.since()));
+    const auto end = std::min(begin + length, recorded.last_tick + 1);
+    auto ticks = end - first;
+    for (const auto gap : recorded.gaps)
+      ticks -= std::max<std::int64_t>(0, std::min(end, gap.last + 1) - std::max(first, gap.first));
+    out.emplace_back();
+    if (ticks > 0 && end > recorded.series.since())
+      out.back() = static_cast<double>(ticks * load_tick_ms) / 1000;
+  }
+  return out;
+}
+
 }  // namespace
 
 json::object history_part(const load_recording& recorded, history_window window, std::string_view only) {
-  const auto length = resolution_of(window.range).ticks;
-  // The first and the last interval may be sampled only in part.
-  const auto sampled_seconds = [&](std::size_t index) -> std::optional<double> {
-    const auto begin = window.first_tick() + static_cast<std::int64_t>(index) * length;
-    const auto end = std::min(begin + length, recorded.last_tick + 1);
-    if (end <= std::max(begin, recorded.series.since())) return std::nullopt;
-    const auto ticks = end - std::max(begin, std::min(recorded.first_tick, recorded.series.since()));
-    return static_cast<double>(ticks * load_tick_ms) / 1000;
-  };
+  const auto sampled_seconds = sampled_seconds_of(recorded, window);
   json::object out{
       {"first_tick", window.first_tick()}, {"stream", recorded.is_stream}, {"limited", recorded.is_limited}};
   const auto add = [&](std::string_view name, const std::vector<load_sample>& samples, auto value_of) {
     if (!is_metric_wanted(name, only)) return;
     auto& values = out[name].emplace_array();
     for (std::size_t index = 0; index < samples.size(); ++index) {
-      const auto seconds = sampled_seconds(index);
+      const auto seconds = sampled_seconds[index];
       values.push_back(seconds ? history_number(value_of(samples[index], *seconds)) : json::value(nullptr));
     }
   };

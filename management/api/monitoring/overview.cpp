@@ -332,4 +332,12 @@ response show_settings(const call& asked) {
   return {200, "text/plain; charset=utf-8", asked.node.broker.settings_text(), {}};
 }
 
+response show_node_settings(const call& asked) {
+  return asked["node"] == asked.node.broker.node_name() ? show_settings(asked) : no_node(asked);
+}
+
+response show_node_metrics(const call& asked) {
+  return asked["node"] == asked.node.broker.node_name() ? show_metrics(asked) : no_node(asked);
+}
+
 }  // namespace posthorn::http

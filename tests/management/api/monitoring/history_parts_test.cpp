@@ -1,5 +1,7 @@
 #include "management/api/monitoring/history_parts.hpp"
 
+#include "management/api/core/health_steps.hpp"
+
 #include <boost/json/parse.hpp>
 #include <catch2/catch_test_macros.hpp>
 
@@ -39,6 +41,27 @@ TEST_CASE("parts are merged by their latency buckets, and a queue's depth is not
       CHECK(series.at("in").as_array().front().is_null());
     }
   }
+}
+
+TEST_CASE("downtime is a gap, and does not lower the rate of a longer interval", "[history]") {
+  auto recorded = recording_of({100}, 0, 0);
+  recorded.last_tick = start + 5;
+  recorded.gaps = {{start + 1, start + 4}};
+  const auto part = history_part(recorded, {load_range::quarter_hour, start + 5}, "in");
+  const auto& rates = part.at("in").as_array();
+  CHECK((boost::json::array(rates.end() - 6, rates.end()) ==
+         boost::json::array{10, nullptr, nullptr, nullptr, nullptr, 0}));
+  CHECK(last_of(history_part(recorded, {load_range::hour, start + 5}, "in"), "in") == 5);
+}
+
+TEST_CASE("a step of the overview's history is the sum of the nodes' means", "[history]") {
+  const auto sums = health_in_steps(
+      {boost::json::parse(
+           R"({"at": [10, 20, 130, 190], "syncs_per_s": [0, 2, 1, 1], "sync_us": [0, 8, 5, 5]})"),
+       boost::json::parse(R"({"at": [15, 140], "syncs_per_s": [3, 0], "sync_us": [4, 0]})")},
+      60);
+  CHECK((sums == boost::json::parse(R"({"at": [20, 140], "syncs_per_s": [4.0, 1.0], "sync_us": [5.0, 5.0]})")
+                     .as_object()));
 }
 
 TEST_CASE("a part from another interval is aligned, and a malformed one is ignored", "[history]") {
