@@ -342,7 +342,7 @@ boost::json::object node_status::health_since(std::int64_t from) const {
   for (std::size_t i = 0; i < health_history::names.size(); ++i) {
     auto& column = out[std::string{health_history::names[i]}].emplace_array();
     for (const auto& note : notes)
-      column.emplace_back(std::round(static_cast<double>(note.figures[i]) * 10) / 10);
+      column.emplace_back(std::round(static_cast<double>(note.figures[i]) * 1000) / 1000);
   }
   return out;
 }
