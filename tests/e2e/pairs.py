@@ -12,7 +12,7 @@ from harness import equal, poll, require
 
 # These tests, named by their beginnings, do not run across. A test is never here because it fails.
 LEFT_OUT = {
-    "they make clusters of their own": ["cluster_", "moving_services."],
+    "they make clusters of their own": ["cluster_", "moving_services.", "support_bundle."],
     "they start their nodes as a page of the manual says": ["manual.", "dev_loop.", "python_package.the_quick_start"],
     "cluster_service_api.py repeats them on three nodes": ["service_api."],
     "they read the log, metrics and files of one process; cluster_run_search.py has three nodes": ["run_search."],
@@ -34,7 +34,7 @@ LEFT_OUT = {
     "they are about the metrics, the traces or the tree of actors of one process, which are each node's own": [
         "monitoring.", "exported_metrics.", "opentelemetry_export.",
         "following.a_trace_has_every_station", "following.a_trace_follows", "live.a_failure_is_seen"],
-    "they are about the directory or the disk of one process": ["faults.", "disk.", "powercut.", "backup.", "stored.", "unread.",
+    "they are about the directory or the disk of one process": ["faults.", "disk.", "powercut.", "backup.", "stored.", "unread.", "saved_history.",
                                                               "many_queues.a_body", "keys.", "encrypted_messages.", "actor_encryption.", "full_disk_"],
     "nodes hear of each other's quotas a moment later, which cluster_quotas.py tests": ["quotas."],
     "they make the actors of one process throw; cluster_exceptions.py has those of several": ["exceptions."],
