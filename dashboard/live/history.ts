@@ -100,10 +100,11 @@ async function loadBatch(path: string, batch: Watched[]): Promise<void> {
   for (const [index, one] of batch.entries()) one.show(lines[index]!.slice(hidden));
 }
 
+/** The label, and the length of the range and of its intervals in milliseconds. */
 export const ranges = {
-  '15m': ['15 min', 900_000],
-  '1h': ['1 hour', 3_600_000],
-  '1d': ['1 day', 86_400_000],
+  '15m': ['15 min', 900_000, 10_000],
+  '1h': ['1 hour', 3_600_000, 60_000],
+  '1d': ['1 day', 86_400_000, 900_000],
 } as const;
 
 /** All charts share the range, so that it stays when the user goes from one queue to the next. */

@@ -6,13 +6,15 @@ import { chosenNode, nodeQuery } from '../app/scope';
 import { isAdministrator } from '../app/session';
 import type { Count } from '../live/durable';
 import { health, healthError, isOfChosenNode, samples } from '../live/health';
+import { chosenRange, ranges } from '../live/history';
 import { usePath } from '../live/polled';
 import { mergeFailures } from '../live/problems';
 import type { NodeHealth, Problem, TurnCounter } from '../live/protocol';
-import { nodesIn, ratesOf, spanMs, syncTimes, total } from '../live/samples';
+import { nodesIn, ratesOf, syncTimes, total } from '../live/samples';
 import { Act } from '../parts/act';
 import { onChosenNode, onNode } from '../parts/node';
 import { actorName, headline, summary, tell } from '../parts/problem';
+import { RangeSwitch } from '../parts/range';
 import { Shape } from '../parts/shapes';
 import { Failed, Loading } from '../parts/states';
 import { Timeline } from '../parts/timeline';
@@ -64,6 +66,7 @@ export function Overview() {
           </button>
         </p>
       )}
+      <RangeSwitch />
       <Charts key={chosenNode.value} />
     </div>
   );
@@ -194,15 +197,22 @@ type History = Record<'at' | `${'published' | 'delivered' | TurnCounter}_per_s` 
 function Charts() {
   const all = samples.value;
   const node = chosenNode.value;
-  // The nodes' notes fill the time before this page was opened.
-  const from = useMemo(() => (all[0]?.at ?? Date.now()) - spanMs, []);
-  const history = usePath<History>(`/api/health/history?${nodeQuery.value}&from=${from}`, spanMs).answer.value.value;
-  const notes = history?.at.filter(at => at < (all[0]?.at ?? 0)).length ?? 0;
+  const range = chosenRange.value;
+  const [, spanMs, stepMs] = ranges[range];
+  const isLive = range === '15m';
+  const gapMs = stepMs + 20_000;
+  const axis = { spanMs, gapMs };
+  // The nodes' history fills the time before this page was opened, or before it last lost its connection.
+  const start = all.reduce((last, one, index) => (index && one.at - all[index - 1]!.at > gapMs ? index : last), 0);
+  const from = useMemo(() => (all.at(-1)?.at ?? Date.now()) - spanMs, [range]);
+  const path = `/api/health/history?${nodeQuery.value}&from=${from}${isLive ? '' : `&step=${stepMs}`}`;
+  const history = usePath<History>(path, isLive ? spanMs : 30_000).answer.value.value;
+  const notes = history?.at?.filter(at => !isLive || at < (all[start]?.at ?? 0)).length ?? 0;
   const since = (what: keyof History, seen: (number | null)[]) => {
     const past = history?.[what]?.slice(0, notes) ?? [];
     // No sync between two notes says nothing about the disk: the line goes on as it was.
     if (what === 'sync_us') for (let at = 1; at < past.length; at++) past[at] ||= past[at - 1]!;
-    return [...past, seen[0] ?? past.at(-1) ?? null, ...seen.slice(1)];
+    return isLive ? [...past, seen[start] ?? past.at(-1) ?? null, ...seen.slice(start + 1)] : past;
   };
   const times = since(
     'at',
@@ -214,7 +224,7 @@ function Charts() {
   const counters = (title: string, lines: [TurnCounter, label: string, colour: string][]) => {
     const rates = lines.map(([what]) => ratesOf(all, node, what));
     return (
-      <Timeline
+      <Timeline {...axis}
         title={title}
         lines={lines.map(([, label, colour]) => ({ label, colour, isFilled: colour === 'accent' }))}
         values={[times, ...lines.map(([what], index) => since(`${what}_per_s`, rates[index]!))]}
@@ -234,7 +244,7 @@ function Charts() {
         ['runs_completed', 'done', 'accent'],
         ['runs_failed', 'failed', 'bad'],
       ])}
-      <Timeline
+      <Timeline {...axis}
         title="Messages per second"
         lines={[
           { label: 'in', colour: 'muted' },
@@ -244,14 +254,14 @@ function Charts() {
         now={now(into!, out!)}
         format={rate}
       />
-      <Timeline
+      <Timeline {...axis}
         title="Queued messages"
         lines={[{ label: 'waiting', colour: 'accent', isFilled: true }]}
         values={[times, since('waiting', waiting!)]}
         now={now(waiting!)}
         format={count}
       />
-      <Timeline
+      <Timeline {...axis}
         title="Disk sync latency"
         lines={[{ label: 'time', colour: 'accent', isFilled: true }]}
         values={[times, since('sync_us', syncs)]}

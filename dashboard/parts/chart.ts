@@ -36,12 +36,12 @@ export function timeTicks(from: number, to: number, gaps: number, offsetMs: numb
   return multiples(step, from + offsetMs, to + offsetMs).map(at => at - offsetMs);
 }
 
-/** Returns the SVG paths of a line, of its area down to `floor`, and of dots for the values between two gaps. */
-export function pathsOf(xs: number[], ys: Series, floor: number) {
+/** Returns the SVG paths of a line, of its area down to `floor`, and of dots for the values between two gaps. Points more than `gap` apart are not joined. */
+export function pathsOf(xs: number[], ys: Series, floor: number, gap = Infinity) {
   const paths = { line: '', area: '', dots: '' };
   ys.forEach((y, at) => {
     if (y == null) return;
-    const [isFirst, isLast] = [ys[at - 1] == null, ys[at + 1] == null];
+    const [isFirst, isLast] = [at - 1, at + 1].map(other => ys[other] == null || Math.abs(xs[other]! - xs[at]!) > gap);
     const point = `${xs[at]} ${y}`;
     if (isFirst && isLast) {
       paths.dots += `M${point}h0`;

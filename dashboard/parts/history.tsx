@@ -16,6 +16,7 @@ import {
   watchPoints,
 } from '../live/history';
 import { usePath } from '../live/polled';
+import { RangeSwitch } from './range';
 import { Timeline } from './timeline';
 import { count, micros, printable, rate } from './words';
 
@@ -116,20 +117,7 @@ export function HistoryCharts({ children, ...subject }: Subject & { children?: C
       <header>
         {children}
         <p class="muted">{printable(notes.join(' '))}</p>
-        <fieldset class="choice" aria-label="Time range">
-          {(Object.keys(ranges) as (typeof range)[]).map(one => (
-            <button
-              key={one}
-              type="button"
-              aria-pressed={one === range}
-              onClick={() => {
-                chosenRange.value = one;
-              }}
-            >
-              {ranges[one][0]}
-            </button>
-          ))}
-        </fieldset>
+        <RangeSwitch />
       </header>
       <div>
         {subject.of === 'node' && chart('CPU, of one core', { cpu_percent: 'CPU' })}

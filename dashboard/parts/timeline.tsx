@@ -18,6 +18,8 @@ interface Props {
   format(value: number): string;
   /** The chart shows at most this much time. */
   spanMs?: number;
+  /** A longer time between two values is a gap. */
+  gapMs?: number;
 }
 
 /** All charts of a page mark the time that the pointer is at in one of them. */
@@ -29,7 +31,7 @@ const leave = () => {
 const margin = { top: 8, right: 28, bottom: 24, left: 56 };
 const tenths = (px: number) => Math.round(px * 10) / 10;
 
-function Plot({ lines, values, format, spanMs = defaultSpanMs, point }: Props & { point: number }) {
+function Plot({ lines, values, format, spanMs = defaultSpanMs, gapMs = Infinity, point }: Props & { point: number }) {
   const place = useRef<HTMLDivElement>(null);
   const [[width, height], setSize] = useState([1, 1]);
   useLayoutEffect(() => {
@@ -82,7 +84,7 @@ function Plot({ lines, values, format, spanMs = defaultSpanMs, point }: Props & 
           {point in xs && <line class="cursor" x1={xs[point]} x2={xs[point]} y2={height} />}
           {lines.map(({ label, colour, isFilled }, index) => {
             const ys = series[index]!.map(value => (value === null ? null : yOf(value)));
-            const { line, area, dots } = pathsOf(xs, ys, height);
+            const { line, area, dots } = pathsOf(xs, ys, height, xOf(from + gapMs));
             return (
               <g key={label} style={{ color: `var(--${colour})` }}>
                 {isFilled && <path class="area" d={area} />}

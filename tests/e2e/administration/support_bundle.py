@@ -71,7 +71,7 @@ def plant_in_broker(t, node):
     api.ask("PUT", "parameters/shovel/%2F/out", {"value": {"src-uri": uri, "src-queue": "a", "dest-uri": uri, "dest-queue": "b"}}, 201)
     api.ask("PUT", "parameters/federation-upstream/%2F/up", {"value": {"uri": uri}}, 201)
     api.ask("PUT", "policies/%2F/federated", {"pattern": "^orders$", "definition": {"federation-upstream": "up"}}, 201)
-    client = node.connect(properties=data)
+    client = node.connect(capabilities=data)
     t.on_exit(client.drop)
     channel = client.channel()
     for key in ("orders", "nowhere"):
@@ -96,7 +96,7 @@ def test_it_has_the_state_of_a_node_but_no_secret(t):
     node = node_with_secrets(t, key_file)
     plant_in_broker(t, node)
     plant_in_service(t, node)
-    token = max(pathlib.Path(node.data_dir, "admin-token").read_text(encoding="utf-8").split(), key=len)
+    token = json.loads(pathlib.Path(node.data_dir, "admin-token").read_text(encoding="utf-8"))["secret"]
     secrets = ("PLANTED", str(PIN), token, key_file.read_text(encoding="utf-8").strip(), door(node).ask("GET", "users/anna")["password_hash"])
 
     files = bundle(t, "--data-dir", node.data_dir)
@@ -104,7 +104,7 @@ def test_it_has_the_state_of_a_node_but_no_secret(t):
     settings = tomllib.loads(files["nodes/1-mq/settings.toml"])
     equal((settings["amqp"]["heartbeat"], settings["workers"]["process"][0]["name"]), (17, "idle"))
     for name, text in (("queues.json", '"x-max-length":77'), ("problems.json", "workflow_stopped"), ("workers.json", '"release":"r1"'),
-                       ("links.json", '"out"'), ("connections.json", '"pin":"(omitted)"'), ("data-directory.json", "data.mdb"),
+                       ("links.json", '"out"'), ("connections.json", '"product":"e2e"'), ("data-directory.json", "data.mdb"),
                        ("nodes/1-mq/events.json", "node_started"), ("nodes/1-mq/metrics.txt", "posthorn_problems")):
         contains(files[name], text)
 

@@ -46,7 +46,9 @@ def read(node, queue, count):
 
 
 def files_with(directory, content=SECRET.encode()):
-    return [path.name for path in pathlib.Path(directory).rglob("*") if path.is_file() and content in path.read_bytes()]
+    """A running node may rename the draft of its history."""
+    return [path.name for path in pathlib.Path(directory).rglob("*")
+            if path.is_file() and path.name != "load-history.new" and content in path.read_bytes()]
 
 
 def stop(node):

@@ -54,8 +54,9 @@ def standalone(t, *masters, label="node"):
 
 
 def files_of(node):
-    """The lock file is left out: it has the id of the last process that tried to start."""
-    return {each: each.read_bytes() for each in pathlib.Path(node.data_dir).rglob("*") if each.is_file() and each.name != "node.lock"}
+    """The lock file is left out: it has the id of the last process that tried to start. A running node may rename the draft of its history."""
+    return {each: each.read_bytes() for each in pathlib.Path(node.data_dir).rglob("*")
+            if each.is_file() and each.name not in ("node.lock", "load-history.new")}
 
 
 def is_on_disk(node, text):
