@@ -224,7 +224,8 @@ function Charts() {
   const counters = (title: string, lines: [TurnCounter, label: string, colour: string][]) => {
     const rates = lines.map(([what]) => ratesOf(all, node, what));
     return (
-      <Timeline {...axis}
+      <Timeline
+        {...axis}
         title={title}
         lines={lines.map(([, label, colour]) => ({ label, colour, isFilled: colour === 'accent' }))}
         values={[times, ...lines.map(([what], index) => since(`${what}_per_s`, rates[index]!))]}
@@ -244,7 +245,8 @@ function Charts() {
         ['runs_completed', 'done', 'accent'],
         ['runs_failed', 'failed', 'bad'],
       ])}
-      <Timeline {...axis}
+      <Timeline
+        {...axis}
         title="Messages per second"
         lines={[
           { label: 'in', colour: 'muted' },
@@ -254,14 +256,16 @@ function Charts() {
         now={now(into!, out!)}
         format={rate}
       />
-      <Timeline {...axis}
+      <Timeline
+        {...axis}
         title="Queued messages"
         lines={[{ label: 'waiting', colour: 'accent', isFilled: true }]}
         values={[times, since('waiting', waiting!)]}
         now={now(waiting!)}
         format={count}
       />
-      <Timeline {...axis}
+      <Timeline
+        {...axis}
         title="Disk sync latency"
         lines={[{ label: 'time', colour: 'accent', isFilled: true }]}
         values={[times, since('sync_us', syncs)]}

@@ -29,3 +29,7 @@ test('the pointer selects the nearest time', () => {
     [0, 1, 2, 2],
   );
 });
+
+test('a line is broken where the node recorded nothing', () => {
+  assert.equal(pathsOf([0, 1, 5, 6], [1, 2, 3, 4], 9, 2).line, 'M0 1L1 2M5 3L6 4');
+});

@@ -92,6 +92,17 @@ test('wrong requests get a reason, and a user sees only the history of its own v
   assert.equal(await status('of=node&name=mq1'), 401);
 });
 
+longTest('the overview shows an hour or a day of all nodes', async () => {
+  const { page } = await look(mq1, '/');
+  for (const [label, step] of Object.entries({ '1 hour': 60_000, '1 day': 900_000 })) {
+    const answered = page.waitForResponse(new RegExp(`health/history.*step=${step}`));
+    await page.getByRole('button', { name: label }).click();
+    assert.ok((await answered).ok());
+    await chart(page, 'Turns per second').locator('path[d^=M]').first().waitFor({ state: 'attached' });
+  }
+  await checkFitness(page);
+});
+
 longTest('the page Nodes shows the load of each node, and what each group contains', async () => {
   const inGroup = () => mq1.ask<{ total: number }>('GET', `cluster/groups/${group}/queues`);
   for (let number = 0; (await inGroup()).total < 4; number++)

@@ -96,7 +96,7 @@ def test_it_has_the_state_of_a_node_but_no_secret(t):
     node = node_with_secrets(t, key_file)
     plant_in_broker(t, node)
     plant_in_service(t, node)
-    token = json.loads(pathlib.Path(node.data_dir, "admin-token").read_text(encoding="utf-8"))["secret"]
+    token = json.loads(pathlib.Path(node.data_dir, "admin-token").read_text(encoding="utf-8"))["token"]
     secrets = ("PLANTED", str(PIN), token, key_file.read_text(encoding="utf-8").strip(), door(node).ask("GET", "users/anna")["password_hash"])
 
     files = bundle(t, "--data-dir", node.data_dir)
