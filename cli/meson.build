@@ -1,4 +1,5 @@
 # posthorn, the command line. It needs no CAF. Its hot code is the load that `posthorn bench` generates.
+subdir('templates')
 cli_settings = {'include_directories': root_inc,
   'dependencies': [node_base_dep, amqp_client_dep, mqtt_codec_dep, stomp_codec_dep, amqp10_codec_dep, zmtp_codec_dep, cli11_dep,
     toml_dep, spdlog_dep]}

@@ -67,7 +67,7 @@ STAGES = (
     Stage("models", 4, code=("base/", "mailbox/", "tests/mailbox/")),
     Stage("install", 18, code=("posthorn/", "examples/"),
           paths=(*BUILD_FILES, "cmake/", "posthorn/meson.build", "deploy/meson.build", "deploy/install_headers.py",
-                 "deploy/moved_headers.txt", "deploy/posthorn.service.in", "docs/actors.md", "tests/install/")),
+                 "deploy/moved_headers.txt", "deploy/posthorn.service.in", "docs/actors.md", "tests/install/", "cli/templates/cpp/")),
     Stage("fuzz", 22, paths=("tests/fuzz/",),
           code=("base/", "mailbox/message/", "mailbox/kafka/", "access/", "persist/", "net/", "cluster/links/", "cluster/consensus/",
                 "cluster/groups/group_frames", "cluster/schema/schema", "gateway/")),

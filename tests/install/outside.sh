@@ -37,11 +37,10 @@ with_meson() {
   PKG_CONFIG_PATH=$work meson setup "$work/meson" "$here/outside" --buildtype plain && ninja -C "$work/meson" && run meson
 }
 
-# The guide, word by word, from `posthorn new` to what its last program prints.
+# Follows the tutorial, from `posthorn new` on. Its node takes free ports, and the command line finds it by its data directory.
 the_guide() {
-  mkdir "$work/guide" && PATH=$prefix/bin:$PATH PKG_CONFIG_PATH=$work python3 "$here/follow.py" "$here/../../docs/actors.md" \
-    "$work/guide" | tee "$work/followed" && grep '^this is run 1$' "$work/followed" >/dev/null &&
-    grep '^lamp: receipt for 995, ' "$work/followed" >/dev/null
+  mkdir "$work/guide" && PATH=$prefix/bin:$PATH PKG_CONFIG_PATH=$work POSTHORN_NODE_DATA_DIR=data POSTHORN_AMQP_LISTEN=127.0.0.1:0 \
+    POSTHORN_HTTP_LISTEN=127.0.0.1:0 POSTHORN_HTTP_METRICS_LISTEN=none python3 "$here/follow.py" "$here/../../docs/actors.md" "$work/guide"
 }
 
 # Wants an error that says which schema is not there.

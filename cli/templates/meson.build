@@ -1,0 +1,39 @@
+# Embeds the files of `posthorn new`. cli/commands/new_service.cpp fills in their placeholders.
+# No file lists an SDK as a dependency, because npm and pip would look for that name in a registry.
+template_names = {
+  'cpp': ['main.cpp', 'meson.build', 'messages.capnp', 'service.hpp', 'test.cpp'],
+  'python': ['app.py', 'pyproject.toml', 'requirements.txt', 'test_app.py'],
+  'ts': ['app.ts', 'counter.test.ts', 'counter.ts', 'package.json', 'tsconfig.json'],
+}
+
+# A C++ service is a node, so it gets the unit of posthornd, with its own program and directories.
+node_unit = fs.read('../../deploy/posthorn.service.in')
+foreach before, after : {
+  'Posthorn message broker': '@NAME@, a Posthorn node',
+  '@bindir@/posthornd': '/usr/local/bin/@NAME@',
+  '@sysconfdir@/posthorn/posthorn.toml': '/etc/@NAME@/posthorn.toml --data-dir /var/lib/@NAME@',
+  '@user@': 'DynamicUser=yes',
+  'StateDirectory=posthorn': 'StateDirectory=@NAME@',
+}
+  assert(node_unit.contains(before), 'the unit of posthornd lacks ' + before)
+  node_unit = node_unit.replace(before, after)
+endforeach
+worker_unit = fs.read('worker.service.in')
+template_units = {
+  'cpp': node_unit,
+  'python': worker_unit.replace('@COMMAND@', '/opt/@NAME@/.venv/bin/python -u app.py'),
+  'ts': worker_unit.replace('@COMMAND@', '/usr/bin/env node --import posthorn/register app.ts'),
+}
+
+template_entries = []
+foreach language, names : template_names
+  ignored = fs.read(language / 'gitignore.in')
+  texts = {'@NAME@.service': template_units[language], '.gitignore': ignored, '.dockerignore': ignored + '.git/\n'}
+  foreach name : names + ['Containerfile', 'README.md']
+    texts += {name: fs.read(language / name + '.in')}
+  endforeach
+  foreach name, text : texts
+    template_entries += '{"' + language + '", "' + name + '", R"template(' + text + ')template"}'
+  endforeach
+endforeach
+configure_file(input: 'template_files.hpp.in', output: 'template_files.hpp', configuration: {'entries': ',\n'.join(template_entries)})
