@@ -38,6 +38,13 @@ stream_role role_of_port(const queue_port& port) {
   return port.rules()->stream.value_or(stream_rules{}).role;
 }
 
+const char* kind_in_tree(const queue_port& port) {
+  if (port.is_proxy()) return "outbox";
+  if (port.exchange) return "exchange";
+  if (role_of_port(port) == stream_role::partition) return "partition";
+  return role_of_port(port) == stream_role::coordinator ? "coordinator" : "queue";
+}
+
 std::unique_ptr<mailbox_logic> make_bare_logic(queue_port& port, const recovered_mailbox& recovered) {
   if (port.is_proxy()) return port.origin->node.others->make_outbox(port, recovered);
   if (port.exchange) return make_led_exchange_logic(port, recovered);
@@ -167,8 +174,7 @@ std::shared_ptr<queue_port> add_led_queue(const queue_port& proxy, std::shared_p
   port->state = make_led_logic(*port);
   if (const auto vhost = origin.vhost.lock()) {
     const auto& under = port->exchange ? vhost->exchanges : vhost->queues;
-    under->add(
-        child_of(origin.node, port, queue_supervision, origin.name, port->exchange ? "exchange" : "queue"));
+    under->add(child_of(origin.node, port, queue_supervision, origin.name, kind_in_tree(*port)));
   }
   return port;
 }
@@ -194,7 +200,7 @@ std::shared_ptr<queue_port> add_queue(node_context& node, const std::shared_ptr<
   if (!node.is_home(queue.id)) make_proxy(*port);
   if (port->stream && !port->is_proxy() && !recovered.is_unread && role_of_port(*port) == stream_role::plain)
     skip_lost_offsets(*port);
-  auto child = child_of(node, port, queue_supervision, queue.name, port->is_proxy() ? "outbox" : "queue");
+  auto child = child_of(node, port, queue_supervision, queue.name, kind_in_tree(*port));
   if (recovered.is_unread) port->state = when_read(*port, recovered, make_logic);
   // Retention, feeds and the expiry of offsets go on without a client.
   if (role_of_port(*port) != stream_role::plain && !port->is_proxy()) {

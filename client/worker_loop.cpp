@@ -20,6 +20,8 @@ namespace {
 using namespace std::chrono_literals;
 
 std::string default_worker_name() {
+  if (const char* const process = std::getenv("POSTHORN_PROCESS"); process != nullptr && *process != 0)
+    return process;
   std::array<char, HOST_NAME_MAX + 1> host{};
   ::gethostname(host.data(), HOST_NAME_MAX);
   return std::string{host.data()} + ':' + std::to_string(::getpid());

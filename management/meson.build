@@ -37,6 +37,7 @@ management_api_cold = static_library('management_api_cold',
   'live/live_relay.cpp', 'live/live_server.cpp', 'live/live_snapshots.cpp', 'live/live_socket.cpp', 'live/live_source.cpp',
   'live/live_subscription.cpp', 'live/live_supervision.cpp', 'live/live_tables.cpp', 'live/live_tree.cpp',
   'live/live_updates.cpp', 'live/peer_readings.cpp', 'views/audit.cpp', 'views/flow_graph.cpp', 'views/message_filter.cpp',
+  'views/group_progress.cpp', 'live/live_listing.cpp', 'live/live_topics.cpp',
   'views/rated_counter.cpp',
   'api/durable/release_verdict.cpp', 'api/durable/service_parts.cpp', 'api/core/health_steps.cpp',
   override_options: cold_code, cpp_pch: small_pch['json'], kwargs: management_api_settings)

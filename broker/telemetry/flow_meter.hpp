@@ -23,7 +23,17 @@ namespace posthorn {
 class flow_meter;
 struct queue_port;
 
-enum class flow_role : std::uint8_t { publisher, actor, exchange, queue, consumer };
+// Nodes exchange lists in this order, so a new role goes to the end.
+enum class flow_role : std::uint8_t {
+  publisher,
+  actor,
+  exchange,
+  queue,
+  consumer,
+  topic,
+  consumer_group,
+  worker
+};
 
 // One end of an edge. A client is named by its connection name or its user, and an actor by its kind.
 struct flow_end {

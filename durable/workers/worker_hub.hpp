@@ -30,6 +30,8 @@ struct worker_info {
   std::shared_ptr<const service_manifest> manifest{};
   std::string name{}, sdk{}, user{}, address{};
   worker_credit credit{};
+
+  [[nodiscard]] const std::string& display_name() const noexcept { return name.empty() ? address : name; }
 };
 
 struct worker_report {

@@ -116,6 +116,8 @@ public:
   [[nodiscard]] bool is_logged_in() const noexcept { return is_logged_in_; }
   [[nodiscard]] bool is_open() const noexcept { return is_open_; }
   [[nodiscard]] const std::string& user() const noexcept { return user_; }
+  // The flow map shows the client under this name.
+  [[nodiscard]] const std::string& flow_name() const noexcept { return flow_name_; }
   // Null for a local user.
   [[nodiscard]] const identity_ptr& external() const noexcept { return external_; }
   // The key of what is counted or stored for each user.

@@ -189,10 +189,19 @@ private:
       sent_ += std::ssize(bytes);
       record_count += header_of(bytes).count;
     }
-    if (record_count != 0) call_.connection()->served().deliveries->inc(record_count);
+    if (record_count != 0) count_deliveries(*one.partition, record_count);
     result.high_watermark = result.last_stable_offset = one.found.end;
     result.log_start_offset = one.found.start;
     return result;
+  }
+
+  void count_deliveries(const queue_definition& partition, std::int64_t record_count) const {
+    call_.connection()->served().deliveries->inc(record_count);
+    auto& meter = call_.shared().node.flows;
+    if (!meter.is_on()) return;
+    const flow_end consumer{flow_role::consumer, call_.connection()->session().flow_name()};
+    meter.count({{{call_.vhost().name(), {flow_role::queue, partition.name}, consumer},
+                  static_cast<std::uint64_t>(record_count)}});
   }
 
   call& call_;

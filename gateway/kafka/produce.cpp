@@ -178,6 +178,11 @@ private:
       node_.figures.add(node_event::received, count);
       node_.figures.add(node_event::routed, count);
       to.figures->add(node_.now(), count, count, 0);
+      if (node_.flows.is_on()) {
+        const flow_end producer{flow_role::publisher, call_.connection()->session().flow_name()};
+        node_.flows.count(
+            {{{call_.vhost().name(), producer, {flow_role::queue, to.partition->name}}, count}});
+      }
     }
     --unanswered_;
     respond_if_complete();

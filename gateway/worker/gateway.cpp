@@ -21,15 +21,19 @@ public:
   void on_started(gateway::server_context& server) override {
     if (config_.debug) server.node.context().actors->workers()->lift_timeouts();
   }
-  void stop() override { searches_.stop(); }
+  void stop() override {
+    searches_.stop();
+    tree_.stop();
+  }
   [[nodiscard]] std::unique_ptr<gateway::protocol> make_protocol(gateway::connection& client) override {
-    return std::make_unique<session>(client, searches_,
+    return std::make_unique<session>(client, searches_, tree_,
                                      config_.debug ? std::chrono::milliseconds{0} : config_.silence_timeout);
   }
 
 private:
   const settings config_;
   actor_searches searches_;
+  worker_tree tree_;
 };
 
 }  // namespace

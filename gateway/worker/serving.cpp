@@ -55,9 +55,10 @@ private:
   bool has_overflowed_ = false;
 };
 
-serving::serving(gateway::connection& client, item_output& out, workers::worker_info info)
+serving::serving(gateway::connection& client, item_output& out, worker_tree& tree, workers::worker_info info)
     : client_{client},
       out_{out},
+      tree_{tree},
       node_{client.server().node.context()},
       info_{std::move(info)},
       hub_{node_.actors->workers()},
@@ -70,6 +71,7 @@ void serving::start(std::function<void(workers::worker_id)> on_attached) {
     if (!stored) return out_.fail(stored.error().text, stored.error().code != errc::refused);
     id_ = hub_->attach(info_, outbox_);
     if (id_ == 0) return out_.close("the node is stopping", /*may_retry=*/true);
+    join_tree();
     enforce_rights();
     if (!client_.is_closing()) then(id_);
   };
@@ -77,6 +79,23 @@ void serving::start(std::function<void(workers::worker_id)> on_attached) {
                             [attach, to = client_.handle()](const result<void>& stored) {
                               to.post([attach, stored] { attach(stored); });
                             });
+}
+
+void serving::join_tree() {
+  const auto name = info_.manifest->service + '@' + info_.display_name();
+  in_tree_ = tree_.add(client_.server().node, name, [&client = client_, to = client_.handle()] {
+    to.post([&client] {
+      client.request_close(gateway::end_cause::forced, "the worker's actor was killed or restarted");
+    });
+  });
+}
+
+void serving::count_task(const workers::fields& task, flow_batch& flows) {
+  if (in_tree_) in_tree_->task_count.fetch_add(1, std::memory_order_relaxed);
+  if (!node_.flows.is_on()) return;
+  flows.add(node_.flows, {"/",
+                          flow_end::of_mailbox(task.text_or("actor"), /*is_actor=*/true),
+                          {flow_role::worker, info_.display_name()}});
 }
 
 void serving::enforce_rights() {
@@ -96,7 +115,10 @@ void serving::enforce_rights() {
 
 void serving::receive(std::vector<workers::item> items) {
   const effect_rights rights{client_.session(), node_, *info_.manifest};
-  for (auto& one : items) rights.enforce(one);
+  for (auto& one : items) {
+    rights.enforce(one);
+    is_draining_ = is_draining_ || workers::fields{one}.text_or("t") == "drain";
+  }
   if (const auto taken = hub_->receive(id_, std::move(items)); !taken)
     out_.fail(taken.error().text, /*may_retry=*/true);
 }
@@ -107,18 +129,24 @@ void serving::write_waiting() {
         "the answers to this worker's reads exceed " + std::to_string(values_size_max) + " bytes",
         /*may_retry=*/true);
   bool has_added = false;
+  flow_batch flows;
   while (!client_.is_congested()) {
     const auto next = outbox_->pop();
     if (!next) break;
     out_.add(*next);
+    if (const workers::fields sent{*next}; sent.text_or("t") == "task") count_task(sent, flows);
     has_added = true;
   }
+  flows.commit();
   if (has_added) out_.end_frame();
 }
 
-void serving::end(gateway::end_cause cause) {
+void serving::end(gateway::end_cause cause, const std::string& reason) {
   using enum gateway::end_cause;
-  if (id_ != 0) hub_->detach(std::exchange(id_, 0), cause == lost || cause == closed || cause == failure);
+  const bool is_to_blame = cause == lost || cause == closed || cause == failure;
+  if (id_ != 0) hub_->detach(std::exchange(id_, 0), is_to_blame);
+  if (const auto listed = std::exchange(in_tree_, nullptr))
+    tree_.remove(*listed, is_to_blame && !is_draining_ ? "the worker was lost: " + reason : "");
 }
 
 }  // namespace posthorn::worker_gateway

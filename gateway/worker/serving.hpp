@@ -8,12 +8,13 @@
 
 #include "durable/workers/worker_hub.hpp"
 #include "gateway/worker/item_output.hpp"
+#include "gateway/worker/worker_tree.hpp"
 
 namespace posthorn::worker_gateway {
 
 class serving {
 public:
-  serving(gateway::connection& client, item_output& out, workers::worker_info info);
+  serving(gateway::connection& client, item_output& out, worker_tree& tree, workers::worker_info info);
 
   // Calls `on_attached` before the first task is written, or closes the connection.
   void start(std::function<void(workers::worker_id)> on_attached);
@@ -21,19 +22,25 @@ public:
   void write_waiting();
   // Closes the connection if the user may not serve this release, or if it was removed.
   void enforce_rights();
-  void end(gateway::end_cause cause);
+  void end(gateway::end_cause cause, const std::string& reason = {});
 
 private:
   class outbox;
   static constexpr std::size_t values_size_max = std::size_t{256} << 20;
 
+  void join_tree();
+  void count_task(const workers::fields& task, flow_batch& flows);
+
   gateway::connection& client_;
   item_output& out_;
+  worker_tree& tree_;
   node_context& node_;
   const workers::worker_info info_;
   const std::shared_ptr<workers::worker_hub> hub_;
   const std::shared_ptr<outbox> outbox_;
-  workers::worker_id id_ = 0;  // 0 unless it is attached
+  workers::worker_id id_ = 0;                    // 0 unless it is attached
+  std::shared_ptr<worker_tree::entry> in_tree_;  // null unless it is attached
+  bool is_draining_ = false;
 };
 
 }  // namespace posthorn::worker_gateway

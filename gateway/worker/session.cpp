@@ -116,7 +116,9 @@ void session::greet(const workers::item& hello) {
   info.user = client_.session().user();
   info.address = client_.peer();
   is_waiting_ = true;
-  serving_.emplace(client_, out_, std::move(info)).start([this](workers::worker_id id) { welcome(id); });
+  serving_.emplace(client_, out_, tree_, std::move(info)).start([this](workers::worker_id id) {
+    welcome(id);
+  });
 }
 
 void session::welcome(workers::worker_id id) {
@@ -162,8 +164,8 @@ void session::on_close_request(gateway::end_cause, const std::string& reason) {
   out_.close(reason, /*may_retry=*/true);
 }
 
-void session::on_end(gateway::end_cause cause, const std::string&) {
-  if (serving_) serving_->end(cause);
+void session::on_end(gateway::end_cause cause, const std::string& reason) {
+  if (serving_) serving_->end(cause, reason);
 }
 
 void session::describe(client_report& report) const {

@@ -14,8 +14,9 @@ namespace posthorn::worker_gateway {
 
 class session final : public gateway::protocol {
 public:
-  session(gateway::connection& client, actor_searches& searches, std::chrono::milliseconds silence_max)
-      : client_{client}, searches_{searches}, silence_max_{silence_max}, out_{client} {}
+  session(gateway::connection& client, actor_searches& searches, worker_tree& tree,
+          std::chrono::milliseconds silence_max)
+      : client_{client}, searches_{searches}, tree_{tree}, silence_max_{silence_max}, out_{client} {}
 
   std::size_t on_input(gateway::bytes input) override;
   void on_timer() override;
@@ -52,6 +53,7 @@ private:
 
   gateway::connection& client_;
   actor_searches& searches_;
+  worker_tree& tree_;
   const std::chrono::milliseconds silence_max_;  // 0: no limit
   item_output out_;
 

@@ -4,6 +4,7 @@
 #include "broker/interfaces/internal_actors.hpp"
 #include "management/api/messaging/client_totals.hpp"
 #include "management/api/monitoring/actor_json.hpp"
+#include "management/live/live_listing.hpp"
 #include "management/live/live_tree.hpp"
 #include "net/http/query.hpp"
 
@@ -13,8 +14,8 @@
 namespace posthorn::http {
 namespace {
 
-// Supervisors are numbered from 1, and no child of theirs has a slot that a frame of cells cannot name.
-constexpr std::uint32_t consumers_group = 0, consumers_slot = 1U << 24U;
+// Supervisors are numbered from 1.
+constexpr std::uint32_t consumers_group = 0;
 
 // "orders #17" is the consumer 17, of the queue "orders".
 std::string path_of_consumer(const consumer_report& one) {
@@ -97,35 +98,13 @@ void live_consumers::add_to(live_snapshot& tree, std::uint32_t parent, live_figu
   tree.around += ",\"clients\":" + json_text(names);
   if (entries_.empty()) return;
   constexpr std::uint8_t state_waiting = 0, state_running = 2;
-  std::vector<std::uint8_t> cells;
-  std::uint64_t unacknowledged = 0;
+  live_listing group{consumers_group, parent, group_path, "consumers"};
   for (const auto& one : entries_) {
     const live_child child{.state = one.consumer->is_active ? state_running : state_waiting};
-    cells.push_back(cell_of(child, figure == live_figure::waiting ? one.consumer->held : 0, false, 0));
-    unacknowledged += one.consumer->held;
+    group.cells.push_back(cell_of(child, figure == live_figure::waiting ? one.consumer->held : 0, false, 0));
+    group.waiting += one.consumer->held;
   }
-  boost::json::object row;
-  row["parent"] = parent;
-  row["slot"] = consumers_slot;
-  row["path"] = json_of_text(group_path);
-  row["kind"] = "consumers";
-  row["strategy"] = "dynamic";
-  row["state"] = "running";
-  row["slots"] = entries_.size();
-  row["children"] = entries_.size();
-  row["restarts_left"] = nullptr;
-  row["restarts_of"] = nullptr;
-  row["period_ms"] = nullptr;
-  row["waiting"] = unacknowledged;
-  row["handled"] = 0;
-  row["broken"] = 0;
-  if (entries_.size() <= live_tree::few) {
-    boost::json::object singles;
-    for (std::size_t slot = 0; slot < entries_.size(); ++slot) singles[std::to_string(slot)] = row_of(slot);
-    row["singles"] = std::move(singles);
-  }
-  tree.rows.push_back({std::to_string(consumers_group), json_text(row)});
-  tree.groups.push_back({consumers_group, merged_cells(cells, in_cell)});
+  group.add_to(tree, in_cell, [this](std::size_t slot) { return row_of(slot); });
 }
 
 result<boost::json::object> live_consumers::find(const live_subscription& want) const {

@@ -35,6 +35,14 @@ std::optional<mailbox_name> mailbox_named_by(const std::string& path) {
   return std::nullopt;
 }
 
+live_outcome snapshot_of_row(const live_subscription& want, const result<json::object>& row) {
+  if (!row) return live_fault{want.id, 404, row.error().text};
+  auto out = std::make_shared<live_snapshot>();
+  out->is_object = true;
+  out->rows.push_back({"", json_text(*row)});
+  return std::shared_ptr<const live_snapshot>{std::move(out)};
+}
+
 }  // namespace
 
 void live_supervision::begin(std::int64_t now, const std::set<std::string>& changed, bool some_missed) {
@@ -64,6 +72,10 @@ live_outcome live_supervision::snapshot_of(const live_subscription& want) {
 live_outcome live_supervision::own_snapshot_of(const live_subscription& want) {
   if (want.what == live_subject::tree) return tree(want);
   if (want.what == live_subject::failures) return failures();
+  if (!want.node.empty() && want.path.starts_with(live_topics::group_path)) {
+    topics_.refresh(live_, now_);
+    return snapshot_of_row(want, topics_.find(want));
+  }
   const bool is_consumer = !want.node.empty() && want.path.starts_with(live_consumers::group_path);
   return is_consumer && node_.clients != nullptr ? consumer(want) : actor(want);
 }
@@ -108,18 +120,17 @@ live_outcome live_supervision::tree(const live_subscription& want) {
   auto out = std::make_shared<live_snapshot>(*known.tree.picture());
   out->version = ++last_version_;
   consumers_.add_to(*out, *parent, want.figure, known.tree.in_cell());
+  if (const auto root = known.tree.number_of("/")) {
+    topics_.refresh(live_, now_);
+    topics_.add_to(*out, *root, want.figure, known.tree.in_cell());
+  }
   known.with_consumers = std::move(out);
   return known.with_consumers;
 }
 
 live_outcome live_supervision::consumer(const live_subscription& want) {
   if (!consumers_.refresh(*node_.clients, now_)) return made{};
-  const auto row = consumers_.find(want);
-  if (!row) return live_fault{want.id, 404, row.error().text};
-  auto out = std::make_shared<live_snapshot>();
-  out->is_object = true;
-  out->rows.push_back({"", json_text(*row)});
-  return made{std::move(out)};
+  return snapshot_of_row(want, consumers_.find(want));
 }
 
 live_outcome live_supervision::failures() {

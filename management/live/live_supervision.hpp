@@ -1,5 +1,5 @@
 // The views `tree`, `failures` and `actor` of `/live`. A subscription with `node` shows the node of that name,
-// and its tree includes the consumers, but no outbox that is running.
+// and its tree includes the consumers and topics, but no outbox that is running.
 //
 // Owns      the subscribed trees.
 // Threads   its owner's.
@@ -10,6 +10,7 @@
 #include "management/live/live_consumers.hpp"
 #include "management/live/live_relay.hpp"
 #include "management/live/live_subscription.hpp"
+#include "management/live/live_topics.hpp"
 #include "management/live/live_tree.hpp"
 
 #include <cstdint>
@@ -66,6 +67,7 @@ private:
   const live_view& live_;
   live_relay relay_;
   live_consumers consumers_;
+  live_topics topics_;
   std::uint64_t last_version_ = 0;  // of the snapshots with consumers
   std::int64_t now_ = 0;
   std::map<std::string, followed_tree> trees_;  // by path, metric and number of cells

@@ -67,6 +67,15 @@ struct live_failure {
   std::uint32_t restarts_left = 0;
 };
 
+// The partitions of a Kafka topic that one node leads.
+struct live_topic {
+  std::string vhost{}, name{};
+  std::vector<std::string> partitions{};  // the paths of their actors
+  std::uint64_t records = 0;              // the sum of their end offsets
+  std::uint64_t lag = 0;                  // the sum of the lags of their slowest feeds or AMQP consumers
+  bool is_stopped = false;                // One of the actors has failed permanently.
+};
+
 class live_view {
 public:
   virtual ~live_view() = default;
@@ -85,6 +94,8 @@ public:
   [[nodiscard]] virtual std::vector<std::string> list_unable() const = 0;
   // A counter that changes whenever the result of `list_unable` does.
   [[nodiscard]] virtual std::uint64_t unable_version() const = 0;
+  // Returns the topics of which this node leads a partition, sorted by virtual host and name.
+  [[nodiscard]] virtual std::vector<live_topic> list_topics() const { return {}; }
   // Calls `tell` on any thread with the path of each actor that has an event, until the returned value is
   // destroyed.
   [[nodiscard]] virtual std::shared_ptr<void> follow(std::function<void(const std::string& path)> tell) = 0;

@@ -1,14 +1,18 @@
 #include "management/local/node_flow.hpp"
 
+#include "actors/supervisor.hpp"
 #include "broker/broker.hpp"
 #include "broker/interfaces/internal_actors.hpp"
 #include "broker/queues/vhost.hpp"
 #include "broker/queues/working_port.hpp"
 #include "broker/telemetry/client_flow.hpp"
 #include "durable/actor_registry.hpp"
+#include "durable/workers/worker_hub.hpp"
 #include "gateway/core/client_report.hpp"
+#include "mailbox/kafka/feed.hpp"
 #include "mailbox/routing/topic_definition.hpp"
 #include "management/views/flow_graph.hpp"
+#include "management/views/group_progress.hpp"
 
 #include <boost/unordered/unordered_flat_map.hpp>
 
@@ -47,8 +51,7 @@ public:
   explicit builder(http::flow_graph& graph) : graph_{graph} {}
 
   std::size_t place_of(flow_role role, const std::string& vhost, const std::string& name) {
-    const auto [place, is_new] =
-        places_[vhost][static_cast<std::size_t>(role)].try_emplace(name, graph_.boxes.size());
+    const auto [place, is_new] = places_of(role, vhost).try_emplace(name, graph_.boxes.size());
     if (is_new) graph_.boxes.push_back({{role, vhost, name}});
     return place->second;
   }
@@ -58,7 +61,13 @@ public:
     return graph_.boxes[place];
   }
   void link(const std::string& vhost, const flow_end& from, const flow_end& to, double rate) {
-    graph_.links.push_back({place_of(from.role, vhost, from.name), place_of(to.role, vhost, to.name), rate});
+    const http::flow_link added{place_of(from.role, vhost, from.name), place_of(to.role, vhost, to.name),
+                                rate};
+    const auto& target = graph_.boxes[added.to];
+    if (added.from == added.to && target.key.role == flow_role::topic) return;
+    graph_.links.push_back(added);
+    // The meter remembers a worker for a while after it has disconnected.
+    if (to.role == flow_role::worker && target.count == 0) graph_.links.back().rate = 0;
   }
 
   // Call this before anything else is added, because it draws the bindings of the queues that are known by then.
@@ -67,35 +76,67 @@ public:
     where.for_each_queue([this, &vhost, now](const queue_ptr& queue) {
       if (queue->of_actor || queue->is_hidden() || !queue->port) return;
       const working_port port{*queue};
+      if (queue->role == stream_role::partition) return add_partition(vhost, queue->name, *port);
       if (runs_here(*port)) add_mailbox(box(flow_role::queue, vhost, queue->name), *port, now);
-      if (runs_here(*port) && queue->role == stream_role::partition) {
-        const std::string topic{kafka::topic_of_partition(queue->name)};
-        link(vhost, {flow_role::exchange, topic}, {flow_role::queue, queue->name}, 0);
-      }
     });
-    where.for_each_exchange([this, &vhost, now](const exchange_state& exchange) {
+    std::vector<const exchange_state*> topics;
+    where.for_each_exchange([this, &vhost, &topics, now](const exchange_state& exchange) {
       const auto& name = exchange.definition.name;
-      if (exchange.is_hidden() || (exchange.bindings.size() == 0 && !exchange.own_mailbox && !exchange.topic))
-        return;
+      if (exchange.is_hidden()) return;
+      if (exchange.topic) return topics.push_back(&exchange);
+      if (exchange.bindings.size() == 0 && !exchange.own_mailbox) return;
       const auto place = place_of(flow_role::exchange, vhost, name);
       graph_.boxes[place].count = 1;
       if (exchange.delays && exchange.own_mailbox && exchange.own_mailbox->port) {
         const working_port port{*exchange.own_mailbox};
         if (runs_here(*port)) add_mailbox(graph_.boxes[place], *port, now);
       }
-      const auto& queues = places_[vhost][static_cast<std::size_t>(flow_role::queue)];
+      const auto& queues = places_of(flow_role::queue, vhost);
       exchange.bindings.for_each([this, &queues, place](const std::string&, const binding_ptr& binding) {
         const auto queue = queues.find(binding->destination);
         if (binding->kind == destination_kind::queue && queue != queues.end())
           graph_.links.push_back({place, queue->second, 0});
       });
     });
+    for (const auto* const topic : topics) add_topic(where, *topic);
+  }
+
+  void add_consumer_group(const http::group_progress::entry& group) {
+    link(group.vhost, {flow_role::topic, group.topic}, {flow_role::consumer_group, group.group}, group.rate);
+    auto& to = box(flow_role::consumer_group, group.vhost, group.group);
+    to.count = 1;
+    to.consumers = group.member_count;
+    to.waiting += group.lag;
+    to.lag_ms = std::max(to.lag_ms, group.lag_ms);
+  }
+
+  // Call this before the rates are added.
+  void add_worker(const workers::worker_info& worker) {
+    auto& to = box(flow_role::worker, "/", worker.display_name());
+    ++to.count;
+    to.service = worker.manifest->service;
+    for (const auto& kind : worker.manifest->kinds)
+      link("/", {flow_role::actor, kind.name}, {flow_role::worker, worker.display_name()}, 0);
+  }
+
+  // A worker has the name of its supervised process by default, so the two share a box.
+  void add_processes(const supervisor& root) {
+    // The path exists only on a node that has run a process.
+    (void)root.glance("/processes", SIZE_MAX, [this](const child_glance& process) {
+      auto& to = box(flow_role::worker, "/", process.name);
+      ++to.processes;
+      if (process.state == child_state::backing_off || process.state == child_state::failed)
+        ++to.processes_down;
+    });
   }
 
   // A consumer is on the map even if it gets nothing; a publisher only while the meter has a rate for it.
   void add_client(const client_report& client) {
     const auto name = flow_name_of(client.properties, client.user);
-    bool publishes = false, consumes = false;
+    // A Kafka client has no channels, so only the meter knows what it does.
+    const bool is_kafka = client.protocol == "Kafka";
+    bool publishes = is_kafka,
+         consumes = is_kafka && places_of(flow_role::consumer, client.vhost).contains(name);
     for (const auto& channel : client.channels) {
       publishes = publishes || channel.passed[static_cast<std::size_t>(node_total::publish)] != 0;
       consumes = consumes || !channel.consumers.empty();
@@ -103,11 +144,36 @@ public:
         link(client.vhost, {flow_role::queue, consumer.queue}, {flow_role::consumer, name}, 0);
     }
     if (consumes) ++box(flow_role::consumer, client.vhost, name).count;
-    if (publishes && places_[client.vhost][static_cast<std::size_t>(flow_role::publisher)].contains(name))
+    if (publishes && places_of(flow_role::publisher, client.vhost).contains(name))
       ++box(flow_role::publisher, client.vhost, name).count;
   }
 
 private:
+  using places = boost::unordered_flat_map<std::string, std::size_t>;
+
+  places& places_of(flow_role role, const std::string& vhost) {
+    return places_[vhost][static_cast<std::size_t>(role)];
+  }
+
+  // The meter counts a topic as an exchange, and its partitions as queues. All these names lead to one box.
+  void add_partition(const std::string& vhost, const std::string& name, const queue_port& port) {
+    const auto place = place_of(flow_role::topic, vhost, std::string{kafka::topic_of_partition(name)});
+    places_of(flow_role::queue, vhost)[name] = place;
+    if (runs_here(port)) graph_.boxes[place].waiting += messages_in(port);
+  }
+
+  void add_topic(const topology& where, const exchange_state& topic) {
+    const auto& name = topic.definition.name;
+    const auto place = place_of(flow_role::topic, where.vhost(), name);
+    places_of(flow_role::exchange, where.vhost())[name] = place;
+    graph_.boxes[place].count = 1;
+    for (const auto& [destination, binding] : kafka::feeds_of(where, topic)) {
+      const auto* const queue = where.find_queue(destination);
+      const bool is_actor = queue == nullptr || (*queue)->of_actor;
+      link(where.vhost(), {flow_role::topic, name}, flow_end::of_mailbox(destination, is_actor), 0);
+    }
+  }
+
   static void add_mailbox(http::flow_box& to, const queue_port& port, std::int64_t now) {
     to.count = 1;
     to.waiting = messages_in(port);
@@ -119,7 +185,6 @@ private:
     to.growth = rates[queue_event_count] + rates[queue_event_count + 1];
   }
 
-  using places = boost::unordered_flat_map<std::string, std::size_t>;
   http::flow_graph& graph_;
   std::map<std::string, std::array<places, http::flow_role_names.size()>>
       places_;  // by virtual host and role
@@ -139,6 +204,10 @@ std::shared_ptr<http::flow_sample> node_flow::sample(broker& running,
   auto out = std::make_shared<http::flow_sample>();
   builder to{out->graph};
   for (const auto& vhost : running.vhosts()) to.add_topology(*vhost->snapshot(), node.now());
+  out->groups = last_ ? last_->groups : std::make_shared<http::group_progress>();
+  for (const auto& group : out->groups->read()) to.add_consumer_group(group);
+  for (const auto& worker : node.actors->workers()->workers()) to.add_worker(worker.info);
+  to.add_processes(running.tree());
   const auto reading = node.flows.read();
   for (const auto& [edge, rate] : reading.rates) to.link(edge.vhost, edge.from, edge.to, rate);
   for (const auto& client : clients) to.add_client(client);
@@ -175,6 +244,7 @@ std::size_t node_flow::add_kinds(broker& running, builder& to, std::int64_t pass
   const auto average = [seconds, weight](double rate, std::uint64_t from, std::uint64_t until) {
     return rate * weight + (static_cast<double>(until) - static_cast<double>(from)) / seconds * (1 - weight);
   };
+  const auto access = running.access();
   for (auto& [name, kind] : kinds) {
     if (const auto before = trends_.find(name); before != trends_.end()) {
       kind.growth = average(before->second.growth, before->second.waiting, kind.waiting);
@@ -185,6 +255,10 @@ std::size_t node_flow::add_kinds(broker& running, builder& to, std::int64_t pass
     box.waiting = kind.waiting;
     box.growth = kind.growth;
     box.failures = kind.failure_rate;
+    if (const auto* const service = access->service_of_kind(name)) {
+      box.service = service->name;
+      box.lacks_worker = !node.actors->workers()->has_workers(service->name, service->current);
+    }
   }
   trends_ = std::move(kinds);
   return awake;

@@ -1,4 +1,5 @@
-// Samples this node's part of the flow map: the rates of its flow meter, and its queues, kinds and clients.
+// Samples this node's part of the flow map: the rates of its flow meter, and its queues, topics, kinds,
+// workers and clients.
 //
 // Threads   the HTTP server's, several at a time. A sample is made by one, and shared for a moment.
 #pragma once

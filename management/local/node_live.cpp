@@ -3,16 +3,19 @@
 #include "actors/event_bus.hpp"
 #include "actors/supervisor.hpp"
 #include "base/memory.hpp"
+#include "broker/kafka/mailbox_call.hpp"
 #include "broker/queues/vhost.hpp"
 #include "broker/telemetry/node_totals.hpp"
 #include "broker/telemetry/problems.hpp"
 #include "durable/actor_registry.hpp"
+#include "mailbox/routing/topics.hpp"
 #include "management/local/node_status.hpp"
 #include "net/http/query.hpp"
 
 #include <algorithm>
 #include <array>
 #include <functional>
+#include <tuple>
 #include <utility>
 
 namespace posthorn {
@@ -38,6 +41,22 @@ std::shared_ptr<const topology> topology_with_outboxes(broker& running, std::str
 bool is_queue_of_other_node(const node_context& node, const topology& where, const std::string& name) {
   const auto* const queue = where.find_queue(http::percent_decoded(name).value_or(name));
   return queue != nullptr && (*queue)->group == group_id{} && !node.is_home((*queue)->id);
+}
+
+http::live_topic led_part_of_topic(const supervisor& root, const topology& where,
+                                   const exchange_state& topic) {
+  http::live_topic out{where.vhost(), topic.definition.name};
+  for (std::int32_t index = 0; index < topic.topic->partition_count; ++index) {
+    const auto partition = kafka::find_partition(where, out.name, index);
+    const auto port = partition ? leading_port(*partition) : nullptr;
+    if (!port || !port->stream) continue;
+    out.partitions.push_back("/vhosts/" + path_part(out.vhost) + "/queues/" + path_part(partition->name));
+    out.records += port->stream->next_offset;
+    out.lag += port->stream->lag_max;
+    const auto actor = root.show(out.partitions.back());
+    out.is_stopped = out.is_stopped || (actor && actor->state == child_state::failed);
+  }
+  return out;
 }
 
 }  // namespace
@@ -152,6 +171,24 @@ std::vector<std::string> node_live::list_unable() const {
 std::uint64_t node_live::unable_version() const {
   broker* const running = broker_;
   return running == nullptr ? 0 : running->context().problems.version();
+}
+
+std::vector<http::live_topic> node_live::list_topics() const {
+  std::vector<http::live_topic> out;
+  broker* const running = broker_;
+  if (running == nullptr) return out;
+  for (const auto& vhost : running->vhosts()) {
+    const auto where = vhost->snapshot();
+    where->for_each_exchange([&out, &where, running](const exchange_state& exchange) {
+      if (!exchange.topic || exchange.is_hidden()) return;
+      auto topic = led_part_of_topic(running->tree(), *where, exchange);
+      if (!topic.partitions.empty()) out.push_back(std::move(topic));
+    });
+  }
+  std::sort(out.begin(), out.end(), [](const auto& a, const auto& b) {
+    return std::tie(a.vhost, a.name) < std::tie(b.vhost, b.name);
+  });
+  return out;
 }
 
 std::shared_ptr<void> node_live::follow(std::function<void(const std::string& path)> tell) {

@@ -32,6 +32,7 @@ public:
   [[nodiscard]] std::optional<http::live_failure> find_failure(std::string_view path) const override;
   [[nodiscard]] std::vector<std::string> list_unable() const override;
   [[nodiscard]] std::uint64_t unable_version() const override;
+  [[nodiscard]] std::vector<http::live_topic> list_topics() const override;
   [[nodiscard]] std::shared_ptr<void> follow(std::function<void(const std::string& path)> tell) override;
 
 private:

@@ -15,8 +15,10 @@ constexpr std::size_t no_flow_box = SIZE_MAX;
 
 std::size_t index_of_role(flow_role role) { return static_cast<std::size_t>(role); }
 
-// Every node has the same exchanges and kinds, but its own queues and connections.
-bool is_on_every_node(flow_role role) { return role == flow_role::exchange || role == flow_role::actor; }
+// Every node has the same exchanges, topics and kinds, but its own queues and connections.
+bool is_on_every_node(flow_role role) {
+  return role == flow_role::exchange || role == flow_role::topic || role == flow_role::actor;
+}
 
 bool is_name_separator(char c) {
   const auto byte = static_cast<unsigned char>(c);
@@ -179,6 +181,11 @@ private:
     sum.failures += box.failures;
     sum.is_activity = sum.is_activity || box.is_activity;
     sum.is_stream = sum.is_stream || box.is_stream;
+    sum.lacks_worker = sum.lacks_worker || box.lacks_worker;
+    sum.lag_ms = std::max(sum.lag_ms, box.lag_ms);
+    sum.processes += box.processes;
+    sum.processes_down += box.processes_down;
+    sum.service = std::max(sum.service, box.service);
     return place->second;
   }
 

@@ -17,6 +17,7 @@
 #include <cstddef>
 #include <cstdint>
 #include <map>
+#include <memory>
 #include <mutex>
 #include <optional>
 #include <set>
@@ -26,8 +27,10 @@
 
 namespace posthorn::http {
 
-inline constexpr std::array<std::string_view, 5> flow_role_names = {"publisher", "actor", "exchange", "queue",
-                                                                    "consumer"};
+class group_progress;
+
+inline constexpr std::array<std::string_view, 8> flow_role_names = {
+    "publisher", "actor", "exchange", "queue", "consumer", "topic", "consumer_group", "worker"};
 
 struct flow_key {
   flow_role role = flow_role::queue;
@@ -42,10 +45,14 @@ struct flow_box {
   flow_key key;
   std::uint64_t count = 0;    // queues, exchanges, kinds or connections; 0 if only an edge mentions it
   std::uint64_t waiting = 0;  // messages, including unacked ones; for a stream, the lag of its slowest reader
-  std::uint64_t consumers = 0;                  // of queues
+  std::uint64_t consumers = 0;                  // of queues; the members of consumer groups
   double growth = 0;                            // of `waiting`, per second
   double failures = 0;                          // failed turns per second
   bool is_activity = false, is_stream = false;  // true of a group if it is true of any member
+  bool lacks_worker = false;                    // The current release of the kind's service has no worker.
+  std::uint64_t lag_ms = 0;  // the age of the oldest record that a consumer group has not committed
+  std::uint64_t processes = 0, processes_down = 0;  // the supervised processes with a worker's name
+  std::string service{};                            // of a worker, or of a kind that workers run
 };
 
 struct flow_link {
@@ -104,6 +111,7 @@ struct flow_sample {
   flow_graph graph;
   bool is_starting = false, is_incomplete = false;  // as in the reading of the meter
   std::int64_t refresh_ms = 0;                      // a page should wait this long before it asks again
+  std::shared_ptr<group_progress> groups;           // All samples of a node share this.
 
   std::mutex mutex;                            // guards the next field
   std::map<std::string, std::string> answers;  // the bodies of a few responses, by their request

@@ -1,10 +1,9 @@
 #include "node/processes/supervised_program.hpp"
 
-#include "actors/own_actors.hpp"
+#include "actors/placeholder_actor.hpp"
 #include "base/exception_text.hpp"
 
 #include <boost/asio/post.hpp>
-#include <caf/event_based_actor.hpp>
 #include <caf/send.hpp>
 #include <caf/telemetry/metric_registry.hpp>
 
@@ -19,16 +18,6 @@ namespace {
 // A process that ran this long starts with a new restart budget and the shortest delay.
 constexpr std::chrono::seconds process_stable_after{10};
 constexpr std::chrono::milliseconds process_delay_min{100};
-
-class process_actor : public caf::event_based_actor {
-public:
-  using event_based_actor::event_based_actor;
-
-  // An actor without a handler would end at once.
-  caf::behavior make_behavior() override {
-    return {[](caf::ok_atom) {}};
-  }
-};
 
 }  // namespace
 
@@ -64,7 +53,6 @@ std::string supervised_program::child_path(std::uint32_t number) const {
 }
 
 void supervised_program::add_to(supervisor& parent) {
-  count_as_own(typeid(process_actor));
   for (std::uint32_t number = 1; number <= setting_.count; ++number) parent.add(child_of(number));
 }
 
@@ -94,7 +82,7 @@ child_definition supervised_program::child_of(std::uint32_t number) {
   child.start = [self = shared_from_this(), place]() -> caf::actor {
     if (self->is_removed_) return {};
     place->started_at = std::chrono::steady_clock::now();
-    auto actor = self->node_.system.spawn<process_actor>();
+    auto actor = placeholder_actor::start(self->node_.system);
     boost::asio::post(self->io_, [self, place, actor] {
       try {
         self->launch(place, actor);
@@ -159,7 +147,7 @@ process_run::callbacks supervised_program::callbacks_of(const std::shared_ptr<sl
 
 void supervised_program::fail(const caf::actor& actor, const std::string& reason) const {
   failures_->inc();
-  caf::anon_send(actor, caf::exit_msg{actor.address(), caf::make_error(caf::sec::runtime_error, reason)});
+  placeholder_actor::fail(actor, reason);
 }
 
 void supervised_program::write_line(log_level level, const std::string& line) const {

@@ -6,6 +6,7 @@
 #include "management/api/core/given_values.hpp"
 #include "management/api/core/json_answer.hpp"
 #include "management/api/core/other_nodes.hpp"
+#include "management/api/topics/group_lag.hpp"
 #include "management/views/flow_graph.hpp"
 
 #include <algorithm>
@@ -57,6 +58,19 @@ flow_key flow_key_in(const json::value& from) {
           text_at(from, "name"), text_at(from, "pattern")};
 }
 
+void add_role_fields(const flow_box& box, json::object& out) {
+  const auto role = box.key.role;
+  if (role == flow_role::queue || role == flow_role::consumer_group) out["consumers"] = box.consumers;
+  if (role == flow_role::consumer_group) out["lag_ms"] = box.lag_ms;
+  if (role == flow_role::actor) out["failures"] = flow_rounded(box.failures);
+  if (role == flow_role::worker) {
+    out["processes"] = box.processes;
+    out["processes_down"] = box.processes_down;
+  }
+  if (box.lacks_worker) out["no_worker"] = true;
+  if (!box.service.empty() && !box.key.name.empty()) out["service"] = text_of(box.service);
+}
+
 json::object flow_json(const flow_graph& graph) {
   json::array boxes, edges;
   for (const auto& box : graph.boxes) {
@@ -64,8 +78,7 @@ json::object flow_json(const flow_graph& graph) {
     out["count"] = box.count;
     out["waiting"] = box.waiting;
     out["growth"] = flow_rounded(box.growth);
-    if (box.key.role == flow_role::queue) out["consumers"] = box.consumers;
-    if (box.key.role == flow_role::actor) out["failures"] = flow_rounded(box.failures);
+    add_role_fields(box, out);
     if (box.is_activity) out["activity"] = true;
     if (box.is_stream) out["stream"] = true;
     boxes.emplace_back(std::move(out));
@@ -81,7 +94,9 @@ flow_graph flow_graph_in(const json::value& from) {
     out.boxes.push_back({flow_key_in(box), number_at(box, "count"), number_at(box, "waiting"),
                          number_at(box, "consumers"), decimal_at(box, "growth").value_or(0),
                          decimal_at(box, "failures").value_or(0), flow_flag_in(box, "activity"),
-                         flow_flag_in(box, "stream")});
+                         flow_flag_in(box, "stream"), flow_flag_in(box, "no_worker"),
+                         number_at(box, "lag_ms"), number_at(box, "processes"),
+                         number_at(box, "processes_down"), text_at(box, "service")});
   }
   for (const auto& edge : items_at(from, "edges")) {
     const flow_link link{static_cast<std::size_t>(number_at(edge, "from")),
@@ -142,6 +157,17 @@ flow_plan flow_plan_in(const json::value& from) {
 
 // --- the part of one node -----------------------------------------------------------------------------------------
 
+// An older node sends a plan with fewer levels, and would take the roles that it lacks for queues.
+flow_graph with_roles_of_plan(flow_graph graph, const json::value& plan) {
+  const auto role_count = items_at(plan, "levels").size();
+  for (auto& box : graph.boxes) {
+    auto& role = box.key.role;
+    if (role > flow_role::consumer && static_cast<std::size_t>(role) >= role_count)
+      role = role == flow_role::topic ? flow_role::exchange : flow_role::consumer;
+  }
+  return graph;
+}
+
 response flow_step(flow_sample* sample, bool is_outline, const std::string& body) {
   constexpr std::size_t answers_max = 16, body_size_max = 64 << 10;
   if (sample == nullptr) return error_response(503, "the node is starting");
@@ -158,7 +184,8 @@ response flow_step(flow_sample* sample, bool is_outline, const std::string& body
   if (!out.body.empty()) return out;
   const auto plan = flow_plan_in(*given);
   auto made = is_outline ? flow_json(outline_of(sample->graph, plan.filter))
-                         : flow_json(grouped(sample->graph, plan));
+                         : flow_json(with_roles_of_plan(grouped(sample->graph, plan), *given));
+  made["roles"] = flow_role_names.size();
   made["starting"] = sample->is_starting;
   made["incomplete"] = sample->is_incomplete;
   made["refresh_ms"] = sample->refresh_ms;
@@ -172,8 +199,10 @@ void show_flow_step(const call& asked, const responder& answer) {
   auto* const view = asked.node.topology;
   if (view == nullptr) return answer(flow_step(nullptr, false, ""));
   const bool is_outline = given_values::in_query(asked.request).text("step") == "outline";
-  if (const auto sample = view->recent_flow())
+  if (const auto sample = view->recent_flow()) {
+    refresh_group_progress(asked, sample->groups);
     return answer(flow_step(sample.get(), is_outline, asked.request.body));
+  }
   // The clients are reported on an I/O thread, which has no time for the rest.
   auto go_on = [view, is_outline, body = asked.request.body, later = asked.later,
                 answer](std::vector<client_report> clients) {
@@ -241,7 +270,12 @@ struct flow_survey {
         notes.push_back("node " + in_quotes(nodes[graphs.size()].name) + " has traffic on more than " +
                         std::to_string(flow_meter::edges_max) + " edges: some rates are too low");
       }
-      graphs.push_back(flow_graph_in(body));
+      // An older node ignores a filter for a role that it lacks.
+      const bool lacks_role = plan.filter.role > flow_role::consumer && number_at(body, "roles") == 0;
+      if (lacks_role)
+        notes.push_back("node " + in_quotes(nodes[graphs.size()].name) +
+                        " runs a version whose map has no topics, consumer groups or workers");
+      graphs.push_back(lacks_role ? flow_graph{} : flow_graph_in(body));
     }
     auto map = flow_json(merged(graphs, plan));
     map["starting"] = is_starting;
@@ -270,7 +304,8 @@ void show_flow(const call& asked, const responder& answer) {
     return answer(error_response(400, "step must be outline or group, and is only for other nodes"));
   if (step) return show_flow_step(asked, answer);
   if (role && !flow_role_named(*role))
-    return answer(error_response(400, "role must be publisher, actor, exchange, queue or consumer"));
+    return answer(error_response(
+        400, "role must be publisher, actor, exchange, queue, consumer, topic, consumer_group or worker"));
 
   const auto survey = std::make_shared<flow_survey>();
   survey->plan.filter = {flow_role_named(role.value_or("")), name.value_or("")};

@@ -89,6 +89,23 @@ void add_topic_lags(topic_job& job, const topology& where, std::vector<topic_vie
   }
 }
 
+void add_group_progress(topic_job& job, const topology& where, std::vector<group_progress::entry>& to) {
+  auto own = groups_of_this_node(job, where, /*with_members=*/true);
+  for (const auto& measured : measure_groups(job, where, std::move(own.groups))) {
+    for (const auto& [topic, positions] : measured.topics) {
+      group_progress::entry out{where.vhost(), measured.group.id, topic, measured.group.member_count};
+      lag_sum lag;
+      for (const auto& [index, at] : positions) {
+        lag.add(at);
+        if (at.committed >= 0) out.offsets[index] = at.committed;
+      }
+      out.lag = static_cast<std::uint64_t>(lag.records);
+      out.lag_ms = static_cast<std::uint64_t>(lag.milliseconds);
+      to.push_back(std::move(out));
+    }
+  }
+}
+
 }  // namespace
 
 std::vector<measured_group> measure_groups(topic_job& job, const topology& where,
@@ -117,11 +134,11 @@ std::vector<measured_group> measure_groups(topic_job& job, const topology& where
   return out;
 }
 
-coordinated_groups groups_of_this_node(const topic_job& job, const topology& where) {
+coordinated_groups groups_of_this_node(const topic_job& job, const topology& where, bool with_members) {
   std::vector<awaited<kafka::group_answer>> open;
   for (std::int32_t i = 0; i < kafka::coordinator_count; ++i) {
     if (const auto coordinator = kafka::find_coordinator(where, i))
-      open.push_back(job.ask(*coordinator, {}, kafka::group_list{true}, topic_job::read_time));
+      open.push_back(job.ask(*coordinator, {}, kafka::group_list{true, with_members}, topic_job::read_time));
   }
   coordinated_groups out;
   for (auto& one : open) {
@@ -166,6 +183,20 @@ json::object consumer_group_as_json(const measured_group& measured, const std::s
   auto& members = out["members"].emplace_array();
   for (const auto& member : group.members) members.push_back(group_member_as_json(member));
   return out;
+}
+
+void refresh_group_progress(const call& asked, const std::shared_ptr<group_progress>& progress) {
+  if (!progress || !progress->claim()) return;
+  auto vhosts = topologies_of(asked);
+  std::erase_if(vhosts, [](const auto& where) { return !kafka::find_coordinator(*where, 0); });
+  if (vhosts.empty()) return progress->store({});
+  const responder unused = [](const response&) {};
+  topic_job::start(asked, unused, [vhosts, progress](topic_job& job) {
+    std::vector<group_progress::entry> all;
+    for (const auto& where : vhosts) add_group_progress(job, *where, all);
+    progress->store(std::move(all));
+    return response{};
+  });
 }
 
 void answer_with_group_metrics(const call& asked, const metrics_choice& chosen, std::string text,

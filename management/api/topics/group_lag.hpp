@@ -4,10 +4,12 @@
 #pragma once
 
 #include "management/api/topics/topic_job.hpp"
+#include "management/views/group_progress.hpp"
 
 #include <boost/json/object.hpp>
 
 #include <map>
+#include <memory>
 #include <string>
 #include <vector>
 
@@ -33,12 +35,16 @@ struct coordinated_groups {
   std::size_t coordinator_count = 0;  // The coordinators that answered.
 };
 // Returns the groups whose coordinators run on this node, with their offsets.
-[[nodiscard]] coordinated_groups groups_of_this_node(const topic_job& job, const topology& where);
+[[nodiscard]] coordinated_groups groups_of_this_node(const topic_job& job, const topology& where,
+                                                     bool with_members = false);
 
 // The details are the members and the partitions.
 [[nodiscard]] boost::json::object consumer_group_as_json(const measured_group& measured,
                                                          const std::string& vhost, const std::string& node,
                                                          bool with_details);
+
+// Starts a job that measures this node's groups, if a measurement is due. Any thread may call this.
+void refresh_group_progress(const call& asked, const std::shared_ptr<group_progress>& progress);
 
 // Responds with the metrics in `text`, followed by the lag of this node's groups if that is chosen.
 void answer_with_group_metrics(const call& asked, const metrics_choice& chosen, std::string text,

@@ -1,4 +1,5 @@
 #include "management/views/flow_graph.hpp"
+#include "management/views/group_progress.hpp"
 
 #include <catch2/catch_test_macros.hpp>
 
@@ -155,3 +156,18 @@ TEST_CASE("queues of one name in two virtual hosts are two boxes", "[flow]") {
 }
 
 }  // namespace flow_graph_test
+
+TEST_CASE("the rate of a consumer group ignores first commits, rewinds and old measurements", "[flow]") {
+  posthorn::http::group_progress progress;
+  const auto rate_after = [&progress](std::int64_t now, std::map<std::int32_t, std::int64_t> offsets) {
+    CHECK(progress.claim(now));
+    CHECK_FALSE(progress.claim(now));
+    progress.store({{.vhost = "/", .group = "billing", .topic = "orders", .offsets = std::move(offsets)}},
+                   now);
+    return progress.read(now).at(0).rate;
+  };
+  CHECK(rate_after(0, {{0, 100}, {1, 100}}) == 0);
+  CHECK(rate_after(2000, {{0, 120}, {1, 0}, {2, 5000}}) == 10);
+  CHECK(progress.read(60'000).empty());
+  CHECK(rate_after(60'000, {{0, 9000}}) == 0);
+}

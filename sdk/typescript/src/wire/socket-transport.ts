@@ -34,7 +34,7 @@ export class SocketTransport implements Transport {
   }
 
   open(hello: Item, receiver: Receiver): void {
-    const { name = `${hostname()}:${process.pid}`, connectTimeout } = this.#options;
+    const { name = process.env.POSTHORN_PROCESS || `${hostname()}:${process.pid}`, connectTimeout } = this.#options;
     if (connectTimeout !== undefined) {
       this.#connectTimer = setTimeout(
         () => {
