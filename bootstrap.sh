@@ -17,7 +17,7 @@ usage() {
   cat <<'TEXT'
 usage: ./bootstrap.sh run [OPTION...]   install what is missing, build, and run one node in the foreground;
                                         the options are posthornd's (./bootstrap.sh run --help), its data is in ./data
-       ./bootstrap.sh demo              the same, but run three nodes with a booking service and traffic, in a temporary folder
+       ./bootstrap.sh demo              the same, but run three nodes with a booking service, a worker and traffic, in a temporary folder
        ./bootstrap.sh test              build, then run the checks, the unit tests and a smoke test on one node and on three
        ./bootstrap.sh test all          every test; this takes hours
        ./bootstrap.sh test STAGE...     only these stages: checks unit smoke tidy separate released sdk dashboard e2e cluster
@@ -51,6 +51,7 @@ list_packages() {
   esac
   [[ $purpose != roots ]] || packages=(debootstrap)
   [[ $purpose != package ]] || packages+=(debhelper libclang-rt-dev llvm lowdown rpm)
+  [[ $purpose != demo ]] || packages+=(python3 python3-websockets)
   # Where the caches of another system are brought along.
   [[ -z ${CCACHE_DIR:-} ]] || packages+=(ccache)
   [[ $purpose != test ]] || list_test_packages
@@ -73,6 +74,7 @@ list_test_packages() {
   if wants checks || wants_clients; then packages+=(python3-paho-mqtt python3-stomp python3-websocket python3-kafka python3-confluent-kafka); fi
   if wants checks dashboard || wants_clients; then packages+=(python3-qpid-proton python3-zmq); fi
   if wants dashboard || wants_clients; then packages+=(kcat python3-crc32c python3-lz4 python3-snappy python3-zstandard slapd ldap-utils); fi
+  if wants dashboard; then packages+=(python3-websockets); fi
   if wants install; then packages+=(curl); fi
   if wants sdk || wants_clients; then packages+=(python3-build python3-pytest python3-setuptools python3-venv python3-websockets python3-wheel); fi
   if wants suites || wants_clients; then packages+=(python3-celery python3-kombu python3-gevent python3-tornado); fi
@@ -131,6 +133,9 @@ check_foreign_system() {
   fi
   if command -v c++ >/dev/null && ! c++ -x c++ -E - <<<'#include <cctz/time_zone.h>' &>/dev/null; then
     missing+=("cctz (library)")
+  fi
+  if [[ $purpose == demo ]] && ! python3 -c 'import sys, websockets; sys.exit(sys.version_info < (3, 11))' 2>/dev/null; then
+    missing+=("Python 3.11 with websockets")
   fi
   if [[ $purpose == test ]]; then
     local -a tools=(git python3) modules=()
@@ -402,7 +407,7 @@ clean_up() {
   rm -rf "$scratch" 2>/dev/null || as_root rm -rf "$scratch"
 }
 
-# Installs for `run` or `test` what is missing.
+# Installs for `run`, `demo` or `test` what is missing.
 prepare() {
   purpose=$1
   system_name=$(os_release PRETTY_NAME)
@@ -521,7 +526,7 @@ case ${1:-} in
     ;;
   demo)
     shift
-    prepare run
+    prepare demo
     build_product cli/posthorn examples/demo/demo_node examples/demo/demo_traffic
     exec python3 examples/demo/run.py --build "$build_dir" "$@"
     ;;

@@ -17,7 +17,7 @@ struct worker_settings {
   // Returns an OAuth 2 token for each connection. Default: POSTHORN_TOKEN or POSTHORN_TOKEN_FILE.
   std::function<std::string()> token{};
   light_tls tls{};     // default: POSTHORN_CA, POSTHORN_CERTIFICATE and POSTHORN_KEY
-  std::string name{};  // the node lists the process under it; default: the host's name and the process id
+  std::string name{};  // the node lists the process under it; default: POSTHORN_PROCESS, or host and pid
   std::string
       release{};  // default: POSTHORN_RELEASE, or the service's release number and a hash of the program
   // This many handlers compute at once. One that blocks gets a thread of its own. 0: one for each CPU core.

@@ -1,5 +1,5 @@
-// The clients of the demo: a web shop that books tickets, a mailer that keeps up, and an invoice printer that does not.
-// They fail over between the nodes, and run until the process is killed.
+// The clients of the demo: a web shop that books tickets and rates shows, a mailer that keeps up, and an invoice printer
+// that does not. They fail over between the nodes, and run until the process is killed.
 //
 // usage: demo_traffic CUSTOMERS HOST:PORT...
 #include "demo.capnp.h"
@@ -40,6 +40,8 @@ void declare(posthorn::light_client& client) {
   using posthorn::field_value;
   checked(client.declare_exchange("tickets", posthorn::exchange_type::topic));
   checked(client.declare_exchange("clicks", posthorn::exchange_type::fanout));
+  checked(client.declare_exchange("reviews", posthorn::exchange_type::partitioned,
+                                  {{"x-partitions", field_value::of_long(3)}}));
   for (const char* queue : {"mail", "invoices", "analytics"})
     checked(client.declare_quorum_queue(queue, {{"x-max-length", field_value::of_long(100'000)}}));
   checked(client.bind("mail", "tickets", "sold"));
@@ -81,6 +83,8 @@ int price_of(unsigned booking) {
     });
     for (auto clicks = 2 + random() % 5; clicks > 0; --clicks)
       (void)shop.publish_bytes("clicks", "", R"({"page": "/shows"})", "application/json");
+    (void)shop.publish_bytes("reviews", shows[random() % shows.size()],
+                             R"({"stars": )" + std::to_string(1 + random() % 5) + '}', "application/json");
     std::this_thread::sleep_for(std::chrono::milliseconds{60 + random() % 130});
   }
 }

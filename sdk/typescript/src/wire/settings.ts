@@ -21,7 +21,7 @@ export interface ConnectionOptions {
     passphrase?: string;
     servername?: string;
   };
-  /** The name under which the node lists this process. Default: the host's name and the process id. */
+  /** The name under which the node lists this process. Default: POSTHORN_PROCESS, or the host and process id. */
   name?: string;
   /** How long to try the first connection. Default: 10 s for `connect`, and no limit for `serve`. */
   connectTimeout?: Duration;

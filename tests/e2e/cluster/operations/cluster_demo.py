@@ -29,7 +29,7 @@ def processes_in(folder):
     return found
 
 
-def test_the_five_things_work_and_ctrl_c_leaves_nothing(t):
+def test_the_six_things_work_and_ctrl_c_leaves_nothing(t):
     temporary, screen = pathlib.Path(t.directory, "temporary"), pathlib.Path(t.directory, "screen")
     temporary.mkdir()
     build = pathlib.Path(program(t, "booking")).parents[2]
@@ -68,13 +68,22 @@ def test_the_five_things_work_and_ctrl_c_leaves_nothing(t):
     for run, state in ((1, "completed"), (3, "completed"), (7, "failed")):
         wait_state(run, state)
 
-    os.kill(int(re.search(r"kill -9 (\d+)", guide)[1]), signal.SIGKILL)
+    def reviews():
+        return call("/actors/rating/carmen/summary", b"{}").get("reviews", 0)
+
+    poll("the worker counts reviews", reviews, WITHIN, 0.2)
+    counted = reviews()
+    os.kill(int(re.search(r"worker: kill -9 (\d+)", guide)[1]), signal.SIGKILL)
+    shows("The worker starts again")
+    poll("the new worker counts on", lambda: reviews() > counted, WITHIN, 0.2)
+
+    os.kill(int(re.search(r"node: kill -9 (\d+)", guide)[1]), signal.SIGKILL)
     shows("mq3 starts again")
     body, path = re.search(r"curl .* -d '(.*)' " + re.escape(url) + r"(\S+)", guide).groups()
     poll("the ticket is booked", lambda: call(path, body.encode()).get("show") == "carmen", WITHIN, 0.2)
     poll("three nodes run", lambda: [each["running"] for each in call("/api/nodes")] == [True] * 3, WITHIN, 0.2)
 
-    equal(len(processes_in(temporary)), 5, "three nodes, their launcher and the clients")
+    equal(len(processes_in(temporary)), 6, "three nodes, their launcher, the worker and the clients")
     os.killpg(demo.pid, signal.SIGINT)
     equal(demo.wait(WITHIN), 0)
     equal((processes_in(temporary), list(temporary.iterdir())), ([], []))

@@ -27,7 +27,7 @@ class ConnectionOptions(TypedDict, total=False):
         ssl: The context for `wss://`. Default: one with the files `POSTHORN_CA`, `POSTHORN_CERTIFICATE` and
             `POSTHORN_KEY`.
         server_hostname: The name in the node's certificate. Default: the host in the URL.
-        name: The name under which the node lists this process. Default: the host's name and the process id.
+        name: The name under which the node lists this process. Default: POSTHORN_PROCESS, or the host and process id.
         connect_timeout: How long to try the first connection. Default: 10 s for a client, and no limit for a worker.
     """
 
