@@ -134,7 +134,7 @@ class Demo:
         start_worker = functools.partial(self.start, python, "-B", HERE / "worker.py", PYTHONPATH=str(SDK),
                                          POSTHORN_URL=",".join(f"ws://{node.amqp}" for node in nodes))
         worker = start_worker()
-        self.wait_for("READY", worker)
+        self.wait_for("serving ", worker)
         print(GUIDE.format(url=nodes[0].url, victim=nodes[-1].pid, worker=worker.pid, pause=pause, log=self.log), flush=True)
 
         watched = [Revived(node.name, functools.partial(self.start, program, "--config", data / f"{node.name}.toml"), node.pid) for node in nodes]

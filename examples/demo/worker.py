@@ -1,4 +1,7 @@
 """The demo's worker. Each record of the Kafka topic "reviews" is one turn of the actor "rating/SHOW"."""
+
+import logging
+
 import posthorn
 
 
@@ -18,4 +21,5 @@ class Rating:
 
 
 if __name__ == "__main__":
+    logging.basicConfig(level=logging.INFO, format="%(message)s")
     posthorn.serve("ratings", [Rating], shards=3, name="rater")
