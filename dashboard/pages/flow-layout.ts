@@ -3,7 +3,7 @@
 import type { Link } from '../live/links';
 
 export interface Box {
-  role: 'publisher' | 'actor' | 'exchange' | 'queue' | 'consumer';
+  role: 'publisher' | 'actor' | 'exchange' | 'queue' | 'consumer' | 'topic' | 'consumer_group' | 'worker';
   /** An object has a name and a virtual host, and a group has a pattern. */
   name?: string;
   vhost?: string;
@@ -15,6 +15,11 @@ export interface Box {
   failures?: number;
   activity?: boolean;
   stream?: boolean;
+  service?: string;
+  no_worker?: boolean;
+  processes?: number;
+  processes_down?: number;
+  lag_ms?: number;
   /** The publisher or consumer is an end of this link. */
   link?: Link;
 }
@@ -38,7 +43,16 @@ interface Slot {
 export const boxHeight = 62;
 const laneHeight = 20;
 const gap = 10;
-const columnOfRole = { publisher: 0, actor: 2, exchange: 3, queue: 4, consumer: 5 };
+const columnOfRole = {
+  publisher: 0,
+  actor: 2,
+  exchange: 3,
+  topic: 3,
+  queue: 4,
+  consumer: 5,
+  consumer_group: 5,
+  worker: 5,
+};
 
 /** Large backlogs come first, then groups. Only orders of magnitude count, so that boxes rarely change places. */
 const rankOf = ({ waiting, pattern }: Box) =>
@@ -72,11 +86,12 @@ function settle(slots: Slot[], side: number): void {
 
 export function layOut(boxes: Box[], edges: Edge[]) {
   // Kinds that get messages from outside come before the kinds and activities that they call.
-  const wanted = boxes.map((box, at) =>
-    box.role === 'actor' && !box.activity && edges.some(edge => edge.to === at && boxes[edge.from]!.role !== 'actor')
-      ? 1
-      : columnOfRole[box.role],
-  );
+  // A kind that only topics feed comes after them, like a queue.
+  const wanted = boxes.map((box, at) => {
+    const sources = edges.filter(edge => edge.to === at).map(edge => boxes[edge.from]!.role);
+    if (box.role !== 'actor' || box.activity || sources.every(role => role === 'actor')) return columnOfRole[box.role];
+    return sources.every(role => role === 'topic') ? columnOfRole.queue : 1;
+  });
   const used = [...new Set(wanted)].sort();
   const columns = used.map((): Slot[] => []);
   const add = (column: number, height: number, name: string, rank = 0) => {

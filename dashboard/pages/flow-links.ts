@@ -20,7 +20,8 @@ function fits(name: string, pattern: string): boolean {
 function boxOfEnd(boxes: Box[], end: LinkEnd): Box | undefined {
   const name = end.exchange ?? end.queue;
   if (!end.local || name === undefined) return undefined;
-  const all = boxes.filter(box => box.role === (end.exchange === undefined ? 'queue' : 'exchange'));
+  const roles = end.exchange === undefined ? ['queue'] : ['exchange', 'topic'];
+  const all = boxes.filter(box => roles.includes(box.role));
   const groups = all.filter(box => box.pattern && fits(name, box.pattern));
   groups.sort((a, b) => b.pattern!.length - a.pattern!.length);
   return all.find(box => box.name === name && box.vhost === end.vhost) ?? groups[0];

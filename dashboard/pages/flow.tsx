@@ -31,9 +31,21 @@ const roles = {
   publisher: ['Publishers', 'connection'],
   actor: ['Actors and activities', 'kind'],
   exchange: ['Exchanges', 'exchange'],
+  topic: ['Topics', 'topic'],
   queue: ['Queues', 'queue'],
   consumer: ['Consumers', 'connection'],
+  consumer_group: ['Consumer groups', 'consumer group'],
+  worker: ['Workers', 'connection'],
 } as const;
+
+/** A column of the map has one word for each sort of its boxes. */
+function headingOf(boxes: Box[]): string {
+  const words = boxes.map(box => (box.activity ? 'activities' : `${box.role.split('_')[0]}s`));
+  return [...new Set(words)]
+    .sort()
+    .join(', ')
+    .replace(/./, first => first.toUpperCase());
+}
 
 const queryOf = (values: Record<string, string | null | undefined>) =>
   `?${new URLSearchParams(Object.entries(values).filter((entry): entry is [string, string] => !!entry[1]))}`;
@@ -47,32 +59,47 @@ function titleOf({ name, vhost, pattern, role, link: via }: Box): string {
   return printable(pattern ?? (vhost === '/' ? title! : `${title} (${vhost})`));
 }
 
-function hrefOf({ role, name, vhost = '/', pattern, stream, link: via }: Box): string {
+function hrefOf({ role, name, vhost = '/', pattern, stream, service, processes, no_worker, link: via }: Box): string {
   if (via) return `/links${queryOf({ name })}`;
   if (name === mqttSubscribers.name && role === 'queue') return mqttSubscribers.href;
   if (name && role === 'queue') return link(stream ? 'streams' : 'queues', vhost, name);
   if (name && role === 'exchange') return link('exchanges', vhost, name);
+  if (name && role === 'topic') return link('topics', vhost, name);
+  if (name && role === 'consumer_group') return link('consumer-groups', vhost, name);
+  if (name && role === 'worker')
+    return service ? link('services', service) : processes ? '/supervision?at=/processes' : '/services';
+  if (service && no_worker) return link('services', service);
   if (name && role === 'actor') return `/actors${queryOf({ name: `${name}/` })}`;
   return `/flow${queryOf({ role, name: name ?? pattern, view: address.value.query.get('view') })}`;
 }
 
-/** A backlog is harmless if it is gone within a minute, or a few messages per queue, or delayed by an exchange. */
-const pilesUp = ({ role, waiting, growth, count: members }: Box) =>
-  role !== 'exchange' && waiting + 60 * growth > 0 && waiting >= Math.max(100, members * (growth < 0.5 ? 100 : 10));
+/**
+ * A backlog is harmless if it is gone within a minute, or a few messages per queue, or delayed by an exchange.
+ * A consumer group is always behind by the records since its last commit.
+ */
+const pilesUp = ({ role, waiting, growth, count: members, lag_ms = Infinity }: Box) =>
+  lag_ms >= 15_000 &&
+  role !== 'exchange' &&
+  waiting + 60 * growth > 0 &&
+  waiting >= Math.max(100, members * (growth < 0.5 ? 100 : 10));
 
 const classOf = (box: Box): string =>
-  `flow-box ${pilesUp(box) || box.link?.state === 'blocked' ? 'piles' : box.link?.state === 'down' ? 'link-down' : ''}`;
+  `flow-box ${box.link?.state === 'down' || box.no_worker || box.processes_down ? 'link-down' : pilesUp(box) || box.link?.state === 'blocked' ? 'piles' : ''}`;
 
-function waitingIn({ waiting, name, activity, stream }: Box): string {
+function waitingIn({ waiting, name, activity, stream, role }: Box): string {
   if (name && activity) return `${counted(waiting, 'call')} open`;
-  return `${count(waiting)} ${name && stream ? 'behind' : 'waiting'}`;
+  return `${count(waiting)} ${(name && stream) || role === 'topic' || role === 'consumer_group' ? 'behind' : 'waiting'}`;
 }
 
 function troubleOf(box: Box): string {
   if (box.link) return hasProblem(box.link) ? printable(briefError(box.link)) : '';
+  if (box.processes_down) return `${counted(box.processes_down, 'process', 'processes')} down`;
+  if (box.role === 'worker' && !box.count && !box.processes) return 'disconnected';
   const isUnread = box.consumers === 0 && box.waiting > 0;
   const failures = box.failures! >= 0.05 && `${rate(box.failures!)} failures/s`;
-  return [trend(box.waiting, box.growth), isUnread && 'no consumer', failures].filter(Boolean).join(', ');
+  return [box.no_worker && 'no worker', trend(box.waiting, box.growth), isUnread && 'no consumer', failures]
+    .filter(Boolean)
+    .join(', ');
 }
 
 function aboutOf(box: Box): string {
@@ -82,9 +109,16 @@ function aboutOf(box: Box): string {
       box.role === 'publisher' ? `from ${endText(box.link, source)}` : `to ${endText(box.link, destination)}`,
     );
   }
+  if (box.role === 'worker' && box.name) {
+    if (box.count > 0) return `${counted(box.count, 'worker')} of ${box.service}`;
+    return box.processes ? counted(box.processes, 'process', 'processes') : '';
+  }
+  if (box.role === 'topic' && box.name) return 'Kafka topic';
+  if (box.role === 'consumer_group' && box.name) return counted(box.consumers!, 'member');
   const isClient = roles[box.role][1] === 'connection';
   if (box.count > 0 && (box.pattern || isClient)) return counted(box.count, roles[box.role][1]);
   if (box.name && box.activity) return 'activity';
+  if (box.service) return `actors of ${box.service}`;
   return box.consumers ? counted(box.consumers, box.stream ? 'reader' : 'consumer') : '';
 }
 
@@ -93,7 +127,10 @@ const perSecond = (edge: Edge) => (edge.rate > 0 && edge.rate < 0.05 ? '<0.1/s' 
 function Facts({ box }: { box: Box }) {
   const trouble = troubleOf(box);
   const hasBacklog =
-    box.waiting > 0 || (box.role === 'queue' && box.name !== mqttSubscribers.name) || box.role === 'actor';
+    box.waiting > 0 ||
+    (box.role === 'queue' && box.name !== mqttSubscribers.name) ||
+    box.role === 'actor' ||
+    box.role === 'consumer_group';
   return (
     <>
       {box.link && (
@@ -127,12 +164,13 @@ function Picture({ map: { boxes, edges, starting } }: { map: FlowMap }) {
           <path key={path} d={path} class={lookOf(edge)} stroke-width={1.2 + 8 * Math.sqrt(edge.rate / most)} />
         ))}
       </svg>
-      {Object.entries(roles).map(([role, [heading]]) => {
-        const members = [...boxes.keys()].filter(at => boxes[at]!.role === role);
-        return (
-          members.length > 0 && (
-            <section key={role}>
-              <h3 style={{ left: `${Math.min(...members.map(at => places[at]!.x))}%` }}>{heading}</h3>
+      {[...new Set(places.map(place => place.x))]
+        .sort((a, b) => a - b)
+        .map(x => {
+          const members = [...boxes.keys()].filter(at => places[at]!.x === x);
+          return (
+            <section key={x}>
+              <h3 style={{ left: `${x}%` }}>{headingOf(members.map(at => boxes[at]!))}</h3>
               {members
                 .sort((a, b) => places[a]!.y - places[b]!.y)
                 .map(at => {
@@ -162,9 +200,8 @@ function Picture({ map: { boxes, edges, starting } }: { map: FlowMap }) {
                   );
                 })}
             </section>
-          )
-        );
-      })}
+          );
+        })}
       {lines.map(
         ({ edge, reply, path, x, y, isCovered, arrows }) =>
           !starting &&
@@ -286,7 +323,7 @@ export function Flow() {
     <div class={`flow ${view === 'list' ? 'as-list' : ''}`}>
       <div class="bar">
         <h1>Flow</h1>
-        <Filter label={`Filter ${role ? `${role}s ` : ''}by name or pattern`} />
+        <Filter label={`Filter ${role ? `${role.replace('_', ' ')}s ` : ''}by name or pattern`} />
         {(role || name) && <a href={`/flow${queryOf({ view })}`}>Show everything</a>}
         <span class="muted" role="status">
           {answer.value?.starting && 'Measuring rates…'}

@@ -9,16 +9,7 @@ import { Empty } from '../parts/states';
 import { count, micros, rate } from '../parts/words';
 import { type Filter, isEmpty, matchesActor } from '../picture/filter';
 import type { Followed } from '../picture/follow';
-import {
-  childrenOf,
-  hasConsumers,
-  isNamed,
-  kindText,
-  ownName,
-  pathOn,
-  queryOf,
-  type Supervisor,
-} from '../picture/tree';
+import { childrenOf, isListing, isNamed, kindText, ownName, pathOn, queryOf, type Supervisor } from '../picture/tree';
 import type { Trouble } from '../picture/troubles';
 import { choose } from './supervision-address';
 
@@ -95,7 +86,7 @@ export function List({ top, followed, filter, chosen, troubles }: Props) {
     else choose(line.path);
   };
   const load = async (group: Supervisor) => {
-    if (hasConsumers(group)) return go('/connections');
+    if (isListing(group)) return go(group.facts.kind === 'topics' ? '/topics' : '/connections');
     const query = `${queryOf(group.path)}&depth=1&children_max=${moreMax}`;
     const actors = await ask<Actor[]>('GET', `/api/actors?${query}`).catch(() => []);
     const children = actors.slice(1).map(actor => ({ ...actor, path: pathOn(group.node, actor.path) }));

@@ -68,6 +68,7 @@ export function outcome(
 ): string {
   const name = nameOf(before.path);
   const begin = order === 'kill' ? `${name} was killed` : `${name} was restarted`;
+  if (before.kind === 'worker') return `The connection of ${name} was closed.`;
   if (!now) return `${begin}, and was not restarted.`;
   if (now.state === 'failed')
     return `${begin}, and has failed permanently: ${now.last_failure?.reason ?? 'it failed too often'}.`;

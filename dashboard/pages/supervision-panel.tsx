@@ -36,6 +36,7 @@ import { ParkSheet } from './park-sheet';
 import { choose } from './supervision-address';
 import { consumersOf, giveOrder, type Order, whyOff } from './supervision-orders';
 import type { PastView } from './supervision-past';
+import { TopicFacts } from './supervision-topic';
 import { StartTrace, watchOfPath } from './trace-start';
 
 interface Props {
@@ -65,7 +66,9 @@ export function Panel({ path, followed, reasons, past }: Props) {
         <h2>
           {severity ? <Shape kind={severity} /> : actor && <Shape kind={kindOf(actor.state)} />}
           <span class="name">
-            {local === '/' ? 'The node' : `${actor?.consumer ? 'Consumer of ' : ''}${nameOf(path)}`}
+            {local === '/'
+              ? 'The node'
+              : `${actor?.consumer ? 'Consumer of ' : actor?.topic ? 'Topic ' : ''}${nameOf(path)}`}
           </span>
         </h2>
         <button type="button" class="quiet" aria-label="Close" onClick={() => choose(null)}>
@@ -82,7 +85,8 @@ export function Panel({ path, followed, reasons, past }: Props) {
         <p class="muted">{error.status === 404 ? 'It no longer exists: it stopped or was deleted.' : error.reason}</p>
       )}
       {actor?.consumer && !error && <ConsumerFacts actor={actor} consumer={actor.consumer} />}
-      {actor && !actor.consumer && !error && (
+      {actor?.topic && !error && <TopicFacts topic={actor.topic} node={nodeOf(path)} />}
+      {actor && !actor.consumer && !actor.topic && !error && (
         <>
           {!isPast && isAdministrator.value && <Orders path={path} actor={actor} followed={followed} />}
           {isPast && <p class="hint">The details below are current: the node records only starts and stops.</p>}
@@ -317,6 +321,9 @@ const words: Record<string, string> = {
 };
 
 function Work({ actor, isFailing }: { actor: Actor; isFailing: boolean }) {
+  const service = actor.kind === 'worker' ? lastName(actor.path).split('@')[0] : '';
+  const [vhost, partition] = (actor.kind === 'partition' && mailboxOf(actor.path)) || [];
+  const topic = partition?.replace(/-\d+$/, '');
   const facts: [string, unknown][] = [
     [
       'is',
@@ -325,11 +332,13 @@ function Work({ actor, isFailing }: { actor: Actor; isFailing: boolean }) {
         : (words[actor.state] ?? actor.state),
     ],
     ['kind', activityOf(actor.path) ? 'activity' : actor.kind.replaceAll('_', ' ')],
+    ['service', service ? <a href={link('services', service)}>{service}</a> : null],
+    ['topic', topic ? <a href={link('topics', vhost!, topic)}>{topic}</a> : null],
     ['since', actor.since ? <When at={actor.since} /> : null],
     ['children', actor.children === null ? null : count(actor.children)],
     ['when a child fails', actor.strategy ? (strategies[actor.strategy] ?? actor.strategy) : null],
-    ['waiting', actor.mailbox_depth === null ? null : count(actor.mailbox_depth)],
-    ['handled', actor.handled === null ? null : count(actor.handled)],
+    ['waiting', service || actor.mailbox_depth === null ? null : count(actor.mailbox_depth)],
+    [service ? 'tasks' : 'handled', actor.handled === null ? null : count(actor.handled)],
     ['time per message', actor.processing_mean_us ? micros(actor.processing_mean_us) : null],
     ['busy for', actor.busy_for_us && actor.busy_for_us > 100_000 ? micros(actor.busy_for_us) : null],
     ['restarts', actor.restarts > 0 ? count(actor.restarts) : null],
@@ -433,6 +442,8 @@ function questionOf(order: Order, actor: Actor, left: number | null | undefined)
   if (/^\/amqp\/connections\/[^/]+$/.test(actor.path)) {
     return 'The connection of this client is closed. Its unacknowledged messages are requeued.';
   }
+  if (actor.kind === 'worker')
+    return 'The connection of this worker is closed, and it connects again. Its open tasks run again.';
   if (order === 'kill' && left !== null && left !== undefined && left <= 1) {
     return `A kill counts as a failure, and ${left === 0 ? 'no restart is' : 'this is the last restart that is'} left: ${
       left === 0 ? 'it will not restart automatically' : 'one more failure stops it permanently'

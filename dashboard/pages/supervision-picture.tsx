@@ -13,7 +13,7 @@ import { type Area, areaOf, type Layout, layOut, neighbourOf, type Spot, spotAt,
 import { type Mark, markAt, marksOf } from '../picture/marks';
 import { coloursOf, Painter, type Ring, ringMs, type Scene } from '../picture/painter';
 import {
-  hasConsumers,
+  isListing,
   kindText,
   lastName,
   localPath,
@@ -302,7 +302,8 @@ function kindIn(group: Supervisor): string {
   if (/^\/vhosts\/[^/]+\/queues$/.test(path)) return 'queue';
   if (/^\/vhosts\/[^/]+\/exchanges$/.test(path)) return 'exchange';
   if (path === '/amqp/connections') return 'connection';
-  if (hasConsumers(group)) return 'consumer';
+  if (isListing(group) || path === '/workers') return lastName(path).slice(0, -1);
+  if (path === '/processes') return 'process';
   return lastName(group.path);
 }
 

@@ -115,6 +115,8 @@ export function downAt(happenings: readonly Happening[], at: number): Map<string
         for (const [key, { path }] of known) if (nodeOf(path) === nodeOf(one.path)) known.delete(key);
       }
     }
+    // A lost worker leaves the tree, so no later event ends its failure.
+    if (localPath(one.path).startsWith('/workers/') && at - one.at > 10_000) continue;
     if (isFailure(one)) {
       down.set(one.path, one);
       late.set(causeOf(one), one);

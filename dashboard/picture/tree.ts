@@ -17,8 +17,15 @@ export interface Consumer {
   client: string;
 }
 
-/** The tree also shows consumers, although they are not actors. `client` is the name of a connection. */
-export type TreeActor = Actor & { consumer?: Consumer; client?: string | undefined };
+export interface Topic {
+  vhost: string;
+  name: string;
+  /** The paths of the partitions that the node leads. The rows of a tree lack them. */
+  partitions?: string[];
+}
+
+/** The tree also shows consumers and topics, although they are not actors. `client` is the name of a connection. */
+export type TreeActor = Actor & { consumer?: Consumer; topic?: Topic; client?: string | undefined };
 
 /** A child that the node sends with its name and figures. */
 export interface Single {
@@ -279,14 +286,14 @@ function seenOf({ id, facts, singles, cellsVersion }: Supervisor): string {
 
 /** Its children that are no supervisors: as many as there are now. */
 export const childrenOf = (group: Supervisor): number =>
-  Math.max(0, group.facts.children - group.groups.filter(child => !hasConsumers(child)).length);
+  Math.max(0, group.facts.children - group.groups.filter(child => !isListing(child)).length);
 /** Whether all of them can be shown by name. */
 export const isNamed = (group: Supervisor): boolean => group.parts.every(part => part.singles.size >= childrenOf(part));
-/** The group of consumers is not a supervisor, and does not count as a child. */
-export const hasConsumers = (group: Supervisor): boolean => group.facts.kind === 'consumers';
+/** The groups of consumers and of topics are not supervisors, and do not count as children. */
+export const isListing = ({ facts }: Supervisor): boolean => facts.kind === 'consumers' || facts.kind === 'topics';
 /** The number of actors below a group. */
 export const totalOf = (group: Supervisor): number =>
-  hasConsumers(group) ? 0 : group.groups.reduce((sum, child) => sum + totalOf(child), group.facts.children);
+  isListing(group) ? 0 : group.groups.reduce((sum, child) => sum + totalOf(child), group.facts.children);
 
 /** The words behind the name of a child that does not fail. */
 export const kindText = ({ kind, consumer, client }: TreeActor): string =>

@@ -130,9 +130,9 @@ int magnitude_of(double rate) {
 void keep_worst(std::vector<flow_outline::candidate>& all, const flow_filter& filter) {
   const auto count = std::min(all.size(), filter.is_set() ? flow_boxes_max : flow_worst_max);
   const auto end = all.begin() + static_cast<std::ptrdiff_t>(count);
-  std::partial_sort(all.begin(), end, all.end(), [](const auto& a, const auto& b) {
-    const std::pair left{backlog_in(a.waiting), magnitude_of(a.rate)};
-    const std::pair right{backlog_in(b.waiting), magnitude_of(b.rate)};
+  std::partial_sort(all.begin(), end, all.end(), [&filter](const auto& a, const auto& b) {
+    const std::tuple left{a.key.name == filter.name, backlog_in(a.waiting), magnitude_of(a.rate)};
+    const std::tuple right{b.key.name == filter.name, backlog_in(b.waiting), magnitude_of(b.rate)};
     return left != right ? left > right : a.key < b.key;
   });
   all.erase(end, all.end());

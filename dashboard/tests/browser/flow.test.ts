@@ -2,18 +2,14 @@
 
 import assert from 'node:assert/strict';
 import { after, afterEach, before, test } from 'node:test';
-import type { Page } from 'playwright-core';
 import { checkFitness, markup } from './fitness';
+import { boxOf, entryOf, untilRate } from './flow-map';
 import { longTest } from './form';
 import { hold } from './holder';
 import { closeBrowser, closePages, demoProgram, look, startDemoTraffic, TestNode, until } from './node';
 
 let nodes: TestNode[] = [];
 const on = (index: number) => nodes[index % 3]!;
-const boxOf = (page: Page, title: string) =>
-  page.locator('.flow-map .flow-box').filter({ has: page.getByText(title, { exact: true }) });
-const entryOf = (page: Page, title: string) =>
-  page.locator('.flow-list .flow-box').filter({ has: page.getByRole('link', { name: title, exact: true }) });
 const publish = (node: TestNode, key: string) =>
   node.ask('POST', 'exchanges/%2F/events/publish', {
     properties: {},
@@ -21,15 +17,6 @@ const publish = (node: TestNode, key: string) =>
     payload: 'x',
     payload_encoding: 'string',
   });
-
-/** Waits, and may send traffic, until the entry in the list has a line with a rate above 0. */
-async function untilRate(page: Page, title: string, line: string, send?: () => Promise<unknown>): Promise<void> {
-  await until(async () => {
-    await send?.();
-    const lines = await entryOf(page, title).getByRole('listitem').allInnerTexts();
-    return lines.some(text => text.endsWith(`/s ${line}`) && !text.startsWith('0/s'));
-  });
-}
 
 before(async () => {
   nodes = await TestNode.startCluster(3, () => [], demoProgram);

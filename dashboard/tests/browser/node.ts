@@ -7,7 +7,7 @@ import { once } from 'node:events';
 import { mkdtemp, rm, writeFile } from 'node:fs/promises';
 import { createServer } from 'node:net';
 import { tmpdir } from 'node:os';
-import { dirname, join } from 'node:path';
+import { dirname, join, resolve } from 'node:path';
 import { type Browser, type BrowserContext, chromium, type Page } from 'playwright-core';
 
 let nextPort = Number(process.env.POSTHORN_TEST_PORT ?? 0);
@@ -60,6 +60,22 @@ export async function startDemoTraffic(nodes: TestNode[], customers = 900): Prom
     clients.kill();
     return ended;
   };
+}
+
+/** The command of the demo's worker. It needs POSTHORN_URL. */
+const demoWorker = [
+  '/usr/bin/env',
+  `PYTHONPATH=${resolve('../sdk/python/src')}`,
+  '/usr/bin/python3',
+  '-B',
+  resolve('../examples/demo/worker.py'),
+];
+
+/** Starts the worker of examples/demo. Returns the function that kills it. */
+export function startDemoWorker(node: TestNode): () => void {
+  const env = { ...process.env, POSTHORN_URL: `ws://127.0.0.1:${node.amqpPort}` };
+  const worker = spawn(demoWorker[0]!, demoWorker.slice(1), { env, stdio: ['ignore', 'ignore', 'inherit'] });
+  return () => void worker.kill('SIGKILL');
 }
 
 export const guest = `Basic ${Buffer.from('guest:guest').toString('base64')}`;
