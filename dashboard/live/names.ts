@@ -1,4 +1,4 @@
-// Names for the queues of activities. Their addresses, such as `card/3579139413`, end in a position that the node has chosen.
+// Names for the actors whose addresses end in a number that the node has chosen, such as `card/3579139413`.
 
 import { signal } from '@preact/signals';
 import type { Activities } from './protocol';
@@ -17,8 +17,16 @@ export function activityOf(name: string): { kind: string; part: string } | null 
   return { kind, part: shard ? `shard ${shard}` : id === '0' ? '' : `queue ${id}` };
 }
 
-/** Returns "card (shard 7)" for a queue of an activity, and any other name or path unchanged. */
+/** Outboxes and the reply mailboxes of callers have only ids, so they are named by their role. */
+export const roleOf = (name: string): string | null =>
+  /^(\/actors\/clients\/)?outbox-\d{12,}$/.test(name)
+    ? 'outbox'
+    : /^(\/actors\/)?clients\/.*\d{12}$/.test(name)
+      ? 'reply mailbox'
+      : null;
+
+/** Returns "card (shard 7)" for a queue of an activity, or a role. Any other name or path is returned unchanged. */
 export function actorLabel(name: string): string {
   const found = activityOf(name);
-  return found ? found.kind + (found.part && ` (${found.part})`) : name;
+  return found ? found.kind + (found.part && ` (${found.part})`) : (roleOf(name) ?? name);
 }

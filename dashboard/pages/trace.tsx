@@ -283,7 +283,7 @@ function Way({ message }: { message: Traced }) {
       </header>
       <p class="muted name">
         {bytes(message.payload_bytes)} at <When at={message.at} />
-        {message.routing_key && `, key ${printable(message.routing_key)}`}
+        {message.routing_key && `, key ${printable(actorLabel(message.routing_key))}`}
         {message.message_id && `, id ${printable(message.message_id)}`}
         {cause && <>, because of {other(cause)}</>}
       </p>

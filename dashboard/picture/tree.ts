@@ -2,7 +2,7 @@
 // for each of the others. The node sends it whole once, then what changed. In a cluster, every path begins with the name of its
 // node: `mq2:/journal`.
 
-import { activityOf } from '../live/names';
+import { activityOf, roleOf } from '../live/names';
 import type { Actor, CellFrame, ChildState, Frame, Group, WantError } from '../live/protocol';
 import { childStates } from '../live/protocol';
 import { micros, printable, rate } from '../parts/words';
@@ -101,7 +101,7 @@ export function readable(name: string): string {
 export function ownName(path: string): string {
   const activity = activityOf(localPath(path));
   if (activity) return activity.part || 'calls';
-  const name = readable(lastName(path));
+  const name = roleOf(localPath(path)) ?? readable(lastName(path));
   return localPath(path).startsWith('/amqp/connections/consumers/') ? name.replace(/ #\d+$/, '') : name;
 }
 

@@ -14,8 +14,10 @@ test('a queue of an activity is named by its activity and its shard, and other n
     'mail',
     'mail (queue 2)',
   ]);
-  for (const name of ['order/2147483648', 'card/x', 'card', 'constructor/1', '/user/card/0', ''])
+  for (const name of ['order/2147483648', 'card/x', 'card', 'constructor/1', 'outbox-7', '/user/card/0', ''])
     assert.equal(actorLabel(name), name);
+  assert.equal(actorLabel('outbox-10914868399671797237'), 'outbox');
+  assert.equal(ownName('/actors/clients/7-calls-10914868399671797237'), 'reply mailbox');
   assert.equal(nameOf('mq2:/actors/card/2147483648'), 'card (shard 7)');
   assert.equal(ownName('mq2:/actors/card/2147483648'), 'shard 7');
 });
