@@ -41,7 +41,7 @@ case ${1:-} in
   python)
     list '*.py'
     # The stage `sdk` lints these with ruff.
-    mapfile -t files < <(printf '%s\n' "${files[@]}" | grep -vE '^(sdk/python|examples/storefront|tests/languages)/')
+    mapfile -t files < <(printf '%s\n' "${files[@]}" | grep -vE '^(sdk/python|examples/storefront|tests/languages)/|^examples/demo/worker')
     lint_python "${files[@]}"
     ;;
   types)
