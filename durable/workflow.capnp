@@ -61,6 +61,10 @@ struct Run {  # The state of a run's actor.
   resetToken @37 :Text;
 
   unpackedTailSize @38 :UInt32;  # Unless it is 0, `tail` has Cap'n Proto's packing. Chunks are never packed.
+
+  # durable/workflows/run_senders.hpp describes senders. An earlier version neither writes nor keeps them.
+  starter @39 :Text;        # The sender of its start, unless that is its parent.
+  joiners @40 :List(Text);  # The first other senders that have waited for its result.
 }
 
 struct Attribute {
@@ -73,6 +77,7 @@ struct Value {  # A flat message, JSON, or bytes without a type.
   body @1 :Data;
   jsonType @2 :Text;  # The name of its type if it is JSON. `type` is then a hash of this.
   caller @3 :Text;    # The reply address of an update.
+  sender @4 :Text;    # That of a signal or an update.
 }
 
 struct Entry {
@@ -88,7 +93,7 @@ struct Entry {
   name @9 :Text;
   text @10 :Text;  # The routing key of a start, or the reason of an end.
   callId @11 :UInt64;  # Random; it makes the idempotency key of a call or a compensation. 0: none.
-  receiver @12 :Text;  # The queue of the activity that got a call, or the name that a child was given.
+  receiver @12 :Text;  # The queue of the activity that got a call, the name that a child was given, or the sender of a result.
   isRefusal @13 :Bool;
   isClosing @14 :Bool;
   resumesLosers @15 :Bool;

@@ -52,6 +52,13 @@ bool may_reach_builtin(const actor_kind& from, const envelope& message) {
          requests::is_step(message.routing_key(), correlation_id_of(message.properties()).value_or(""));
 }
 
+// Another program of the cluster may have a kind that this one lacks.
+bool may_be_run(const raw_turn& turn, std::string_view name) {
+  if (name.find('/') == std::string_view::npos || is_name_of_client(name)) return false;
+  const auto kind = turn.context().node.actors->find_kind(kind_in_name(name));
+  return kind ? kind->is_workflow : turn.is_actor(name);
+}
+
 }  // namespace
 
 bool raw_turn::supports_sagas() const { return context().node.members_support_sagas(); }
@@ -127,7 +134,7 @@ envelope_ptr node_turn::make(std::string_view exchange, std::string_view key, co
   if (p_.trace != nullptr) p_.trace->add_to(headers);
   if (!with.schedule.empty())
     headers.add(std::string{schedule_header}, field_value::of_string(with.schedule));
-  if (with.is_change) headers.add("x-actor", field_value::of_string(p_.name));
+  if (with.is_change) headers.add(std::string{sending_actor_header}, field_value::of_string(p_.name));
   if (with.is_change && forgets()) headers.add("x-forgotten", field_value::of_bool(true));
   if (!headers.empty()) properties.headers = &headers;
   std::string encoded;
@@ -161,7 +168,13 @@ void node_turn::deliver(envelope_ptr message, bool must_exist, std::string_view 
 }
 
 void node_turn::post_raw(std::string_view to, const typed_message& m, const extras& with, bool must_exist) {
-  const auto message = make("", to, m, with);
+  auto named = with;
+  field_table sender;
+  if (must_exist && !with.with_reply_to && with.headers == nullptr && may_be_run(*this, to)) {
+    sender.add(std::string{sending_actor_header}, field_value::of_string(p_.name));
+    named.headers = &sender;
+  }
+  const auto message = make("", to, m, named);
   const auto known = must_exist ? p_.node.actors->check_type(to, m.type) : result<void>{};
   if (known) return deliver(message, must_exist, to);
   const auto receiver = p_.node.actors->find_kind(kind_in_name(to));
@@ -170,7 +183,7 @@ void node_turn::post_raw(std::string_view to, const typed_message& m, const extr
   auto other = translate(p_.kind, receiver.get(), m, message_role::by_name);
   if (!other && is_reply) other = translate(p_.kind, receiver.get(), m, message_role::reply);
   if (!other) throw turn_error{known.error().text};
-  deliver(make("", to, other->view(), with), must_exist, to);
+  deliver(make("", to, other->view(), named), must_exist, to);
 }
 
 void node_turn::start_raw(std::string_view activity, const typed_message& m, std::string_view correlation,

@@ -10,6 +10,9 @@
 
 namespace posthorn {
 
+// This header names the actor that has sent a change, or a message without `reply_to` to a run.
+inline constexpr std::string_view sending_actor_header = "x-actor";
+
 class recent_replies;
 
 class node_turn final : public raw_turn {

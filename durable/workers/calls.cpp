@@ -164,6 +164,7 @@ envelope_ptr envelope_of_call(const item& call, const call_origin& from) {
     properties.reply_to = from.reply_to;
     properties.correlation_id = from.correlation;
   }
+  if (!from.user.empty() && from.user.size() <= envelope::name_size_max) properties.user_id = from.user;
   const auto body = given.json_body("body");
   if (verb != call_verb::publish) return call_envelope("", short_field(given, "to", 1), properties, body);
   return call_envelope(short_field(given, "exchange", 0), short_field(given, "routingKey", 0), properties,

@@ -25,12 +25,14 @@ constexpr std::size_t tail_size_max = 1024;
 // Keys of one length sort by their numbers.
 std::string numbered_key(std::uint64_t number) { return type_text(number).substr(2); }
 
-value_ptr value_from(std::uint64_t type, capnp::Data::Reader body, capnp::Text::Reader json_type) {
-  return std::make_shared<const value>(value{type, byte_vector(body), text_string(json_type)});
+value_ptr value_from(std::uint64_t type, capnp::Data::Reader body, capnp::Text::Reader json_type,
+                     capnp::Text::Reader sender) {
+  return std::make_shared<const value>(
+      value{type, byte_vector(body), text_string(json_type), text_string(sender)});
 }
 
 value_ptr value_from(stored::Value::Reader in) {
-  return value_from(in.getType(), in.getBody(), in.getJsonType());
+  return value_from(in.getType(), in.getBody(), in.getJsonType(), in.getSender());
 }
 
 void encode_served(stored::Served::Builder out, const step_spec& spec, const value_ptr& carried) {
@@ -111,12 +113,20 @@ void decode_controls(stored::Run::Reader in, run_record& run) {
     run.attributes.emplace(text_string(one.getName()), text_string(one.getValue()));
 }
 
+void encode_senders(stored::Run::Builder out, const run_record& run) {
+  if (!run.starter.empty()) out.setStarter(run.starter);
+  if (run.joiners.empty()) return;
+  auto list = out.initJoiners(static_cast<unsigned>(run.joiners.size()));
+  for (unsigned n = 0; n < list.size(); ++n) list.set(n, run.joiners[n]);
+}
+
 void put_value(raw_turn& turn, std::string_view map, std::string_view key, std::uint64_t type,
                std::span<const std::byte> body, const std::string& json_type = {},
-               const std::string& caller = {}) {
+               const std::string& caller = {}, const std::string& sender = {}) {
   const auto flat = flat_record<stored::Value>(body.size(), [&](stored::Value::Builder out) {
     out.setType(type);
     if (!caller.empty()) out.setCaller(caller);
+    if (!sender.empty()) out.setSender(sender);
     if (!json_type.empty()) out.setJsonType(json_type);
     out.setBody(data_reader(body));
   });
@@ -141,6 +151,7 @@ std::vector<std::byte> encode_entry(const history_entry& entry) {
     if (carried) {
       out.setValueType(carried->type);
       out.setValue(data_reader(carried->body));
+      if (is_end && !carried->sender.empty()) out.setReceiver(carried->sender);
     }
     if (const auto& text = is_end ? entry.outcome.reason : entry.spec.routing_key; !text.empty())
       out.setText(text);
@@ -168,11 +179,14 @@ void decode_entries(const std::vector<std::byte>& bytes, std::vector<history_ent
     entry.what = static_cast<history_entry::event>(in.getWhat());
     entry.step = in.getStep();
     entry.at = in.getAt();
-    auto carried =
-        in.hasValue() ? value_from(in.getValueType(), in.getValue(), in.getServed().getJsonType()) : nullptr;
+    const bool is_end = entry.what >= history_entry::event::ended;
+    const auto sender = is_end ? in.getReceiver() : capnp::Text::Reader{};
+    auto carried = in.hasValue()
+                       ? value_from(in.getValueType(), in.getValue(), in.getServed().getJsonType(), sender)
+                       : nullptr;
     entry.is_closing = in.getIsClosing();
     entry.resumes_losers = in.getResumesLosers();
-    if (entry.what >= history_entry::event::ended) {
+    if (is_end) {
       entry.outcome = {static_cast<step_end>(in.getEnd()), std::move(carried), text_string(in.getText()),
                        in.getIsRefusal()};
     } else {
@@ -271,6 +285,8 @@ run_record record_in(std::span<const std::byte> stored_record) {
   record.parent_undone_at = in.getParentUndoneAt();
   record.retried_at = in.getRetriedAt();
   record.release = text_string(in.getRelease());
+  record.starter = text_string(in.getStarter());
+  for (const auto sender : in.getJoiners()) record.joiners.push_back(text_string(sender));
   decode_controls(in, record);
   return record;
 }
@@ -304,16 +320,16 @@ void step_set::clear() {
   if (std::exchange(count_, 0) != 0) turn_.map_clear(map_);
 }
 
-void run_inbox::push_back(const value& content, const std::string& caller) {
+void run_inbox::push_back(const value& content, const std::string& caller, const std::string& sender) {
   put_value(turn_, map_, numbered_key(content.type) + numbered_key(++last_), content.type, content.body,
-            content.json_type, caller);
+            content.json_type, caller, sender);
   ++count_;
 }
 
 // These keys sort before those of `push_back`, and the newest comes first.
 void run_inbox::push_front(const value& content, const std::string& caller) {
   put_value(turn_, map_, numbered_key(content.type) + numbered_key(0) + numbered_key(UINT64_MAX - ++last_),
-            content.type, content.body, content.json_type, caller);
+            content.type, content.body, content.json_type, caller, content.sender);
   ++count_;
   taken_.clear();
 }
@@ -397,6 +413,7 @@ void run_history::save() {
     out.setRetriedAt(record.retried_at);
     if (!record.release.empty()) out.setRelease(record.release);
     encode_controls(out, record);
+    encode_senders(out, record);
   }));
 }
 

@@ -58,6 +58,8 @@ struct run_record {
   std::uint32_t resets = 0, reset_step = 0;
   std::string reset_token{};
   std::uint32_t unpacked_tail_size = 0;
+  std::string starter{};
+  std::vector<std::string> joiners{};
 
   [[nodiscard]] bool has_ended() const noexcept { return state >= run_state::completed; }
   [[nodiscard]] bool is_cleaning_up() const noexcept {
@@ -112,7 +114,7 @@ public:
   run_inbox(raw_turn& turn, std::string_view map, std::uint32_t& count, std::uint64_t& last)
       : turn_{turn}, map_{map}, count_{count}, last_{last} {}
 
-  void push_back(const value& content, const std::string& caller = {});
+  void push_back(const value& content, const std::string& caller = {}, const std::string& sender = {});
   void push_front(const value& content, const std::string& caller);
   // The content is null if there is no such message.
   [[nodiscard]] kept_message take(std::uint64_t type);

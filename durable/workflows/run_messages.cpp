@@ -7,6 +7,7 @@
 #include "durable/kinds/kind_stats.hpp"
 #include "durable/kinds/served_kind.hpp"
 #include "durable/turns/json_bodies.hpp"
+#include "durable/workflows/run_senders.hpp"
 #include "durable/workflows/run_turn.hpp"
 
 namespace posthorn::workflows {
@@ -48,7 +49,8 @@ bool run_turn::keep_message(step_kind kind, const value& message) {
     return false;
   }
   const auto caller = is_update ? turn_.defer() : reply_address{};
-  history_.inbox_of(kind).push_back(message, caller.to.empty() ? "" : caller.text());
+  history_.inbox_of(kind).push_back(message, caller.to.empty() ? "" : caller.text(),
+                                    sender_of_message(turn_));
   return true;
 }
 

@@ -7,6 +7,7 @@
 #include "durable/encoding/known_types.hpp"
 #include "durable/kinds/served_kind.hpp"
 #include "durable/turns/json_bodies.hpp"
+#include "durable/workflows/run_links.hpp"
 #include "durable/workflows/run_turn.hpp"
 #include "durable/workflows/step_heartbeats.hpp"
 #include "durable/workflows/step_states.hpp"
@@ -219,6 +220,7 @@ std::string report_of_run(raw_turn& turn, std::span<const std::byte> query) {
   out["progress"] = shown_value(kind, run.progress);
   out["steps"] = std::move(steps);
   add_heartbeats(turn, run, out);
+  if (number_field(fields, "links", 0) != 0) add_run_links(turn, history, all, out);
   out["next"] = last < run.step_count ? json::value(last) : json::value(nullptr);
   return json_text(out);
 }

@@ -5,6 +5,7 @@
 #include "broker/node_context.hpp"
 #include "durable/kinds/actor_command.hpp"
 #include "durable/kinds/kind_stats.hpp"
+#include "durable/workflows/run_senders.hpp"
 #include "durable/workflows/run_turn.hpp"
 #include "durable/workflows/start_request.hpp"
 
@@ -16,6 +17,7 @@ void run_turn::on_start(value input) {
   if (headers.reuse && decline_if_mixed("a policy for a reused id")) return;
   if (!admit_start(input, headers.reuse.value_or(workflow_.reuse), headers.parent_continuations)) return;
   const auto again = restart_for_parent();
+  if (run_.state != run_state::none) note_joiner();
   if (run_.has_ended() && again == run_restart::none) {
     tell(turn_.caller(), raw_turn::reply_way::now);
     return history_.save();
@@ -57,6 +59,7 @@ void run_turn::begin_run(value input) {
   if (!turn_.supports_maps()) throw turn_error{"a workflow" + std::string{orders_need_upgrade}};
   run_.state = run_state::running;
   run_.started_at = turn_.now();
+  if (run_.parent == run_record::no_parent) run_.starter = sender_of_message(turn_);
   turn_.count(run_event::started);
   begin_history(std::make_shared<const value>(std::move(input)));
 }
@@ -135,7 +138,18 @@ void run_turn::on_join() {
   if (refuse_if_missing()) return;
   if (run_.state == run_state::none) throw run_stopped{stop_reason(turn_)};
   if (run_.has_ended()) return tell(turn_.caller(), raw_turn::reply_way::now);
+  note_joiner();
   if (add_caller()) history_.save();
+}
+
+// Each turn writes the record, so the list is short.
+void run_turn::note_joiner() {
+  constexpr std::size_t joiners_max = 8;
+  auto& joiners = run_.joiners;
+  if (joiners.size() >= joiners_max || turn_.reply_to() == run_.parent) return;
+  auto sender = sender_of_message(turn_);
+  if (sender != run_.starter && std::ranges::find(joiners, sender) == joiners.end())
+    joiners.push_back(std::move(sender));
 }
 
 bool run_turn::add_caller() {

@@ -108,6 +108,7 @@ private:
   [[nodiscard]] run_restart restart_for_parent();
   void begin_run(value input);
   [[nodiscard]] bool add_caller();
+  void note_joiner();
 
   // --- run_messages.cpp ---
   // Keeps a signal or an update for the code. Returns false after a refusal.

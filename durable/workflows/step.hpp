@@ -24,6 +24,7 @@ struct value {
   std::uint64_t type = 0;
   std::vector<std::byte> body{};
   std::string json_type{};  // if set, the body is JSON of this type, and `type` is a hash of this name
+  std::string sender{};     // of a signal or an update, as durable/workflows/run_senders.hpp describes it
 };
 using value_ptr = std::shared_ptr<const value>;
 

@@ -34,6 +34,14 @@ envelope_ptr repetition_of(const node_context& node, const topology& where, cons
   return kind && kind->is_query(type_property_of(*request)) ? request : workers::poll_for_reply(*request);
 }
 
+// A run records who has sent it a message. All other receivers get no user.
+std::string_view user_for_run(const node_context& node, const user* who, const workers::item& call) {
+  const auto to = workers::fields{call}.text_or("to");
+  if (who == nullptr || to.find('/') == std::string_view::npos) return {};
+  const auto kind = node.actors->find_kind(kind_in_name(to));
+  return kind && kind->is_workflow ? std::string_view{who->name} : std::string_view{};
+}
+
 }  // namespace
 
 calling::calling(gateway::connection& client, item_output& out, actor_searches& searches)
@@ -83,8 +91,9 @@ void calling::start_request(std::int64_t id, const workers::item& call) {
     return out_.send(reply_item(id, call_error::unavailable, "this connection has too many open requests"));
   const auto within = workers::fields{call}.number_or("within");
   const auto number = channel_.published.last() + 1;
-  open_request request{
-      id, workers::envelope_of_call(call, {account_, channel_.replies->address, std::to_string(number)})};
+  const auto sender = user_for_run(node_, session_.permissions().who(), call);
+  open_request request{id, workers::envelope_of_call(
+                               call, {account_, channel_.replies->address, std::to_string(number), sender})};
   if (const auto no = publish(request.message)) return refuse(id, *no);
   const auto now = node_.now();
   if (within != 0) request.deadline = now + within;
@@ -97,7 +106,9 @@ void calling::start_request(std::int64_t id, const workers::item& call) {
 }
 
 void calling::start_send(std::int64_t id, const workers::item& call) {
-  if (const auto no = publish(workers::envelope_of_call(call, {account_}))) return refuse(id, *no);
+  const workers::call_origin from{.account = account_,
+                                  .user = user_for_run(node_, session_.permissions().who(), call)};
+  if (const auto no = publish(workers::envelope_of_call(call, from))) return refuse(id, *no);
   sends_.push_back({channel_.published.last(), id});
 }
 

@@ -6,8 +6,11 @@
 //   3. Registering the manifest there again writes nothing.
 //   4. The records of the deleted service can be read, too.
 //   5. Writing, reading and printing the fields of its schemas stays within their structs.
+//   6. Read as a JSON Schema, the input gives a form that is valid JSON.
 #include "access/access_registry.hpp"
 #include "access/service_schemas.hpp"
+#include "base/json_parse.hpp"
+#include "management/views/json_schema.hpp"
 #include "tests/fuzz/invariant.hpp"
 
 #include <capnp/dynamic.h>
@@ -46,7 +49,9 @@ void use_schemas(const service_schemas& all) {
 }  // namespace
 
 extern "C" int LLVMFuzzerTestOneInput(const std::uint8_t* data, std::size_t size) {
-  const auto first = parse_manifest({reinterpret_cast<const char*>(data), size});
+  const std::string_view text{reinterpret_cast<const char*>(data), size};
+  require(is_valid_json(http::fields_of_json_schema(text), 32), "a form is JSON");
+  const auto first = parse_manifest(text);
   if (!is_accepted(first)) return 0;
   const auto second = parse_manifest(manifest_text(*first));
   require(second && *second == *first, "a manifest survives a round trip");

@@ -18,7 +18,8 @@ fuzz_libraries = {
       'access/policy_index.cpp', 'access/policy_json.cpp', 'access/policy_key.cpp', 'access/promotion.cpp',
       'access/links/link_parameters.cpp', 'access/links/link_uri.cpp', 'access/links/parameter_reader.cpp',
       'access/service_json.cpp', 'access/service_manifest.cpp', 'access/service_schemas.cpp', 'access/shard_rule.cpp',
-      'access/replica_count.cpp', 'access/user.cpp', 'access/scram_verifier.cpp', 'access/identity.cpp', 'access/user_accounts.cpp'],
+      'access/replica_count.cpp', 'access/user.cpp', 'access/scram_verifier.cpp', 'access/identity.cpp', 'access/user_accounts.cpp',
+      'management/views/json_schema.cpp'],
     'packages': ['re2'],
   },
   'oauth': {

@@ -6,6 +6,7 @@
 #include "broker/interfaces/requests.hpp"
 
 #include <atomic>
+#include <cstdint>
 #include <memory>
 #include <utility>
 
@@ -85,6 +86,10 @@ void actor_request::set_key(const std::string& key) {
 }
 
 void actor_request::require_reply() { set_header(requests::reply_always_header, field_value::of_bool(true)); }
+
+void actor_request::name_user() {
+  if (order_.user.size() <= UINT8_MAX) order_.properties.user_id = order_.user;
+}
 
 // `done` gets nullopt when the message is durable.
 void actor_request::publish(std::function<void(std::optional<response>)> done) const {

@@ -159,6 +159,7 @@ void call_actor(const call& asked, const responder& answer) {
   auto message = message_of_application(asked, kind);
   if (!message) return answer(error_response(message.error()));
   actor_request request{asked, actor_in_path(asked), std::move(*message), refusal_for_application};
+  if (kind.is_workflow) request.name_user();
   if (reuse) request.set_header(requests::reuse_header, field_value::of_string(*reuse));
 
   if (is_query || !asked.node.durable->supports_keys()) {

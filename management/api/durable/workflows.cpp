@@ -101,9 +101,9 @@ void show_workflow_run(const call& asked, const responder& answer) {
   if (auto no = refusal_to_see(asked, "/", actor_in_path(asked))) return answer(std::move(*no));
   if (auto no = refusal_of_workflow(asked)) return answer(std::move(*no));
   auto given = given_values::in_query(asked.request);
-  const boost::json::object page{
-      {"after", given.number("after", 0, UINT32_MAX).value_or(0)},
-      {"count", given.number("count", 1, run_page_max).value_or(run_page_default)}};
+  const boost::json::object page{{"after", given.number("after", 0, UINT32_MAX).value_or(0)},
+                                 {"count", given.number("count", 1, run_page_max).value_or(run_page_default)},
+                                 {"links", 1}};
   if (const auto wrong = given.fault()) return answer(error_response(*wrong));
   const auto take = [answer](const std::optional<typed_json>& reply) {
     if (auto no = failure_of_run(reply)) return answer(std::move(*no));
@@ -128,6 +128,7 @@ void signal_workflow_run(const call& asked, const responder& answer) {
   if (const auto fits = asked.node.durable->check_message(run, message); !fits)
     return answer(error_response(fits.error()));
   actor_request signal{asked, run, std::move(message)};
+  signal.name_user();
   const auto& key = asked.request.idempotency_key;
   if (key) signal.set_key(*key);
   const auto take = [signal, run, has_key = key.has_value(), later = asked.later,
