@@ -1,5 +1,7 @@
 // The node's HTTP interface, as this page asks it. The browser sends the session's cookie along.
 
+import { parseReply } from '../live/exact-json';
+
 export class ApiError extends Error {
   constructor(
     readonly status: number,
@@ -23,6 +25,10 @@ export async function ask<T>(...request: Parameters<typeof askForText>): Promise
   const text = await askForText(...request);
   return (text ? JSON.parse(text) : undefined) as T;
 }
+
+/** Keeps the digits of long integers, for responses that contain messages or states. */
+export const askExact = async <T>(...request: Parameters<typeof askForText>): Promise<T> =>
+  parseReply((await askForText(...request)) || 'null') as T;
 
 export async function askForText(
   method: Method,

@@ -1,20 +1,31 @@
-import { ApiError, ask } from './api';
+import { ApiError, askExact } from './api';
 
 /** The keys of the requests whose outcome is unknown. */
 const openKeys = new Map<string, string>();
 
-/** Posts with an idempotency key. After a timeout or a lost connection, the same request gets the same key again. */
-export async function postOnce<T>(path: string, body: object): Promise<T> {
+export const isRepeat = (path: string, body: object): boolean => openKeys.has(path + JSON.stringify(body));
+
+/**
+ * Posts with an idempotency key. The same request gets the same key again after a timeout, a lost connection, or a
+ * reply that `isPending`.
+ */
+export async function postOnce<T>(path: string, body: object, isPending?: (reply: T) => boolean): Promise<T> {
   const request = path + JSON.stringify(body);
   // Pages without TLS have no crypto.randomUUID.
   const key = openKeys.get(request) ?? crypto.getRandomValues(new Uint32Array(4)).join('-');
   openKeys.set(request, key);
   try {
-    const reply = await ask<T>('POST', path, body, { headers: { 'Idempotency-Key': key } });
-    openKeys.delete(request);
+    const reply = await askExact<T>('POST', path, body, { headers: { 'Idempotency-Key': key } });
+    if (!isPending?.(reply)) openKeys.delete(request);
     return reply;
   } catch (error) {
-    if (error instanceof ApiError && error.status >= 400 && error.status < 500) openKeys.delete(request);
+    if (!(error instanceof ApiError)) throw error;
+    // A cluster takes no keys while one of its members is too old for them.
+    const lacksKeys = error.status === 503 && error.reason.includes('Idempotency-Key');
+    if (!lacksKeys && (error.status < 400 || error.status >= 500))
+      throw new ApiError(error.status, `${error.reason}. If you send the same again, it takes effect only once.`);
+    openKeys.delete(request);
+    if (lacksKeys) return askExact('POST', path, body);
     throw error;
   }
 }

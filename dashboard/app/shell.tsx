@@ -1,5 +1,6 @@
 // The shell stands around every page: health, menu, sheets, and the news that the node is gone or back.
 
+import { WayBack } from './way-back';
 import { signal, useSignalEffect } from '@preact/signals';
 import type { ComponentChildren } from 'preact';
 import { useEffect, useRef, useState } from 'preact/hooks';
@@ -72,6 +73,7 @@ export function Shell({ children }: { children: ComponentChildren }) {
       <main ref={main} id="main" tabIndex={-1}>
         <Lost />
         {isNews.value && <News />}
+        <WayBack />
         {children}
       </main>
       <Tabs />

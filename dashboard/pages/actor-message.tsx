@@ -1,22 +1,31 @@
 // Sends a durable actor a message, or asks it.
 
 import { useState } from 'preact/hooks';
-import { ask } from '../app/api';
+import { postOnce } from '../app/keyed-post';
+import { Failure } from '../parts/failure';
+import { runLink } from './workflow-parts';
 import { Fields } from '../parts/fields';
-import { Sheet } from '../parts/sheet';
+import { closeSheet, Sheet } from '../parts/sheet';
 import { Answer } from '../parts/states';
 import { shortened } from '../parts/words';
 import { Reply, useKinds, useMessage } from './message-form';
 
 interface Outcome {
   answered: boolean;
+  type?: string;
   body?: unknown;
+}
+
+function ReplyBody({ of: { answered, type, body } }: { of: Outcome }) {
+  if (!answered) return <p>The request goes on. Ask the same again to keep waiting: it takes effect only once.</p>;
+  if (type === 'posthorn.done') return <p>The actor has handled the message without a reply.</p>;
+  return type === 'posthorn.error' ? <Failure text={`${body}`} /> : <Fields value={body} />;
 }
 
 export function ActorMessage({ to, asks }: { to: string; asks?: boolean }) {
   const kinds = useKinds();
   const [name, setName] = useState(to);
-  const [reply, setReply] = useState<Outcome | null>(null);
+  const [reply, setReply] = useState<(Outcome & { run: string }) | null>(null);
   const ofKind = kinds.value?.find(kind => name.startsWith(`${kind.name}/`));
   const message = useMessage(ofKind, Object.keys(ofKind?.messages ?? {}));
   return (
@@ -26,9 +35,9 @@ export function ActorMessage({ to, asks }: { to: string; asks?: boolean }) {
       isReady={!!message.type && !name.endsWith('/')}
       run={async () => {
         setReply(null);
-        const came = await ask<Outcome>('POST', `/api/actors/${asks ? 'ask' : 'send'}`, { name, ...message.read() });
+        const came = await postOnce<Outcome>(`/api/actors/${asks ? 'ask' : 'send'}`, { name, ...message.read() }, one => !!asks && !one.answered);
         if (!asks) return `${message.type} was sent to ${shortened(name)}`;
-        setReply(came);
+        setReply({ ...came, run: ofKind?.input ? name : '' });
         return null;
       }}
     >
@@ -52,11 +61,12 @@ export function ActorMessage({ to, asks }: { to: string; asks?: boolean }) {
         }
       </Answer>
       {reply && (
-        <Reply title={reply.answered ? 'Reply' : 'No reply within 5 s'}>
-          {reply.answered ? (
-            <Fields value={reply.body} />
-          ) : (
-            <p>The message was sent. Its handler may have failed, or may not reply.</p>
+        <Reply title={reply.answered ? (reply.type === 'posthorn.error' ? 'Error' : 'Reply') : 'No reply yet'}>
+          <ReplyBody of={reply} />
+          {reply.run && (
+            <a href={runLink(reply.run)} onClick={closeSheet}>
+              See the run
+            </a>
           )}
         </Reply>
       )}

@@ -2,7 +2,7 @@
 
 import type { ComponentChildren } from 'preact';
 import { useRef } from 'preact/hooks';
-import { apiPath, ask } from '../app/api';
+import { apiPath, askExact } from '../app/api';
 import { link, setQuery } from '../app/router';
 import { isAdministrator, may } from '../app/session';
 import type { DurableActor } from '../live/durable';
@@ -62,7 +62,7 @@ export function ActorPanel({ name, failure, isRun }: Props) {
   const poll = usePoll(
     mayRead
       ? signal =>
-          ask<Inside>(
+          askExact<Inside>(
             'GET',
             `/api/actors/inside?name=${encodeURIComponent(name)}${before.current ? `&events_before=${before.current}` : ''}`,
             undefined,

@@ -107,6 +107,7 @@ export function Actors() {
     <ActorPanel key={chosen} name={chosen} failure={failureOf(actorPath(chosen))} isRun={!!kindOf(chosen)?.workflow} />
   );
   if (panel && isNarrow.value) return panel;
+  const receiver = prefix.includes('/') ? prefix : `${firstKind?.name}/`;
   const shown = found.value?.actors.length ?? 0;
   // Forgetting takes all actors with the prefix, so it is offered only where the list does too.
   const isWholePrefix = prefix.includes('/') && !value && !chosenNode.value;
@@ -126,9 +127,10 @@ export function Actors() {
             </Open>
           )}
           {firstKind && !isInternal(prefix) && maySend() && (
-            <Open run={() => openSheet(<ActorMessage to={prefix.includes('/') ? prefix : `${firstKind.name}/`} />)}>
-              New message…
-            </Open>
+            <>
+            <Open run={() => openSheet(<ActorMessage to={receiver} />)}>New message…</Open>
+            <Open run={() => openSheet(<ActorMessage to={receiver} asks />)}>New request…</Open>
+            </>
           )}
         </span>
       </div>

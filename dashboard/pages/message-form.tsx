@@ -23,7 +23,7 @@ export function useMessage(kind: KindForms | undefined, types: string[], preferr
   const [typed, setTyped] = useState<Typed>({});
   const type = types.includes(wanted) ? wanted : (types[0] ?? '');
   const schema = kind?.messages[type];
-  const fields = schema ?? [{ name: 'body', type: 'Struct' }];
+  const fields = schema ?? [{ name: 'body', type: 'Struct', json: true }];
   return {
     type,
     /** Throws if a field is invalid. */
@@ -81,9 +81,9 @@ interface InputsProps {
 }
 
 function Inputs({ fields, prefix, typed, set }: InputsProps) {
-  const choice = (path: string, values: string[]) => (
+  const choice = (path: string, values: string[], whenEmpty = 'default') => (
     <select value={typed[path] ?? ''} onChange={event => set(path, event.currentTarget.value)}>
-      <option value="">default</option>
+      <option value="">{whenEmpty}</option>
       {values.map(one => (
         <option key={one}>{one}</option>
       ))}
@@ -101,6 +101,8 @@ function Inputs({ fields, prefix, typed, set }: InputsProps) {
       );
     }
     const values = field.type === 'Bool' ? ['true', 'false'] : field.values;
+    const whenEmpty = field.required ? (field.nullable ? 'null' : 'required') : (field.default ?? 'default');
+    const Control = isWrittenAsJson(field) ? 'textarea' : 'input';
     return (
       // biome-ignore lint/a11y/noLabelWithoutControl: both branches give one
       <label key={path} class="field">
@@ -109,16 +111,17 @@ function Inputs({ fields, prefix, typed, set }: InputsProps) {
           {isWrittenAsJson(field) && ', as JSON'}
         </span>
         {values ? (
-          choice(path, values)
+          choice(path, values, whenEmpty)
         ) : (
-          <input
+          <Control
             value={typed[path] ?? ''}
-            placeholder="default"
+            placeholder={whenEmpty}
             autocomplete="off"
             spellcheck={false}
-            onInput={event => set(path, event.currentTarget.value)}
+            onInput={(event: { currentTarget: { value: string } }) => set(path, event.currentTarget.value)}
           />
         )}
+        {field.description && <span class="hint">{field.description}</span>}
       </label>
     );
   }

@@ -1,11 +1,11 @@
 // One run of a workflow: what it waits for, the timeline of its steps, and the buttons that change it.
 
-import { apiPath, ask } from '../app/api';
+import { apiPath, ask, askExact } from '../app/api';
 import { link } from '../app/link';
 import { address, setQuery } from '../app/router';
 import { isAdministrator, may } from '../app/session';
 import { isUtc } from '../app/settings';
-import { usePath } from '../live/polled';
+import { usePath, usePoll } from '../live/polled';
 import { attributesText, searchLink } from '../live/run-filter';
 import { Act, Open } from '../parts/act';
 import { Strip } from '../parts/figures';
@@ -15,6 +15,7 @@ import { count, counted, duration, printable, shortened, time } from '../parts/w
 import { lineOf, maySend } from './actor-panel';
 import { useKinds } from './message-form';
 import { saveHistories } from './workflow-export';
+import { LinkOfRun, type RunLink, RunLinks } from './workflow-links';
 import { elapsed, RunState, shapes } from './workflow-parts';
 import { ResetRun, RunMessage } from './workflow-sheets';
 
@@ -33,6 +34,7 @@ interface Step extends Part {
   number: number;
   kind: string;
   name: string;
+  link?: RunLink;
   due_at?: number | null;
   late_outcome?: string | null;
   until?: number;
@@ -48,6 +50,8 @@ interface Run extends Part {
   progress: Value;
   steps: Step[];
   next: number | null;
+  links?: RunLink[];
+  links_complete?: boolean;
   execution?: string;
   step_count?: number;
   queued_signals?: number;
@@ -223,7 +227,17 @@ function Actions({ name, path, run }: { name: string; path: string; run: Run }) 
   );
 }
 
-function Steps({ run, attempts }: { run: Run; attempts: Attempts[] }) {
+function LinkedTitle({ run, step }: { run: string; step: Step }) {
+  const to = step.link;
+  if (!to) return <>{titleOf(step)}</>;
+  return to.role === 'sender' ? (
+    <>{titleOf(step)} from <LinkOfRun from={run} to={to} /></>
+  ) : (
+    <>{step.kind} <LinkOfRun from={run} to={to} label={to.name} /></>
+  );
+}
+
+function Steps({ name, run, attempts }: { name: string; run: Run; attempts: Attempts[] }) {
   const begin = run.steps[0]?.started_at ?? 0;
   const endOf = (step: Step) => Math.max(step.started_at, step.ended_at ?? Date.now());
   const span = Math.max(1, ...run.steps.map(step => endOf(step) - begin));
@@ -236,7 +250,7 @@ function Steps({ run, attempts }: { run: Run; attempts: Attempts[] }) {
         return (
           <li key={step.number} class={shapes[state]}>
             <b class="name">
-              {step.number}. {titleOf(step)}
+              {step.number}. <LinkedTitle run={name} step={step} />
             </b>
             <RunState state={state} />
             <div class="meter">
@@ -272,7 +286,9 @@ export function WorkflowRun({ kind, id }: { kind: string; id: string }) {
   const path = apiPath('workflows', kind, id);
   const mayRead = isAdministrator.value || may('read', '/', name);
   const after = Number(address.value.query.get('after')) || 0;
-  const answer = usePath<Run>(mayRead ? `${path}?after=${after}` : null).answer.value;
+  const page = `${path}?after=${after}`;
+  const read = (signal: AbortSignal) => askExact<Run>('GET', page, undefined, { signal });
+  const answer = usePoll(mayRead ? read : null, `${mayRead} ${page}`).answer.value;
   const attempts = usePath<{ attempts: Attempts[] }>(mayRead ? `${path}/attempts` : null, 2000).answer.value.value;
   const turnTo = (label: string, step: number) => (
     <button type="button" onClick={() => setQuery({ after: `${Math.max(0, step)}` }, 'push')}>
@@ -334,12 +350,13 @@ export function WorkflowRun({ kind, id }: { kind: string; id: string }) {
                   ...(run.resets && { resets: count(run.resets) }),
                 }}
               />
+              {run.links && <RunLinks from={name} all={run.links} isComplete={!!run.links_complete} />}
               <Attributes workflow={kind} of={run.attributes} />
               <Values of={{ input: run.input, progress: run.progress, result: run.result }} />
               {run.unread_signals?.map((unread, n) => (
                 <Values key={n} of={{ unread }} />
               ))}
-              <Steps run={run} attempts={attempts?.attempts ?? []} />
+              <Steps name={name} run={run} attempts={attempts?.attempts ?? []} />
               <div class="acts">
                 {after > 0 && turnTo('Earlier steps', after - 100)}
                 {run.next && turnTo('Later steps', run.next)}

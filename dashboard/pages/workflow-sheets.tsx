@@ -2,7 +2,7 @@
 
 import { useState } from 'preact/hooks';
 import { ApiError, apiPath, ask } from '../app/api';
-import { postOnce } from '../app/keyed-post';
+import { isRepeat, postOnce } from '../app/keyed-post';
 import { go, link } from '../app/router';
 import { usePlan } from '../live/plan';
 import { Fields } from '../parts/fields';
@@ -90,8 +90,16 @@ export function RunMessage({
   const message = useMessage(forms, forms?.[`${what}s`] ?? [], awaited);
   const [answer, setAnswer] = useState<{ body: unknown } | null>(null);
   const path = apiPath('workflows', ...name.split('/'), what);
-  // A signal has no key, because only then does the node report that the run has ended.
-  const signal = () => ask('POST', path, message.read()).then(() => `${message.type} was sent to ${shortened(name)}`);
+  const signal = async () => {
+    const body = message.read();
+    // The node accepts a signal with a key for an ended run, because it may repeat the one that has ended it.
+    if (!isRepeat(path, body)) {
+      const { state } = await ask<{ state: string }>('GET', `${apiPath('workflows', ...name.split('/'))}?count=1`);
+      if (!/running|stopped/.test(state)) throw new Error(`The run is ${state}, so the signal was not sent.`);
+    }
+    await postOnce(path, body);
+    return `${message.type} was sent to ${shortened(name)}`;
+  };
   const update = async () => {
     setAnswer(null);
     setAnswer(await postOnce<{ body: unknown }>(path, message.read()));

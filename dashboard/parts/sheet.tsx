@@ -134,7 +134,11 @@ export function Sheet(props: Props) {
             type={isCareful ? 'button' : 'submit'}
             class={isDangerous ? 'go bad' : 'go'}
             disabled={isOff}
-            onClick={isCareful ? () => void carryOut() : undefined}
+            onClick={event => {
+              // A fast node has replied before the second click of a double click.
+              if (event.detail > 1) event.preventDefault();
+              else if (isCareful) void carryOut();
+            }}
           >
             {verb}
           </button>

@@ -29,3 +29,14 @@ test('a text that does not fit its type names the field', () => {
   assert.throws(() => messageOf(fields, { weight: '1,5' }), /weight must be a number/);
   assert.throws(() => messageOf(fields, { notes: 'fragile' }), /notes is a List\(Text\)/);
 });
+
+test('a required field of a worker is never left out, unless its optional struct is', () => {
+  const required = { json: true, required: true };
+  const wanted: Field[] = [
+    { name: 'note', type: 'Text', ...required },
+    { name: 'age', type: 'Int64', nullable: true, ...required },
+    { name: 'home', type: 'Struct', fields: [{ name: 'zip', type: 'Int64', ...required }, { name: 'city', type: 'Text' }] },
+  ];
+  assert.deepEqual(messageOf(wanted, {}), { note: '', age: null });
+  assert.throws(() => messageOf(wanted, { 'home.city': 'Bonn' }), /home\.zip is required/);
+});

@@ -1,16 +1,16 @@
 // Starts, updates, resets, search, jobs, schedules and call limits, with the worker subscriptions.mjs.
 
 import assert from 'node:assert/strict';
-import { type ChildProcess, spawn } from 'node:child_process';
 import { readFile } from 'node:fs/promises';
 import { after, afterEach, before, test } from 'node:test';
 import type { Page } from 'playwright-core';
 import { checkFitness, markup } from './fitness';
 import { longTest } from './form';
 import { closeBrowser, closePages, look, TestNode, until, visit } from './node';
+import { startWorker } from './worker';
 
 let node: TestNode;
-let worker: ChildProcess;
+let stopWorker: () => void;
 
 const start = (id: string, customer: string) =>
   node.ask('POST', `workflows/subscription/${id}/start`, { input: { customer } });
@@ -33,16 +33,12 @@ async function download(page: Page, button: string): Promise<string> {
 
 before(async () => {
   node = await TestNode.start();
-  const env = { ...process.env, POSTHORN_URL: `ws://127.0.0.1:${node.amqpPort}` };
-  worker = spawn(process.execPath, ['tests/browser/subscriptions.mjs'], {
-    env,
-    stdio: ['ignore', 'ignore', 'inherit'],
-  });
+  stopWorker = startWorker(node, 'subscriptions.mjs');
   await until(() => node.ask('POST', 'workflows/upload/1/start', { input: {} }));
 });
 afterEach(closePages);
 after(async () => {
-  worker.kill('SIGKILL');
+  stopWorker();
   await Promise.all([closeBrowser(), node.end()]);
 });
 

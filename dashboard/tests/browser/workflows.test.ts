@@ -117,7 +117,12 @@ describe('workflows and durable actors in a cluster', () => {
     await sheet.getByRole('button', { name: 'Send Approve' }).click();
     await stateIs(page, 'completed');
     await step(page, 'signal Approve').getByText(markup).waitFor();
+    await step(page, 'signal Approve').getByRole('link', { name: 'user guest' }).waitFor();
     await checkFitness(page);
+    await page.getByLabel('Related').getByRole('link', { name: 'show/opera' }).first().click();
+    await page.getByRole('region', { name: 'Stored state' }).waitFor();
+    await page.getByRole('link', { name: 'Back to booking/waits' }).click();
+    await stateIs(page, 'completed');
 
     await visit(page, '/workflows/booking/unwanted');
     await page.getByRole('button', { name: 'Cancel…' }).click();
