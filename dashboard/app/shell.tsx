@@ -1,6 +1,5 @@
 // The shell stands around every page: health, menu, sheets, and the news that the node is gone or back.
 
-import { WayBack } from './way-back';
 import { signal, useSignalEffect } from '@preact/signals';
 import type { ComponentChildren } from 'preact';
 import { useEffect, useRef, useState } from 'preact/hooks';
@@ -22,6 +21,7 @@ import { chosenNode } from './scope';
 import { me, signOut } from './session';
 import { isUtc, letterKeys, themeChoice, zone } from './settings';
 import { openKeys } from './shortcuts';
+import { WayBack } from './way-back';
 
 const isAt = (path: string): boolean =>
   path === '/' ? address.value.path === '/' : `${address.value.path}/`.startsWith(`${path}/`);

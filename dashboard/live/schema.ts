@@ -36,7 +36,8 @@ export function messageOf(fields: Field[], typed: Typed, prefix = ''): Record<st
     if (isEmpty && !field.in_union && !field.required) continue;
     if (isEmpty && field.nullable) message[field.name] = null;
     else if (field.fields) message[field.name] = messageOf(field.fields, typed, `${path}.`);
-    else if (isEmpty && field.required && (field.type !== 'Text' || field.values)) throw new Error(`${path} is required`);
+    else if (isEmpty && field.required && (field.type !== 'Text' || field.values))
+      throw new Error(`${path} is required`);
     else message[field.name] = readField(field, typed[path] ?? '', path);
   }
   return message;

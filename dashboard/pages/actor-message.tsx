@@ -3,12 +3,12 @@
 import { useState } from 'preact/hooks';
 import { postOnce } from '../app/keyed-post';
 import { Failure } from '../parts/failure';
-import { runLink } from './workflow-parts';
 import { Fields } from '../parts/fields';
 import { closeSheet, Sheet } from '../parts/sheet';
 import { Answer } from '../parts/states';
 import { shortened } from '../parts/words';
 import { Reply, useKinds, useMessage } from './message-form';
+import { runLink } from './workflow-parts';
 
 interface Outcome {
   answered: boolean;
@@ -35,7 +35,11 @@ export function ActorMessage({ to, asks }: { to: string; asks?: boolean }) {
       isReady={!!message.type && !name.endsWith('/')}
       run={async () => {
         setReply(null);
-        const came = await postOnce<Outcome>(`/api/actors/${asks ? 'ask' : 'send'}`, { name, ...message.read() }, one => !!asks && !one.answered);
+        const came = await postOnce<Outcome>(
+          `/api/actors/${asks ? 'ask' : 'send'}`,
+          { name, ...message.read() },
+          one => !!asks && !one.answered,
+        );
         if (!asks) return `${message.type} was sent to ${shortened(name)}`;
         setReply({ ...came, run: ofKind?.input ? name : '' });
         return null;

@@ -12,6 +12,7 @@ import { actorLabel } from '../live/names';
 import { usePath, usePoll } from '../live/polled';
 import type { Failure } from '../live/protocol';
 import { Act, Open } from '../parts/act';
+import { LastFailure } from '../parts/failure';
 import { Fields } from '../parts/fields';
 import { supervisionOf } from '../parts/problem';
 import { openSheet } from '../parts/sheet';
@@ -97,6 +98,7 @@ export function ActorPanel({ name, failure, isRun }: Props) {
           <p>
             {counted(failure.count, 'time')} since <When at={failure.first_at} />
           </p>
+          <LastFailure name={name} />
         </div>
       )}
       {isRun && <a href={link('workflows', ...name.split('/'))}>See the steps of this run</a>}

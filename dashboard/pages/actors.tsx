@@ -128,8 +128,8 @@ export function Actors() {
           )}
           {firstKind && !isInternal(prefix) && maySend() && (
             <>
-            <Open run={() => openSheet(<ActorMessage to={receiver} />)}>New message…</Open>
-            <Open run={() => openSheet(<ActorMessage to={receiver} asks />)}>New request…</Open>
+              <Open run={() => openSheet(<ActorMessage to={receiver} />)}>New message…</Open>
+              <Open run={() => openSheet(<ActorMessage to={receiver} asks />)}>New request…</Open>
             </>
           )}
         </span>

@@ -8,6 +8,7 @@ import { isUtc } from '../app/settings';
 import { usePath, usePoll } from '../live/polled';
 import { attributesText, searchLink } from '../live/run-filter';
 import { Act, Open } from '../parts/act';
+import { Failure } from '../parts/failure';
 import { Strip } from '../parts/figures';
 import { openSheet, Sheet } from '../parts/sheet';
 import { Answer, Empty, When } from '../parts/states';
@@ -231,9 +232,13 @@ function LinkedTitle({ run, step }: { run: string; step: Step }) {
   const to = step.link;
   if (!to) return <>{titleOf(step)}</>;
   return to.role === 'sender' ? (
-    <>{titleOf(step)} from <LinkOfRun from={run} to={to} /></>
+    <>
+      {titleOf(step)} from <LinkOfRun from={run} to={to} />
+    </>
   ) : (
-    <>{step.kind} <LinkOfRun from={run} to={to} label={to.name} /></>
+    <>
+      {step.kind} <LinkOfRun from={run} to={to} label={to.name} />
+    </>
   );
 }
 
@@ -266,12 +271,16 @@ function Steps({ name, run, attempts }: { name: string; run: Run; attempts: Atte
               )}
               <Heartbeat of={step} />
               {tried && (tried.failed > 1 || step.state !== 'failed') && (
-                <p class="attempts">
+                <div class="attempts">
                   {counted(tried.failed, 'failed attempt')}, the last at <When at={tried.at} />:{' '}
-                  {printable(tried.reason)}
-                </p>
+                  <Failure text={tried.reason} />
+                </div>
               )}
-              {step.failure && <p class={shapes[state] ? 'fault' : 'muted'}>{printable(step.failure)}</p>}
+              {step.failure && (
+                <div class={shapes[state] ? 'fault' : 'muted'}>
+                  <Failure text={step.failure} />
+                </div>
+              )}
               {lateOutcomes[step.late_outcome ?? ''] && <p>{lateOutcomes[step.late_outcome!]}</p>}
             </div>
           </li>
@@ -329,7 +338,16 @@ export function WorkflowRun({ kind, id }: { kind: string; id: string }) {
           {run => (
             <>
               {(run.problem ?? run.failure) && (
-                <p class="why">{printable([run.failure, run.problem].filter(Boolean).join('; '))}</p>
+                <div class="why">
+                  {[run.failure, run.problem].map(
+                    text =>
+                      text && (
+                        <div key={text}>
+                          <Failure text={text} />
+                        </div>
+                      ),
+                  )}
+                </div>
               )}
               {run.waits_for?.map(step => (
                 <p key={step.number} class="waiting">

@@ -35,7 +35,14 @@ test('a required field of a worker is never left out, unless its optional struct
   const wanted: Field[] = [
     { name: 'note', type: 'Text', ...required },
     { name: 'age', type: 'Int64', nullable: true, ...required },
-    { name: 'home', type: 'Struct', fields: [{ name: 'zip', type: 'Int64', ...required }, { name: 'city', type: 'Text' }] },
+    {
+      name: 'home',
+      type: 'Struct',
+      fields: [
+        { name: 'zip', type: 'Int64', ...required },
+        { name: 'city', type: 'Text' },
+      ],
+    },
   ];
   assert.deepEqual(messageOf(wanted, {}), { note: '', age: null });
   assert.throws(() => messageOf(wanted, { 'home.city': 'Bonn' }), /home\.zip is required/);

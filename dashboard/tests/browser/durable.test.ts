@@ -194,7 +194,10 @@ describe('durable actors', { skip: !shopProgram && 'POSTHORN_SHOP does not say w
       const { page } = await look(shop, '/actors?actor=order/1', { user: 'watcher', password: 'watch' });
       await page.getByRole('row', { name: 'order/1' }).waitFor();
       await page.getByText('you need the permission to read').waitFor();
-      assert.equal(await page.getByRole('button', { name: /Send|Ask|New message|New request|Trace|Restart|Kill/ }).count(), 0);
+      assert.equal(
+        await page.getByRole('button', { name: /Send|Ask|New message|New request|Trace|Restart|Kill/ }).count(),
+        0,
+      );
       assert.equal(await page.getByRole('link', { name: 'Trace' }).count(), 0);
       await page.goto(`${shop.address}/trace`);
       await page.getByText('Trace needs the tag administrator').waitFor();

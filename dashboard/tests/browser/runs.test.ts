@@ -18,7 +18,10 @@ const untilStep = (run: string, step: number) => until(async () => (await report
 const button = (page: Page, name: string) => page.getByRole('button', { name, exact: true });
 const heading = (page: Page, name: string) => page.getByRole('heading', { name }).first().waitFor();
 const related = (page: Page, role: string, name: string) =>
-  page.getByLabel('Related').locator('dl > div', { has: page.getByText(role, { exact: true }) }).getByRole('link', { name, exact: true });
+  page
+    .getByLabel('Related')
+    .locator('dl > div', { has: page.getByText(role, { exact: true }) })
+    .getByRole('link', { name, exact: true });
 
 before(async () => {
   node = await TestNode.start();
@@ -77,7 +80,8 @@ test('a form from a JSON Schema starts a run with exact numbers, and its page sh
   await page.getByLabel('bags').fill('[-9007199254740993]');
   await checkFitness(page);
   await button(page, 'Start the run').click();
-  const input = '"ticket": 18446744073709551615, "seat": "window", "home": { "city": "Bonn" }, "bags": [ -9007199254740993 ]';
+  const input =
+    '"ticket": 18446744073709551615, "seat": "window", "home": { "city": "Bonn" }, "bags": [ -9007199254740993 ]';
   await page.getByText(input).waitFor();
   await related(page, 'Started by', 'user guest').waitFor();
   await button(page, 'Signal…').click();

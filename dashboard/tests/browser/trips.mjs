@@ -1,6 +1,6 @@
 // The worker of runs.test.ts. It needs the npm package, built in sdk/typescript.
 
-import { activity, actor, connect, reject, serve, signal, workflow } from '../../../sdk/typescript/dist/index.js';
+import { activity, actor, reject, serve, signal, workflow } from '../../../sdk/typescript/dist/index.js';
 
 /** Describes a message without validating it. */
 const described = schema => ({
@@ -57,5 +57,5 @@ const flight = workflow('flight', { input: wish }, async w => {
   return 'landed';
 });
 
-await serve('travel', [desk, mail, hotel, trip, flight]);
-await (await connect()).start(flight, 'sdk', { ticket: 1 });
+const client = await serve('travel', [desk, mail, hotel, trip, flight]);
+await client.start(flight, 'sdk', { ticket: 1 });
