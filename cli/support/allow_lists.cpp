@@ -20,29 +20,30 @@ namespace {
 constexpr std::string_view bundled_strings =
     " ack_mode action activity_status address alarms apply-to auth_backend auth_mechanism auto_shutdown "
     "cluster_name code connection_name cron current db_dir default_queue_type enabled_plugins exchange "
-    "fell_back_from host id indexes ip ip_address kind kinds leader master_key master_key_in_use master_keys "
-    "members name node nodes online operator_policy os_pid overlap path pattern peer peer_addr peer_host "
-    "policy "
-    "port product_name product_version protocol queue release replicas resource restart role sdk service "
-    "severity shutdown ssl_cipher ssl_protocol state status strategy time_zone topic type user version vhost "
-    "waits_for workflow zone ";
+    "fell_back_from group host id indexes ip ip_address kind kinds leader master_key master_key_in_use "
+    "master_keys members missed name node nodes online operator_policy os_pid overlap path pattern peer "
+    "peer_addr peer_host policy port product_name product_version protocol queue release replicas "
+    "resource restart role run sdk service severity shutdown ssl_cipher ssl_protocol state status "
+    "stop_reason strategy time_zone to topic type user version vhost waits_for workflow zone ";
 constexpr std::string_view bundled_objects =
-    " back_off backlog budget churn_rates cluster_links contexts credit groups intensity items jobs kinds "
-    "last_failure limits links listeners members memory message_stats nodes object_totals open outbox "
-    "programs "
-    "queue_totals recent releases replicas rules runs schedules shards spreading standby stats stopped "
-    "tasks_ended total vhosts workers workflows ";
+    " back_off backlog budget cancelled churn_rates cluster_links compensating compensation_failed "
+    "completed contexts credit destination failed failing first_queues groups intensity items jobs kinds "
+    "last_failure limits links listeners members memory message_stats nodes object_totals open open_runs "
+    "outbox programs queries queue_totals recent releases replicas rules running runs schedules shards "
+    "source spreading standby stats steps stopped stream tasks_ended terminated total turns vhosts "
+    "workers workflows ";
 // An application fills these tables, so even their numbers need a field from the next list.
 constexpr std::string_view bundled_client_tables =
-    " arguments client_properties definition effective_policy_definition ";
+    " arguments client_properties config definition effective_policy_definition ";
 // An argument has "x-" before one of these.
 constexpr std::string_view bundled_client_fields =
-    " alternate-exchange consumer-disconnected-timeout consumer-timeout dead-letter-exchange "
-    "dead-letter-routing-key dead-letter-strategy delayed-retry-max delayed-retry-min delayed-retry-type "
-    "delayed-type delivery-limit dispatch expires federation-upstream federation-upstream-set "
-    "initial-cluster-size max-age max-length max-length-bytes max-priority message-deduplication message-ttl "
-    "overflow platform product queue-leader-locator queue-type quorum-initial-group-size "
-    "single-active-consumer stream-max-segment-size-bytes target-group-size version ";
+    " alternate-exchange cleanup.policy consumer-disconnected-timeout consumer-timeout "
+    "dead-letter-exchange dead-letter-routing-key dead-letter-strategy delayed-retry-max "
+    "delayed-retry-min delayed-retry-type delayed-type delivery-limit dispatch expires "
+    "federation-upstream federation-upstream-set initial-cluster-size max-age max-length max-length-bytes "
+    "max-priority max.message.bytes message-deduplication message-ttl overflow platform product "
+    "queue-leader-locator queue-type quorum-initial-group-size retention.bytes retention.ms segment.bytes "
+    "segment.ms single-active-consumer stream-max-segment-size-bytes target-group-size version ";
 // The data of an application can be a plain number.
 constexpr std::string_view application_data = " body input message payload result ";
 constexpr std::string_view bundled_error_texts = " error failure last_error problem reason remedy ";

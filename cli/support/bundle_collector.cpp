@@ -29,11 +29,9 @@ struct bundle_part {
 std::vector<bundle_part> bundle_parts_of_cluster() {
   const std::string page = "?page=1&page_size=500", largest = page + "&sort_reverse=true&sort=";
   return {{"problems.json", "/api/problems"},
-          {"cluster.json", "/api/cluster"},
           {"services.json", "/api/services"},
           {"workers.json", "/api/workers"},
           {"kinds.json", "/api/actors/kinds"},
-          {"shards.json", "/api/actors/shards"},
           {"workflows.json", "/api/workflows"},
           {"schedules.json", "/api/schedules"},
           {"call-limits.json", "/api/call-limits"},
@@ -81,6 +79,8 @@ public:
     const auto contacted = text_at(collect({"overview.json", "/api/overview"}), "node");
     const auto nodes = collect({"nodes.json", "/api/nodes"});
     collect_node(1, contacted, true, true);
+    if (part(collect({"cluster.json", "/api/cluster"}), "clustered") != false)
+      collect({"shards.json", "/api/actors/shards"});
     for (const auto& one : bundle_parts_of_cluster()) collect(one);
     std::size_t number = 1;
     for (const auto& node : nodes.is_array() ? nodes.get_array() : boost::json::array{}) {
