@@ -5,7 +5,14 @@ import { link } from '../app/router';
 import { isAdministrator } from '../app/session';
 import { actorLabel } from '../live/names';
 import { usePath } from '../live/polled';
-import { type KindLoad, type Release, type Service, type ServiceFailure, useKindLoads, type Worker } from '../live/services';
+import {
+  type KindLoad,
+  type Release,
+  type Service,
+  type ServiceFailure,
+  useKindLoads,
+  type Worker,
+} from '../live/services';
 import { hello } from '../live/socket';
 import { Open } from '../parts/act';
 import { Failure } from '../parts/failure';
@@ -75,7 +82,9 @@ function Kinds({ names, loads }: { names: string[]; loads: KindLoad[] }) {
     const queue = dead?.find(one => one.vhost === '/' && one.name === `${name}.dead` && one.messages > 0);
     return {
       Kind: (
-        <a href={isWorkflow ? link('workflows', name) : `/actors?name=${encodeURIComponent(name)}/`}>{shortened(name)}</a>
+        <a href={isWorkflow ? link('workflows', name) : `/actors?name=${encodeURIComponent(name)}/`}>
+          {shortened(name)}
+        </a>
       ),
       ...loadOf([name], loads),
       'Dead letters': !!queue && <a href={link('queues', '/', queue.name)}>{count(queue.messages)}</a>,
@@ -95,7 +104,8 @@ function Programs({ programs, current, releases }: Service) {
     Node: shortened(one.node),
     Release: one.release,
     'Shards led': !!hello.value?.clustered && count(one.shards_led),
-    Rollout: releases.length === 0 && one.release !== current && `Restart it with release ${current}, one node at a time`,
+    Rollout:
+      releases.length === 0 && one.release !== current && `Restart it with release ${current}, one node at a time`,
   }));
   return (
     <>
@@ -117,7 +127,13 @@ function Releases({ service, isStale }: { service: Service; isStale: boolean }) 
     Workers: count(one.workers),
     'Open runs': one.open_runs === null ? '–' : count(one.open_runs),
     'Waiting tasks': count(one.backlog),
-    'Can be stopped': isStale ? 'Unknown' : one.workers > 0 || service.incomplete ? <Verdict {...one} /> : 'It has no worker',
+    'Can be stopped': isStale ? (
+      'Unknown'
+    ) : one.workers > 0 || service.incomplete ? (
+      <Verdict {...one} />
+    ) : (
+      'It has no worker'
+    ),
     Action: isAdministrator.value && one.name !== service.current && (
       <Open run={() => openSheet(<UseRelease service={service.name} release={one} />)}>Make current…</Open>
     ),

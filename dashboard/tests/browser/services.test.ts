@@ -53,7 +53,8 @@ longTest('an old release can be stopped after its last run, and can become curre
 });
 
 test('a service in the node and one in workers have a page, with the stack traces of their failures', async () => {
-  for (const name of ['cart/1', 'coupon/1']) await node.ask('POST', 'actors/send', { name, type: 'add', body: { item: markup } });
+  for (const name of ['cart/1', 'coupon/1'])
+    await node.ask('POST', 'actors/send', { name, type: 'add', body: { item: markup } });
   await start('step', { fails: 'step' });
   await start('run', { fails: 'run' });
   const { page } = await look(node, '/services');
@@ -69,7 +70,12 @@ test('a service in the node and one in workers have a page, with the stack trace
   await page.getByRole('row').filter({ hasText: 'no price for' }).click();
   await frames(page).waitFor();
 
-  for (const path of ['/workflows/order/step', '/actors?actor=cart/1', '/workflows/order/run', '/supervision?actor=/actors/cart/1']) {
+  for (const path of [
+    '/workflows/order/step',
+    '/actors?actor=cart/1',
+    '/workflows/order/run',
+    '/supervision?actor=/actors/cart/1',
+  ]) {
     await visit(page, '/services');
     await rowOf(page, 'Services', 'shop').waitFor();
     await visit(page, path);
