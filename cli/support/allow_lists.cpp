@@ -24,11 +24,11 @@ constexpr std::string_view bundled_strings =
     "master_keys members missed name node nodes online operator_policy os_pid overlap path pattern peer "
     "peer_addr peer_host policy port product_name product_version protocol queue release replicas "
     "resource restart role run sdk service severity shutdown ssl_cipher ssl_protocol state status "
-    "stop_reason strategy time_zone to topic type user version vhost waits_for workflow zone ";
+    "strategy time_zone to topic type user version vhost waits_for workflow zone ";
 constexpr std::string_view bundled_objects =
     " back_off backlog budget cancelled churn_rates cluster_links compensating compensation_failed "
-    "completed contexts credit destination failed failing first_queues groups intensity items jobs kinds "
-    "last_failure limits links listeners members memory message_stats nodes object_totals open open_runs "
+    "completed contexts credit destination failed first_queues groups intensity items jobs kinds "
+    "last_failure limits links listeners members memory message_stats nodes object_totals open "
     "outbox programs queries queue_totals recent releases replicas rules running runs schedules shards "
     "source spreading standby stats steps stopped stream tasks_ended terminated total turns vhosts "
     "workers workflows ";

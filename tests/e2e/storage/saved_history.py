@@ -63,7 +63,7 @@ def test_a_damaged_file_or_a_full_disk_does_not_stop_the_node(t):
     node.terminate()
     damaged = file.read_bytes()[:-1]
     file.write_bytes(damaged)
-    node.environment["POSTHORN_STORE_DISK_FREE_MIN"] = "1000 TB"
+    node.environment["POSTHORN_STORE_DISK_FREE_MIN"] = "900000GiB"
     node.start()
     node.terminate()
     contains(log_of(node), "its checksum is wrong; the charts start empty", "there is too little free disk space")
