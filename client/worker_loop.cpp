@@ -44,7 +44,7 @@ public:
       if (ended.error().code == errc::refused)
         return with_context("cannot serve at " + url.origin() + ": ", ended.error());
       if (std::exchange(failures_[url.origin()], ended.error().text) != ended.error().text)
-        log("no connection to " + url.origin() + ": " + ended.error().text + "; trying again");
+        warn("no connection to " + url.origin() + ": " + ended.error().text + "; trying again");
       delay = next_backoff(clock::now() - started_at > retry_max ? 0ms : delay, retry_min, retry_max);
       wait_up_to(delay, program_.must_stop);
       exit_if_stuck();
@@ -78,6 +78,8 @@ private:
     if (settings_.log) return settings_.log(text);
     (void)std::fputs(("posthorn: " + text + '\n').c_str(), stderr);
   }
+
+  void warn(const std::string& text) const { settings_.warn ? settings_.warn(text) : log(text); }
 
   static void wait_up_to(std::chrono::milliseconds time, const std::function<bool()>& is_over) {
     for (const auto end = clock::now() + time; !is_over() && clock::now() < end;)
@@ -181,7 +183,8 @@ private:
   }
 
   [[noreturn]] void exit_for(const std::string& actor) const {
-    log("the handler of " + in_quotes(one_line(actor)) + " was aborted, but does not end; this worker exits");
+    warn("the handler of " + in_quotes(one_line(actor)) +
+         " was aborted, but does not end; this worker exits");
     std::_Exit(EX_SOFTWARE);
   }
 

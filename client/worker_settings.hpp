@@ -32,6 +32,8 @@ struct worker_settings {
   std::stop_token stop{};       // it also stops the worker
   // Receives a line when a node is connected or lost. It must not block or throw. Default: standard error.
   std::function<void(const std::string&)> log{};
+  // If set, it receives the lines about failures in place of `log`.
+  std::function<void(const std::string&)> warn{};
 };
 
 }  // namespace posthorn

@@ -45,6 +45,7 @@ public:
       : settings_{chosen}, read_again_{read_again}, wanted_{worker_mode_settings_of(url, chosen)} {
     wanted_.stop = stop_.get_token();
     wanted_.log = [this](const std::string& text) { log_.write(log_level::info, text); };
+    wanted_.warn = [this](const std::string& text) { log_.write(log_level::warning, text); };
     wait_for_signal();
     signal_thread_ = std::thread{[this] { io_.run(); }};
   }

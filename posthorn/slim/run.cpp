@@ -63,7 +63,7 @@ public:
 
   [[nodiscard]] result<void> serve(const worker_settings& wanted) const {
     if (options_.on_start || options_.on_stop)
-      wanted.log("a worker has no node, so the program's on_start and on_stop do not run");
+      wanted.warn("a worker has no node, so the program's on_start and on_stop do not run");
     return workers::serve_kinds(wanted, parts_.kinds);
   }
 
