@@ -36,7 +36,8 @@ class SocketTransport:
         self._is_closed = False
 
     def open(self, hello: Item, receiver: Receiver) -> None:
-        name = self._options.get("name") or os.environ.get("POSTHORN_PROCESS") or f"{socket.gethostname()}:{os.getpid()}"
+        default_name = os.environ.get("POSTHORN_PROCESS") or f"{socket.gethostname()}:{os.getpid()}"
+        name = self._options.get("name") or default_name
         self._task = asyncio.create_task(self._run({**hello, "name": name, "sdk": "python"}, receiver))
 
     def send(self, item: Item) -> None:
