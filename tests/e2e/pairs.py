@@ -16,6 +16,7 @@ LEFT_OUT = {
     "they start their nodes as a page of the manual says": ["manual.", "dev_loop.", "python_package.the_quick_start"],
     "cluster_service_api.py repeats them on three nodes": ["service_api."],
     "they read the log, metrics and files of one process; cluster_run_search.py has three nodes": ["run_search."],
+    "it reads the problems of one process": ["stack_traces."],
     "they move one broker to another": ["migration."],
     "cluster_protocols.py repeats them on several nodes": ["protocol_management."],
     "they are about the listeners of one process": ["protocol_listeners."],
