@@ -59,7 +59,7 @@ def test_the_gauges_of_a_service_survive_a_restart(t):
     start_runs(client, "wait", 1500)
     start_runs(client, "stop")
     start_runs(client, "fail")
-    wait_totals([node], {'workflow_runs_total{kind="order",event="failed"}': 1, 'workflow_step_failures_total{kind="order"}': 2,
+    wait_totals([node], {'workflow_runs_total{event="failed",kind="order"}': 1, 'workflow_step_failures_total{kind="order"}': 2,
                          RUNNING: 1501, STOPPED: 1})
     served.kill()
     client.tell("stock/lamp", "add")
