@@ -19,7 +19,13 @@ interface Outcome {
 function ReplyBody({ of: { answered, type, body } }: { of: Outcome }) {
   if (!answered) return <p>The request goes on. Ask the same again to keep waiting: it takes effect only once.</p>;
   if (type === 'posthorn.done') return <p>The actor has handled the message without a reply.</p>;
-  return type === 'posthorn.error' ? <Failure text={`${body}`} /> : <Fields value={body} />;
+  return type === 'posthorn.error' ? (
+    <div class="fault">
+      <Failure text={`${body}`} />
+    </div>
+  ) : (
+    <Fields value={body} />
+  );
 }
 
 export function ActorMessage({ to, asks }: { to: string; asks?: boolean }) {

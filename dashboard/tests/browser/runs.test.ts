@@ -11,8 +11,9 @@ import { startWorker } from './worker';
 let node: TestNode;
 let stopWorker: () => void;
 
-const call = (name: string, type: string, body = {}) =>
-  node.ask<{ body: unknown }>('POST', 'actors/ask', { name, type, body, timeout_ms: 20_000 });
+const send = (name: string, type: string, body = {}) => node.ask('POST', 'actors/send', { name, type, body });
+const add = (name: string) =>
+  node.ask<{ body: unknown }>('POST', 'actors/ask', { name, type: 'add', timeout_ms: 20_000 });
 const report = (run: string) => node.ask<{ step_count: number; links: object[] }>('GET', `workflows/${run}`);
 const untilStep = (run: string, step: number) => until(async () => (await report(run)).step_count === step);
 const button = (page: Page, name: string) => page.getByRole('button', { name, exact: true });
@@ -36,12 +37,13 @@ after(async () => {
 });
 
 test('one click leads from a run to all that it has touched, and one click back', async () => {
-  await call('desk/agent', 'book', { id: 'rome' });
+  await send('desk/agent', 'book', { id: 'rome' });
   await untilStep('trip/rome', 8);
-  await call('desk/friend', 'wave', { to: 'trip/rome' });
+  await send('desk/friend', 'wave', { to: 'trip/rome' });
   await untilStep('trip/rome', 9);
   await node.ask('POST', 'workflows/trip/rome/signal', { type: 'go' });
-  await node.ask('POST', 'actors/send', { name: 'trip/rome', type: 'start' });
+  await send('trip/rome', 'start');
+  await add('desk/told');
   const { page } = await look(node, '/workflows/trip/rome');
   const links: [role: string, name: string, title?: string][] = [
     ['Started by', 'desk/agent'],
@@ -71,7 +73,7 @@ test('one click leads from a run to all that it has touched, and one click back'
 test('a form from a JSON Schema starts a run with exact numbers, and its page shows the result', async () => {
   const { page } = await look(node, '/workflows/flight');
   await button(page, 'Start a run…').click();
-  await page.getByLabel('Run id').fill('long');
+  await page.getByLabel('Run id', { exact: true }).fill('long');
   await button(page, 'Start the run').click();
   await page.getByRole('alert').getByText('ticket is required').waitFor();
   await page.getByLabel('The number on the ticket').fill('18446744073709551615');
@@ -105,7 +107,7 @@ test('a request takes effect once after a lost response or a double click, and a
   await button(page, 'Ask refuse').click();
   await reply.getByRole('heading', { name: 'Error' }).waitFor();
   await reply.getByText('the desk is closed').waitFor();
-  assert.deepEqual((await call('desk/once', 'add')).body, { count: 2 });
+  assert.deepEqual((await add('desk/once')).body, { count: 2 });
 });
 
 longTest('a request to a run that is still going keeps its key until the reply comes', async () => {
