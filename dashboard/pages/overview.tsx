@@ -200,7 +200,7 @@ function Charts() {
   const range = chosenRange.value;
   const [, spanMs, stepMs] = ranges[range];
   const isLive = range === '15m';
-  const gapMs = stepMs + 20_000;
+  const gapMs = stepMs * 1.5 + 10_000;
   const axis = { spanMs, gapMs };
   // The nodes' history fills the time before this page was opened, or before it last lost its connection.
   const start = all.reduce((last, one, index) => (index && one.at - all[index - 1]!.at > gapMs ? index : last), 0);
