@@ -28,7 +28,7 @@ durable = static_library('durable',
   'workflows/attributes.cpp', 'workflows/execution_guards.cpp', 'workflows/run_messages.cpp', 'workflows/run_start.cpp',
   'workflows/run_attempts.cpp', 'workflows/waits.cpp', 'workflows/workflow_handlers.cpp', 'turns/typed_kind.cpp', 'workflows/step.cpp', 'turns/translation.cpp',
   'turns/result_offers.cpp', 'encoding/direct_json.cpp', 'client/reply_mailbox.cpp', 'handler/durable_actor_records.cpp',
-  'workflows/run_senders.cpp',
+  'workflows/run_senders.cpp', 'kinds/workflow_kinds.cpp',
   workflow_capnp[1],
   override_options: hot_code, cpp_pch: small_pch['broker'], kwargs: durable_settings)
 durable_served = static_library('durable_served',

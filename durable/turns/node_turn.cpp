@@ -8,6 +8,7 @@
 #include "broker/queues/vhost.hpp"
 #include "durable/actor_registry.hpp"
 #include "durable/kinds/actor_owners.hpp"
+#include "durable/kinds/workflow_kinds.hpp"
 #include "durable/turns/key_epochs.hpp"
 #include "durable/turns/message_handler.hpp"
 #include "durable/turns/translation.hpp"
@@ -55,8 +56,8 @@ bool may_reach_builtin(const actor_kind& from, const envelope& message) {
 // Another program of the cluster may have a kind that this one lacks.
 bool may_be_run(const raw_turn& turn, std::string_view name) {
   if (name.find('/') == std::string_view::npos || is_name_of_client(name)) return false;
-  const auto kind = turn.context().node.actors->find_kind(kind_in_name(name));
-  return kind ? kind->is_workflow : turn.is_actor(name);
+  const auto is_run = is_workflow_kind(turn.context().node, kind_in_name(name));
+  return is_run ? *is_run : turn.is_actor(name);
 }
 
 }  // namespace

@@ -8,6 +8,7 @@
 #include "base/readable_text.hpp"
 #include "broker/interfaces/internal_actors.hpp"
 #include "broker/interfaces/requests.hpp"
+#include "durable/kinds/workflow_kinds.hpp"
 #include "durable/state/known_senders.hpp"
 #include "mailbox/message/properties.hpp"
 
@@ -158,13 +159,13 @@ envelope_ptr envelope_of_call(const item& call, const call_origin& from) {
   properties.content_type = call_content_type;
   properties.delivery_mode = std::uint8_t{2};
   if (const auto type = type_of_call(given, verb); !type.empty()) properties.type = type;
-  if (auto headers = headers_of_call(given, verb, from.account); !headers.empty())
-    properties.headers = std::move(headers);
+  auto headers = headers_of_call(given, verb, from.account);
+  if (!from.user.empty()) headers.add(std::string{sending_user_header}, field_value::of_string(from.user));
+  if (!headers.empty()) properties.headers = std::move(headers);
   if (verb == call_verb::request) {
     properties.reply_to = from.reply_to;
     properties.correlation_id = from.correlation;
   }
-  if (!from.user.empty() && from.user.size() <= envelope::name_size_max) properties.user_id = from.user;
   const auto body = given.json_body("body");
   if (verb != call_verb::publish) return call_envelope("", short_field(given, "to", 1), properties, body);
   return call_envelope(short_field(given, "exchange", 0), short_field(given, "routingKey", 0), properties,

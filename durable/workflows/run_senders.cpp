@@ -2,6 +2,7 @@
 
 #include "broker/interfaces/actor_names.hpp"
 #include "broker/interfaces/internal_actors.hpp"
+#include "durable/kinds/workflow_kinds.hpp"
 #include "durable/turns/node_turn.hpp"
 #include "mailbox/message/properties.hpp"
 
@@ -10,12 +11,12 @@ namespace posthorn::workflows {
 namespace {
 
 // The search in the bytes spares most messages the decoding.
-std::string actor_in_headers(std::span<const std::byte> properties) {
+std::string name_in_header(std::span<const std::byte> properties, std::string_view header) {
   const auto bytes = headers_of(properties);
   const std::string_view text{reinterpret_cast<const char*>(bytes.data()), bytes.size()};
-  if (text.find(sending_actor_header) == std::string_view::npos) return {};
+  if (text.find(header) == std::string_view::npos) return {};
   const auto headers = decode_table(bytes);
-  const auto* const found = headers ? headers->find(sending_actor_header) : nullptr;
+  const auto* const found = headers ? headers->find(header) : nullptr;
   return found != nullptr ? std::string{as_string(*found).value_or("")} : std::string{};
 }
 
@@ -29,9 +30,12 @@ bool names_an_actor(const raw_turn& turn, std::string_view name) {
 std::string sender_of_message(const raw_turn& turn) {
   const auto& message = turn.message();
   if (const auto user = user_id_of(message.properties())) return client_sender + std::string{*user};
+  if (const auto user = name_in_header(message.properties(), sending_user_header); !user.empty())
+    return client_sender + user.substr(0, envelope::name_size_max);
   if (const auto name = turn.reply_to().value_or(""); names_an_actor(turn, name))
     return actor_sender + std::string{name};
-  if (const auto name = actor_in_headers(message.properties()); names_an_actor(turn, name))
+  if (const auto name = name_in_header(message.properties(), sending_actor_header);
+      names_an_actor(turn, name))
     return actor_sender + name;
   if (!message.exchange().empty()) return exchange_sender + std::string{message.exchange()};
   return {client_sender};

@@ -4,6 +4,7 @@
 #include "broker/interfaces/requests.hpp"
 #include "durable/actor_registry.hpp"
 #include "durable/control/control_hub.hpp"
+#include "durable/kinds/workflow_kinds.hpp"
 #include "gateway/worker/effect_rights.hpp"
 
 #include <algorithm>
@@ -38,8 +39,8 @@ envelope_ptr repetition_of(const node_context& node, const topology& where, cons
 std::string_view user_for_run(const node_context& node, const user* who, const workers::item& call) {
   const auto to = workers::fields{call}.text_or("to");
   if (who == nullptr || to.find('/') == std::string_view::npos) return {};
-  const auto kind = node.actors->find_kind(kind_in_name(to));
-  return kind && kind->is_workflow ? std::string_view{who->name} : std::string_view{};
+  const bool is_run = is_workflow_kind(node, kind_in_name(to)).value_or(false);
+  return is_run ? std::string_view{who->name} : std::string_view{};
 }
 
 }  // namespace

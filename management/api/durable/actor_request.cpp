@@ -4,9 +4,9 @@
 #include "base/readable_text.hpp"
 #include "broker/interfaces/internal_actors.hpp"
 #include "broker/interfaces/requests.hpp"
+#include "durable/kinds/workflow_kinds.hpp"
 
 #include <atomic>
-#include <cstdint>
 #include <memory>
 #include <utility>
 
@@ -87,9 +87,7 @@ void actor_request::set_key(const std::string& key) {
 
 void actor_request::require_reply() { set_header(requests::reply_always_header, field_value::of_bool(true)); }
 
-void actor_request::name_user() {
-  if (order_.user.size() <= UINT8_MAX) order_.properties.user_id = order_.user;
-}
+void actor_request::name_user() { set_header(sending_user_header, field_value::of_string(order_.user)); }
 
 // `done` gets nullopt when the message is durable.
 void actor_request::publish(std::function<void(std::optional<response>)> done) const {

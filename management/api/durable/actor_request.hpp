@@ -40,7 +40,7 @@ public:
   // The actor sees a hash of the key and the user's name, so that users cannot read each other's replies.
   void set_key(const std::string& key);
   void require_reply();
-  // Sets the property `user_id`, which a run records as the sender.
+  // Sets `sending_user_header`, which a run records as the sender.
   void name_user();
   void set_header(std::string_view name, field_value value);
   void set_body(std::string json) { order_.body = std::move(json); }
