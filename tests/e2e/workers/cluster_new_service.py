@@ -19,7 +19,7 @@ from cluster_harness import cluster
 from harness import equal, require, run_program
 from languages import wait_for_workers
 from manual import follow, library_variables
-from service_api import contains, request
+from service_api import contains
 from subjects import ROOT
 
 PAGE = ROOT / "docs/deploying.md"
@@ -46,6 +46,12 @@ def verified_command(t, folder, installed, actual, addition=""):
         equal((done.returncode, done.stdout + done.stderr), (0, ""), "systemd-analyze verify")
         t.note("systemd-analyze has verified the unit")
     return shlex.split(re.search(r"(?m)^ExecStart=(.*)", text)[1])
+
+
+def add_one(t, node, message):
+    """Retries with one key, because a new shard may have no leader yet."""
+    return json.loads(run_program("curl", "-fsS", "--noproxy", "*", "--retry", 5, "-u", "guest:guest", "-H", f"Idempotency-Key: {t.unique('add')}",
+                                  f"127.0.0.1:{node.http_port}/actors/counter/a/{message}", "-d", '{"amount": 1}')[0])
 
 
 def tests_of(module):
@@ -75,7 +81,7 @@ def test_cpp_passes_the_smoke_test_of_posthornd_as_three_nodes(t):
         node, smoke = group[number % 3], copy.copy(t)
         smoke.name, smoke.shared_node = test.__name__, lambda node=node: node
         test(smoke)
-        equal(request(node.http_port, "/actors/counter/a/Add", {"amount": 1}), (200, {"sum": str(number + 1)}))
+        equal(add_one(t, node, "Add"), {"sum": str(number + 1)})
     equal([node.terminate(30)[0] for node in group], [0, 0, 0])
     for test in tests_of(cluster_clients):
         shutil.rmtree(group.directory)
@@ -91,7 +97,7 @@ def test_cpp_is_rolled_out_as_in_the_manual(t):
 
 
 def test_a_worker_is_rolled_out_as_in_the_manual(t):
-    needed("openssl")
+    needed("curl", "openssl")
     follow(t, PAGE, "TypeScript and Python", FOLLOW_SECONDS="120", PYTHONPATH=str(python_sdk.SDK / "src"))
 
 
@@ -105,7 +111,7 @@ def check_worker(t, language, installed, actual):
     worker.start()
     wait_for_workers(group[0], 1)
     for count, node in enumerate(group, 1):
-        equal(request(node.http_port, "/actors/counter/a/add", {"amount": 1}), (200, count))
+        equal(add_one(t, node, "add"), count)
     equal(worker.terminate(), 0)
 
 
