@@ -2,6 +2,7 @@
 
 import { apiPath, ask } from '../app/api';
 import { link } from '../app/router';
+import { chosenNode } from '../app/scope';
 import { isAdministrator } from '../app/session';
 import { actorLabel } from '../live/names';
 import { usePath } from '../live/polled';
@@ -19,10 +20,10 @@ import { Failure } from '../parts/failure';
 import { Strip } from '../parts/figures';
 import { Sparkline } from '../parts/history';
 import { Incomplete } from '../parts/node';
-import { Shape } from '../parts/shapes';
 import { openSheet, Sheet } from '../parts/sheet';
 import { Answer, When } from '../parts/states';
 import { count, printable, shortened } from '../parts/words';
+import { gist } from '../picture/troubles';
 import { hostsOf, loadOf, Records } from './service-parts';
 import { runLink } from './workflow-parts';
 
@@ -40,6 +41,7 @@ export function ServicePage({ name }: { name: string }) {
               </h1>
               <p class="muted">
                 Release {shortened(service.current)}, {hostsOf(service)}
+                {chosenNode.value && '. The numbers cover all nodes.'}
               </p>
             </div>
           </div>
@@ -51,7 +53,7 @@ export function ServicePage({ name }: { name: string }) {
           {service.releases.length > 0 && <Releases service={service} isStale={!!answer.error} />}
           {service.workers > 0 && <Workers name={name} />}
           {service.failing.length > 0 && <h2>Failures</h2>}
-          {service.failing.map(one => (
+          {mergeAlike(service.failing).map(one => (
             <Failing key={one.name + one.reason} {...one} />
           ))}
         </div>
@@ -110,7 +112,7 @@ function Programs({ programs, current, releases }: Service) {
   return (
     <>
       <h2>Runs in these nodes</h2>
-      <Records label="Nodes" rows={rows} />
+      <Records label="Nodes" rows={rows.sort((a, b) => a.Node.localeCompare(b.Node))} />
     </>
   );
 }
@@ -149,8 +151,7 @@ function Releases({ service, isStale }: { service: Service; isStale: boolean }) 
 function Verdict({ can_stop, stop_reason }: Release) {
   return (
     <>
-      {can_stop && <Shape kind="calm" word="" />} <b>{can_stop ? 'Yes' : can_stop === false ? 'No' : 'Unknown'}</b>:{' '}
-      {printable(stop_reason)}
+      <b>{can_stop ? 'Yes' : can_stop === false ? 'No' : 'Unknown'}</b>: {printable(stop_reason)}
     </>
   );
 }
@@ -188,6 +189,16 @@ function Workers({ name }: { name: string }) {
       </Answer>
     </>
   );
+}
+
+/** Each node lists its own failures. */
+function mergeAlike(all: ServiceFailure[]): ServiceFailure[] {
+  const merged = new Map<string, ServiceFailure>();
+  for (const one of all) {
+    const key = [one.name.split('/')[0], one.state, gist(one.reason)].join();
+    merged.set(key, { ...one, count: one.count + (merged.get(key)?.count ?? 0) });
+  }
+  return [...merged.values()];
 }
 
 const failureWords = { failing: 'retrying since', stopped: 'stopped since', step_failed: 'a step threw at' };

@@ -72,7 +72,7 @@ await flow.context.close();
 
 const picture = await see(mq1, '/supervision', { width: 1440 });
 await card(picture, '12 customer actors').click();
-await panel(picture).locator('pre').waitFor();
+await panel(picture).locator('section > pre').first().waitFor();
 await picture.screenshot({ path: `${folder}/supervision.png` });
 
 await closeBrowser();

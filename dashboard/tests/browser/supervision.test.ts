@@ -45,6 +45,9 @@ describe('a failure', withShop, () => {
     assert.ok((await markSize(page)).every(px => px >= 9));
     await card(page, 'order/73 is failing').click();
     await panel(page).getByText('"amount": -1250').waitFor();
+    await panel(page)
+      .getByText(/^at the handler of Charge, which threw std::/)
+      .waitFor();
     const [problem] = await shop.ask<{ since: number }[]>('GET', 'problems');
     assert.ok(problem!.since <= seenAt, 'the problem is as old as the first failure');
   });

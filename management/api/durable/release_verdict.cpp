@@ -49,8 +49,10 @@ bool has_row_of(const boost::json::array& rows, const stored_service& service, c
 release_verdict verdict_with(const runs_of_release& runs, const stored_service& service,
                              const std::string& release, const service_parts& all) {
   if (release == service.current) return {false, "it is the current release"};
-  if (runs.count == 1) return {false, "1 open run uses it"};
-  if (runs.count > 1) return {false, std::to_string(runs.count) + " open runs use it"};
+  if (runs.count != 0) {
+    return {false, (runs.is_complete ? "" : "at least ") + std::to_string(runs.count) +
+                       (runs.count == 1 ? " open run uses it" : " open runs use it")};
+  }
   if (!all.gap.empty()) return {std::nullopt, all.gap};
   if (all.current_releases != std::set{service.current})
     return {std::nullopt, "the current release is changing"};
