@@ -3,12 +3,13 @@
 import { gist } from '../picture/troubles';
 import type { Problem } from './protocol';
 
-/** The actors of a sharded kind fail on all nodes. Those with one reason become one problem, which has no node. */
+/** A sharded kind fails, or lacks a worker, on all nodes. Problems with one reason become one, which has no node. */
 export function mergeFailures(problems: Problem[]): Problem[] {
   const merged = new Map<string | Problem, Problem>();
   for (const one of problems) {
     const [, area, kind] = one.path?.split('/') ?? [];
-    const key = one.code === 'failing' && area === 'actors' ? `${kind} ${gist(one.reason)}` : one;
+    const isOfActors = one.code === 'failing' && area === 'actors';
+    const key = isOfActors ? `${kind} ${gist(one.reason)}` : one.code === 'no_worker' ? one.reason : one;
     const first = merged.get(key);
     if (!first) {
       merged.set(key, one);
