@@ -128,6 +128,7 @@ function Facts({ box }: { box: Box }) {
   const trouble = troubleOf(box);
   const hasBacklog =
     box.waiting > 0 ||
+    box.role === 'topic' ||
     (box.role === 'queue' && box.name !== mqttSubscribers.name) ||
     box.role === 'actor' ||
     box.role === 'consumer_group';
@@ -293,14 +294,15 @@ function LinkProblems({ map: { boxes, omitted } }: { map: FlowMap }) {
 
 /** The node says how often its map is renewed: less often if it is large. */
 function useFlow(node: string | null, role: string | null, name: string) {
-  const path = `/api/flow${queryOf({ node, role, name })}`;
+  const pathOf = (wanted?: string) => `/api/flow${queryOf({ node, role, name, roles: wanted })}`;
   let last: FlowMap;
   let due = 0;
   const read = async (signal: AbortSignal) => {
+    const askMap = (wanted?: string) => ask<Omit<FlowMap, 'omitted'>>('GET', pathOf(wanted), undefined, { signal });
     if (Date.now() >= due) {
       const [map, links] = await Promise.all([
-        ask<Omit<FlowMap, 'omitted'>>('GET', path, undefined, { signal }),
-        // Behind a load balancer, a node of an older release may get this request.
+        // Behind a load balancer, a node of an older release may get these requests.
+        askMap('all').catch(error => (error.status === 400 ? askMap() : Promise.reject(error))),
         ask<Link[]>('GET', `/api/links${queryOf({ node })}`, undefined, { signal }).catch(error =>
           error.status === 404 ? [] : Promise.reject(error),
         ),
@@ -310,7 +312,7 @@ function useFlow(node: string | null, role: string | null, name: string) {
     }
     return last;
   };
-  return usePoll(read, path).answer.value;
+  return usePoll(read, pathOf()).answer.value;
 }
 
 export function Flow() {

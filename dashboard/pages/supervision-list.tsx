@@ -9,7 +9,17 @@ import { Empty } from '../parts/states';
 import { count, micros, rate } from '../parts/words';
 import { type Filter, isEmpty, matchesActor } from '../picture/filter';
 import type { Followed } from '../picture/follow';
-import { childrenOf, isListing, isNamed, kindText, ownName, pathOn, queryOf, type Supervisor } from '../picture/tree';
+import {
+  childrenOf,
+  isListing,
+  isNamed,
+  kindText,
+  localPath,
+  ownName,
+  pathOn,
+  queryOf,
+  type Supervisor,
+} from '../picture/tree';
 import type { Trouble } from '../picture/troubles';
 import { choose } from './supervision-address';
 
@@ -83,6 +93,7 @@ export function List({ top, followed, filter, chosen, troubles }: Props) {
   };
   const press = (line: Line) => {
     if (line.more) void load(line.more);
+    else if (localPath(line.path) === '/topics') go('/topics');
     else choose(line.path);
   };
   const load = async (group: Supervisor) => {

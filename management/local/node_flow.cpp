@@ -64,7 +64,6 @@ public:
     const http::flow_link added{place_of(from.role, vhost, from.name), place_of(to.role, vhost, to.name),
                                 rate};
     const auto& target = graph_.boxes[added.to];
-    if (added.from == added.to && target.key.role == flow_role::topic) return;
     graph_.links.push_back(added);
     // The meter remembers a worker for a while after it has disconnected.
     if (to.role == flow_role::worker && target.count == 0) graph_.links.back().rate = 0;
@@ -76,15 +75,18 @@ public:
     where.for_each_queue([this, &vhost, now](const queue_ptr& queue) {
       if (queue->of_actor || queue->is_hidden() || !queue->port) return;
       const working_port port{*queue};
-      if (queue->role == stream_role::partition) return add_partition(vhost, queue->name, *port);
       if (runs_here(*port)) add_mailbox(box(flow_role::queue, vhost, queue->name), *port, now);
+      if (runs_here(*port) && queue->role == stream_role::partition) {
+        const std::string topic{kafka::topic_of_partition(queue->name)};
+        link(vhost, {flow_role::exchange, topic}, {flow_role::queue, queue->name}, 0);
+      }
     });
     std::vector<const exchange_state*> topics;
     where.for_each_exchange([this, &vhost, &topics, now](const exchange_state& exchange) {
       const auto& name = exchange.definition.name;
-      if (exchange.is_hidden()) return;
-      if (exchange.topic) return topics.push_back(&exchange);
-      if (exchange.bindings.size() == 0 && !exchange.own_mailbox) return;
+      if (exchange.is_hidden() || (exchange.bindings.size() == 0 && !exchange.own_mailbox && !exchange.topic))
+        return;
+      if (exchange.topic) topics.push_back(&exchange);
       const auto place = place_of(flow_role::exchange, vhost, name);
       graph_.boxes[place].count = 1;
       if (exchange.delays && exchange.own_mailbox && exchange.own_mailbox->port) {
@@ -99,6 +101,18 @@ public:
       });
     });
     for (const auto* const topic : topics) add_topic(where, *topic);
+  }
+
+  // Call this last, because a rate or a consumer may add a partition of another node.
+  void mark_partitions() {
+    for (const auto& [place, count] : partition_counts_) {
+      const auto& topic = graph_.boxes[place].key;
+      const auto& queues = places_of(flow_role::queue, topic.vhost);
+      for (std::int32_t index = 0; index < count; ++index) {
+        const auto found = queues.find(kafka::partition_name(topic.name, index));
+        if (found != queues.end()) graph_.boxes[found->second].part_of = place;
+      }
+    }
   }
 
   void add_consumer_group(const http::group_progress::entry& group) {
@@ -155,17 +169,11 @@ private:
     return places_[vhost][static_cast<std::size_t>(role)];
   }
 
-  // The meter counts a topic as an exchange, and its partitions as queues. All these names lead to one box.
-  void add_partition(const std::string& vhost, const std::string& name, const queue_port& port) {
-    const auto place = place_of(flow_role::topic, vhost, std::string{kafka::topic_of_partition(name)});
-    places_of(flow_role::queue, vhost)[name] = place;
-    if (runs_here(port)) graph_.boxes[place].waiting += messages_in(port);
-  }
-
   void add_topic(const topology& where, const exchange_state& topic) {
     const auto& name = topic.definition.name;
     const auto place = place_of(flow_role::topic, where.vhost(), name);
-    places_of(flow_role::exchange, where.vhost())[name] = place;
+    box(flow_role::exchange, where.vhost(), name).part_of = place;
+    partition_counts_[place] = topic.topic->partition_count;
     graph_.boxes[place].count = 1;
     for (const auto& [destination, binding] : kafka::feeds_of(where, topic)) {
       const auto* const queue = where.find_queue(destination);
@@ -186,6 +194,7 @@ private:
   }
 
   http::flow_graph& graph_;
+  std::map<std::size_t, std::int32_t> partition_counts_;  // by the place of the topic
   std::map<std::string, std::array<places, http::flow_role_names.size()>>
       places_;  // by virtual host and role
 };
@@ -211,6 +220,7 @@ std::shared_ptr<http::flow_sample> node_flow::sample(broker& running,
   const auto reading = node.flows.read();
   for (const auto& [edge, rate] : reading.rates) to.link(edge.vhost, edge.from, edge.to, rate);
   for (const auto& client : clients) to.add_client(client);
+  to.mark_partitions();
   if (reading.is_starting) trends_.clear();
   const auto awake = add_kinds(running, to, now - sampled_at_);
   out->is_starting = reading.is_starting;

@@ -264,6 +264,30 @@ std::string flow_pattern_of(std::string_view name, flow_level level) {
   return "*";
 }
 
+flow_graph with_roles(const flow_graph& sampled, bool has_all_roles) {
+  flow_graph out;
+  out.boxes.reserve(sampled.boxes.size());
+  std::vector<std::size_t> places;
+  for (const auto& box : sampled.boxes) {
+    const bool is_kept = has_all_roles ? !box.part_of : box.key.role <= flow_role::consumer;
+    places.push_back(is_kept ? out.boxes.size() : no_flow_box);
+    if (is_kept) out.boxes.push_back(box);
+  }
+  for (std::size_t i = 0; has_all_roles && i < places.size(); ++i) {
+    const auto& box = sampled.boxes[i];
+    if (!box.part_of) continue;
+    places[i] = places[*box.part_of];
+    out.boxes[places[i]].waiting += box.waiting;
+  }
+  for (const auto& link : sampled.links) {
+    const auto from = places[link.from], to = places[link.to];
+    const bool is_within_topic = from == to && link.from != link.to;
+    if (from != no_flow_box && to != no_flow_box && !is_within_topic)
+      out.links.push_back({from, to, link.rate});
+  }
+  return out;
+}
+
 flow_outline outline_of(const flow_graph& graph, const flow_filter& filter) {
   const auto selected = selection_of(graph, filter);
   const auto traffic = traffic_of(graph);

@@ -53,6 +53,8 @@ struct flow_box {
   std::uint64_t lag_ms = 0;  // the age of the oldest record that a consumer group has not committed
   std::uint64_t processes = 0, processes_down = 0;  // the supervised processes with a worker's name
   std::string service{};                            // of a worker, or of a kind that workers run
+  // In a sample, the exchange and the partitions of a topic have the index of the topic's box.
+  std::optional<std::size_t> part_of{};
 };
 
 struct flow_link {
@@ -93,6 +95,7 @@ struct flow_plan {
   flow_filter filter;
   std::array<flow_level, flow_role_names.size()> levels{};
   std::set<flow_key> alone{};
+  bool has_all_roles = false;  // see `with_roles`
 };
 
 inline constexpr std::size_t flow_groups_max = 100;  // for each role, in the part of one node
@@ -100,6 +103,9 @@ inline constexpr std::size_t flow_boxes_max = 12;    // for each role, in the ma
 inline constexpr std::size_t flow_worst_max = 5;     // this many of the largest backlogs are never grouped
 inline constexpr std::uint64_t flow_backlog_min = 10;
 
+// With `has_all_roles`, each topic absorbs its exchange and its partitions. Otherwise the roles after
+// `consumer` are left out, because older nodes and clients do not know them.
+[[nodiscard]] flow_graph with_roles(const flow_graph& sampled, bool has_all_roles);
 [[nodiscard]] flow_outline outline_of(const flow_graph& graph, const flow_filter& filter);
 [[nodiscard]] flow_plan plan_of(const std::vector<flow_outline>& outlines, flow_filter filter);
 [[nodiscard]] flow_graph grouped(const flow_graph& graph, const flow_plan& plan);

@@ -88,7 +88,15 @@ test('the map leads from a producer through a topic and its feeds to a worker, a
   await checkFitness(page);
 });
 
-test('the tree has workers and processes, and killing a worker there makes it connect again', async () => {
+test('without roles=all, the API has a topic as an exchange with queues, and no worker', async () => {
+  for (const query of ['', 'role=exchange&name=reviews', 'role=queue&name=reviews-0']) {
+    const { boxes } = await node.ask<{ boxes: { role: string; name: string }[] }>('GET', `flow?${query}`);
+    const roleOf = (name: string) => boxes.find(box => box.name === name)?.role;
+    assert.deepEqual(['reviews', 'reviews-0', 'rater'].map(roleOf), ['exchange', 'queue', undefined]);
+  }
+});
+
+longTest('the tree has workers and processes, and killing a worker there makes it connect again', async () => {
   const idOfRater = async () => (await workers()).find(one => one.name === 'rater')!.id;
   const first = await idOfRater();
   const page = await openInTree(/ratings@rater/, '/workers');
@@ -115,10 +123,10 @@ longTest('a topic has its consumer groups in the map, and all its neighbours and
   const part = (name: string) => panel(page).getByRole('region', { name, exact: true });
   await part('Consumer groups').getByText('1 behind').waitFor();
   await part('Feeds').getByText('archive').waitFor();
-  await produce().then(consume);
-  await part('Producers').getByText('shop').waitFor();
+  await until(() => produce().then(() => part('Producers').getByText('shop').isVisible()));
+  await consume();
   await part('Consumers').getByText('reader').waitFor();
-  await untilRate(map, markup, 'from reviews');
+  await untilRate(map, markup, 'from reviews', () => produce().then(consume));
   await checkFitness(page);
   await panel(page)
     .getByRole('button', { name: /reviews-\d/ })

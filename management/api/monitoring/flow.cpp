@@ -139,12 +139,14 @@ json::object flow_json(const flow_plan& plan) {
   for (const auto& key : plan.alone) alone.emplace_back(flow_json(key));
   json::object out{
       {"name", text_of(plan.filter.name)}, {"levels", std::move(levels)}, {"alone", std::move(alone)}};
+  out["all_roles"] = plan.has_all_roles;
   if (plan.filter.role) out["role"] = flow_json(*plan.filter.role);
   return out;
 }
 
 flow_plan flow_plan_in(const json::value& from) {
   flow_plan out{.filter = {flow_role_named(text_at(from, "role")), text_at(from, "name")}};
+  out.has_all_roles = flow_flag_in(from, "all_roles");
   for (std::size_t role = 0; role < out.levels.size(); ++role) {
     constexpr auto level_max = static_cast<std::size_t>(flow_level::all);
     out.levels[role] = static_cast<flow_level>(flow_number_in(items_at(from, "levels"), role, level_max));
@@ -156,17 +158,6 @@ flow_plan flow_plan_in(const json::value& from) {
 }
 
 // --- the part of one node -----------------------------------------------------------------------------------------
-
-// An older node sends a plan with fewer levels, and would take the roles that it lacks for queues.
-flow_graph with_roles_of_plan(flow_graph graph, const json::value& plan) {
-  const auto role_count = items_at(plan, "levels").size();
-  for (auto& box : graph.boxes) {
-    auto& role = box.key.role;
-    if (role > flow_role::consumer && static_cast<std::size_t>(role) >= role_count)
-      role = role == flow_role::topic ? flow_role::exchange : flow_role::consumer;
-  }
-  return graph;
-}
 
 response flow_step(flow_sample* sample, bool is_outline, const std::string& body) {
   constexpr std::size_t answers_max = 16, body_size_max = 64 << 10;
@@ -183,8 +174,8 @@ response flow_step(flow_sample* sample, bool is_outline, const std::string& body
   }
   if (!out.body.empty()) return out;
   const auto plan = flow_plan_in(*given);
-  auto made = is_outline ? flow_json(outline_of(sample->graph, plan.filter))
-                         : flow_json(with_roles_of_plan(grouped(sample->graph, plan), *given));
+  const auto graph = with_roles(sample->graph, plan.has_all_roles);
+  auto made = is_outline ? flow_json(outline_of(graph, plan.filter)) : flow_json(grouped(graph, plan));
   made["roles"] = flow_role_names.size();
   made["starting"] = sample->is_starting;
   made["incomplete"] = sample->is_incomplete;
@@ -256,7 +247,9 @@ struct flow_survey {
   void make_plan(const std::vector<part_of_answer>& parts) {
     std::vector<flow_outline> outlines;
     for (const auto& body : take(parts)) outlines.push_back(flow_outline_in(body));
+    const bool has_all_roles = plan.has_all_roles;
     plan = plan_of(outlines, plan.filter);
+    plan.has_all_roles = has_all_roles;
   }
 
   response make_map(const std::vector<part_of_answer>& parts) {
@@ -297,18 +290,20 @@ std::vector<member_summary> flow_nodes(const call& asked) {
 void show_flow(const call& asked, const responder& answer) {
   auto given = given_values::in_query(asked.request);
   const auto only = given.text("node"), role = given.text("role"), name = given.text("name");
-  const auto step = given.text("step");
+  const auto step = given.text("step"), roles = given.text("roles");
   (void)given.text("local");  // lets a node accept the request from another
   if (const auto wrong = given.fault()) return answer(error_response(*wrong));
   if (step && *step != "outline" && *step != "group")
     return answer(error_response(400, "step must be outline or group, and is only for other nodes"));
   if (step) return show_flow_step(asked, answer);
+  if (roles && *roles != "all") return answer(error_response(400, "roles must be all"));
   if (role && !flow_role_named(*role))
     return answer(error_response(
         400, "role must be publisher, actor, exchange, queue, consumer, topic, consumer_group or worker"));
 
   const auto survey = std::make_shared<flow_survey>();
   survey->plan.filter = {flow_role_named(role.value_or("")), name.value_or("")};
+  survey->plan.has_all_roles = roles || survey->plan.filter.role > flow_role::consumer;
   survey->nodes = flow_nodes(asked);
   if (only && *only != "*")
     std::erase_if(survey->nodes, [&only](const member_summary& one) { return one.name != *only; });
