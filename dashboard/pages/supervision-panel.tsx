@@ -78,7 +78,9 @@ export function Panel({ path, followed, reasons, past }: Props) {
           {printable(local)} <b>{placesOf([path])}</b>
         </p>
       </header>
-      {severity && <Why path={path} actor={actor} failure={failure} reason={reason} severity={severity} />}
+      {severity && (
+        <Why path={path} actor={actor} failure={failure} reason={reason} severity={severity} isPast={isPast} />
+      )}
       {error && reason && !severity && <p class="why bad name">{printable(reason.text)}</p>}
       {!actor && !error && <Loading lines={5} />}
       {error && (
@@ -111,14 +113,15 @@ interface WhyProps {
   failure: ReturnType<Followed['failures']['get']>;
   reason: Reason | undefined;
   severity: 'bad' | 'trying';
+  isPast: boolean;
 }
 
-function Why({ path, actor, failure, reason, severity }: WhyProps) {
+function Why({ path, actor, failure, reason, severity, isPast }: WhyProps) {
   const text = failure?.reason || actor?.last_failure?.reason || 'No reason given';
   const next = failure?.next_try_at ?? actor?.next_try_at;
   const times = failure?.count ?? 0;
   const since = failure?.first_at ?? 0;
-  const durable = actor?.path.startsWith('/actors/') && mailboxOf(actor.path)?.[1];
+  const durable = !isPast && actor?.path.startsWith('/actors/') && mailboxOf(actor.path)?.[1];
   const others = reason?.paths.filter(one => one !== path) ?? [];
   return (
     <section class={`why ${severity}`}>
