@@ -3,6 +3,8 @@
 #include "actors/woken_together.hpp"
 #include "base/allocator.hpp"
 #include "broker/broker.hpp"
+#include "broker/interfaces/metadata_log.hpp"
+#include "broker/interfaces/other_nodes.hpp"
 #include "broker/telemetry/connection_failures.hpp"
 #include "broker/telemetry/node_events.hpp"
 #include "gateway/amqp091/server.hpp"
@@ -48,6 +50,7 @@
 #include <boost/asio/signal_set.hpp>
 #include <boost/asio/steady_timer.hpp>
 
+#include <algorithm>
 #include <csignal>
 #include <cstdlib>
 #include <filesystem>
@@ -317,16 +320,29 @@ private:
                                [this] { asio::post(outside_, [this] { on_exit_request(); }); }};
     std::string last_reason;
     do {
+      const bool was_degraded = is_cluster_degraded();
       const auto started = program_.start(handles);
       if (started) return std::nullopt;
       const auto& why = started.error();
-      if (!handles.part || (why.code != errc::overloaded && why.code != errc::unreachable))
-        return fail(exit_code_of(why), why.text);
+      // A declaration or a consumer that needs a missing node fails with `refused`.
+      const bool may_pass = why.code == errc::overloaded || why.code == errc::unreachable || was_degraded ||
+                            is_cluster_degraded();
+      if (!handles.part || !may_pass) return fail(exit_code_of(why), why.text);
       if (last_reason.empty()) on_waiting_for_cluster();
       if (std::exchange(last_reason, why.text) != why.text)
         log_.write(log_level::warning, "the service cannot start yet, and is retried: " + why.text);
     } while (stop_request_.wait_for(program_retry_delay) == std::future_status::timeout);
     return stop();
+  }
+
+  [[nodiscard]] bool is_cluster_degraded() const {
+    if (membership_.part() == nullptr) return false;
+    const auto& context = broker_->context();
+    const auto all = membership_.part()->group().members();
+    const auto is_down = [&](const auto& one) {
+      return one.number != all->self && !one.is_standby && !context.others->is_up(one.number);
+    };
+    return lease_of(context.schema) != lease_state::held || std::ranges::any_of(all->members, is_down);
   }
 
   void stop_program() {
