@@ -36,7 +36,8 @@ struct run_options {
   std::map<std::string, std::string> defaults{};
   // Runs on a node after the service is added, and before clients are accepted. It may declare queues, add routers and
   // further kinds, and start consumers or threads. An error or an exception ends the program, but a member of a cluster
-  // calls it again after `overloaded` or `unreachable`. A worker has no node, and does not call it.
+  // calls it again after `overloaded` or `unreachable`, and while another member is down.
+  // A worker has no node, and does not call it.
   std::function<result<void>(node&)> on_start{};
   // Runs once before the node stops or restarts, also after a failed `on_start`. It must end all use of the node, within
   // about 3 seconds. A worker does not call it.
