@@ -110,6 +110,12 @@ bool is_setting_bundled(const std::string& name, bool is_default) {
                            definitions_time, password_hashing, dialect_name, websocket_frame_type>(*row));
 }
 
+// A program's own defaults are also marked as defaults, and may contain secrets.
+bool is_built_in_line(const std::string& line) {
+  static const auto built_in = print_config(load_settings({}).value());
+  return built_in.find('\n' + line + '\n') != std::string::npos;
+}
+
 bool is_setting_key(std::string_view text) {
   return !text.empty() &&
          text.find_first_not_of("abcdefghijklmnopqrstuvwxyz0123456789_.") == std::string_view::npos;
@@ -151,7 +157,7 @@ std::string allowed_settings(std::string_view printed) {
       out += line + '\n';
     } else if (const auto end = line.find(" = ");
                end != std::string::npos && is_setting_key(line.substr(0, end))) {
-      if (!is_setting_bundled(prefix + line.substr(0, end), line.ends_with("  # default")))
+      if (!is_setting_bundled(prefix + line.substr(0, end), is_built_in_line(line)))
         line = line.substr(0, end) + " = \"" + omitted_mark + '"';
       out += line + '\n';
     }

@@ -1,8 +1,10 @@
 """`posthorn support-bundle`: docs/support-bundle.md."""
+import http.server
 import json
 import os
 import pathlib
 import tarfile
+import threading
 import tomllib
 
 from cluster_harness import cluster, write_secret
@@ -103,6 +105,7 @@ def test_it_has_the_state_of_a_node_but_no_secret(t):
     equal((files_with(files, "QUOTED", *secrets), missing_in(files)), ([], {}))
     settings = tomllib.loads(files["nodes/1-mq/settings.toml"])
     equal((settings["amqp"]["heartbeat"], settings["workers"]["process"][0]["name"]), (17, "idle"))
+    equal(settings["web_mqtt"]["ws_path"], "/ws", "a built-in default")
     for name, text in (("queues.json", '"x-max-length":77'), ("problems.json", "workflow_stopped"), ("workers.json", '"release":"r1"'),
                        ("links.json", '"out"'), ("connections.json", '"product":"e2e"'), ("data-directory.json", "data.mdb"),
                        ("nodes/1-mq/events.json", "node_started"), ("nodes/1-mq/metrics.txt", "posthorn_problems")):
@@ -115,6 +118,22 @@ def test_it_has_the_state_of_a_node_but_no_secret(t):
     files = bundle(t, "--url", f"http://127.0.0.1:{node.http_port}", "--user", "anna", "--password", "PLANTED-password")
     contains(missing_in(files), "nodes/1-mq/settings.toml")
     require("problems.json" in files and not files_with(files, *secrets), "a monitoring user gets the rest")
+
+
+def test_the_defaults_and_settings_of_a_program_are_omitted(t):
+    settings = b'[otlp]\nendpoint = "http://localhost/PLANTED"  # default\n[app]\ntoken = "PLANTED"  # default\n'
+
+    class program(http.server.SimpleHTTPRequestHandler):
+        def do_GET(self):
+            self.send_response_only(200)
+            self.end_headers()
+            self.wfile.write(settings if self.path == "/api/config/effective" else b'{"node": "mq"}')
+
+    server = http.server.HTTPServer(("127.0.0.1", 0), program)
+    threading.Thread(target=server.serve_forever, daemon=True).start()
+    t.on_exit(server.shutdown)
+    files = bundle(t, "--url", f"http://127.0.0.1:{server.server_port}")
+    equal(tomllib.loads(files["nodes/1-mq/settings.toml"]), {"otlp": {"endpoint": "(omitted)"}, "app": {"token": "(omitted)"}})
 
 
 def test_it_records_what_it_could_not_get(t):
