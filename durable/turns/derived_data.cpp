@@ -2,6 +2,7 @@
 
 #include "base/exception_text.hpp"
 #include "durable/state/state_loading.hpp"
+#include "durable/turns/joined_reason.hpp"
 #include "durable/turns/remote_turns.hpp"
 #include "persist/tables/run_index.hpp"
 
@@ -16,14 +17,15 @@ std::optional<actor_entries::value> index_value(const actor_kind& kind, const st
                                                 std::span<const std::byte> state,
                                                 const actor_entries& entries, const remote_turns* remote) {
   const auto failure = [&](const std::string& what) {
-    return turn_error{"the index '" + name + "' of the kind '" + kind.name + "' " + what +
-                      "; nothing was changed: fix its function, which must accept every state"};
+    return turn_error{
+        joined_reason("the index '" + name + "' of the kind '" + kind.name + "' " + what,
+                      "; nothing was changed: fix its function, which must accept every state")};
   };
   std::optional<std::string> text;
   try {
     text = remote != nullptr ? remote->index_value(name) : kind.indexes.at(name)(state);
   } catch (...) {
-    throw failure("threw an exception (" + current_exception_text() + ")");
+    throw failure(joined_reason("threw an exception (" + current_exception_text(), ")"));
   }
   if (!text) return std::nullopt;
   if (text->size() > actor_entry::key_size_max) {

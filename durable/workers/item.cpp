@@ -1,5 +1,6 @@
 #include "durable/workers/item.hpp"
 
+#include <algorithm>
 #include <charconv>
 
 #include "base/json_parse.hpp"
@@ -111,6 +112,24 @@ bool is_json_body(std::span<const std::byte> body) {
   return is_valid_json({reinterpret_cast<const char*>(body.data()), body.size()}, json_nesting_max);
 }
 
+namespace {
+
+// An error may contain the prefix of a frame by chance. It may also quote the failure of a step, whose frames have
+// line numbers. Those must stay frames, or users who may not read the message would see them.
+void defuse_false_frames(std::string& text) {
+  const auto starts_line_number = [](char one, char next) {
+    return one == ':' && next >= '0' && next <= '9';
+  };
+  for (auto at = text.find(frame_prefix); at != std::string::npos; at = text.find(frame_prefix, at)) {
+    auto rest = std::string_view{text}.substr(at + frame_prefix.size());
+    rest = rest.substr(0, rest.find_first_of("|\n"));
+    if (std::adjacent_find(rest.begin(), rest.end(), starts_line_number) != rest.end()) return;
+    text[at + 1] = '/';
+  }
+}
+
+}  // namespace
+
 std::string reason_in(const fields& result) {
   constexpr std::size_t reason_size_max = 2000, read_size_max = 8 * reason_size_max;
   const auto given = result.text_or("reason");
@@ -119,6 +138,7 @@ std::string reason_in(const fields& result) {
     return std::string{cut_between_characters(given, reason_size_max)};
   constexpr std::string_view frame_line = "\n    at ";
   std::string out{cut_between_characters(given, read_size_max)};
+  defuse_false_frames(out);
   for (auto at = out.find('\n'); at != std::string::npos; at = out.find('\n', at)) {
     const auto next = std::min(out.find_first_not_of(" \n", at), out.size());
     const auto last_break = out.rfind('\n', next);

@@ -3,6 +3,7 @@
 // The cancellation needs no code: it withdraws the open steps, waits for those that are closing, and ends the step
 // `on_cancel`. The next replay reaches that entry, and goes on into the clean-up code.
 #include "durable/kinds/kind_stats.hpp"
+#include "durable/turns/joined_reason.hpp"
 #include "durable/workflows/run_turn.hpp"
 #include "durable/workflows/step_states.hpp"
 
@@ -52,7 +53,7 @@ void run_turn::start_cleanup() {
 
 void run_turn::end_cleanup(const std::string& trouble) {
   if (!trouble.empty()) turn_.count(run_event::cleanup_failed);
-  fail(trouble.empty() ? run_.failure : run_.failure + "; its clean-up " + trouble);
+  fail(trouble.empty() ? run_.failure : joined_reason(run_.failure, "; its clean-up " + trouble));
 }
 
 void run_turn::skip_cleanup() {

@@ -5,6 +5,7 @@
 #include "broker/node_context.hpp"
 #include "durable/kinds/actor_command.hpp"
 #include "durable/kinds/kind_stats.hpp"
+#include "durable/turns/joined_reason.hpp"
 #include "durable/turns/key_epochs.hpp"
 #include "durable/workflows/retry_plan.hpp"
 #include "durable/workflows/run_turn.hpp"
@@ -153,8 +154,8 @@ void run_turn::tell_callers() {
 
 void run_turn::tell(const reply_address& caller, raw_turn::reply_way how) {
   if (run_.state != run_state::completed)
-    return turn_.reply_error(caller, run_.warning.empty() ? run_.failure : run_.failure + "; " + run_.warning,
-                             how);
+    return turn_.reply_error(
+        caller, run_.warning.empty() ? run_.failure : joined_reason(run_.failure, "; " + run_.warning), how);
   reply_with(caller, run_.result, how);
 }
 
@@ -208,8 +209,9 @@ void run_turn::on_terminate(const std::string& reason) {
     return refuse("the run is " + std::string{to_string(run_.state)} + ", and cannot be terminated");
   leave_code();
   run_.state = run_state::terminated;
-  run_.failure += run_.failure.empty() ? "the run was terminated" : "; then it was terminated";
-  if (!reason.empty()) run_.failure += ": " + reason;
+  run_.failure = run_.failure.empty() ? "the run was terminated"
+                                      : joined_reason(run_.failure, "; then it was terminated");
+  if (!reason.empty()) run_.failure = joined_reason(run_.failure, ": " + reason);
   steps_.withdraw_all(history_.read());
   history_.clear_undo();
   note_unresolved();

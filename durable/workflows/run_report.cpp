@@ -6,6 +6,7 @@
 #include "broker/interfaces/requests.hpp"
 #include "durable/encoding/known_types.hpp"
 #include "durable/kinds/served_kind.hpp"
+#include "durable/turns/joined_reason.hpp"
 #include "durable/turns/json_bodies.hpp"
 #include "durable/workflows/run_links.hpp"
 #include "durable/workflows/run_turn.hpp"
@@ -123,7 +124,8 @@ json::object shown_step(const actor_kind& kind, const step_state& step) {
     if (entry->outcome.result) out["result"] = shown_value(kind, entry->outcome.result);
     if (entry->outcome.reason.empty()) continue;
     const auto* const earlier = out["failure"].if_string();
-    out["failure"] = (earlier != nullptr ? std::string{*earlier} + "; " : "") + entry->outcome.reason;
+    out["failure"] = earlier != nullptr ? joined_reason(std::string{*earlier}, "; " + entry->outcome.reason)
+                                        : entry->outcome.reason;
   }
   return out;
 }

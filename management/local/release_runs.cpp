@@ -45,7 +45,8 @@ result<void> release_runs::advance(const node_context& node, const std::string& 
 
 std::optional<http::open_runs_count> release_runs::count(const node_context& node, const std::string& kind,
                                                          clock::time_point deadline) {
-  // A page that stays open costs up to a twentieth of a CPU core.
+  // A page that stays open costs up to a twentieth of a CPU core. After twice the time of its reuse, a count
+  // is discarded, also an unfinished one.
   constexpr int reuse_factor = 20;
   const std::lock_guard guard{mutex_};
   const auto led = led_groups_of(node, kind);
@@ -53,6 +54,9 @@ std::optional<http::open_runs_count> release_runs::count(const node_context& nod
   auto& known = by_kind_[kind];
   if (known.led != led) known = {led};
   const auto now = clock::now();
+  for (auto* const one : {&known.running, &known.complete}) {
+    if (*one && now > (*one)->begun + 2 * reuse_factor * (*one)->work) one->reset();
+  }
   if (!known.running &&
       (!known.complete || now >= known.complete->begun + reuse_factor * known.complete->work))
     known.running = scan{};

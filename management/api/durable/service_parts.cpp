@@ -94,7 +94,10 @@ void own_service_part(const call& asked, const responder& answer) {
     }
     auto& failing = out["failing"].emplace_array();
     for (const auto& one : actors.list_failures(kinds)) {
-      auto row = failure_as_json(one, who->may_administer() || !permissions.read_queue(one.actor));
+      const bool may_read = who->may_administer() || !permissions.read_queue(one.actor);
+      // The other reasons are listed as problems, which need no permission on the actor.
+      if (!may_read && one.state == "step_failed") continue;
+      auto row = failure_as_json(one, may_read);
       row["count"] = one.actor_count;
       failing.push_back(std::move(row));
     }

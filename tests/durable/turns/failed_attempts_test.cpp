@@ -3,6 +3,7 @@
 #include "base/stack_trace.hpp"
 #include "broker/interfaces/requests.hpp"
 #include "durable/actor_registry.hpp"
+#include "durable/turns/joined_reason.hpp"
 #include "tests/durable/workflows/saga.hpp"
 
 #include <catch2/catch_test_macros.hpp>
@@ -79,6 +80,8 @@ TEST_CASE("a shortened reason keeps its innermost frames whole", "[workflow]") {
   CHECK(cut_reason(error + frames, 40) == error.substr(0, 20) + " | at inner | at ...");
   for (std::size_t size = 0; size < 140; ++size) CHECK(cut_reason(error + frames, size).size() <= size);
   CHECK(without_stack(error + frames) == error);
+  CHECK(joined_reason("a" + frames, "; b") == "a; b" + frames);
+  CHECK(joined_reason("a" + frames, "; b | at own") == "a; b | at own");
 }
 
 }  // namespace failed_attempts_test

@@ -8,7 +8,7 @@ import { actor, serve, workflow } from 'posthorn';
 Error.stackTraceLimit = 500;
 function findPrice(depth) {
   if (depth > 0) findPrice(depth - 1);
-  throw new Error('no price\\n' + 'ü'.repeat(3000));
+  throw new Error('no price | at all\\n' + 'ü'.repeat(3000));
 }
 const on = { add: () => findPrice(400) };
 const order = workflow('order', async (w, { step }) => (step ? await w.step('charge', on.add, { attempts: 1000 }) : on.add()));
@@ -36,11 +36,12 @@ def test_only_readers_get_the_frames(t):
                                  ("workflows/order/1/attempts", lambda body: body["attempts"][0]["reason"], 1000),
                                  ("queues/%2F/coupon.dead/messages", lambda body: body[0]["death"]["text"], 1000)]:
         reason = poll(path, lambda path=path, find=find: find(get(path)[1]), 30)
-        contains(reason, "Error: no price üü", "ü | at findPrice (", ") | at ...")
+        contains(reason, "Error: no price / at all üü", "ü | at findPrice (", ") | at ...")
         require(len(reason.encode()) <= size_max, reason)
         equal(get(path, "watcher:secret")[0], 401, path)
     contains(command(t, node, "services", "show", "shop"), "order/0 (stopped)", "ü at findPrice (")
     for path in ("services/shop", "problems", "workflows", "actors/show?path=/actors/cart/1"):
         shown = str(get(path, "watcher:secret"))
         require("no price" in shown and "findPrice" not in shown, f"{path}: {shown}")
+    require("step_failed" not in str(get("services/shop", "watcher:secret")), "a step is shown without the permission")
     equal([get("actors/failure?name=cart/2"), get("actors/failure")[0]], [(200, {"failure": None}), 400])
