@@ -8,7 +8,7 @@ import { isAdministrator, may } from '../app/session';
 import type { DurableActor } from '../live/durable';
 import { isInternal } from '../live/durable';
 import { bodyOf, type Message } from '../live/message';
-import { actorLabel } from '../live/names';
+import { activityOf, actorLabel } from '../live/names';
 import { usePath, usePoll } from '../live/polled';
 import type { Failure } from '../live/protocol';
 import { Act, Open } from '../parts/act';
@@ -107,18 +107,23 @@ export function ActorPanel({ name, failure, isRun }: Props) {
         <Answer of={poll.answer.value}>
           {inside => (
             <>
-              <Part title="Stored state" aside={`version ${inside.schema_version}, ${bytes(inside.state_bytes ?? 0)}`}>
-                {inside.state === null ? (
-                  <p class="muted">This program lacks its schema, or it is larger than 1 MiB.</p>
-                ) : (
-                  <Fields value={inside.state} />
-                )}
-                {inside.state_event < inside.last_event && (
-                  <p class="hint">
-                    This is the state after event {count(inside.state_event)} of {count(inside.last_event)}.
-                  </p>
-                )}
-              </Part>
+              {!activityOf(name) && (
+                <Part
+                  title="Stored state"
+                  aside={`version ${inside.schema_version}, ${bytes(inside.state_bytes ?? 0)}`}
+                >
+                  {inside.state === null ? (
+                    <p class="muted">This program lacks its schema, or it is larger than 1 MiB.</p>
+                  ) : (
+                    <Fields value={inside.state} />
+                  )}
+                  {inside.state_event < inside.last_event && (
+                    <p class="hint">
+                      This is the state after event {count(inside.state_event)} of {count(inside.last_event)}.
+                    </p>
+                  )}
+                </Part>
+              )}
               <Mailbox name={name} waiting={inside.waiting} />
               <Timers title="Reminders" all={inside.reminders} />
               <Timers title="Timers" all={inside.timers} />

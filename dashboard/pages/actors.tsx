@@ -1,6 +1,5 @@
 // What does this actor know?
 
-import { actorLabel } from '../live/names';
 import '../style/workflows.css';
 import { address, setQuery } from '../app/router';
 import { chosenNode } from '../app/scope';
@@ -16,6 +15,7 @@ import {
   useFailures,
 } from '../live/durable';
 import { useWhole } from '../live/lists';
+import { actorLabel } from '../live/names';
 import { usePath } from '../live/polled';
 import type { Failure } from '../live/protocol';
 import { hello } from '../live/socket';

@@ -199,7 +199,7 @@ function Links({ member, cluster }: { member: Member; cluster: ClusterState }) {
     <table>
       <thead>
         <tr>
-          {['Peer', 'Round trip', 'Sent', 'Received', 'Drops'].map(title => (
+          {['Peer', 'Ping', 'Sent', 'Received', 'Outages'].map(title => (
             <th key={title}>{title}</th>
           ))}
         </tr>

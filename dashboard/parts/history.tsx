@@ -38,7 +38,7 @@ export const metrics: Record<Metric, [label: string, format: (value: number) => 
 };
 
 /** The time from a message's arrival until it is handled grows with a backlog, so it is not a node's latency. */
-const waitTitles = { queue: 'Time in the queue', kind: 'Time in the mailbox', node: 'Time in queues and mailboxes' };
+const waitTitles = { queue: 'Time in the queue', kind: 'Time in the mailbox', node: 'Time in queues' };
 
 /** The last 15 minutes of one metric. */
 export function usePoints(subject: Subject, metric: Metric): Points {

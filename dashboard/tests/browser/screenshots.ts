@@ -1,7 +1,7 @@
 // Makes the pictures of docs/dashboard.md and the README: `npm run screenshots`, with POSTHORN_PREFIX and POSTHORN_DEMO as for the browser tests.
 
 import { mkdir } from 'node:fs/promises';
-import { closeBrowser, demoProgram, look, startDemoTraffic, TestNode, until } from './node';
+import { closeBrowser, demoProgram, look, startDemoTraffic, startDemoWorker, TestNode, until } from './node';
 import { card, panel, see } from './picture';
 
 const folder = process.argv[2] ?? '../docs/dashboard';
@@ -43,6 +43,7 @@ await node.end();
 
 const nodes = await TestNode.startCluster(3, () => [], demoProgram);
 const [mq1] = nodes as [TestNode];
+const endWorker = startDemoWorker(mq1);
 const endTraffic = await startDemoTraffic(nodes);
 // The charts need a past, and the backlog of invoices time to become a problem.
 await until(
@@ -55,6 +56,15 @@ await overview.page.locator('.plot svg').first().waitFor();
 await until(async () => (await overview.page.locator('.figures b').first().textContent()) !== '–');
 await overview.page.screenshot({ path: `${folder}/overview.png` });
 await overview.context.close();
+
+const service = await look(mq1, '/services/loyalty');
+await service.page.getByRole('table', { name: 'Workers' }).waitFor();
+await service.page
+  .getByRole('img', { name: /at most/ })
+  .first()
+  .waitFor();
+await service.page.screenshot({ path: `${folder}/service.png` });
+await service.context.close();
 
 const flow = await look(mq1, '/flow', { theme: 'light' });
 await flow.page.getByRole('heading', { name: 'Messages pile up in' }).waitFor();
@@ -77,4 +87,5 @@ await picture.screenshot({ path: `${folder}/supervision.png` });
 
 await closeBrowser();
 await endTraffic();
+endWorker();
 await Promise.all(nodes.map(one => one.end()));
