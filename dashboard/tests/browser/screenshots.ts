@@ -57,7 +57,7 @@ await until(async () => (await overview.page.locator('.figures b').first().textC
 await overview.page.screenshot({ path: `${folder}/overview.png` });
 await overview.context.close();
 
-const service = await look(mq1, '/services/loyalty');
+const service = await look(mq1, '/services/ratings');
 await service.page.getByRole('table', { name: 'Workers' }).waitFor();
 await service.page
   .getByRole('img', { name: /at most/ })
