@@ -94,6 +94,6 @@ longTest(
     await rowOf(page, 'paris').click();
     await press(page, 'Delete the upstream…');
     await press(page, 'Delete it');
-    await page.getByText('No link yet').waitFor();
+    await page.getByText('No shovel or upstream yet').waitFor();
   },
 );
