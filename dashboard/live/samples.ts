@@ -41,6 +41,8 @@ export function ratesOf(all: Sample[], node: string | null, what: TurnCounter): 
       const before = all[Math.max(0, index - 5)]!.nodes[name];
       if (now[what] === undefined || before?.[what] === undefined) continue;
       const passed = now.uptime_ms! - before.uptime_ms!;
+      // The second sample may repeat a peer's first report. A sum without that peer would be too low.
+      if (passed === 0 && index < 5) return null;
       if (passed > 0) sum = (sum ?? 0) + (Math.max(0, now[what] - before[what]) * 1000) / passed;
     }
     return sum;

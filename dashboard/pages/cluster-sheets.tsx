@@ -18,7 +18,7 @@ export function LeadElsewhere({ group, cluster }: { group: Group; cluster: Clust
       verb={`Let ${shortened(to, 30)} lead`}
       run={async () => {
         await ask('POST', '/api/cluster/transfer', { group: group.id, to });
-        return `${shortened(to, 30)} leads group ${group.id}`;
+        return `${shortened(to, 30)} leads Raft group ${group.id}`;
       }}
     >
       <p class="name">

@@ -212,7 +212,9 @@ function Charts() {
     const past = history?.[what]?.slice(0, notes) ?? [];
     // No sync between two notes says nothing about the disk: the line goes on as it was.
     if (what === 'sync_us') for (let at = 1; at < past.length; at++) past[at] ||= past[at - 1]!;
-    return isLive ? [...past, seen[start] ?? past.at(-1) ?? null, ...seen.slice(start + 1)] : past;
+    // A rate needs up to three samples. Until then, the history's last value continues.
+    const live = seen.slice(start).map((one, at) => (at < 3 ? (one ?? past.at(-1) ?? null) : one));
+    return isLive ? [...past, ...live] : past;
   };
   const times = since(
     'at',

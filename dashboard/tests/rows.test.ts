@@ -99,5 +99,7 @@ test('the rate of turns leaves out a node that has restarted, and one of an olde
     { at: 2000, nodes: { a: node(3000, 30), b: node(500, 2), old: { running: true, uptime_ms: 3000 } } },
   ];
   assert.deepEqual(ratesOf(all, null, 'turns'), [null, 10]);
+  const repeated = { at: 1000, nodes: { a: node(2000, 20), b: node(9000, 500) } };
+  assert.deepEqual(ratesOf([all[0]!, repeated], null, 'turns'), [null, null]);
   assert.deepEqual(ratesOf(all, 'old', 'turns'), [null, null]);
 });

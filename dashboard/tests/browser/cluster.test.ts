@@ -101,7 +101,7 @@ longTest('an administrator moves a lead, drains and resumes a node, and rebalanc
   await sheet.getByRole('radio', { name: /mq3/ }).check();
   await checkFitness(page);
   await sheet.getByRole('button', { name: 'Let mq3 lead' }).click();
-  await page.getByText(`mq3 leads group ${group}`).waitFor();
+  await page.getByText(`mq3 leads Raft group ${group}`).waitFor();
   await until(async () => (await orders()).leader === 'mq3');
   await until(async () => /1\s+Raft group led/.test(await card.innerText()));
 

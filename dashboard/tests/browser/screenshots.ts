@@ -63,6 +63,7 @@ await service.page
   .getByRole('img', { name: /at most/ })
   .first()
   .waitFor();
+await until(async () => (await service.page.locator('.strip dd').first().textContent()) !== '–');
 await service.page.screenshot({ path: `${folder}/service.png` });
 await service.context.close();
 

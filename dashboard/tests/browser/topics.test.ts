@@ -54,7 +54,7 @@ after(async () => {
 test('a topic leads to its group, whose offsets are reset after a preview; deleting the topic needs its name', async () => {
   const { page } = await look(node, '/topics', { provokes: /status of 404/ });
   await page.getByRole('link', { name: 'orders', exact: true }).click();
-  await page.getByRole('row', { name: `${group} group 3` }).waitFor();
+  await page.getByRole('row', { name: `${group} consumer group 3` }).waitFor();
   await checkFitness(page);
   await page.getByRole('link', { name: group }).click();
   await page.getByRole('row', { name: 'orders-0 – 2 5 3' }).waitFor();
