@@ -32,17 +32,9 @@ for (let order = 81_734; order < 81_860; order++) {
 
 await mkdir(folder, { recursive: true });
 
-const queue = await look(node, '/queues/%2F/orders.dead', { theme: 'light' });
-await queue.page.getByRole('row').nth(3).click();
-await queue.page.locator('.panel pre').waitFor();
-await queue.page.mouse.move(0, 0);
-await queue.page.screenshot({ path: `${folder}/queue.png` });
-await queue.context.close();
-
-await node.end();
-
 const nodes = await TestNode.startCluster(3, () => [], demoProgram);
 const [mq1] = nodes as [TestNode];
+process.env.POSTHORN_RELEASE = '1.4.0';
 const endWorker = startDemoWorker(mq1);
 const endTraffic = await startDemoTraffic(nodes);
 // The charts need a past, and the backlog of invoices time to become a problem.
@@ -50,6 +42,16 @@ await until(
   async () => (await mq1.ask<{ code: string }[]>('GET', 'problems')).some(one => one.code === 'growing'),
   180_000,
 );
+
+const queue = await look(node, '/queues/%2F/orders.dead', { theme: 'light' });
+await queue.page.getByRole('row').nth(3).click();
+await queue.page.locator('.panel pre').waitFor();
+await queue.page.locator('.figures b', { hasText: '52' }).waitFor();
+await queue.page.mouse.move(0, 0);
+await queue.page.screenshot({ path: `${folder}/queue.png` });
+await queue.context.close();
+
+await node.end();
 
 const overview = await look(mq1, '/');
 await overview.page.locator('.plot svg').first().waitFor();
@@ -82,6 +84,7 @@ await flow.page.screenshot({ path: `${folder}/flow.png` });
 await flow.context.close();
 
 const picture = await see(mq1, '/supervision', { width: 1440 });
+await picture.setViewportSize({ width: 1440, height: 960 });
 await card(picture, '12 customer actors').click();
 await panel(picture).locator('section > pre').first().waitFor();
 await picture.screenshot({ path: `${folder}/supervision.png` });
