@@ -11,6 +11,7 @@ export const isRepeat = (path: string, body: object): boolean => openKeys.has(pa
  */
 export async function postOnce<T>(path: string, body: object, isPending?: (reply: T) => boolean): Promise<T> {
   const request = path + JSON.stringify(body);
+  const wasOpen = openKeys.has(request);
   // Pages without TLS have no crypto.randomUUID.
   const key = openKeys.get(request) ?? crypto.getRandomValues(new Uint32Array(4)).join('-');
   openKeys.set(request, key);
@@ -24,6 +25,8 @@ export async function postOnce<T>(path: string, body: object, isPending?: (reply
     const lacksKeys = error.status === 503 && error.reason.includes('Idempotency-Key');
     if (!lacksKeys && (error.status < 400 || error.status >= 500))
       throw new ApiError(error.status, `${error.reason}. If you send the same again, it takes effect only once.`);
+    // A refused repetition says nothing about the first attempt.
+    if (wasOpen && !lacksKeys) throw error;
     openKeys.delete(request);
     if (lacksKeys) return askExact('POST', path, body);
     throw error;

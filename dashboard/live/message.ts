@@ -1,6 +1,7 @@
 // Messages as they are looked at: what their octets are, and why they died. Pure, tested without a browser.
 
 import { hex, printable } from '../parts/words';
+import { parseReply } from './exact-json';
 
 export interface Message {
   place: number;
@@ -77,7 +78,7 @@ export function bodyOf(message: Message): Body {
   }
   if (!isCut && /^\s*[[{]/.test(text)) {
     try {
-      const value: unknown = JSON.parse(text);
+      const value = parseReply(text);
       return { kind: 'JSON', line: text.replace(/\s+/g, ' '), text: JSON.stringify(value, null, 2), cutAt };
     } catch {
       // It only looks so.

@@ -1,7 +1,7 @@
 // Sends a durable actor a message, or asks it.
 
 import { useState } from 'preact/hooks';
-import { postOnce } from '../app/keyed-post';
+import { isRepeat, postOnce } from '../app/keyed-post';
 import { Failure } from '../parts/failure';
 import { Fields } from '../parts/fields';
 import { closeSheet, Sheet } from '../parts/sheet';
@@ -31,7 +31,7 @@ function ReplyBody({ of: { answered, type, body } }: { of: Outcome }) {
 export function ActorMessage({ to, asks }: { to: string; asks?: boolean }) {
   const kinds = useKinds();
   const [name, setName] = useState(to);
-  const [reply, setReply] = useState<(Outcome & { run: string }) | null>(null);
+  const [reply, setReply] = useState<(Outcome & { run: string; repeats: boolean }) | null>(null);
   const ofKind = kinds.value?.find(kind => name.startsWith(`${kind.name}/`));
   const message = useMessage(ofKind, Object.keys(ofKind?.messages ?? {}));
   return (
@@ -41,13 +41,12 @@ export function ActorMessage({ to, asks }: { to: string; asks?: boolean }) {
       isReady={!!message.type && !name.endsWith('/')}
       run={async () => {
         setReply(null);
-        const came = await postOnce<Outcome>(
-          `/api/actors/${asks ? 'ask' : 'send'}`,
-          { name, ...message.read() },
-          one => !!asks && !one.answered,
-        );
-        if (!asks) return `${message.type} was sent to ${shortened(name)}`;
-        setReply({ ...came, run: ofKind?.input ? name : '' });
+        const path = `/api/actors/${asks ? 'ask' : 'send'}`;
+        const body = { name, ...message.read() };
+        const repeats = isRepeat(path, body);
+        const came = await postOnce<Outcome>(path, body, one => !!asks && !one.answered);
+        if (!asks) return `${message.type} was sent to ${shortened(name)}${repeats ? ', once in all' : ''}`;
+        setReply({ ...came, repeats, run: ofKind?.input ? name : '' });
         return null;
       }}
     >
@@ -73,6 +72,7 @@ export function ActorMessage({ to, asks }: { to: string; asks?: boolean }) {
       {reply && (
         <Reply title={reply.answered ? (reply.type === 'posthorn.error' ? 'Error' : 'Reply') : 'No reply yet'}>
           <ReplyBody of={reply} />
+          {reply.repeats && <p class="hint">This repeated an earlier request that had no reply. Both count as one.</p>}
           {reply.run && (
             <a href={runLink(reply.run)} onClick={closeSheet}>
               See the run

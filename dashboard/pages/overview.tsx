@@ -16,7 +16,7 @@ import { onChosenNode, onNode } from '../parts/node';
 import { actorName, headline, summary, tell } from '../parts/problem';
 import { RangeSwitch } from '../parts/range';
 import { Shape } from '../parts/shapes';
-import { Failed, Loading } from '../parts/states';
+import { Failed, Loading, Stale } from '../parts/states';
 import { Timeline } from '../parts/timeline';
 import { bytes, count, counted, duration, micros, rate, shortened } from '../parts/words';
 import { EmptyBin } from './bin-sheets';
@@ -108,13 +108,14 @@ function About() {
 }
 
 function OpenRuns() {
-  const { value } = usePath<{ workflows: { runs: Record<string, Count> }[] }>(
+  const { value, error } = usePath<{ workflows: { runs: Record<string, Count> }[] }>(
     `/api/workflows?${nodeQuery.value}`,
     10_000,
   ).answer.value;
   const open = value?.workflows.flatMap(({ runs }) => [runs.running!, runs.compensating!]) ?? [];
   const sum = open.reduce((all, one) => all + one.count, 0);
   return (
+    !error &&
     open.length > 0 && (
       <>
         <a href="/workflows">
@@ -206,7 +207,8 @@ function Charts() {
   const start = all.reduce((last, one, index) => (index && one.at - all[index - 1]!.at > gapMs ? index : last), 0);
   const from = useMemo(() => (all.at(-1)?.at ?? Date.now()) - spanMs, [range]);
   const path = `/api/health/history?${nodeQuery.value}&from=${from}${isLive ? '' : `&step=${stepMs}`}`;
-  const history = usePath<History>(path, isLive ? spanMs : 30_000).answer.value.value;
+  const polled = usePath<History>(path, isLive ? spanMs : 30_000).answer.value;
+  const history = polled.value;
   const notes = history?.at?.filter(at => !isLive || at < (all[start]?.at ?? 0)).length ?? 0;
   const since = (what: keyof History, seen: (number | null)[]) => {
     const past = history?.[what]?.slice(0, notes) ?? [];
@@ -238,6 +240,7 @@ function Charts() {
   };
   return (
     <div class="charts">
+      {!isLive && <Stale of={polled} />}
       {counters('Turns per second', [
         ['turns', 'all', 'accent'],
         ['failed_turns', 'failed', 'bad'],

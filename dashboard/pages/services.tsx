@@ -1,8 +1,11 @@
 // The list of services.
 
+import { useState } from 'preact/hooks';
+import { ask } from '../app/api';
 import { link, names } from '../app/router';
-import { usePath } from '../live/polled';
+import { usePoll } from '../live/polled';
 import { type Service, useKindLoads } from '../live/services';
+import { Incomplete } from '../parts/node';
 import { Shape } from '../parts/shapes';
 import { Answer, Command, Empty } from '../parts/states';
 import { shortened } from '../parts/words';
@@ -16,6 +19,12 @@ export function Services() {
 
 function ServiceList() {
   const loads = useKindLoads();
+  const [warnings, onWarnings] = useState<string[]>([]);
+  const { answer } = usePoll(
+    signal => ask<Service[]>('GET', '/api/services', undefined, { signal, onWarnings }),
+    'services',
+    2000,
+  );
   const rowOf = (service: Service) => ({
     Service: <a href={link('services', service.name)}>{shortened(service.name)}</a>,
     'Runs in': (
@@ -31,7 +40,8 @@ function ServiceList() {
       <div class="bar">
         <h1>Services</h1>
       </div>
-      <Answer of={usePath<Service[]>('/api/services', 2000).answer.value}>
+      <Incomplete warnings={warnings} />
+      <Answer of={answer.value}>
         {all =>
           all.length > 0 ? (
             <div class="run">

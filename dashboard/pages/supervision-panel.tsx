@@ -1,7 +1,7 @@
 // One actor: why it fails, on which message, and what can be done.
 
 import { useMemo } from 'preact/hooks';
-import { apiPath } from '../app/api';
+import { apiPath, askExact } from '../app/api';
 import { useKey } from '../app/keys';
 import { link } from '../app/link';
 import { useOrder } from '../app/orders';
@@ -9,7 +9,7 @@ import { isAdministrator, may } from '../app/session';
 import { isNarrow } from '../app/settings';
 import { bodyOf, type Message as MessageRow } from '../live/message';
 import { activityOf } from '../live/names';
-import { usePath } from '../live/polled';
+import { usePath, usePoll } from '../live/polled';
 import type { Actor } from '../live/protocol';
 import { useWatched, watchOne } from '../live/stores';
 import { Act, Open } from '../parts/act';
@@ -290,8 +290,11 @@ function State({ path }: { path: string }) {
   const durable = /^\/actors\/([^/]+)\/([^/]+)$/.exec(path);
   const isDurable = durable !== null && durable[1] !== 'clients' && !activityOf(path);
   const name = isDurable ? `${readableRaw(durable[1])}/${readableRaw(durable[2])}` : '';
-  const answer = usePath<Known>(
-    isDurable && may('read', '/', name) ? `/api/actors/state?${new URLSearchParams({ name })}` : null,
+  const answer = usePoll<Known>(
+    isDurable && may('read', '/', name)
+      ? signal => askExact('GET', `/api/actors/state?${new URLSearchParams({ name })}`, undefined, { signal })
+      : null,
+    name,
     2000,
   );
   const known = answer.answer.value.value;

@@ -2,6 +2,7 @@
 
 import { link } from '../app/link';
 import { usePath } from '../live/polled';
+import { Stale } from '../parts/states';
 import { count, printable, rate } from '../parts/words';
 import { ownName, pathOn, type Topic } from '../picture/tree';
 import type { Box, Edge } from './flow-layout';
@@ -11,8 +12,8 @@ const readers: Record<string, string> = { consumer: 'Consumers', consumer_group:
 
 export function TopicFacts({ topic: { vhost, name, partitions }, node }: { topic: Topic; node: string }) {
   const query = new URLSearchParams({ role: 'topic', name });
-  const map = usePath<{ boxes: Box[]; edges: Edge[] }>(`/api/flow?${query}`, 2000).answer.value.value;
-  const { boxes = [], edges = [] } = map ?? {};
+  const map = usePath<{ boxes: Box[]; edges: Edge[] }>(`/api/flow?${query}`, 2000).answer.value;
+  const { boxes = [], edges = [] } = map.value ?? {};
   const own = boxes.findIndex(box => box.role === 'topic' && box.name === name && box.vhost === vhost);
   const neighbours = edges
     .filter(edge => edge.from === own || edge.to === own)
@@ -22,6 +23,7 @@ export function TopicFacts({ topic: { vhost, name, partitions }, node }: { topic
     });
   return (
     <>
+      <Stale of={map} />
       <section>
         <h3>Partitions on this node</h3>
         <p>

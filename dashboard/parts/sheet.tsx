@@ -22,6 +22,8 @@ export function closeSheet(): void {
 /** Stands once in the page. The browser gives the focus back to where it was. */
 export function SheetPlace() {
   const dialog = useRef<HTMLDialogElement>(null);
+  // A selection that is dragged out of a field also ends in a click on the backdrop.
+  const pressed = useRef<EventTarget | null>(null);
   const content = shown.value?.content;
   useLayoutEffect(() => {
     const element = dialog.current;
@@ -37,14 +39,20 @@ export function SheetPlace() {
     }
   }, [content]);
   return (
-    // biome-ignore lint/a11y/useKeyWithClickEvents: Escape closes a dialog by itself
     <dialog
       ref={dialog}
       class="sheet"
       aria-labelledby="sheet-title"
       onClose={() => dialog.current?.open || closeSheet()}
+      onPointerDown={event => {
+        pressed.current = event.target;
+      }}
+      onKeyDown={event => {
+        // A held key would send the form again after each reply.
+        if (event.key === 'Enter' && event.repeat) event.preventDefault();
+      }}
       onClick={event => {
-        if (event.target === dialog.current) closeSheet();
+        if (event.target === dialog.current && pressed.current === dialog.current) closeSheet();
       }}
     >
       {content}

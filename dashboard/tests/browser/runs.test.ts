@@ -100,6 +100,7 @@ test('a request takes effect once after a lost response or a double click, and a
   await page.getByRole('alert').getByText('takes effect only once').waitFor();
   await button(page, 'Ask add').click();
   await reply.getByText('1', { exact: true }).waitFor();
+  await reply.getByText('Both count as one').waitFor();
   await button(page, 'Ask add').hover();
   await page.mouse.down({ clickCount: 2 });
   await page.mouse.up({ clickCount: 2 });
