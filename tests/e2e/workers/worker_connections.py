@@ -184,3 +184,32 @@ def test_an_entry_without_write_stops_its_run(t):
         entry = {"e": "started", "step": 1, "kind": kind, "name": "vault", "type": "add", "routingKey": "", "body": b"{}"}
         served.result(served.expect("task"), verdict="waiting", entries=[entry])
         poll(f"the run stops at its {kind}", lambda run=f"order/{kind}": "write access to" in str(client.request(run, "posthorn.steps")))
+
+
+def test_workers_are_in_the_tree_and_only_a_lost_one_fails(t):
+    node = t.node()
+    api = door(node)
+
+    def wait_listed(*names):
+        poll(f"the tree has {names}", lambda: {one["path"] for one in api.ask("GET", "actors") if one["kind"] == "worker"}
+             == {f"/workers/shop@{name}" for name in names})
+
+    drained, lost = worker(t, node, SHOP, name="a/b"), worker(t, node, SHOP, name="a/b")
+    wait_listed("a%2Fb", "a%2Fb~2")
+    drained.send({"t": "drain"}, {"t": "nonsense"})
+    wait_listed("a%2Fb~2")
+    lost.close()
+    logged(node, "/workers/shop@a%2Fb~2 failed: the worker was lost")
+
+    def failed():
+        return [(one["path"], one["count"]) for one in api.ask("GET", "actors/events") if one["kind"] == "failed"]
+
+    poll("the loss is recorded", failed)
+    equal(failed(), [("/workers/shop@a%2Fb~2", 1)])
+    for command in ("restart?path=/workers/shop@c", "restart?path=/workers", "kill?path=/workers/shop@c"):
+        client = worker(t, node, SHOP, name="c")
+        wait_listed("c")
+        poll("its actor runs", lambda: api.ask("GET", "actors/show?path=/workers/shop@c")["state"] == "running")
+        api.ask("POST", f"actors/{command}", None, 204)
+        ends_with(client, "killed or restarted")
+        wait_listed()
