@@ -345,7 +345,6 @@ void broker::listen_to_actors() {
   };
   node.on_watch = [this] {
     runtime_->numbers.watch();
-    if (settings_.simulated == nullptr) runtime_->history.watch(*this);
     watch_clock();
     sweep_bin(*this);
     if (offers_scram()) ensure_scram_key();

@@ -46,7 +46,7 @@ public:
     std::array<float, names.size()> figures{};
   };
 
-  // The broker calls this about once a second.
+  // `load_history` calls this at the start and at each tick. It may wait for the registry of durable actors.
   void watch(const broker& node);
   // Returns the samples from this time on, the oldest first.
   [[nodiscard]] std::vector<note> since(std::int64_t from) const;

@@ -84,6 +84,7 @@ load_history::load_history(const broker& node, health_history& health)
 
 void load_history::start() {
   restore();
+  health_.watch(node_);
   thread_ = std::thread{[this] { run(); }};
 }
 
@@ -109,6 +110,7 @@ void load_history::run() {
     const auto tick = context.clock.date() / load_tick_ms;
     if (tick == before / load_tick_ms && !is_last) continue;
     try {
+      if (!is_last) health_.watch(node_);
       sample(is_last ? tick : tick - 1);
       if (is_last || file_.is_due()) save();
     } catch (...) {
