@@ -6,7 +6,6 @@
 #include "base/json_text.hpp"
 #include "broker/broker.hpp"
 #include "broker/interfaces/metadata_log.hpp"
-#include "broker/interfaces/other_nodes.hpp"
 #include "broker/queues/queue.hpp"
 #include "broker/queues/vhost.hpp"
 #include "durable/actor_registry.hpp"
@@ -355,18 +354,6 @@ struct client::state : std::enable_shared_from_this<client::state> {
                          });
   }
 
-  // A program declares its queues at each start, and must be able to start while another node is down.
-  [[nodiscard]] bool is_declared_on_down_node(const posthorn::declare_queue& command) const {
-    const auto where = node.context().actors_vhost.lock()->snapshot();
-    const auto* const found = where->find_queue(command.name);
-    if (found == nullptr || !(*found)->port) return false;
-    const auto& queue = **found;
-    if (!queue.durable || queue.auto_delete || queue.owner || queue.arguments != command.arguments)
-      return false;
-    const auto& port = port_of(queue);
-    return port.remote_home && !port.is_replicated() && !node.context().others->is_up(*port.remote_home);
-  }
-
   void on_reply(reply& what) {
     if (what.token == deadlines_token) return on_deadline();
     if (what.token == unblock_token) return blocked.retry();
@@ -457,7 +444,6 @@ std::future<result<void>> client::declare_queue(std::string_view name, const mai
   std::string arguments;
   encode_table(arguments_of(rules), arguments);
   command.arguments = arguments.substr(4);  // without its length
-  if (state_->is_declared_on_down_node(command)) return at_once<void>({});
   return state_->change(std::move(command));
 }
 

@@ -1,6 +1,5 @@
 """A program around `posthorn::run` joins and leaves a cluster: docs/running-services.md."""
 from cluster_harness import cluster
-from examples import program
 from harness import equal, poll, require
 from run_service import WITH_TOKEN, greet, greeter, hooks
 from service_api import command
@@ -31,15 +30,3 @@ def test_the_service_starts_again_after_a_join_and_a_leave(t):
     poll("it runs alone", lambda: hooks(second).count("stop") == 3 and second.healthy(), 60)
     equal(greet(second)["count"], 1)
     equal([each.terminate()[0] for each in group], [0, 0])
-
-
-def test_a_node_starts_while_the_node_of_a_declared_queue_is_down(t):
-    group = cluster(t, 0, start=False)
-    first = group.add(binary=program(t, "booking"))
-    first.listed = []
-    first.start(30)
-    others = [group.add(binary=first.binary) for _ in range(2)]
-    group.start()
-    first.terminate()
-    others[0].terminate()
-    others[0].start(60)
