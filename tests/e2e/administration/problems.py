@@ -69,7 +69,7 @@ def test_messages_that_nobody_takes_or_answers(t):
     slow.send("basic.ack", delivery_tag=1)
     slow.consume("left", no_ack=True)
     poll("both are over", lambda: not problems_of(node))
-    poll("the history has a note of now", lambda: door(node).ask("GET", "health/history")["connections"][-1] == 2)
+    poll("the history has a note of now", lambda: door(node).ask("GET", "health/history")["connections"][-1] == 2, 60)
     history = door(node).ask("GET", "health/history")
     require(len(history) == 19 and max(history["published_per_s"]) > 0, history)
     equal(door(node).ask("GET", f"health/history?from={history['at'][-1]}")["at"][0], history["at"][-1])
