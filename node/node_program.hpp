@@ -6,6 +6,7 @@
 #include "base/result.hpp"
 #include "node/config/settings.hpp"
 
+#include <cstdint>
 #include <functional>
 #include <memory>
 #include <string>
@@ -29,6 +30,8 @@ struct node_program {
   program_description description{};
   // Runs before the node accepts clients. A member of a cluster calls it again after `overloaded` or `unreachable`.
   std::function<result<void>(const node_handles&)> start = [](const node_handles&) { return result<void>{}; };
+  // Runs when the node accepts clients. It gets the ports of AMQP and HTTP.
+  std::function<void(std::uint16_t, std::uint16_t)> ready = [](std::uint16_t, std::uint16_t) {};
   // Runs once before the node stops, if `start` was called.
   std::function<void()> stop = [] {};
 

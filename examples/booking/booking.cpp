@@ -1,10 +1,12 @@
 // A booking saga as one function. Its payments are made by pay.py, and book.js calls it over HTTP.
 #include "booking.capnp.h"
+#include "examples/short_arguments.hpp"
 
 #include <posthorn/slim/run.hpp>
 #include <posthorn/slim/workflow_kind.hpp>
 
 #include <cstdint>
+#include <iostream>
 #include <string>
 
 namespace {
@@ -57,7 +59,12 @@ int main(int argc, char** argv) {
   std::uint32_t attempts = 5;
   const posthorn::run_options options{
       .settings = {posthorn::app_setting("card_attempts", attempts, "attempts of a payment").between(1, 100)},
-      .defaults = {{"node.data_dir", "booking-data"}, {"access.strict_sends", "true"}}};
+      .defaults = {{"node.data_dir", "booking-data"},
+                   {"access.strict_sends", "true"},
+                   {"amqp.listen", "127.0.0.1:5672"},
+                   {"http.listen", "127.0.0.1:15672"}},
+      .on_ready = [](posthorn::node_ports) { std::cout << "bookings are open" << std::endl; }};
   const auto make_service = [&] { return tickets(attempts); };
-  return posthorn::run(argc, argv, make_service, options);
+  return example::run(argc, argv, {"--data-dir=", "--amqp=127.0.0.1:", "--http=127.0.0.1:"}, make_service,
+                      options);
 }

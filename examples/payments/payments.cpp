@@ -1,8 +1,10 @@
 // Each record of a Kafka topic is one turn of the account that its key names. See README.md.
+#include "examples/short_arguments.hpp"
 #include "payments.capnp.h"
 
 #include <posthorn/slim/run.hpp>
 
+#include <iostream>
 #include <string>
 
 namespace {
@@ -25,8 +27,13 @@ void on_payment(posthorn::turn<Account>& t, Payment::Reader payment) {
 
 int main(int argc, char** argv) {
   const auto accounts = posthorn::durable<Account>("account").on<Payment>(on_payment);
-  return posthorn::run(argc, argv, posthorn::service("payments").shards(8).with(accounts),
-                       {.defaults = {{"node.data_dir", "payments-data"},
-                                     {"access.strict_sends", "true"},
-                                     {"kafka.listen", "127.0.0.1:9092"}}});
+  const posthorn::run_options options{
+      .defaults = {{"node.data_dir", "payments-data"},
+                   {"access.strict_sends", "true"},
+                   {"amqp.listen", "127.0.0.1:0"},
+                   {"http.listen", "127.0.0.1:15672"},
+                   {"kafka.listen", "127.0.0.1:9092"}},
+      .on_ready = [](posthorn::node_ports) { std::cout << "accounts are open" << std::endl; }};
+  return example::run(argc, argv, {"--data-dir=", "--kafka=127.0.0.1:", "--http=127.0.0.1:"},
+                      posthorn::service("payments").shards(8).with(accounts), options);
 }

@@ -1,4 +1,5 @@
 // Each MQTT device has a durable actor, "device/<serial number>", which its first reading creates. See README.md.
+#include "examples/short_arguments.hpp"
 #include "telemetry.capnp.h"
 
 #include <posthorn/slim/node.hpp>
@@ -6,6 +7,7 @@
 
 #include <algorithm>
 #include <chrono>
+#include <iostream>
 #include <string>
 #include <string_view>
 
@@ -80,10 +82,19 @@ posthorn::result<void> bind_intake(posthorn::node& node) {
   return node.bind("intake/readings", "amq.topic", "readings.*");
 }
 
+void print_addresses(posthorn::node_ports ports) {
+  std::cout << "MQTT devices publish to mqtt://127.0.0.1:" << ports.amqp << '\n';
+  std::cout << "devices are waited for at amqp://guest:guest@127.0.0.1:" << ports.amqp << std::endl;
+}
+
 }  // namespace
 
 int main(int argc, char** argv) {
-  return posthorn::run(argc, argv, fleet(),
-                       {.defaults = {{"node.data_dir", "telemetry-data"}, {"access.strict_sends", "true"}},
-                        .on_start = bind_intake});
+  const posthorn::run_options options{.defaults = {{"node.data_dir", "telemetry-data"},
+                                                   {"access.strict_sends", "true"},
+                                                   {"amqp.listen", "127.0.0.1:5672"},
+                                                   {"http.listen", "127.0.0.1:0"}},
+                                      .on_start = bind_intake,
+                                      .on_ready = print_addresses};
+  return example::run(argc, argv, {"--data-dir=", "--amqp=127.0.0.1:"}, fleet(), options);
 }

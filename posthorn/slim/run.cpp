@@ -52,6 +52,14 @@ public:
     }
   }
 
+  void ready(node_ports ports) {
+    try {
+      if (options_.on_ready) options_.on_ready(ports);
+    } catch (...) {
+      node_->broker().context().log(log_severity::error, "on_ready has failed: " + current_exception_text());
+    }
+  }
+
   void stop() {
     try {
       if (is_added_ && options_.on_stop) options_.on_stop();
@@ -100,9 +108,11 @@ int run(int argc, const char* const* argv, const std::function<result<service>()
     return to_int(exit_code::internal);
   }
   detail::service_host host{make_service, options};
+  const auto ready = [&host](std::uint16_t amqp, std::uint16_t http) { host.ready({amqp, http}); };
   return run_program(argc, argv,
                      {.description = {name, options.version, std::move(*added), options.defaults},
                       .start = [&host](const node_handles& handles) { return host.start(handles); },
+                      .ready = ready,
                       .stop = [&host] { host.stop(); },
                       .prepare = [&host](const settings& chosen) { return host.prepare(chosen); },
                       .serve = [&host](const worker_settings& wanted) { return host.serve(wanted); },

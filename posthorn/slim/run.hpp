@@ -16,6 +16,7 @@
 #include "posthorn/slim/app_setting.hpp"
 #include "posthorn/slim/service.hpp"
 
+#include <cstdint>
 #include <functional>
 #include <map>
 #include <string>
@@ -25,6 +26,12 @@ namespace posthorn {
 
 // A program that uses it in `on_start` includes posthorn/slim/node.hpp.
 class node;
+
+// The ports on which a node listens. The system chooses them if the settings say 0.
+struct node_ports {
+  std::uint16_t amqp = 0;  // It also serves workers.
+  std::uint16_t http = 0;  // for the API and the dashboard
+};
 
 // What a program has besides its service.
 struct run_options {
@@ -39,6 +46,8 @@ struct run_options {
   // calls it again after `overloaded` or `unreachable`, and while another member is down.
   // A worker has no node, and does not call it.
   std::function<result<void>(node&)> on_start{};
+  // Runs when the node accepts clients, and must return soon. An exception is logged. A worker does not call it.
+  std::function<void(node_ports)> on_ready{};
   // Runs once before the node stops or restarts, also after a failed `on_start`. It must end all use of the node, within
   // about 3 seconds. A worker does not call it.
   std::function<void()> on_stop{};

@@ -19,8 +19,8 @@ def test_a_saga_with_a_python_worker_answers_a_javascript_caller(t):
     amqp, http = free_port(), free_port()
 
     def start():
-        service = running(t, program(t, "booking"), *node_options(f"{t.directory}/data", amqp, http))
-        service.wait_for("the node is ready")
+        service = running(t, program(t, "booking"), f"{t.directory}/data", amqp, http)
+        service.wait_for("bookings are open")
         return service
 
     def spawn(*command):

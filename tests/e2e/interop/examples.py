@@ -68,7 +68,7 @@ class telemetry:
     def __init__(self, t, program):
         self.out_path = os.path.join(t.directory, "telemetry.out")
         with open(self.out_path, "wb") as out:
-            self.process = subprocess.Popen([program, *node_options(os.path.join(t.directory, "devices"))], stdout=out,
+            self.process = subprocess.Popen([program, os.path.join(t.directory, "devices"), "0"], stdout=out,
                                             stderr=subprocess.STDOUT, stdin=subprocess.DEVNULL)
         poll("telemetry listens", lambda: self.process.poll() is not None or self.listens(), 30, 0.01)
         require(self.listens(), self.output())
