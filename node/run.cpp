@@ -171,7 +171,7 @@ public:
     if (const auto code = start_program()) return to_int(*code);
     if (const auto code = start_amqp(); code != exit_code::ok) return to_int(code);
     announce();
-    if (has_started_program_) program_.ready(amqp_->port(), http_->port());
+    if (has_started_program_) program_.ready(amqp_->port(), http_->endpoints().at(0).port());
     asio::post(outside_, [this] { watch_idle_memory(); });
     stop_request_.wait();
     return to_int(stop());
