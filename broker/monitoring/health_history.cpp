@@ -87,7 +87,7 @@ saved_health::row health_row_of(std::span<const health_history::note> notes) {
 void health_history::watch(const broker& node) {
   constexpr std::size_t syncs = 4, sync_time = 5;
   const auto now = node.context().now();
-  noted_at_ = std::min(noted_at_, now);  // The cluster may have set the node's time back.
+  noted_at_ = std::min(noted_at_, now);            // The cluster may have set the node's time back.
   if (now - noted_at_ < interval_ms / 10) return;  // The first tick may follow the start at once.
   const auto seconds = static_cast<double>(now - std::exchange(noted_at_, now)) / 1000;
   auto figures = health_totals(node);

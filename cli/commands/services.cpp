@@ -179,7 +179,7 @@ void add_services(CLI::App& app, command_context& context) {
         ->option_text(" ");
     return verb;
   };
-  add_named("show", "Show a service's kinds, failures, and the releases that can stop", run_services_show);
+  add_named("show", "Show a service's kinds, releases and failures", run_services_show);
   const auto [use, used] = add_named("use", "Make a release current, as for a rollback", run_services_use);
   use->add_option("RELEASE", used->release, "As listed by `posthorn services show`")
       ->required()
