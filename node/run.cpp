@@ -171,7 +171,6 @@ public:
     if (const auto code = start_program()) return to_int(*code);
     if (const auto code = start_amqp(); code != exit_code::ok) return to_int(code);
     announce();
-    if (has_started_program_) program_.ready(amqp_->port(), http_->endpoints().at(0).port());
     asio::post(outside_, [this] { watch_idle_memory(); });
     stop_request_.wait();
     return to_int(stop());
@@ -405,6 +404,8 @@ private:
     status_.attach(*broker_, amqp_.get(), &peers_);  // /healthz says "ok" from here on
     http_->use_tls(amqp_->tls());  // the same as on the port of AMQP, if the files changed meanwhile
     is_starting_ = false;
+    // Scripts may expect the output of the program first.
+    if (has_started_program_) program_.ready(amqp_->port(), http_->endpoints().at(0).port());
     announce_ready(settings_, doors, log_);
     start_.end();
   }

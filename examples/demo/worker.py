@@ -1,5 +1,6 @@
 """The demo's worker. Each record of the Kafka topic "reviews" is one turn of the actor "rating/SHOW"."""
 
+import argparse
 import logging
 
 import posthorn
@@ -21,5 +22,6 @@ class Rating:
 
 
 if __name__ == "__main__":
+    argparse.ArgumentParser(description=__doc__).parse_args()
     logging.basicConfig(level=logging.INFO, format="%(message)s")
     posthorn.serve("ratings", [Rating], shards=3, name="rater")
