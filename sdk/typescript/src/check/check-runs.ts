@@ -63,7 +63,7 @@ class Checker {
     const { stopReason, versions } = await checkReplay(workflow, run);
     if (isOpen(run)) for (const [change, version] of versions) this.#count(kind, change, version);
     if (stopReason === undefined) this.#report.passedCount++;
-    else this.#report.stopping.push({ run: run.name, reason: stopReason.replace(/\n\s*/g, ' ') });
+    else this.#report.stopping.push({ run: run.name, reason: oneLine(stopReason) });
   }
 
   finish(failure?: string): DeployReport {
@@ -76,4 +76,9 @@ class Checker {
     const key = [workflow, change, String(version).padStart(16)].join('\0');
     this.#versions.set(key, { workflow, change, version, runs: (this.#versions.get(key)?.runs ?? 0) + 1 });
   }
+}
+
+/** Joins a reason and its stack trace as the node does. */
+function oneLine(reason: string): string {
+  return reason.replaceAll('\n    at ', ' | at ').replace(/\n\s*/g, ' ');
 }

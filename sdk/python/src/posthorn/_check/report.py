@@ -62,4 +62,4 @@ class DeployReport:
 
 
 def one_line(text: str) -> str:
-    return re.sub(r"[\x00-\x1f\x7f-\x9f]\s*", " ", text)
+    return re.sub(r"[\x00-\x1f\x7f-\x9f]\s*", " ", text.replace("\n    at ", " | at "))
