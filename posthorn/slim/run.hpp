@@ -33,7 +33,7 @@ struct node_ports {
   std::uint16_t http = 0;  // for the API and the dashboard
 };
 
-// What a program has besides its service.
+// These options add settings and hooks to a service.
 struct run_options {
   // `--version` prints it before the version of Posthorn.
   std::string version{};
