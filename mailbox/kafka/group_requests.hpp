@@ -2,6 +2,7 @@
 #pragma once
 
 #include "mailbox/kafka/error_code.hpp"
+#include "mailbox/kafka/transaction_requests.hpp"
 
 #include <cstdint>
 #include <optional>
@@ -81,11 +82,14 @@ struct group_commit {
   std::vector<topic_offsets> offsets{};
   member_identity member{};
   std::int32_t generation = -1;
+  // If this is set, the offsets take effect when the transaction commits. Member and generation are then optional.
+  std::optional<transaction_sender> transaction{};
 };
 
 // Answers with `group.offsets`, in the order of the request. An offset that was never committed is -1.
 struct group_read_offsets {
   std::optional<std::vector<topic_offsets>> partitions{};  // nullopt asks for all committed offsets.
+  bool requires_stable = false;  // A partition with an offset in an open transaction gets error 88.
 };
 
 // Answers like `group_commit`.
