@@ -14,6 +14,7 @@
 #include "broker/auth/password_checker.hpp"
 #include "broker/catalog/vhost_keys.hpp"
 #include "broker/interfaces/actor_directory.hpp"
+#include "broker/interfaces/leader_calls.hpp"
 #include "broker/journal/committer.hpp"
 #include "broker/kafka/reader_threads.hpp"
 #include "broker/limits/quota_registry.hpp"
@@ -95,6 +96,7 @@ struct broker::runtime {
     context.unread = &unread;
     context.quotas = &quotas;
     context.readers = &readers;
+    context.calls = &calls;
     if (simulated == nullptr) return;
     context.simulated = simulated;
     simulated->attach(*system);
@@ -103,6 +105,7 @@ struct broker::runtime {
   }
   // The system waits for the last actor, and actors use the context: so the system goes first.
   ~runtime() {
+    context.calls->stop();
     load.reset();
     unread.stop();
     readers.stop();
@@ -120,6 +123,7 @@ struct broker::runtime {
   std::unique_ptr<span_exporter> exporter;  // ends last, so that it sends the spans of the last turns
   node_config config;
   std::unique_ptr<caf::actor_system> system;
+  leader_calls calls;  // A member of a cluster uses another.
   node_context context;
   node_totals numbers{context};
   health_history history;
@@ -272,6 +276,7 @@ result<void> broker::prepare(const recovered_store& recovered) {
   node.uploads.limit(s.memory_messages_max);
   node.limits.consumer_timeout = s.consumer_timeout;
   node.limits.dead_letter_retry = s.dead_letter_retry;
+  node.transaction_times = s.transactions;
   node.disk_free_min = s.disk_free_min;
   if (node.disk_free_min == 0) {
     node.disk_free_min = std::min(disk_free_default, store_->space(false).disk_size / 20);

@@ -6,6 +6,7 @@
 #include "base/result.hpp"
 #include "broker/fault_plan.hpp"
 #include "broker/log_severity.hpp"
+#include "broker/transaction_settings.hpp"
 
 #include <chrono>
 #include <cstddef>
@@ -82,6 +83,7 @@ struct broker_settings {
   // If set, a client needs write permission on the name of an actor or topic to send to it by the default
   // exchange: docs/access.md.
   bool strict_sends = false;
+  transaction_settings transactions{};
 };
 
 }  // namespace posthorn

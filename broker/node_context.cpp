@@ -7,6 +7,11 @@
 
 namespace posthorn {
 
+bool node_context::members_support_transactions() const noexcept {
+  constexpr std::uint16_t transactions_protocol = 18;
+  return schema == nullptr || schema->protocol() >= transactions_protocol;
+}
+
 bool node_context::members_support_packed_runs() const noexcept {
   constexpr std::uint16_t packed_runs_protocol = 17;
   return schema == nullptr || schema->protocol() >= packed_runs_protocol;

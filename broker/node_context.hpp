@@ -22,6 +22,7 @@
 #include "broker/telemetry/node_stats.hpp"
 #include "broker/telemetry/problems.hpp"
 #include "broker/telemetry/trace_context.hpp"
+#include "broker/transaction_settings.hpp"
 #include "mailbox/queue/mailbox.hpp"
 #include "persist/store.hpp"
 
@@ -90,6 +91,7 @@ class simulation;
 class actor_directory;
 class actor_registry;
 class committer_logic;
+class leader_calls;
 class metadata_log;
 class quota_registry;
 class replication;
@@ -152,9 +154,11 @@ struct node_context {
   std::shared_ptr<committer_port> committer;
   deferred_writes deferred;
   message_trash bin;
-  unread_queues* unread = nullptr;    // fixed before the first queue
-  quota_registry* quotas = nullptr;   // the same
-  reader_threads* readers = nullptr;  // the same
+  unread_queues* unread = nullptr;         // fixed before the first queue
+  quota_registry* quotas = nullptr;        // the same
+  reader_threads* readers = nullptr;       // the same
+  leader_calls* calls = nullptr;           // the same
+  transaction_settings transaction_times;  // the same
   // The committer sets this when more than one mailbox writes, or a vhost does. Then each hands over less at a time, so that
   // none waits long for another's commit.
   std::atomic<bool> is_store_shared{false};
@@ -192,6 +196,8 @@ struct node_context {
   [[nodiscard]] bool members_support_capnp_kinds() const noexcept;
   // The same for the packed histories of runs.
   [[nodiscard]] bool members_support_packed_runs() const noexcept;
+  // The same for atomic transactions over queues, and for Kafka's transactions.
+  [[nodiscard]] bool members_support_transactions() const noexcept;
   // The reason to give a client that asks for one of these, such as "MQTT", too early.
   [[nodiscard]] static refusal needs_upgrade(std::string_view feature);
 

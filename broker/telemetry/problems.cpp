@@ -62,6 +62,7 @@ std::string_view to_string(problem_kind what) noexcept {
     case problem_kind::release_fallback: return "release_fallback";
     case problem_kind::schedule_failing: return "schedule_failing";
     case problem_kind::worker_stuck: return "worker_stuck";
+    case problem_kind::transaction: return "transaction";
   }
   return "unknown";
 }
@@ -92,6 +93,7 @@ std::string remedy_of(const problem& which) {
     case problem_kind::disk: return "posthorn alarms list";
     case problem_kind::quota: return "posthorn limits list";
     case problem_kind::link: return "posthorn links";
+    case problem_kind::transaction: return "posthorn transactions list";
     case problem_kind::encryption: return "posthorn keys list";
     case problem_kind::auth_backend: return "check the provider, and the settings in auth." + which.path;
     case problem_kind::partition:

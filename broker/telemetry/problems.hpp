@@ -59,6 +59,7 @@ enum class problem_kind : std::uint8_t {
   worker_stuck,          // a worker does not end its aborted tasks
   limit_paused,          // calls wait for a call limit that is paused
   schedule_failing,      // a schedule cannot send, or its receiver has refused the last message
+  transaction,           // a transaction is open or in doubt for too long, or has lost a part
 };
 inline constexpr std::array all_problem_kinds{problem_kind::journal,
                                               problem_kind::memory,
@@ -95,7 +96,8 @@ inline constexpr std::array all_problem_kinds{problem_kind::journal,
                                               problem_kind::release_fallback,
                                               problem_kind::worker_stuck,
                                               problem_kind::limit_paused,
-                                              problem_kind::schedule_failing};
+                                              problem_kind::schedule_failing,
+                                              problem_kind::transaction};
 // Returns the enumerator's name, such as "given_up".
 [[nodiscard]] std::string_view to_string(problem_kind) noexcept;
 

@@ -36,6 +36,14 @@ inline constexpr std::uint64_t node_number_max = 4095;
 // A Raft group of a cluster. The schema's has 0; for a mailbox, 0 says that it is not replicated.
 using group_id = strong_id<struct group_tag>;
 
+// A journal of a cluster: that of a Raft group, or a node's own.
+struct journal_key {
+  group_id group{};
+  node_number node{};  // This is 0 unless `group` is 0.
+
+  friend constexpr auto operator<=>(const journal_key&, const journal_key&) = default;
+};
+
 // Ids are unique in a cluster because each holds the number of a node: a mailbox that of its home, a connection or consumer
 // that of the node where the client is. A mailbox's id also says who counted it.
 enum class id_source : std::uint8_t {
