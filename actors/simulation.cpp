@@ -80,6 +80,7 @@ void simulation::note(std::string_view what, std::uint64_t number) {
 void simulation::reached(std::string_view point) {
   if (crashed_) throw simulated_crash{*crashed_};
   note(point, 0);
+  if (on_point_) on_point_(point);
   if (crash_on_ == 0 || point != crash_point_ || --crash_on_ != 0) return;
   crash(std::string{point});
   throw simulated_crash{*crashed_};

@@ -72,6 +72,8 @@ public:
 
   // The node crashes when it comes to this point for the so-manieth time from now on.
   void crash_at(std::string_view point, unsigned on);
+  // The observer is called at each fault point, in the middle of the node's work.
+  void watch_points(std::function<void(std::string_view)> observer) { on_point_ = std::move(observer); }
   // Where it has crashed; nothing of it runs any more.
   [[nodiscard]] const std::optional<std::string>& crashed() const noexcept { return crashed_; }
   // It crashes here and now.
@@ -104,6 +106,7 @@ private:
   std::chrono::nanoseconds now_;  // since 1970, while there is no system
   std::int64_t wall_ahead_ = 0;   // milliseconds
   caf::actor_system* system_ = nullptr;
+  std::function<void(std::string_view)> on_point_;
   std::string crash_point_;
   unsigned crash_on_ = 0;  // 0: nowhere
   std::optional<std::string> crashed_, gave_up_;

@@ -28,6 +28,7 @@ bool process::start() {
   settings.faults.in_cluster = all_.defect;
   settings.log = [this](node_context::severity how, const std::string& line) { on_line(how, line); };
   settings.simulated = &actors_;
+  actors_.watch_points([this](std::string_view point) { all_.note_point(place, point); });
   cluster_settings cluster{.listen = name_at(place) + ":1", .down_after = all_.down_after};
   cluster.groups_per_node = all_.groups_per_node;
   for (std::size_t other = 0; other < all_.machines.size(); ++other)

@@ -35,6 +35,20 @@ bool world::advance(ms limit, const std::function<bool()>& is_done) {
   return false;
 }
 
+std::optional<std::size_t> world::run_to_point(std::string_view point, ms limit) {
+  awaited_point_ = point;
+  point_reached_by_.reset();
+  run_until(limit, [this] { return point_reached_by_.has_value(); });
+  awaited_point_.clear();
+  return point_reached_by_;
+}
+
+void world::note_point(std::size_t place, std::string_view point) {
+  if (point != awaited_point_) return;
+  time.say("== " + name_at(place) + " reaches " + awaited_point_);
+  point_reached_by_ = place;
+}
+
 // Each machine has two threads, and the world's own events are one more.
 bool world::step(ms end) {
   std::array<std::size_t, 2 * (machines_max + 1)> due{};

@@ -108,6 +108,10 @@ public:
   }
   // This one returns false instead of throwing.
   bool advance(ms limit, const std::function<bool()>& is_done);
+  // Runs until a node passes the fault point, and returns its place; nullopt if the time is over first. That node has
+  // finished its current step, and nothing else has run since, so the caller can crash any node there.
+  std::optional<std::size_t> run_to_point(std::string_view point, ms limit);
+  void note_point(std::size_t place, std::string_view point);
   void after(ms delay, task work) { events_.emplace(time.now + delay, std::move(work)); }
 
   // The others run while it waits to be a member.
@@ -139,6 +143,8 @@ private:
   std::vector<std::shared_ptr<process>> processes_;
   std::multimap<ms, task> events_;
   std::size_t steps_at_once_ = 0;
+  std::string awaited_point_;
+  std::optional<std::size_t> point_reached_by_;
 };
 
 }  // namespace posthorn::cluster::simulated
