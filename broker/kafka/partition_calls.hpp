@@ -5,6 +5,7 @@
 
 #include "mailbox/kafka/error_code.hpp"
 #include "mailbox/kafka/log_write.hpp"
+#include "mailbox/kafka/transaction_steps.hpp"
 #include "mailbox/routing/topology.hpp"
 
 #include <functional>
@@ -21,7 +22,7 @@ struct append_batch {
   envelope_ptr batch;  // From `check_batch`.
 };
 
-// Answers with `batches`, `start` and `end`, without waiting for new records.
+// Answers with `batches`, `start`, `stable` and `end`, without waiting for new records.
 struct fetch_batches {
   std::int64_t offset = 0;
   std::uint64_t size_max = 0;
@@ -30,15 +31,17 @@ struct fetch_batches {
   // If it still lives, this is called once, on any thread, when the log grows beyond the answer's `end` or the
   // partition stops running here. That may happen before the answer.
   std::weak_ptr<const std::function<void()>> on_growth{};
-  bool is_browsing = false;  // The records do not count as delivered.
+  bool is_browsing = false;   // The records do not count as delivered.
+  bool is_committed = false;  // The batches end at `stable`, and the answer lists their `aborted` ranges.
 };
 
-// Answers with `offset`, `timestamp`, `epoch`, `start` and `end`.
+// Answers with `offset`, `timestamp`, `epoch`, `start`, `stable` and `end`.
 struct find_offset {
   static constexpr std::int64_t latest = -1, earliest = -2, highest_timestamp = -3;
 
   std::int64_t timestamp = latest;
   std::int32_t current_epoch = -1;
+  bool is_committed = false;  // The search ends at `stable`.
 };
 
 // Answers with `start`, `end`, and as `timestamp` the date at which the first record from this offset on arrived.
@@ -59,8 +62,11 @@ struct delete_before {
   std::int64_t offset = -1;
 };
 
-using partition_request =
-    std::variant<append_batch, fetch_batches, find_offset, find_arrival, find_epoch_end, delete_before>;
+// Answers with `producers`.
+struct list_producers {};
+
+using partition_request = std::variant<append_batch, fetch_batches, find_offset, find_arrival, find_epoch_end,
+                                       delete_before, list_producers>;
 
 struct partition_answer {
   error_code error = error_code::none;
@@ -68,6 +74,9 @@ struct partition_answer {
   std::int64_t start = -1, end = -1;
   std::int32_t epoch = -1;
   std::vector<log_batch> batches{};
+  std::int64_t stable = -1;  // The last stable offset: no record below it belongs to an open transaction.
+  std::vector<aborted_range> aborted{};  // They are sorted by their first offsets.
+  std::vector<producer_description> producers{};
 };
 
 // Calls `then` exactly once, on any thread and perhaps before it returns. The error is `not_leader` if the partition

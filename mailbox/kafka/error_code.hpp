@@ -47,8 +47,13 @@ enum class error_code : std::int16_t {
   policy_violation = 44,
   out_of_order_sequence = 45,
   invalid_producer_epoch = 47,
+  invalid_txn_state = 48,
+  invalid_producer_id_mapping = 49,
+  invalid_transaction_timeout = 50,
+  concurrent_transactions = 51,
   transactional_id_authorization_failed = 53,
   security_disabled = 54,
+  operation_not_attempted = 55,
   storage_error = 56,
   sasl_authentication_failed = 58,
   non_empty_group = 68,
@@ -62,7 +67,10 @@ enum class error_code : std::int16_t {
   fenced_instance_id = 82,
   group_subscribed_to_topic = 86,
   invalid_record = 87,
+  unstable_offset_commit = 88,
+  producer_fenced = 90,
   unknown_topic_id = 100,
+  transactional_id_not_found = 105,
 };
 
 // A record that makes its batch invalid.

@@ -119,10 +119,9 @@ std::optional<failure> check_framing(std::span<const std::byte> batch, const top
 }
 
 std::optional<failure> check_batch_header(const batch_header& header) {
-  if ((header.attributes & batch_header::control) != 0)
-    return invalid_batch("clients cannot write control batches");
-  if ((header.attributes & batch_header::transactional) != 0)
-    return invalid_batch("transactions are not supported");
+  if (header.is_control()) return invalid_batch("clients cannot write control batches");
+  if (header.is_transactional() && header.producer < 0)
+    return invalid_batch("the batch is transactional, but has no producer id");
   if (header.compression() > codec::zstd) return invalid_batch("the batch has an unknown compression");
   if (header.count <= 0 || header.last_offset_delta != header.count - 1)
     return invalid_batch("the batch is empty, or its record count does not match its offsets");
@@ -255,6 +254,22 @@ void append_record(std::string& records, std::int32_t offset_delta, std::int64_t
 envelope_ptr make_batch(const batch_header& header, std::string_view records) {
   if (header.compression() == codec::none) return with_header(header, records);
   return with_header(header, compress(header.compression(), records));
+}
+
+envelope_ptr make_marker(std::int64_t producer, std::int16_t epoch, bool commits, std::int64_t date) {
+  // The key is a version and a type of 16 bits each. The value is a version, and a coordinator epoch of 32 bits.
+  std::string key(4, '\0');
+  key.back() = static_cast<char>(commits);
+  const std::string value(6, '\0');
+  std::string record;
+  append_record(record, 0, 0, key, value);
+  return make_batch({.attributes = batch_header::transactional | batch_header::control,
+                     .base_timestamp = date,
+                     .timestamp_max = date,
+                     .producer = producer,
+                     .producer_epoch = epoch,
+                     .count = 1},
+                    record);
 }
 
 }  // namespace posthorn::kafka

@@ -34,6 +34,8 @@ struct batch_header {
   std::int32_t count = 0;
 
   [[nodiscard]] codec compression() const noexcept { return static_cast<codec>(attributes & codec_mask); }
+  [[nodiscard]] bool is_transactional() const noexcept { return (attributes & transactional) != 0; }
+  [[nodiscard]] bool is_control() const noexcept { return (attributes & control) != 0; }
 };
 
 // `batch` has at least `batch_header_size` bytes.
@@ -91,5 +93,8 @@ void append_record(std::string& records, std::int32_t offset_delta, std::int64_t
                    nullable_bytes key, nullable_bytes value, std::span<const record_header> headers = {});
 // Compresses the records as the header says.
 [[nodiscard]] envelope_ptr make_batch(const batch_header& header, std::string_view records);
+// Returns the control batch that ends a transaction.
+[[nodiscard]] envelope_ptr make_marker(std::int64_t producer, std::int16_t epoch, bool commits,
+                                       std::int64_t date);
 
 }  // namespace posthorn::kafka
