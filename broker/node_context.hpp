@@ -160,9 +160,6 @@ struct node_context {
   reader_threads* readers = nullptr;       // the same
   leader_calls* calls = nullptr;           // the same
   transaction_settings transaction_times;  // the same
-  unread_queues* unread = nullptr;    // fixed before the first queue
-  quota_registry* quotas = nullptr;   // the same
-  reader_threads* readers = nullptr;  // the same
   // The broker sets this before the first queue.
   transaction_service* transaction_manager = nullptr;
   // The committer sets this when more than one mailbox writes, or a vhost does. Then each hands over less at a time, so that
