@@ -90,6 +90,7 @@ class direct_answers;
 class simulation;
 class actor_directory;
 class actor_registry;
+class causal_stamps;
 class committer_logic;
 class leader_calls;
 class metadata_log;
@@ -174,6 +175,7 @@ struct node_context {
   metadata_log* schema = nullptr;
   other_nodes* others = nullptr;
   replication* groups = nullptr;
+  causal_stamps* stamps = nullptr;
   // Whether the queue or exchange of this id lives here.
   [[nodiscard]] bool is_home(mailbox_id id) const noexcept {
     return others == nullptr || home_of(id) == number;
