@@ -29,7 +29,9 @@ LEFT_OUT = {
     "they are about the login back ends of one process": ["token_sessions.", "oauth_logins.", "ldap_logins."],
     "cluster_subscriptions.py runs subscriptions on three nodes": ["subscriptions.", "worker_rights."],
     "each node starts and supervises its own worker processes": ["supervised_processes."],
-    "they have no node": ["scheduler.", "python_package.the_wheel", "languages.the_web_front"],
+    "it counts the commits of one store": ["atomic_commits.a_move_costs"],
+    "cluster_transactions.py repeats them on three nodes": ["atomic_commits.money_", "atomic_commits.a_refused_"],
+    "they have no node": ["atomic_commits.the_audit_", "scheduler.", "python_package.the_wheel", "languages.the_web_front"],
     "they are about the settings, the start or the output of one process": [
         "settings.", "commands.", "operating.", "rabbitmq_tools.", "start.", "transport.mistakes_of_tls_settings", "problems.a_certificate_becomes"],
     "they are about the metrics, the traces or the tree of actors of one process, which are each node's own": [

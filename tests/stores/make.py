@@ -11,6 +11,7 @@ topics_content.py describes topics-N.tar.gz, and amqp10_content.py amqp10-N.tar.
 encrypted-N.tar.gz is like format-N.tar.gz, but encrypted, and both kinds of keys were rotated afterwards. encrypted_topics-N.tar.gz has the topics.
 runs-N.tar.gz has the workflows of runs.cpp, whose program must be beside ACTORS. workers_content.py describes workers-N.tar.gz,
 and controls_content.py controls-N.tar.gz. capnp_content.py describes capnp-N.tar.gz, which needs ledger_node in the build of ACTORS.
+transactions_content.py describes transactions-N.tar.gz, which needs faulty_node in that build.
 """
 import json
 import os
@@ -28,6 +29,7 @@ import links_content
 import protocols_content
 import sample_keys
 import topics_content
+import transactions_content
 import workers_content
 from harness import equal, node, require
 
@@ -57,6 +59,16 @@ def make_filled(prefix, directory, target, fill):
         fill(running)
     finally:
         equal(running.terminate()[0], 0, "an orderly stop")
+    pack(running.data_dir, target)
+
+
+def make_interrupted_commit(faulty_node, directory, target):
+    running = node(faulty_node, directory, environment=transactions_content.FAULT)
+    running.start()
+    try:
+        transactions_content.fill(running)
+    finally:
+        running.stop()
     pack(running.data_dir, target)
 
 
@@ -102,6 +114,8 @@ def main():
                            ("workers", workers_content.fill), ("controls", controls_content.fill),
                            ("capnp", lambda running: capnp_content.fill(ledger_node, running))):
             make_filled(prefix, os.path.join(directory, kind), target.replace("format-", f"{kind}-"), fill)
+        make_interrupted_commit(os.path.join(os.path.dirname(actors), "..", "..", "node", "faulty_node"),
+                                os.path.join(directory, "transactions"), target.replace("format-", "transactions-"))
         os.environ.update(sample_keys.credential(directory, sample_keys.OLD))
         make_whole(prefix, actors, os.path.join(directory, "encrypted"), target.replace("format-", "encrypted-"), is_encrypted=True)
         make_killed(prefix, os.path.join(directory, "encrypted_topics"), target.replace("format-", "encrypted_topics-"),

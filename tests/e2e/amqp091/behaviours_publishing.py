@@ -159,7 +159,7 @@ def test_transactions_27(t):
     channel.publish("", full, b"refused")
     channel.publish("", queue, b"accepted")
     same([("a queue refuses", ask("tx.commit"), refusal(406, "partial tx completion", (90, 20)))])
-    wait_for(watcher, queue, 1)
+    wait_for(watcher, queue, 1 if t.suite.peer else 0)  # RabbitMQ keeps the other queue's part.
     if t.suite.peer:
         return  # RabbitMQ closes the connection over what follows
     # A message whose queue is deleted before the commit has no way any more.

@@ -23,6 +23,7 @@ import links_content  # noqa: E402
 import protocols_content  # noqa: E402
 import sample_keys  # noqa: E402
 import topics_content  # noqa: E402
+import transactions_content  # noqa: E402
 import workers_content  # noqa: E402
 
 
@@ -91,6 +92,13 @@ def test_stored_amqp10_messages_keep_their_bytes_and_modifications(t):
         verified = t.posthorn("verify", directory)
         equal(verified.returncode, 0, verified.stdout + verified.stderr)
         amqp10_content.check(t.node(name))
+
+
+def test_a_stored_transaction_is_finished(t):
+    for name, directory in each_store(t, "transactions"):
+        verified = t.posthorn("verify", directory)
+        equal(verified.returncode, 0, verified.stdout + verified.stderr)
+        transactions_content.check(t.node(name))
 
 
 def test_stored_topics_go_on(t):
