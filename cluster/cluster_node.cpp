@@ -7,6 +7,7 @@
 #include "broker/telemetry/connection_failures.hpp"
 #include "cluster/actors/remote_actors.hpp"
 #include "cluster/adoption/adoptions.hpp"
+#include "cluster/calls/member_calls.hpp"
 #include "cluster/clock/clock_watch.hpp"
 #include "cluster/consensus/schema_replica.hpp"
 #include "cluster/discovery/discovery.hpp"
@@ -86,6 +87,7 @@ public:
     node.incarnation = links_->self().incarnation;
     node.schema = &schema_->for_actors();
     node.groups = leads_.get();
+    node.calls = calls_.get();
     return was_member_ ? result<void>{} : mark_as_member(directory_ / member_file);
   }
 
@@ -284,9 +286,24 @@ private:
     successions_ = std::make_unique<successions>(
         successions::parts{node, *links_, *schema_, *group_, *groups_, *replicas_, *leads_, *recoveries_});
     failover_ = std::make_unique<failover>(node, *links_, *schema_, *groups_, *leads_);
+    make_calls(node);
     standbys_ = std::make_unique<standby_watch>(
         standby_watch::parts{*links_, *group_, *schema_, *groups_, directory_, node.clock.date(), log_});
     return {};
+  }
+
+  void make_calls(const node_context& node) {
+    calls_ = std::make_unique<member_calls>(
+        member_calls::parts{.network = *links_,
+                            .incarnation = links_->self().incarnation,
+                            .known_index = [this] { return schema_->known_index(); },
+                            .followed_index = [this] { return schema_->followed_index(); },
+                            .self = [&node] { return node.number; },
+                            .leader_of = [this](group_id group) { return groups_->leader_of(group); },
+                            .is_in_backup = [this] { return queues_->outboxes().is_held.load(); },
+                            .stamp = [this] { return stamps_->stamp(); },
+                            .hear = [this](std::string_view stamp) { stamps_->hear(stamp); }});
+    schema_->on_followed([this] { calls_->release_early_requests(); });
   }
 
   void note_certificate_expiry() const {
@@ -425,6 +442,7 @@ private:
   std::unique_ptr<recoveries> recoveries_;
   std::unique_ptr<successions> successions_;
   std::unique_ptr<failover> failover_;
+  std::unique_ptr<member_calls> calls_;
   std::unique_ptr<standby_watch> standbys_;
   std::shared_ptr<remote_actors> actors_;
   std::atomic<bool> has_actors_{false};  // Other threads may use `actors_` from then on.

@@ -1,6 +1,6 @@
 # A schema is compiled in its own folder, so that its header is included by that path.
 cluster_schemas = []
-foreach folder : ['links', 'consensus', 'schema', 'actors', 'queues', 'standby', 'clock']
+foreach folder : ['links', 'consensus', 'schema', 'actors', 'queues', 'standby', 'clock', 'calls']
   subdir(folder)
 endforeach
 # Only this layer includes them. Passed on in a dependency, their folders would hide a program's own actors.capnp.h.
@@ -56,6 +56,7 @@ cluster = static_library('cluster',
   'queues/proxies.cpp', 'queues/remote_clients.cpp', 'queues/remote_holders.cpp', 'queues/remote_queues.cpp',
   'queues/schema_gate.cpp', 'queues/traffic_reading.cpp', 'queues/traffic_writing.cpp', 'schema/lease_keeper.cpp',
   'schema/shared_histories.cpp', 'schema/shared_schema.cpp', 'store/stored_replicas.cpp', cluster_schema_headers,
+  'calls/call_frame.cpp', 'calls/member_calls.cpp',
   override_options: hot_code, cpp_pch: small_pch['broker'], kwargs: cluster_settings)
 cluster_cold = static_library('cluster_cold',
   'cluster_node.cpp', 'actors/crash_exchange.cpp', 'actors/hosted_children.cpp', 'actors/kind_leaders.cpp',

@@ -41,6 +41,7 @@ public:
   // A handler must check that this node writes the journal. Dropping the responder fails the call.
   using handler = std::function<void(journal_key, call_payload, responder)>;
   // Says what happens to a request and its reply while a cluster backup takes its snapshots, also within a node.
+  // A call that makes one journal depend on another must use `fails`. Standbys keep the order of only such calls.
   enum class in_backup : bool { goes_on, fails };
 
   leader_calls() = default;

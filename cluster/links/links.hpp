@@ -55,7 +55,8 @@ enum class topic : std::uint8_t {
   gateways = 44,
   kafka = 46,
   keys = 48,
-  workers = 65
+  workers = 65,
+  calls = 70
 };
 
 // Topics that are not bulk use the connection for small frames.

@@ -107,6 +107,9 @@ broker_settings broker_settings_of(const settings& chosen, node_log& log) {
                                ? password_hash::scheme::sha256
                                : password_hash::scheme::argon2id;
   wanted.strict_sends = chosen.access_strict_sends;
+  wanted.transactions = {.timeout = chosen.transactions_timeout,
+                         .kafka_timeout_max = chosen.kafka_transaction_timeout_max,
+                         .warn_after = chosen.transactions_warn_after};
   if (chosen.access_scram) wanted.passwords.scram_iterations = scram_iteration_count;
   return wanted;
 }

@@ -413,6 +413,9 @@ struct settings {
   std::chrono::milliseconds otlp_interval{}, otlp_timeout{};
   std::uint64_t otlp_queue_max = 0;
 
+  std::chrono::milliseconds transactions_timeout{}, transactions_warn_after{},
+      kafka_transaction_timeout_max{};
+
   std::vector<std::string> hints;  // for the log: what was taken though it is another broker's
   std::string settings_file;       // that was read; empty: none
 

@@ -25,7 +25,7 @@ LAYERS = {
                 "activities", "handler", "workflows", "workers", "served", "runners",
                 "search", "client", "testing"],
     "cluster": ["links", "consensus", "groups", "store", "schema", "actors", "queues", "leads", "failover", "adoption",
-                "recovery", "succession", "standby", "discovery", "clock", "simulator"],
+                "recovery", "succession", "standby", "discovery", "clock", "calls", "simulator"],
     "dashboard": [],
     "gateway": ["core", "amqp091", "mqtt", "stomp", "kafka", "amqp10", "zmtp", "worker", "links"],
     "client": [],

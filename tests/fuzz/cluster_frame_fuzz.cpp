@@ -1,8 +1,9 @@
-// Reads the input as each kind of frame that Raft uses: a peer message, a groups frame and a copy frame.
+// Reads the input as a peer message, a groups frame, a copy frame, and the frame of a call to a leader.
 //
 // Invariants:
 //   1. A frame that was accepted can be encoded and read again, and then has the same encoding.
 //   2. A Raft message names its real sender, and the terms of its entries never fall.
+#include "cluster/calls/call_frame.hpp"
 #include "cluster/consensus/peer_message.hpp"
 #include "cluster/groups/group_frames.hpp"
 #include "tests/fuzz/invariant.hpp"
@@ -60,5 +61,6 @@ extern "C" int LLVMFuzzerTestOneInput(const std::uint8_t* data, std::size_t size
     for (const auto& sent : groups->notes) check_note(sent.note);
   }
   (void)read_with_round_trip(input, read_copy_frame);
+  (void)read_with_round_trip(input, read_call_frame);
   return 0;
 }

@@ -42,10 +42,10 @@ fuzz_libraries = {
     'packages': ['lmdb'],
   },
   'consensus': {
-    'schemas': ['cluster/consensus/consensus.capnp'],
+    'schemas': ['cluster/consensus/consensus.capnp', 'cluster/calls/calls.capnp'],
     'sources': ['cluster/consensus/cluster_directory.cpp', 'cluster/consensus/flat_log.cpp', 'cluster/consensus/group_wire.cpp',
       'cluster/consensus/log_block.cpp', 'cluster/consensus/log_folder.cpp', 'cluster/consensus/peer_message.cpp',
-      'cluster/groups/group_frames.cpp'],
+      'cluster/groups/group_frames.cpp', 'cluster/calls/call_frame.cpp'],
     'libraries': ['persist'],
   },
   'metadata': {
