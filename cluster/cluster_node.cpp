@@ -4,6 +4,7 @@
 #include "base/exception_text.hpp"
 #include "base/master_keys.hpp"
 #include "broker/broker.hpp"
+#include "broker/interfaces/causal_stamps.hpp"
 #include "broker/telemetry/connection_failures.hpp"
 #include "cluster/actors/remote_actors.hpp"
 #include "cluster/adoption/adoptions.hpp"
@@ -301,8 +302,8 @@ private:
                             .self = [&node] { return node.number; },
                             .leader_of = [this](group_id group) { return groups_->leader_of(group); },
                             .is_in_backup = [this] { return queues_->outboxes().is_held.load(); },
-                            .stamp = [this] { return stamps_->stamp(); },
-                            .hear = [this](std::string_view stamp) { stamps_->hear(stamp); }});
+                            .stamp = [&node] { return node.stamps->stamp(); },
+                            .hear = [&node](std::string_view stamp) { node.stamps->hear(stamp); }});
     schema_->on_followed([this] { calls_->release_early_requests(); });
   }
 

@@ -1,6 +1,6 @@
 #include "cluster/calls/member_calls.hpp"
 
-#include <catch2/catch.hpp>
+#include <catch2/catch_test_macros.hpp>
 
 #include <map>
 #include <optional>
