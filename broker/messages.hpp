@@ -6,6 +6,7 @@
 
 #include "actors/runtime_messages.hpp"
 #include "mailbox/message/ids.hpp"
+#include "mailbox/queue/held_answer.hpp"
 #include "mailbox/queue/mailbox.hpp"
 #include "mailbox/routing/stream_arguments.hpp"
 #include "mailbox/routing/topology.hpp"
@@ -147,23 +148,6 @@ struct fetch_message {
   consumer_id holder{};
   bool acknowledges = true;
 };
-enum class outcome : std::uint8_t {
-  acknowledged,
-  rejected,   // for good, as a failed delivery
-  returned,   // back to where it stood, as a failed delivery
-  discarded,  // for good
-  released,  // back to where it stood; only a quorum queue makes a difference between this and `returned` [amqp 47]
-  unsent,  // requeued as if it had never been delivered; needs member protocol 10
-};
-[[nodiscard]] constexpr bool comes_back(outcome how) noexcept {
-  return how == outcome::returned || how == outcome::released || how == outcome::unsent;
-}
-struct held_answer {
-  consumer_id holder{};
-  outcome how = outcome::acknowledged;
-  std::vector<sequence_range> which;
-  modification_ptr change{};  // May be null.
-};
 struct credit_grant {
   consumer_id to{};
   std::int64_t bytes = 0;
@@ -246,6 +230,12 @@ struct call_mailbox {
   std::shared_ptr<mailbox_call> call;
 };
 
+// A transaction needs the queue, or has reached its outcome: broker/queues/transaction_hold.hpp.
+struct transaction_hold;
+struct hold_changed {
+  std::shared_ptr<transaction_hold> hold;
+};
+
 // Clients of an earlier leader go on with this one: broker/queues/claims.hpp.
 struct claims;
 struct take_over {
@@ -267,7 +257,7 @@ using queue_message =
     std::variant<publish_batch, answer_held, journal_written, journal_unwritten, journal_lead_lost, consume,
                  cancel_consumer, fetch_message, release_holders, purge_queue, await_erased, inspect_queue,
                  delete_queue, finish_queue, queue_removed_now, queue_not_removed, arrived, change_rules,
-                 ask_exchange, share_limit, repair, take_over, order_actor, call_mailbox>;
+                 ask_exchange, share_limit, repair, take_over, order_actor, call_mailbox, hold_changed>;
 
 // --- to a connection --------------------------------------------------------------------------------------------
 

@@ -41,11 +41,13 @@ struct outgoing {
     capacity_claim* claimed = nullptr;  // `messages.claim` owns it.
   };
 
-  // It erases messages of another mailbox of the same journal. On a full disk, its whole batch waits for room.
+  // It erases messages of another mailbox of the same journal. On a full disk, a turn with one waits for room.
   struct foreign_erasure {
     mailbox_id mailbox{};
     journal_batch batch;
-    std::function<void()> when_written;
+    std::function<void()> when_written;  // It may be null.
+    std::shared_ptr<queue_port>
+        port{};  // It is needed if the mailbox is a queue, which may be deleted meanwhile.
   };
 
   atomic_writes writes;
@@ -74,6 +76,12 @@ struct outgoing {
   // The same for a caller that has encrypted the message on another thread. `encrypted` may be null.
   [[nodiscard]] bool add(const journal& from, queue_port& to, const envelope_ptr& message, std::int64_t now,
                          const envelope_ptr& encrypted);
+  // Adds messages that the mailbox has admitted. They keep their order, also if only some are persistent, and a stream
+  // shows no later message before them. `encrypted` is empty, or has an entry for each message. `claim` lives until
+  // the mailbox or its outbox counts them. Returns false if the mailbox is closed.
+  [[nodiscard]] bool add_in_order(const journal& from, queue_port& to, std::span<const envelope_ptr> messages,
+                                  std::span<const envelope_ptr> encrypted, std::int64_t now,
+                                  std::shared_ptr<void> claim = nullptr);
   // Like `add`, but the message goes through an outbox even within one journal. Only for a node of a cluster.
   [[nodiscard]] bool add_through_outbox(const journal& from, const queue_port& to,
                                         const envelope_ptr& message, std::int64_t now);

@@ -257,6 +257,8 @@ struct queue_port final : mailbox_port, std::enable_shared_from_this<queue_port>
   std::atomic<std::uint64_t> ready_size{0};                // bytes of bodies
   // Read these two before the counts above, so that no message is missed on its way from here to there.
   std::atomic<std::uint64_t> coming{0}, coming_size{0};
+  // Transactions have reserved capacity for this many messages and bytes: transaction_hold.hpp.
+  std::atomic<std::uint64_t> admitted{0}, admitted_size{0};
   // When the message came whose turn is next, in milliseconds since 1970; 0: there is none. Of one from before the node's start,
   // that start.
   std::atomic<std::int64_t> head_since{0};

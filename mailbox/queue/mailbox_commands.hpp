@@ -19,6 +19,13 @@ struct arrival {
   std::uint64_t number = 0;  // the publisher's own count; comes back in the settlement
 };
 
+// The bytes of a message that may count towards a queue's size limit.
+struct message_size {
+  std::uint32_t body = 0, properties = 0;
+
+  [[nodiscard]] static message_size of(const envelope& message) noexcept;
+};
+
 struct consumer_spec {
   consumer_id id{};
   std::uint32_t prefetch = 0;  // how many it may hold; 0: no limit
