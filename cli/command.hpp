@@ -61,6 +61,7 @@ void add_streams(CLI::App& app, command_context& context);
 void add_links(CLI::App& app, command_context& context);
 void add_topics(CLI::App& app, command_context& context);
 void add_consumer_groups(CLI::App& app, command_context& context);
+void add_transactions(CLI::App& app, command_context& context);
 void add_trace(CLI::App& app, command_context& context);
 void add_delayed(CLI::App& app, command_context& context);
 void add_administration(CLI::App& app, command_context& context);

@@ -86,6 +86,7 @@ constexpr auto cluster_wide = std::to_array<std::string_view>({"users",
                                                                "types",
                                                                "topics",
                                                                "consumer-groups",
+                                                               "transactions",
                                                                "call-limits",
                                                                "shovel_status",
                                                                "restart_shovel",
@@ -105,7 +106,7 @@ constexpr std::array<std::string_view, 11> most_used{"status", "top",   "list", 
 
 // Commands that belong together share a line, so that --help fits a screen.
 constexpr std::pair<std::string_view, std::string_view> shared_lines[] = {
-    {"moves,bin", "Control message moves; undo actions from the trash"},
+    {"moves,bin,transactions", "Control moves; undo actions; abort transactions"},
     {"vhosts,limits,keys", "Manage virtual hosts, quotas and encryption keys"},
     {"policies,call-limits", "Configure queues by pattern; limit or pause calls"},
     {"restore,verify,compact", "Restore, check or shrink a stopped node's store"},
@@ -329,6 +330,7 @@ void add_commands(CLI::App& app, command_context& context) {
   add_links(app, context);
   add_topics(app, context);
   add_consumer_groups(app, context);
+  add_transactions(app, context);
   add_trace(app, context);
   add_health(app, context);
   add_support_bundle(app, context);

@@ -37,7 +37,7 @@ cli_cold = static_library('cli_cold',
   'commands/types.cpp', 'commands/workers_run.cpp', 'types/python_stubs.cpp', 'types/stub_model.cpp', 'types/stub_text.cpp',
   'types/typescript_stubs.cpp',
   'commands/support_bundle.cpp', 'support/allow_lists.cpp', 'support/bundle_collector.cpp', 'support/machine_report.cpp',
-  'support/tar_archive.cpp',
+  'support/tar_archive.cpp', 'commands/transactions.cpp',
   override_options: cold_code, cpp_pch: small_pch['command'], kwargs: cli_settings)
 cli_dep = declare_dependency(link_with: [cli, cli_cold], include_directories: root_inc, dependencies: [node_base_dep, amqp_client_dep])
 

@@ -40,6 +40,7 @@ management_api_cold = static_library('management_api_cold',
   'views/group_progress.cpp', 'live/live_listing.cpp', 'live/live_topics.cpp',
   'views/rated_counter.cpp',
   'api/durable/release_verdict.cpp', 'api/durable/service_parts.cpp', 'api/core/health_steps.cpp',
+  'api/topics/transactions.cpp',
   override_options: cold_code, cpp_pch: small_pch['json'], kwargs: management_api_settings)
 management_api_dep = declare_dependency(link_with: [management_api, management_api_cold], include_directories: root_inc,
   dependencies: [dashboard_assets_dep, access_dep, net_dep])
@@ -59,7 +60,7 @@ management_cold = static_library('management_cold',
   'peers/member_watch.cpp', 'peers/queue_updates.cpp', 'peers/surveys.cpp', 'peers/wire_values.cpp',
   'repair/background_jobs.cpp', 'repair/browse_job.cpp', 'repair/move_job.cpp', 'repair/moved_copy.cpp',
   'repair/partition_reader.cpp', 'repair/queue_handle.cpp', 'repair/undo_job.cpp', management_capnp[1],
-  'local/node_services.cpp', 'local/release_runs.cpp',
+  'local/node_services.cpp', 'local/release_runs.cpp', 'local/node_transactions.cpp',
   override_options: cold_code, cpp_pch: small_pch['broker'], kwargs: management_settings)
 management_dep = declare_dependency(link_with: [management, management_cold, management_schema], include_directories: root_inc,
   dependencies: [management_api_dep, gateway_dep, cluster_dep])

@@ -54,7 +54,8 @@ exit_code print_topic(const command_context& context, const topic_options& given
                {"REPLICAS", "replicas"},
                {"START", "start_offset"},
                {"END", "end_offset"},
-               {"BYTES", "bytes"}});
+               {"BYTES", "bytes"},
+               {"STABLE", "stable_offset"}});
   if (const auto& feeds = items_at(*topic, "feeds"); !feeds.empty()) {
     context.out << '\n';
     print_stats(context, feeds, {{"FEED TO", "destination"}, {"LAG", "lag"}, {"ARGUMENTS", "arguments"}});

@@ -45,6 +45,7 @@ std::vector<bundle_part> bundle_parts_of_cluster() {
           {"operator-policies.json", "/api/operator-policies"},
           {"topics.json", "/api/topics"},
           {"consumer-groups.json", "/api/consumer-groups"},
+          {"transactions.json", "/api/transactions"},
           {"links.json", "/api/links"},
           {"encryption.json", "/api/keys"}};
 }

@@ -32,6 +32,7 @@ export const sections: Record<string, Entry[]> = {
     { path: '/streams', name: 'Streams', key: 't', isSeen: all },
     { path: '/topics', name: 'Topics', key: 'i', isSeen: all },
     { path: '/consumer-groups', name: 'Consumer groups', key: 'u', isSeen: all },
+    { path: '/transactions', name: 'Transactions', key: 'x', isSeen: all },
     { path: '/links', name: 'Shovels and federation', key: 'l', isSeen: () => monitoring() || isPolicymaker.value },
     { path: '/trace', name: 'Trace', key: 'r', isSeen: administrator },
   ],

@@ -61,6 +61,8 @@ const Topics = later(() => tables().then(module => module.Topics));
 const TopicPage = later(() => tables().then(module => module.TopicPage));
 const Groups = later(() => tables().then(module => module.Groups));
 const GroupPage = later(() => tables().then(module => module.GroupPage));
+const Transactions = later(() => tables().then(module => module.Transactions));
+const TransactionPage = later(() => tables().then(module => module.TransactionPage));
 const Trace = later(() => tables().then(module => module.Trace));
 const Actors = later(() => tables().then(module => module.Actors));
 const Services = later(() => tables().then(module => module.Services));
@@ -97,6 +99,8 @@ function Page() {
       return second === undefined ? <Topics /> : <TopicPage key={address.value.path} />;
     case 'consumer-groups':
       return second === undefined ? <Groups /> : <GroupPage key={address.value.path} />;
+    case 'transactions':
+      return second === undefined ? <Transactions /> : <TransactionPage key={address.value.path} />;
     case 'trace':
       return needs('administrator', 'Trace', Trace);
     case 'actors':

@@ -18,4 +18,5 @@ export { StreamPage } from './stream';
 export { Streams } from './streams';
 export { TopicPage, Topics } from './topics';
 export { Trace } from './trace';
+export { TransactionPage, Transactions } from './transactions';
 export { Workflows } from './workflows';

@@ -16,6 +16,7 @@
 #include "management/api/topics/consumer_groups.hpp"
 #include "management/api/topics/topic_job.hpp"
 #include "management/api/topics/topics.hpp"
+#include "management/api/topics/transactions.hpp"
 
 namespace posthorn::http {
 namespace {
@@ -24,7 +25,7 @@ using enum who_may;
 
 // Paths and JSON are those of RabbitMQ's management API; /api/actors, /api/alarms, /api/delayed, /api/keys,
 // /api/links, /api/problems, /api/topics, /api/consumer-groups, /api/workflows, /api/services, /api/workers,
-// /actors and /healthz are Posthorn's own.
+// /api/transactions, /actors and /healthz are Posthorn's own.
 // A GET of the same path shows what a PUT made. A PUT is answered when the change is durable and holds: 201, or 204 when there
 // was one before. Errors: 400 wrong, and why; 401 not allowed; 404 there is none; 503 not just now.
 //
@@ -162,6 +163,10 @@ constexpr route table[] = {
   {"GET",    "/api/consumer-groups/{vhost}/{consumer_group}", in_vhost,  show_consumer_group, answered::home},
   {"DELETE", "/api/consumer-groups/{vhost}/{consumer_group}", in_vhost,  erase_consumer_group, body_rule::none, answered::home},
   {"POST",   "/api/consumer-groups/{vhost}/{consumer_group}/reset-offsets", in_vhost, reset_group_offsets, answered::home},
+  {"GET",    "/api/transactions",                  any_tag,              list_transactions},
+  {"GET",    "/api/transactions/{vhost}",          in_vhost,             list_transactions},
+  {"GET",    "/api/transactions/{vhost}/{transaction}", in_vhost,        show_transaction},
+  {"DELETE", "/api/transactions/{vhost}/{transaction}", in_vhost,        abort_transaction,  body_rule::none},
 
   {"GET",    "/api/trace",                         administrators,       show_merged_trace},
   {"POST",   "/api/trace",                         administrators,       start_merged_trace},

@@ -46,6 +46,7 @@ void node_topics::probe(const std::string& vhost, const queue_definition& partit
         if (answer.error != kafka::error_code::none) return then(std::move(out));
         out.start = answer.start;
         out.end = answer.end;
+        out.stable = answer.stable;
         if (kind == probe_kind::offset_at_time) out.value = answer.offset < 0 ? answer.end : answer.offset;
         if (kind == probe_kind::age_at_offset) out.offset = answer.offset;
         if (kind == probe_kind::age_at_offset && out.offset < answer.end && answer.timestamp > 0)

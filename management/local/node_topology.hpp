@@ -7,6 +7,7 @@
 #include "broker/broker.hpp"
 #include "management/local/node_flow.hpp"
 #include "management/local/node_topics.hpp"
+#include "management/local/node_transactions.hpp"
 #include "management/views/topology_view.hpp"
 
 #include <atomic>
@@ -23,6 +24,7 @@ public:
   [[nodiscard]] std::int64_t now() const override;
   void change(http::topology_order order, std::function<void(std::optional<refusal>)> answer) override;
   [[nodiscard]] const http::topic_view* topics() const override { return &topics_; }
+  [[nodiscard]] const http::transaction_view* transactions() const override { return &transactions_; }
   [[nodiscard]] std::shared_ptr<http::flow_sample> recent_flow() override { return flow_.recent(); }
   [[nodiscard]] std::shared_ptr<http::flow_sample> sample_flow(
       const std::vector<client_report>& clients) override;
@@ -31,6 +33,7 @@ private:
   std::atomic<broker*> broker_ = nullptr;  // null while the store is read
   node_flow flow_;
   node_topics topics_{broker_};
+  node_transactions transactions_{broker_};
 };
 
 }  // namespace posthorn

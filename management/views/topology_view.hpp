@@ -24,6 +24,7 @@ namespace posthorn::http {
 
 struct flow_sample;
 class topic_view;
+class transaction_view;
 
 struct queue_purge {
   std::string queue;
@@ -53,6 +54,8 @@ public:
 
   // Returns null if the node shows no Kafka topics.
   [[nodiscard]] virtual const topic_view* topics() const { return nullptr; }
+  // Returns null if the node shows no transactions.
+  [[nodiscard]] virtual const transaction_view* transactions() const { return nullptr; }
 
   // Returns this node's part of the flow map if it was sampled a moment ago, or else null.
   [[nodiscard]] virtual std::shared_ptr<flow_sample> recent_flow() { return nullptr; }

@@ -216,6 +216,7 @@ longTest('[23] each page says why it is empty, and what to do next', async t => 
     '/streams': /No stream yet/,
     '/topics': /No topic yet/,
     '/consumer-groups': /No consumer group yet/,
+    '/transactions': /No unfinished transaction/,
     '/actors': /No durable actor yet/,
     '/access?name=zzz': /0 of 1 match “zzz”.*Clear/,
     '/policies': /No policy yet.*posthorn policies set/,

@@ -71,6 +71,7 @@ response probe_response(const std::vector<probe_result>& results) {
     for (const auto& [reader, lag] : one.reader_lags) lags[reader] = lag;
     list.push_back(json::object{{"start", one.start},
                                 {"end", one.end},
+                                {"stable", one.stable},
                                 {"offset", one.offset},
                                 {"value", one.value},
                                 {"problem", text_of(one.problem)},
@@ -87,6 +88,7 @@ std::vector<probe_result> probe_results_in(const response& told) {
     out.push_back({probe_field(one, "start"), probe_field(one, "end"), probe_field(one, "value"),
                    text_at(one, "problem")});
     out.back().offset = probe_field(one, "offset");
+    out.back().stable = probe_field(one, "stable");
     const auto& lags = part(one, "reader_lags");
     if (!lags.is_object()) continue;
     for (const auto& lag : lags.get_object())

@@ -92,6 +92,8 @@ json::object partition_as_json(std::int32_t index, const queue_summary& partitio
   out["online"] = list_of(partition.group == 0 && !is_down ? only_home : partition.online);
   out["start_offset"] = status.is_known() ? json::value(status.start) : json::value(nullptr);
   out["end_offset"] = status.is_known() ? json::value(status.end) : json::value(nullptr);
+  const auto stable = status.stable < 0 ? status.end : status.stable;
+  out["stable_offset"] = status.is_known() ? json::value(stable) : json::value(nullptr);
   out["bytes"] = partition.message_bytes;
   out["segments"] = partition.stream->segments;
   out["publish_rate"] = partition.passed.front().rate;
