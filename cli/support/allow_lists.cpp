@@ -19,9 +19,11 @@ namespace {
 // Each list has a space before and after every word.
 constexpr std::string_view bundled_strings =
     " ack_mode action activity_status address alarms apply-to auth_backend auth_mechanism auto_shutdown "
-    "cluster_name code connection_name cron current db_dir default_queue_type enabled_plugins exchange "
+    "cluster_name code connection_name coordinator cron current db_dir default_queue_type enabled_plugins "
+    "exchange "
     "fell_back_from group host id indexes ip ip_address kind kinds leader master_key master_key_in_use "
-    "master_keys members missed name node nodes online operator_policy os_pid overlap path pattern peer "
+    "master_keys members missed name node nodes online operator_policy os_pid overlap participants path "
+    "pattern peer "
     "peer_addr peer_host policy port product_name product_version protocol queue release replicas "
     "resource restart role run sdk service severity shutdown ssl_cipher ssl_protocol state status "
     "strategy time_zone to topic type user version vhost waits_for workflow zone ";

@@ -18,7 +18,6 @@ interface Partition {
   online: string[];
   start_offset: number | null;
   end_offset: number | null;
-  stable_offset: number | null;
   bytes: number;
   problem: string | null;
 }
@@ -121,7 +120,6 @@ export function TopicPage() {
               ),
               figureColumn('Start offset', 'start_offset', 96),
               figureColumn('End offset', 'end_offset', 96),
-              figureColumn('Stable offset', 'stable_offset', 96),
               figureColumn('Size', 'bytes', 60, bytes),
             ]}
             hrefOf={hrefOf}

@@ -200,7 +200,13 @@ function tellOfNode(problem: Problem): ToldProblem {
       };
     }
     case 'transaction':
-      return { ...seen, title: 'A transaction needs attention', detail, href: '/transactions', look: 'See the transactions' };
+      return {
+        ...seen,
+        title: 'A transaction needs attention',
+        detail,
+        href: '/transactions',
+        look: 'See the transactions',
+      };
     case 'topic_setting':
       return { ...inQueue, title: 'A topic setting has no effect', href: link('topics', vhost, path) };
     case 'journal':

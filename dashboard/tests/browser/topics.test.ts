@@ -1,4 +1,4 @@
-// The pages of Kafka's topics and consumer groups.
+// The pages of Kafka's topics, consumer groups and transactions.
 
 import assert from 'node:assert/strict';
 import { once } from 'node:events';
@@ -20,12 +20,14 @@ const int = (size: number, value: number) =>
     .subarray(8 - size);
 const text = (value: string) => Buffer.concat([int(2, value.length), Buffer.from(value)]);
 
-async function kafka(key: number, version: number, ...fields: Buffer[]): Promise<void> {
+async function kafka(key: number, version: number, ...fields: Buffer[]): Promise<Buffer> {
   const request = Buffer.concat([int(2, key), int(2, version), int(4, 1), text('test'), ...fields]);
   const socket = connect(port, '127.0.0.1');
   socket.write(Buffer.concat([int(4, request.length), request]));
   await once(socket, 'readable');
+  const response: Buffer = socket.read();
   socket.destroy();
+  return response;
 }
 
 /** Sends FindCoordinator 0, and OffsetCommit 2 for partition 0 from outside of the group. */
@@ -82,4 +84,21 @@ test('a topic leads to its group, whose offsets are reset after a preview; delet
   await page.getByLabel('To confirm').fill('orders');
   await press(page, 'Delete the topic');
   await page.getByText('No topic yet').waitFor();
+});
+
+test('an open transaction is listed, and aborted from its page', async () => {
+  await node.ask('PUT', 'topics/%2F/payments', { partition_count: 1 });
+  await until(async () => {
+    // These are InitProducerId 0 and AddPartitionsToTxn 0.
+    const producer = (await kafka(22, 0, text(group), int(4, 600_000))).subarray(14, 24);
+    await kafka(24, 0, text(group), producer, int(4, 1), text('payments'), int(4, 1), int(4, 0));
+    return (await node.ask<{ state: string }[]>('GET', 'transactions'))[0]?.state === 'open';
+  });
+  const { page } = await look(node, '/transactions', { provokes: /status of 404/ });
+  await page.getByRole('link', { name: group }).click();
+  await page.getByText('Its participants are payments-0').waitFor();
+  await checkFitness(page);
+  await press(page, 'Abort…');
+  await press(page, 'Abort it');
+  await page.getByText('No unfinished transaction', { exact: true }).waitFor();
 });
