@@ -61,6 +61,20 @@ void log_reads::read(segment_read wanted, handler then) {
       });
 }
 
+void log_reads::read_stable(const segment_read& wanted, handler then) {
+  last_read_at_ = of_.time();
+  if (std::max(wanted.offset, of_.log.start()) >= of_.log.stable()) return then(std::vector<log_batch>{});
+  read(wanted, [this, wanted, before = of_.log.intact_from(), next = std::move(then)](outcome found) mutable {
+    if (!found || found->empty()) return next(std::move(found));
+    // The log has forgotten the ranges of batches that were removed during the read.
+    if (of_.log.intact_from() > std::max(before, found->front().offset))
+      return read_stable(wanted, std::move(next));
+    std::erase_if(*found,
+                  [stable = of_.log.stable()](const log_batch& one) { return one.next_offset > stable; });
+    next(std::move(found));
+  });
+}
+
 std::vector<log_batch> log_reads::read_recent(const segment_read& wanted) const {
   std::vector<log_batch> out;
   std::uint64_t size = 0;
@@ -109,7 +123,7 @@ void log_reads::on_answered(const std::vector<log_batch>* appended) {
 void log_reads::trim() {
   const auto oldest = of_.time() - recent_batches_age_max;
   const auto size_max = std::min(recent_batches_size_max, of_.node.share_memory(recent_size_, counted_) / 4);
-  const auto unchanged_from = std::max(of_.log.start(), of_.log.state().compacted_below);
+  const auto unchanged_from = of_.log.intact_from();
   for (; !recent_.empty(); recent_.pop_front()) {
     const auto& first = recent_.front();
     if (last_read_at_ >= oldest && first.arrived_at >= oldest && recent_size_ <= size_max &&

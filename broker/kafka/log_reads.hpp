@@ -24,6 +24,8 @@ public:
   // `wanted` names no segment and no end. `then` may run within the call. It gets no batch if the log has none that
   // meets the conditions.
   void read(segment_read wanted, handler then);
+  // This read ends at the stable offset. While `then` runs, the log has the aborted ranges of its batches.
+  void read_stable(const segment_read& wanted, handler then);
 
   // The journal has this write, and may unlink files before it answers.
   void on_submitted(const log_write& write) noexcept { is_dropping_ = !write.dropped.empty(); }

@@ -7,6 +7,7 @@
 #include "broker/kafka/partition_feeds.hpp"
 #include "broker/kafka/partition_intake.hpp"
 #include "broker/kafka/partition_queries.hpp"
+#include "broker/kafka/partition_transactions.hpp"
 #include "broker/limits/quota_account.hpp"
 #include "broker/queues/leader_records.hpp"
 #include "broker/queues/removed_queue.hpp"
@@ -49,6 +50,7 @@ struct partition_parts {
   partition_feeds feeds;
   partition_intake intake;
   partition_cleaner cleaner{context};
+  partition_transactions transactions{context};
   stored_share quota;
 
   std::optional<log_change> change;  // The journal has it.
@@ -118,8 +120,10 @@ private:
   void handle(call_mailbox& message) {
     const auto taken = std::move(message.call);
     const auto asked = std::dynamic_pointer_cast<partition_call>(taken);
-    if (!asked) return partition_context::continue_after_job(*taken);
+    const auto step = asked ? nullptr : std::dynamic_pointer_cast<step_call>(taken);
+    if (!asked && !step) return partition_context::continue_after_job(*taken);
     if (port_.retires >= queue_port::retirement::due) return;
+    if (step) return parts_->transactions.add(step);
     if (parts_->is_ready) return serve(asked);
     parts_->early.push_back(asked);
   }
@@ -250,6 +254,7 @@ private:
     if (records_) records_->on_unwritten(unwritten);
     parts_->change.reset();
     parts_->intake.on_unwritten();
+    parts_->transactions.on_unwritten();
     parts_->feeds.on_answered(false);
     parts_->cleaner.on_answered(false);
     parts_->reads.on_answered(nullptr);
@@ -260,19 +265,21 @@ private:
 
   void apply_change() {
     auto& parts = *parts_;
-    const auto count = parts.change->end() - parts.context.log.end();
+    const auto growth = parts.change->end() - parts.context.log.end();
+    const auto count = growth - parts.change->marker_count();
     parts.context.log.apply(*parts.change);
     parts.reads.on_answered(&parts.change->appended());
     parts.change.reset();
     if (count != 0) {
       node_.counters.published->inc(count);
       port_.figures().add(queue_event::published, static_cast<std::uint64_t>(count));
-      parts.queries.wake_fetches();
     }
+    if (growth != 0) parts.queries.wake_fetches();
     publish_counts();  // A client that gets its answer may ask the management API next.
     parts.intake.on_written(out_);
     parts.feeds.on_answered(true);
     parts.cleaner.on_answered(true);
+    parts.transactions.on_written();
     parts.is_ready = true;
     for (const auto& asked : std::exchange(parts.early, {})) serve(asked);
   }
@@ -306,6 +313,7 @@ private:
     journal_batch batch;
     // On a full disk, removals are written alone.
     if (!std::exchange(lacked_space_, false) || change.empty()) {
+      parts.transactions.add_to(change);
       parts.intake.add_to(change, batch, writer_, out_);
       if (!is_ending) parts.cleaner.add_compacted(change);
       if (!is_ending) parts.feeds.add_to(next_, where);
@@ -355,6 +363,8 @@ private:
     send_out();
     parts_->consumers.send_reports(self_);
     if (writer_.is_finishing() && writer_.is_free()) return self_->quit();
+    parts_->transactions.inquire_if_due();
+    wake_at(parts_->transactions.next_inquiry());
     publish_counts();
     const auto now = node_.now();
     if (now >= readers_shown_at_ + reader_figures_age) {
@@ -397,6 +407,7 @@ private:
     port_.stream->segments = log.segments().size();
     port_.stream->first_offset = static_cast<std::uint64_t>(log.start());
     port_.stream->next_offset = static_cast<std::uint64_t>(log.end());
+    port_.stream->stable_offset = static_cast<std::uint64_t>(log.stable());
   }
 
   void show_readers(std::int64_t now) {

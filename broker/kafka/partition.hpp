@@ -1,6 +1,7 @@
 // The actor of one partition of a Kafka topic. It stands behind the port of a stream, and alone assigns offsets.
 //
-// Receives  the calls of partition_calls.hpp, and the messages of a stream (broker/queues/stream.hpp).
+// Receives  the calls of partition_calls.hpp, the steps of transaction_calls.hpp, and the messages of a stream
+//           (broker/queues/stream.hpp).
 // Sends     write_batch  to the journal, one at a time: batches, the partition's records, and the messages of its feeds.
 // Start     It reads the list of its segments, and no batch.
 #pragma once

@@ -39,6 +39,7 @@ void partition_cleaner::add_removals(log_change& change, std::int64_t needed_fro
     deletions_in_write_.push_back(std::move(asked));
   }
   change.forget_producers();
+  change.forget_transactions();
   const auto now = of_.node.now();
   if (now < next_check_ && deletions_in_write_.empty()) return;
   next_check_ = now + cleaning_interval(of_.settings);

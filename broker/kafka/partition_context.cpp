@@ -26,17 +26,25 @@ partition_context::~partition_context() {
   if (!problems_.empty()) node.problems.end(problem_kind::partition, path_);
 }
 
-void partition_context::post_job(std::function<std::function<void()>()> job) {
-  node.readers->post([work = std::move(job), to = port.weak_from_this(), owner = std::weak_ptr{lifetime_}] {
-    if (owner.expired()) return;
+std::function<void(std::function<void()>)> partition_context::executor() const {
+  return [to = port.weak_from_this(), owner = std::weak_ptr{lifetime_}](std::function<void()> then) {
     auto finished = std::make_shared<finished_job>();
     finished->owner = owner;
-    try {
-      finished->then = work();
-    } catch (...) {
-      finished->then = [thrown = std::current_exception()] { std::rethrow_exception(thrown); };
-    }
+    finished->then = std::move(then);
     if (const auto alive = to.lock()) alive->post(call_mailbox{std::move(finished)});
+  };
+}
+
+void partition_context::post_job(std::function<std::function<void()>()> job) {
+  node.readers->post([work = std::move(job), on_actor = executor(), owner = std::weak_ptr{lifetime_}] {
+    if (owner.expired()) return;
+    std::function<void()> then;
+    try {
+      then = work();
+    } catch (...) {
+      then = [thrown = std::current_exception()] { std::rethrow_exception(thrown); };
+    }
+    on_actor(std::move(then));
   });
 }
 
@@ -50,13 +58,22 @@ void partition_context::report(const std::string& subject, const std::string& re
     if (problems_.erase(subject) == 0) return;
     if (problems_.empty()) return node.problems.end(problem_kind::partition, path_);
   } else {
-    const auto vhost = port.origin->vhost.lock();
-    if (!vhost || std::exchange(problems_[subject], reason) == reason) return;
-    path_ = vhost->queues->path() + '/' + path_part(port.origin->name);
-    node.log(log_severity::warning,
-             "partition '" + port.origin->name + "' in vhost '" + vhost->name() + "': " + reason);
+    if (path_.empty()) path_ = path();
+    if (path_.empty() || std::exchange(problems_[subject], reason) == reason) return;
+    warn(reason);
   }
   node.problems.begin(problem_kind::partition, path_, problems_.begin()->second, node.clock.date());
+}
+
+void partition_context::warn(const std::string& text) const {
+  if (const auto vhost = port.origin->vhost.lock())
+    node.log(log_severity::warning,
+             "partition '" + port.origin->name + "' in vhost '" + vhost->name() + "': " + text);
+}
+
+std::string partition_context::path() const {
+  const auto vhost = port.origin->vhost.lock();
+  return vhost ? vhost->queues->path() + '/' + path_part(port.origin->name) : std::string{};
 }
 
 }  // namespace posthorn::kafka

@@ -35,11 +35,16 @@ public:
       return [outcome = work(), last = std::move(next)]() mutable { last(std::move(outcome)); };
     });
   }
+  // Returns a function for any thread. It runs its argument in a later step of the actor, unless this object is gone.
+  [[nodiscard]] std::function<void(std::function<void()>)> executor() const;
   // Does nothing unless the call is the result of a job.
   static void continue_after_job(mailbox_call& finished);
 
   // Lists and logs a problem of the partition. An empty reason ends the problem of that subject.
   void report(const std::string& subject, const std::string& reason);
+  void warn(const std::string& text) const;
+  // Returns the actor's path, or an empty string if its virtual host is gone.
+  [[nodiscard]] std::string path() const;
 
   queue_port& port;
   node_context& node;

@@ -14,6 +14,7 @@ constexpr std::size_t search_step_size = std::size_t{1} << 20U;
 void partition_queries::answer(const partition_call_ptr& asked, partition_answer what) {
   if (what.error == error_code::none) {
     what.start = of_.log.start();
+    what.stable = of_.log.stable();
     what.end = of_.log.end();
   }
   answer_as_leader(of_.port.origin->journal, asked, std::move(what));
@@ -40,33 +41,44 @@ void partition_queries::on(const partition_call_ptr& asked, const fetch_batches&
   if (!request.on_growth.expired()) waiting_.push_back(request.on_growth);
   if (request.size_max == 0 && !request.first_may_exceed)
     return answer(asked, {.epoch = of_.log.state().epoch()});
-  reads_.read({.offset = request.offset, .size_max = request.size_max},
-              [this, asked, request](log_reads::outcome found) {
-                if (request.offset < of_.log.start()) return answer(asked, {error_code::offset_out_of_range});
-                if (!found) return answer(asked, {error_code::storage_error});
-                if (!found->empty() && !request.first_may_exceed &&
-                    found->front().bytes->body().size() > request.size_max)
-                  found->clear();
-                std::uint64_t count = 0;
-                for (const auto& batch : *found)
-                  count += static_cast<std::uint64_t>(header_of(batch.bytes->body()).count);
-                if (count != 0 && !request.is_browsing) {
-                  of_.node.counters.delivered->inc(static_cast<std::int64_t>(count));
-                  of_.port.figures().add(queue_event::delivered_no_ack, count);
-                }
-                answer(asked, {.epoch = of_.log.state().epoch(), .batches = std::move(*found)});
-              });
+  const segment_read wanted{.offset = request.offset, .size_max = request.size_max};
+  auto then = [this, asked, request](log_reads::outcome found) {
+    on_fetched(asked, request, std::move(found));
+  };
+  if (request.is_committed) return reads_.read_stable(wanted, std::move(then));
+  reads_.read(wanted, std::move(then));
+}
+
+void partition_queries::on_fetched(const partition_call_ptr& asked, const fetch_batches& request,
+                                   log_reads::outcome found) {
+  if (request.offset < of_.log.start()) return answer(asked, {error_code::offset_out_of_range});
+  if (!found) return answer(asked, {error_code::storage_error});
+  if (!found->empty() && !request.first_may_exceed && found->front().bytes->body().size() > request.size_max)
+    found->clear();
+  std::uint64_t count = 0;
+  for (const auto& batch : *found) {
+    if (const auto header = header_of(batch.bytes->body()); !header.is_control())
+      count += static_cast<std::uint64_t>(header.count);
+  }
+  if (count != 0 && !request.is_browsing) {
+    of_.node.counters.delivered->inc(static_cast<std::int64_t>(count));
+    of_.port.figures().add(queue_event::delivered_no_ack, count);
+  }
+  partition_answer out{.epoch = of_.log.state().epoch(), .batches = std::move(*found)};
+  if (request.is_committed) out.aborted = of_.log.aborted(out.batches);
+  answer(asked, std::move(out));
 }
 
 void partition_queries::on(const partition_call_ptr& asked, const find_offset& request) {
   if (refuses_epoch(asked, request.current_epoch)) return;
   const auto& log = of_.log;
   if (request.timestamp == find_offset::latest || request.timestamp == find_offset::earliest) {
-    const auto offset = request.timestamp == find_offset::latest ? log.end() : log.start();
+    const auto latest = request.is_committed ? log.stable() : log.end();
+    const auto offset = request.timestamp == find_offset::latest ? latest : log.start();
     return answer(asked, {.offset = offset, .epoch = log.epoch_at(offset)});
   }
   time_search state{log.start(), std::max<std::int64_t>(request.timestamp, 0),
-                    request.timestamp == find_offset::highest_timestamp};
+                    request.timestamp == find_offset::highest_timestamp, request.is_committed};
   if (state.wants_highest) {
     // The highest timestamp of a segment that begins before the start may be that of a deleted record.
     for (auto at = log.segments().lower_bound(log.start()); at != log.segments().end(); ++at)
@@ -99,14 +111,19 @@ void partition_queries::time_search::look_at(const std::vector<log_batch>& batch
   }
 }
 
+void partition_queries::end_search(const partition_call_ptr& asked, const time_search& state) {
+  answer(asked,
+         state.is_committed && state.best.offset >= of_.log.stable() ? partition_answer{} : state.best);
+}
+
 void partition_queries::search(const partition_call_ptr& asked, const time_search& state) {
-  if (state.is_over) return answer(asked, state.best);
+  if (state.is_over) return end_search(asked, state);
   const segment_read wanted{.offset = state.from,
                             .timestamp = state.at_least,
                             .size_max = state.wants_highest ? search_step_size : 0};
   reads_.read(wanted, [this, asked, state](log_reads::outcome found) {
     if (!found) return answer(asked, {error_code::storage_error});
-    if (found->empty()) return answer(asked, state.best);
+    if (found->empty()) return end_search(asked, state);
     of_.in_background(
         [next = state, batches = std::move(*found)]() mutable {
           next.look_at(batches);
@@ -134,6 +151,12 @@ void partition_queries::on(const partition_call_ptr& asked, const find_epoch_end
   if (refuses_epoch(asked, request.current_epoch)) return;
   const auto found = of_.log.end_of_epoch(request.epoch);
   answer(asked, {.offset = found.second, .epoch = found.first});
+}
+
+void partition_queries::on(const partition_call_ptr& asked, const list_producers&) {
+  auto all = of_.log.describe_producers();
+  for (auto& one : all) one.seen_at = of_.node.clock.date_of(one.seen_at - of_.time_ahead());
+  answer(asked, {.producers = std::move(all)});
 }
 
 }  // namespace posthorn::kafka

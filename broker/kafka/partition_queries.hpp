@@ -19,6 +19,7 @@ public:
   void on(const partition_call_ptr& asked, const find_offset& request);
   void on(const partition_call_ptr& asked, const find_arrival& request);
   void on(const partition_call_ptr& asked, const find_epoch_end& request);
+  void on(const partition_call_ptr& asked, const list_producers& request);
 
   // The log has grown.
   void wake_fetches();
@@ -26,13 +27,15 @@ public:
 private:
   struct time_search {
     std::int64_t from = 0, at_least = 0;
-    bool wants_highest = false;
+    bool wants_highest = false, is_committed = false;
     partition_answer best{};
     bool is_over = false;
 
     void look_at(const std::vector<log_batch>& batches);
   };
 
+  void on_fetched(const partition_call_ptr& asked, const fetch_batches& request, log_reads::outcome found);
+  void end_search(const partition_call_ptr& asked, const time_search& state);
   void search(const partition_call_ptr& asked, const time_search& state);
   [[nodiscard]] bool refuses_epoch(const partition_call_ptr& asked, std::int32_t assumed);
   void answer(const partition_call_ptr& asked, partition_answer what);

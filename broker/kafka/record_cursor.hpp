@@ -1,4 +1,4 @@
-// Reads the records of a partition in order, as messages, for one AMQP consumer or one feed. A reader thread
+// Reads the committed records of a partition in order, as messages, for one AMQP consumer or one feed. A reader thread
 // decodes them, up to 1,000 or 1 MiB at a time.
 //
 // Threads   the actor's.
@@ -34,8 +34,8 @@ public:
   // Does nothing unless the cursor waits beyond the end of the log.
   void rewind_to_end();
 
-  // The position is only a lower bound while the cursor searches for its start.
-  [[nodiscard]] bool is_searching() const noexcept { return arrived_from_.has_value(); }
+  // The position is not final while the cursor searches for its start.
+  [[nodiscard]] bool is_searching() const noexcept { return arrived_from_.has_value() || seeks_last_; }
   [[nodiscard]] std::int64_t position() const noexcept {
     return ready_.empty() ? next_ : ready_.front().offset;
   }
@@ -49,13 +49,17 @@ private:
     std::string topic;
     std::optional<feed_marks> feed;
     std::deque<log_batch> batches{};
+    std::vector<aborted_range> aborted{};
     std::optional<record_reader> records{};  // Of the first batch.
     std::int64_t next = 0;
 
     [[nodiscard]] result<std::deque<entry>> decode();
   };
 
+  void read();
   void on_read(log_reads::outcome found);
+  // Returns true if the last committed record may precede the batch that was found.
+  [[nodiscard]] bool steps_back_over(const log_batch& batch) const;
   void decode();
 
   partition_context& of_;
@@ -64,7 +68,7 @@ private:
   std::optional<std::int64_t> arrived_from_;
   std::deque<entry> ready_;
   std::shared_ptr<decoder> decoder_;
-  bool is_busy_ = false;
+  bool is_busy_ = false, seeks_last_ = false;
   std::optional<error> failed_;
 };
 

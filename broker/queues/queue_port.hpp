@@ -57,6 +57,8 @@ struct stream_figures {
   std::atomic<std::uint64_t> segments{0};
   std::atomic<std::uint64_t> first_offset{0}, next_offset{0};  // equal: nothing can be read
   std::atomic<std::uint64_t> lag_max{0};  // offsets that the reader furthest behind has to go
+  // Only a partition sets this. Its readers of committed records stop here.
+  std::atomic<std::uint64_t> stable_offset{0};
 
   struct reader {
     std::uint64_t lag = 0;     // offsets that it has to go

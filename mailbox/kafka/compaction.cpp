@@ -6,6 +6,7 @@
 #include <xxhash.h>
 
 #include <algorithm>
+#include <iterator>
 #include <utility>
 
 namespace posthorn::kafka {
@@ -32,6 +33,7 @@ std::optional<compaction> compaction::plan(const partition_log& log, const topic
                                            std::int64_t now, std::int64_t needed_from,
                                            std::size_t key_limit) {
   if (!settings.compacts || log.has_unfinished_segment()) return std::nullopt;
+  needed_from = std::min(needed_from, log.stable());
   const auto& state = log.state();
   compaction out;
   double closed_size = 0, new_size = 0;
@@ -56,6 +58,7 @@ std::optional<compaction> compaction::plan(const partition_log& log, const topic
   }
   const bool is_dirty = new_size > 0 && new_size >= closed_size * settings.min_cleanable_dirty_ratio;
   if (!is_dirty && !is_overdue && out.summary_.tombstones_expired_below == 0) return std::nullopt;
+  out.aborted_ = log.aborted(0, out.closed_below_);
   out.segment_size_max_ = settings.segment_bytes;
   out.next_ = state.compacted_below;
   out.free_keys_ = std::min(key_limit, static_cast<std::size_t>(out.closed_below_ - out.next_));
@@ -75,7 +78,12 @@ result<compaction_output> compaction::step(const reader& read, const key_source&
   if (auto key = current_key()) cipher.emplace(std::move(key));
   compaction_output out;
   std::size_t work = 0;
+  const auto aborted = aborted_in(*batches);
   for (auto& batch : *batches) {
+    if (is_hidden_batch(batch, aborted)) {
+      skip_hidden(std::move(batch), cipher, out);
+      continue;
+    }
     auto records = record_reader::open(batch.bytes);
     if (!records) return corrupted(records.error().text);
     work += records->remaining_size();
@@ -91,6 +99,27 @@ result<compaction_output> compaction::step(const reader& read, const key_source&
   }
   if (next_ >= input.next_offset) end_input(out);
   return out;
+}
+
+std::vector<aborted_range> compaction::aborted_in(const std::vector<log_batch>& batches) const {
+  std::vector<aborted_range> out;
+  std::copy_if(aborted_.begin(), aborted_.end(), std::back_inserter(out), [&](const aborted_range& one) {
+    return one.marker >= batches.front().offset && one.first < batches.back().next_offset;
+  });
+  return out;
+}
+
+// The last batch stays, so that consumers reach the end of the log. Clients expect a record in a marker.
+void compaction::skip_hidden(log_batch batch, std::optional<encryptor>& cipher, compaction_output& out) {
+  next_ = batch.next_offset;
+  if (is_mapping_ || next_ != inputs_.back().next_offset) return;
+  if (auto header = header_of(batch.bytes->body()); !header.is_control()) {
+    header.attributes = batch_header::transactional;
+    header.count = 0;
+    header.timestamp_max = batch.timestamp_max = -1;
+    batch.bytes = make_batch(header, {});
+  }
+  write(std::move(batch), cipher, out);
 }
 
 // Returns the slot of the key, or the free one that it would take.
@@ -151,6 +180,10 @@ void compaction::rewrite(log_batch batch, record_reader& records, std::optional<
     batch.bytes = make_batch(header, kept);
     batch.timestamp_max = header.timestamp_max;
   }
+  write(std::move(batch), cipher, out);
+}
+
+void compaction::write(log_batch batch, std::optional<encryptor>& cipher, compaction_output& out) {
   if (cipher) batch.bytes = encrypt_record_batch(*batch.bytes, *cipher);
   out.appends.push_back({output_.name, output_.size, std::move(batch)});
   output_.add(out.appends.back().batch);

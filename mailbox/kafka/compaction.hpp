@@ -2,6 +2,7 @@
 // closed segments without the records that those replace, and joins small segments.
 //
 // The oldest segments are replaced first, so a tombstone never disappears before the values of its key.
+// Aborted batches and markers replace no record and are dropped. For the same reason, no batch outlives its abort marker.
 //
 // Threads   a plain value that does not refer to its log, so its steps may run on another thread.
 #pragma once
@@ -38,7 +39,7 @@ public:
 
   static constexpr std::size_t keys_max = 2'000'000;  // Their map takes 64 MB.
 
-  // Returns nullopt if no compaction is due. Records from `needed_from` on stay as they are.
+  // Returns nullopt if no compaction is due. Records from `needed_from` or the stable offset on stay as they are.
   [[nodiscard]] static std::optional<compaction> plan(const partition_log& log,
                                                       const topic_settings& settings, std::int64_t now,
                                                       std::int64_t needed_from,
@@ -57,6 +58,9 @@ private:
   };
 
   [[nodiscard]] key_slot& slot_of(std::string_view key);
+  [[nodiscard]] std::vector<aborted_range> aborted_in(const std::vector<log_batch>& batches) const;
+  void skip_hidden(log_batch batch, std::optional<encryptor>& cipher, compaction_output& out);
+  void write(log_batch batch, std::optional<encryptor>& cipher, compaction_output& out);
   void map_keys(const log_batch& batch, record_reader& records);
   void rewrite(log_batch batch, record_reader& records, std::optional<encryptor>& cipher,
                compaction_output& out);
@@ -65,6 +69,7 @@ private:
   void end_input(compaction_output& out);
 
   std::vector<segment_summary> inputs_;
+  std::vector<aborted_range> aborted_;
   std::int64_t closed_below_ = 0, segment_size_max_ = 0;
   compaction_output::summary summary_;
 

@@ -39,6 +39,11 @@ void log_change::begin_epoch(std::int64_t date) {
       {end_, std::min<std::int64_t>(
                  std::max<std::int64_t>(std::int64_t{state_.epoch()} + 1, epoch_of_date(date)), INT32_MAX)});
   state_.has_forgotten_producer = true;
+  for (const auto producer : log_.transactions().open()) {
+    auto entry = *find_transaction(producer);
+    if (entry.open) entry.open->is_suspect = true;
+    transactions_[producer] = entry;
+  }
 }
 
 const producer_state* log_change::find_producer(std::int64_t id) const {
@@ -52,17 +57,71 @@ bool log_change::is_new_producer(std::int64_t id) const {
   return id >= 0 && !state_.has_forgotten_producer && find_producer(id) == nullptr;
 }
 
+const participant_entry* log_change::find_transaction(std::int64_t producer) const {
+  if (const auto changed = transactions_.find(producer); changed != transactions_.end())
+    return changed->second ? &*changed->second : nullptr;
+  return log_.transactions().find(producer);
+}
+
 append_outcome log_change::append(envelope_ptr batch, bool is_from_node) {
-  const auto header = header_of(batch->body());
-  if (header.producer >= 0) {
-    const auto* const known = find_producer(header.producer);
-    if (known != nullptr) {
-      if (const auto decided = known->check(header)) return *decided;
-    }
-    auto next = known != nullptr ? *known : producer_state{};
-    next.add(header, end_, now_);
-    producers_[header.producer] = std::move(next);
+  if (const auto header = header_of(batch->body()); header.producer >= 0) {
+    if (const auto decided = check_producer(header)) return *decided;
+    note_producer(header);
   }
+  return {.offset = place(std::move(batch), is_from_node)};
+}
+
+std::optional<append_outcome> log_change::check_producer(const batch_header& header) const {
+  const auto* const entry = find_transaction(header.producer);
+  const auto admitted =
+      entry != nullptr ? entry->admit(header.producer_epoch) : error_code::invalid_txn_state;
+  if (admitted == error_code::invalid_producer_epoch) return append_outcome{admitted};
+  const auto* const known = find_producer(header.producer);
+  const auto decided = known != nullptr ? known->check(header) : std::nullopt;
+  if (decided && decided->error != error_code::out_of_order_sequence) return decided;
+  const bool is_open = entry != nullptr && entry->open;
+  if (header.is_transactional() ? admitted != error_code::none : is_open)
+    return append_outcome{error_code::invalid_txn_state};
+  return decided;
+}
+
+void log_change::note_producer(const batch_header& header) {
+  const auto* const known = find_producer(header.producer);
+  auto next = known != nullptr ? *known : producer_state{};
+  next.add(header, end_, now_);
+  producers_[header.producer] = std::move(next);
+  if (!header.is_transactional()) return;
+  auto entry = *find_transaction(header.producer);
+  if (entry.open->count++ == 0) entry.open->first_offset = end_;
+  transactions_[header.producer] = entry;
+}
+
+step_reply log_change::take(const step_request& request, std::int64_t date) {
+  const auto* const known = find_transaction(request.producer.id);
+  auto entry = known != nullptr ? *known : participant_entry{};
+  if (entry.opens(request)) {
+    // Each open transaction reserves a range, so that an abort is never rejected.
+    if (open_count_ >= open_transactions_max ||
+        log_.aborted_.size() + aborted_.size() + open_count_ >= aborted_ranges_max)
+      return {step_result::full};
+    ++open_count_;
+  }
+  // The leader epoch is the second of the last gap. A gap in the transaction's first second counts as later.
+  const bool has_later_gap = state_.epoch() != 0 && state_.epoch() >= epoch_of_date(request.began_at);
+  const auto taken = entry.on(request, now_, has_later_gap ? INT64_MAX : 0);
+  if (taken.has_changed) transactions_[request.producer.id] = entry;
+  if (!taken.closed) return taken.reply;
+  --open_count_;
+  ++marker_count_;
+  const auto marker = place(make_marker(entry.producer.id, entry.producer.epoch, entry.was_committed, date),
+                            /*is_from_node=*/false);
+  if (!entry.was_committed && taken.closed->first_offset >= 0)
+    aborted_.push_back({entry.producer.id, taken.closed->first_offset, marker});
+  return taken.reply;
+}
+
+std::int64_t log_change::place(envelope_ptr batch, bool is_from_node) {
+  const auto header = header_of(batch->body());
   log_batch entry{end_,           end_ + header.count, arrival_,        header.timestamp_max,
                   state_.epoch(), is_from_node,        std::move(batch)};
   appended_.push_back(entry);
@@ -73,7 +132,7 @@ append_outcome log_change::append(envelope_ptr batch, bool is_from_node) {
   write_.appends.push_back({open_segment_->name, open_segment_->size, std::move(entry)});
   open_segment_->add(write_.appends.back().batch);
   appended_size_ += size;
-  return {.offset = std::exchange(end_, open_segment_->next_offset)};
+  return std::exchange(end_, open_segment_->next_offset);
 }
 
 void log_change::delete_before(std::int64_t offset) {
@@ -83,6 +142,7 @@ void log_change::delete_before(std::int64_t offset) {
 
 void log_change::retain(std::int64_t needed_from) {
   expects(write_.appends.empty(), "retention comes before appends");
+  needed_from = std::min(needed_from, log_.stable());
   auto size = log_.size() - (log_.unfinished_ ? log_.unfinished_->size : 0);
   for (const auto& [base, segment] : log_.segments()) {
     size -= segment.size;
@@ -103,10 +163,15 @@ void log_change::forget_producers() {
   for (const auto& [seen_at, id] : log_.producers_by_age_) {
     if (count <= producers_max && now_ - seen_at < producer_lifetime) return;
     if (log_.producers_.size() - count >= forgotten_at_once_max) return;
-    if (!producers_.try_emplace(id).second) continue;
+    if (log_.transactions().open().contains(id) || !producers_.try_emplace(id).second) continue;
     state_.has_forgotten_producer = true;
     --count;
   }
+}
+
+void log_change::forget_transactions() {
+  for (const auto producer : log_.transactions().forgettable(now_)) transactions_.try_emplace(producer);
+  forgotten_markers_ = log_.aborted_.markers_below(log_.intact_from(), forgotten_at_once_max);
 }
 
 void log_change::add(compaction_output output) {
@@ -130,7 +195,8 @@ void log_change::drop_unfinished_segment() {
 }
 
 bool log_change::empty() const {
-  return write_.appends.empty() && write_.dropped.empty() && producers_.empty() && state_ == log_.state();
+  return write_.appends.empty() && write_.dropped.empty() && producers_.empty() && transactions_.empty() &&
+         forgotten_markers_.empty() && state_ == log_.state();
 }
 
 partition_records log_change::records() const {
@@ -139,6 +205,10 @@ partition_records log_change::records() const {
   for (const auto& [id, state] : producers_)
     out.emplace(std::string{producer_key_prefix} + std::to_string(id),
                 state ? state->stored() : std::string{});
+  for (const auto& [id, entry] : transactions_)
+    out.emplace(participant_key(id), entry ? entry->stored() : std::string{});
+  for (const auto marker : forgotten_markers_) out.emplace(aborted_key(marker), std::string{});
+  for (const auto& range : aborted_) out.emplace(aborted_key(range.marker), stored_aborted_range(range));
   return out;
 }
 

@@ -36,15 +36,7 @@ result<partition_log> partition_log::read(const partition_records& records,
                                           std::span<const segment_summary> segments) {
   partition_log out;
   for (const auto& [key, value] : records) {
-    if (key == log_state_key) {
-      auto state = log_state::read(value);
-      if (!state) return corrupted("the state of its log is malformed");
-      out.state_ = std::move(*state);
-    } else if (key.starts_with(producer_key_prefix)) {
-      const auto state = producer_state::read(value);
-      if (!state) return corrupted("the state of a producer is malformed");
-      out.set_producer(state->id, state);
-    }
+    if (auto r = out.read_record(key, value); !r) return r.error();
   }
   std::int64_t reached = 0;
   for (const auto& segment : segments) {
@@ -57,7 +49,36 @@ result<partition_log> partition_log::read(const partition_records& records,
       return corrupted("its segments overlap at offset " + std::to_string(segment.name.base));
     out.segments_.emplace(segment.name.base, segment);
   }
+  out.find_uncompacted();
   return out;
+}
+
+result<void> partition_log::read_record(std::string_view key, std::string_view value) {
+  if (key == log_state_key) {
+    auto state = log_state::read(value);
+    if (!state) return corrupted("the state of its log is malformed");
+    state_ = std::move(*state);
+  } else if (key.starts_with(producer_key_prefix)) {
+    const auto state = producer_state::read(value);
+    if (!state) return corrupted("the state of a producer is malformed");
+    set_producer(state->id, state);
+  } else if (key.starts_with(participant_key_prefix)) {
+    const auto entry = participant_entry::read(value);
+    if (!entry) return corrupted("the state of a transaction is malformed");
+    transactions_.set(entry->producer.id, entry);
+  } else if (key.starts_with(aborted_key_prefix)) {
+    const auto range = read_aborted_range(value);
+    if (!range) return corrupted("the range of an aborted transaction is malformed");
+    aborted_.add(*range);
+  }
+  return {};
+}
+
+// Compaction replaces the oldest segments first, so its output precedes all other segments.
+void partition_log::find_uncompacted() {
+  const auto first = std::find_if(segments_.begin(), segments_.end(),
+                                  [](const auto& one) { return one.second.name.generation == 0; });
+  uncompacted_from_ = first == segments_.end() ? end() : first->first;
 }
 
 void partition_log::apply(const log_change& change) {
@@ -84,6 +105,10 @@ void partition_log::apply(const log_change& change) {
     unfinished_.reset();
   }
   for (const auto& [id, state] : change.producers_) set_producer(id, state);
+  for (const auto& [id, entry] : change.transactions_) transactions_.set(id, entry);
+  for (const auto marker : change.forgotten_markers_) aborted_.remove(marker);
+  for (const auto& range : change.aborted_) aborted_.add(range);
+  if (!change.write().dropped.empty()) find_uncompacted();
   expects(end() == change.end(), "only an append moves the end of the log");
 }
 
@@ -96,6 +121,44 @@ void partition_log::set_producer(std::int64_t id, const std::optional<producer_s
 
 std::int64_t partition_log::end() const noexcept {
   return segments_.empty() ? state_.start : segments_.rbegin()->second.next_offset;
+}
+
+std::int64_t partition_log::intact_from() const noexcept { return std::max(start(), uncompacted_from_); }
+
+std::int64_t partition_log::stable() const noexcept {
+  return std::max(start(), std::min(end(), transactions_.first_open_offset()));
+}
+
+std::vector<aborted_range> partition_log::aborted(std::int64_t from, std::int64_t below) const {
+  return aborted_.overlapping(std::max(from, intact_from()), below);
+}
+
+std::vector<aborted_range> partition_log::aborted(std::span<const log_batch> batches) const {
+  if (batches.empty()) return {};
+  return aborted(batches.front().offset, batches.back().next_offset);
+}
+
+std::vector<producer_description> partition_log::describe_producers() const {
+  std::vector<producer_description> out;
+  for (const auto& [id, known] : producers_) {
+    const auto& last = known.batches.back();
+    out.push_back({.producer = {id, static_cast<std::int16_t>(known.epoch)},
+                   .last_sequence = static_cast<std::int32_t>((last.sequence + last.count - 1) & INT32_MAX),
+                   .seen_at = known.seen_at});
+  }
+  for (const auto id : transactions_.open()) {
+    if (!producers_.contains(id)) out.push_back({.producer = {id}});
+  }
+  for (auto& one : out) {
+    const auto* const entry = transactions_.find(one.producer.id);
+    if (entry == nullptr) continue;
+    if (entry->producer.epoch > one.producer.epoch) one = {entry->producer};
+    one.seen_at = std::max(one.seen_at, entry->seen_at);
+    if (!entry->open) continue;
+    one.coordinator = entry->open->opened.coordinator;
+    one.first_offset = entry->open->first_offset;
+  }
+  return out;
 }
 
 bool partition_log::has(const segment_name& name) const noexcept {

@@ -1,4 +1,5 @@
-// The committed state of a partition: its segments, offsets, leader epochs and producers. It holds no batch.
+// The committed state of a partition: its segments, offsets, leader epochs, producers and transactions.
+// It holds no batch.
 //
 // Only `apply` changes it, after the journal has written a `log_change`. A change that is not written is dropped.
 //
@@ -6,10 +7,14 @@
 //   P1  Appended batches get consecutive offsets, and the end never goes back.
 //   P2  Segments do not overlap. Only compaction leaves holes, and none at the end.
 //   P3  At most one segment has a generation above `log_state::generation`. It is unfinished, and nobody reads it.
+//   P4  The stable offset never goes back. No record between the start and it belongs to an open transaction.
+//   P5  Every aborted batch from the start on is in a range whose marker is not below `intact_from`.
 //
 // Threads   a plain value.
 #pragma once
 
+#include "mailbox/kafka/aborted_ranges.hpp"
+#include "mailbox/kafka/participant_table.hpp"
 #include "mailbox/kafka/producer_state.hpp"
 #include "mailbox/kafka/stored_numbers.hpp"
 
@@ -64,6 +69,17 @@ public:
   [[nodiscard]] bool has(const segment_name& name) const noexcept;
   [[nodiscard]] bool has_unfinished_segment() const noexcept { return unfinished_.has_value(); }
 
+  // Neither deletion nor compaction has removed anything from this offset on.
+  [[nodiscard]] std::int64_t intact_from() const noexcept;
+  // Returns the last stable offset, at which readers of committed records stop.
+  [[nodiscard]] std::int64_t stable() const noexcept;
+  // Returns the ranges that overlap these offsets or batches, sorted by their first offsets.
+  [[nodiscard]] std::vector<aborted_range> aborted(std::int64_t from, std::int64_t below) const;
+  [[nodiscard]] std::vector<aborted_range> aborted(std::span<const log_batch> batches) const;
+  [[nodiscard]] const participant_table& transactions() const noexcept { return transactions_; }
+  // Their `seen_at` is in the time of arrivals.
+  [[nodiscard]] std::vector<producer_description> describe_producers() const;
+
   // Returns reads of the first segment that may have a batch like `wanted`, and of those needed to fill its size.
   [[nodiscard]] std::vector<segment_read> plan(const segment_read& wanted) const;
 
@@ -76,6 +92,8 @@ public:
 private:
   friend class log_change;
 
+  [[nodiscard]] result<void> read_record(std::string_view key, std::string_view value);
+  void find_uncompacted();
   void set_producer(std::int64_t id, const std::optional<producer_state>& state);
 
   log_state state_;
@@ -84,6 +102,9 @@ private:
   std::optional<segment_summary> unfinished_;
   std::map<std::int64_t, producer_state> producers_;
   std::set<std::pair<std::int64_t, std::int64_t>> producers_by_age_;  // `seen_at` and id.
+  participant_table transactions_;
+  aborted_ranges aborted_;  // Those with a marker below `intact_from` only wait to be erased.
+  std::int64_t uncompacted_from_ = 0;
 };
 
 }  // namespace posthorn::kafka

@@ -9,11 +9,11 @@
 
 namespace posthorn {
 
-// Returns the records from this offset on, as an AMQP consumer gets them. The list is empty only at the log's end.
+// Returns the records from this offset on, as an AMQP consumer gets them. The list is empty if no committed one follows.
 [[nodiscard]] result<std::vector<http::stream_entry>> read_partition(const queue_definition& partition,
                                                                      std::uint64_t offset,
                                                                      std::size_t count_max);
-// Returns the offset of the first record whose timestamp is `date` or later, or else the log's end.
+// Returns the offset of the first record whose timestamp is `date` or later, or else the stable offset.
 [[nodiscard]] result<std::uint64_t> partition_offset_at(const queue_definition& partition, std::int64_t date);
 
 // Returns the error text for a request that purges, moves or deletes this partition.

@@ -44,6 +44,8 @@ extern "C" int LLVMFuzzerTestOneInput(const std::uint8_t* data, std::size_t size
   std::string input{data, data + size};
   (void)log_state::read(input);
   (void)producer_state::read(input);
+  (void)participant_entry::read(input);
+  (void)read_aborted_range(input);
   const auto all = std::as_bytes(std::span{input});
   static const auto keys = test_key_ring({"/"});
   require(decrypt_record_batch(all, *keys).has_error() == is_encrypted_batch(all),

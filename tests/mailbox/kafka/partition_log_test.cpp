@@ -65,6 +65,7 @@ struct stored_log {
     const auto before = std::exchange(log, partition_log::read(records, all).value());
     REQUIRE((log.segments() == before.segments() && log.state() == before.state() &&
              log.size() == before.size()));
+    REQUIRE((log.stable() == before.stable() && log.aborted(0, INT64_MAX) == before.aborted(0, INT64_MAX)));
   }
 
   append_outcome produce(std::int64_t producer, std::int32_t first, std::int16_t epoch = 0) {
@@ -75,6 +76,30 @@ struct stored_log {
       out = change.append(batch_with({{"a", "1"}, {"b", "2"}}, header));
     });
     return out;
+  }
+
+  append_outcome send(producer_identity from, std::int32_t first, const keyed& record = {"a", "1"}) {
+    append_outcome out;
+    const batch_header header{.attributes = batch_header::transactional,
+                              .producer = from.id,
+                              .producer_epoch = from.epoch,
+                              .base_sequence = first};
+    write([&](log_change& change) { out = change.append(batch_with({record}, header)); });
+    return out;
+  }
+
+  step_result take(const step_request& request) {
+    step_reply out;
+    write([&](log_change& change) { out = change.take(request, now); });
+    return out.result;
+  }
+
+  void clean() {
+    write([](log_change& change) { change.retain(INT64_MAX); });
+    write([](log_change& change) {
+      change.forget_producers();
+      change.forget_transactions();
+    });
   }
 
   // Returns true when the compaction is finished. Each step reads one batch.
@@ -90,11 +115,16 @@ struct stored_log {
     return made->finished.has_value();
   }
 
+  // Returns the committed records.
   std::map<std::int64_t, keyed> content() const {
     std::map<std::int64_t, keyed> out;
     for (const auto& [base, segment] : log.segments()) {
       for (const auto& batch : files.at(segment.name)) {
-        auto reader = record_reader::open(decrypted(batch).bytes).value();
+        const auto plain = decrypted(batch);
+        if (batch.offset >= log.stable() ||
+            is_hidden_batch(plain, log.aborted(batch.offset, batch.next_offset)))
+          continue;
+        auto reader = record_reader::open(plain.bytes).value();
         while (const auto one = reader.next())
           out[batch.offset + one->offset_delta] = keyed{*one->key, one->value};
       }
@@ -210,6 +240,144 @@ TEST_CASE("compaction keeps last values and offsets through crashes at any step 
       }
     }
     CHECK(s.content().size() == living_keys(written).size());
+  }
+}
+
+constexpr auto opening = transaction_step::open, checking = transaction_step::check,
+               committing = transaction_step::commit, aborting = transaction_step::abort;
+constexpr producer_identity writer{7, 0}, successor{7, 1};
+
+TEST_CASE("a partition accepts transactional batches only within a transaction of their epoch") {
+  stored_log s;
+  CHECK(s.send(writer, 0).error == error_code::invalid_txn_state);
+  s.take({opening, writer, 1});
+  CHECK(s.produce(writer.id, 0).error == error_code::invalid_txn_state);
+  CHECK(s.send(successor, 0).error == error_code::invalid_txn_state);
+  CHECK(s.send(writer, 0).offset == 0);
+  s.take({committing, writer, 1});
+  CHECK(s.send(writer, 0).offset == 0);
+  CHECK(s.send(writer, 1).error == error_code::invalid_txn_state);
+  s.take({opening, writer, 2});
+  CHECK(s.send(writer, 1).offset == 2);
+  CHECK(s.log.describe_producers().at(0).first_offset == 2);
+  s.take({aborting, successor, 2});
+  s.restart();
+  CHECK(s.send(writer, 2).error == error_code::invalid_producer_epoch);
+  CHECK((s.log.aborted(0, 4) == std::vector{aborted_range{writer.id, 2, 3}}));
+  CHECK(s.log.aborted(0, 2).empty());
+}
+
+TEST_CASE("late and repeated steps do not touch another transaction") {
+  stored_log s;
+  s.take({aborting, writer, 1});
+  CHECK(s.take({opening, writer, 1}) == step_result::done);
+  CHECK(s.log.transactions().open().empty());
+  s.take({opening, writer, 3});
+  s.send(writer, 0);
+  CHECK(s.take({aborting, writer, 1}) == step_result::done);
+  CHECK(s.take({aborting, writer, 2}) == step_result::done);
+  CHECK(s.take({opening, writer, 3}) == step_result::done);
+  CHECK(s.take({opening, writer, 4}) == step_result::wait);
+  CHECK(s.take({committing, writer, 4}) == step_result::wait);
+  CHECK(s.log.stable() == 0);
+  for (int repeat = 0; repeat < 2; ++repeat) CHECK(s.take({committing, writer, 3}) == step_result::done);
+  CHECK(s.log.stable() == 2);
+  CHECK(s.take({checking, writer, 3}) == step_result::committed);
+  CHECK(s.take({aborting, writer, 3}) == step_result::lost);
+}
+
+TEST_CASE("a transaction that may have lost records fails its check") {
+  stored_log s;
+  s.take({opening, writer, 1});
+  CHECK(s.take({checking, writer, 1}) == step_result::done);
+  CHECK(s.log.transactions().inquiries(0).empty());
+  s.write([](log_change& change) { change.begin_epoch(600'000); });
+  s.restart();
+  CHECK(s.take({checking, writer, 1}) == step_result::lost);
+  CHECK(s.log.transactions().inquiries(0).size() == 1);
+  CHECK(s.take({.step = committing, .producer = writer, .serial = 1, .count = 1}) == step_result::lost);
+  for (const std::int64_t start : {0, 500'000, 700'000}) {
+    s.take({.step = opening, .producer = {start, 0}, .serial = 1, .began_at = start});
+    CHECK(s.take({checking, {start, 0}, 1}) == (start == 500'000 ? step_result::lost : step_result::done));
+  }
+}
+
+TEST_CASE("a partition limits its open transactions") {
+  stored_log s;
+  for (std::int64_t id = 0; std::cmp_less(id, log_change::open_transactions_max); ++id)
+    REQUIRE(s.take({opening, {id, 0}, 1}) == step_result::done);
+  const step_request one_more{opening, {INT64_MAX, 0}, 1};
+  CHECK(s.take(one_more) == step_result::full);
+  CHECK(s.take({aborting, writer, 1}) == step_result::done);
+  CHECK(s.take(one_more) == step_result::done);
+}
+
+TEST_CASE("retention waits for an open transaction, and leaves no record of an ended one") {
+  stored_log s;
+  s.take({opening, writer, 1});
+  s.send(writer, 0);
+  s.now += 2 * s.settings.retention_ms;
+  s.clean();
+  CHECK(s.log.start() == 0);
+  CHECK(s.send(writer, 0).offset == 0);
+  s.take({aborting, writer, 1});
+  s.now += 2 * s.settings.retention_ms;
+  s.clean();
+  CHECK(s.log.start() == 2);
+  CHECK(s.records.size() == 1);
+}
+
+// It writes random transactions, and adds the records of those that commit to `committed`.
+struct random_producer {
+  producer_identity who;
+  std::int64_t serial = 0;
+  std::int32_t sent = 0;
+  std::map<std::int64_t, keyed> pending{};
+
+  void act(stored_log& s, std::mt19937& dice, std::map<std::int64_t, keyed>& committed) {
+    if (pending.empty() || dice() % 2 == 0) {
+      if (pending.empty()) s.take({opening, who, ++serial});
+      const keyed record{std::to_string(dice() % 6), "value"};
+      pending[s.send(who, sent++, record).offset] = record;
+      return;
+    }
+    const bool commits = dice() % 2 == 0;
+    s.take({commits ? committing : aborting, who, serial});
+    if (commits) committed.merge(pending);
+    pending.clear();
+  }
+};
+
+TEST_CASE("no step of a compaction shows an aborted record, or lets it replace a committed one") {
+  for (unsigned seed = 0; seed < 10; ++seed) {
+    CAPTURE(seed);
+    std::mt19937 dice{seed};
+    stored_log s;
+    s.settings = {.deletes = false, .compacts = true, .segment_bytes = 400, .min_cleanable_dirty_ratio = 0};
+    if (seed % 2 == 1) s.keys = test_key_ring({"/"});
+    std::vector<random_producer> producers{{.who = {1, 0}}, {.who = {2, 0}}};
+    std::map<std::int64_t, keyed> committed;
+    std::optional<compaction> running;
+    for (s.now = 0; s.now < 400; ++s.now) {
+      s.closed_below = running ? running->closed_below() : 0;
+      if (const auto action = dice() % 60; action < 10) {
+        producers[action % 2].act(s, dice, committed);
+      } else if (action == 10) {
+        running.reset();
+        s.restart();
+      } else if (!running) {
+        s.clean();
+        s.write([](log_change& change) { change.drop_unfinished_segment(); });
+        running = compaction::plan(s.log, s.settings, s.now, INT64_MAX, 3 + seed);
+      } else if (s.step(*running)) {
+        running.reset();
+      }
+      const auto content = s.content();
+      const std::map<std::int64_t, keyed> stable(committed.begin(), committed.lower_bound(s.log.stable()));
+      REQUIRE(std::includes(stable.begin(), stable.end(), content.begin(), content.end()));
+      REQUIRE((living_keys(content) == living_keys(stable)));
+    }
+    CHECK(s.log.intact_from() > 0);
   }
 }
 
