@@ -13,7 +13,7 @@ import threading
 
 from behaviours_stage import publish
 from harness import equal, poll
-from management import door
+from management import management_api
 from stomp_clients import ready
 from transacted_clients import COMMITTED, INTERRUPTIONS, PROTOCOLS, REFUSED, UNKNOWN, WITHIN
 
@@ -137,7 +137,7 @@ class transfers:
 
     def audit(self, node, outcomes=None):
         """Call it after `stop`. For a copy of the cluster, `outcomes` are those that were known before it was made."""
-        api, read, found = door(node), collections.defaultdict(list), [None]
+        api, read, found = management_api(node), collections.defaultdict(list), [None]
         poll("no transaction is unfinished", lambda: not api.ask("GET", "transactions"), WITHIN, 0.1)
         poll("no message is unacknowledged", lambda: not any(each.get("messages_unacknowledged") for each in api.ask("GET", "queues")), WITHIN, 0.1)
 

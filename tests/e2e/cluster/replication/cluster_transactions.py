@@ -81,7 +81,7 @@ def lose_the_coordinator_at(t, point):
     equal(coordinator.process.wait(WITHIN), 86, "the exit code of a fault point")
     participant.restart()
     group.wait_formed()
-    poll("the transaction is a problem", lambda: "transaction" in [each["kind"] for each in participant.api("GET", "problems")], WITHIN, 0.1)
+    poll("the transaction is a problem", lambda: "transaction" in [each["code"] for each in participant.api("GET", "problems")], WITHIN, 0.1)
     equal(len(front.api("GET", "transactions")), 1, "transactions in doubt")
     equal(open_channel(t, participant).get(queues[1]).name, "basic.get-empty")
     coordinator.binary, coordinator.environment = t.suite.posthornd, {}
