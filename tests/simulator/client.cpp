@@ -115,11 +115,13 @@ void node_client::on_reply(const reply& come) {
   asked.mapped()(come);
 }
 
-void node_client::declare(target which) {
+void node_client::declare(target which) { change_topology(declaration(name_of(which), which, id_)); }
+
+void node_client::change_topology(decltype(topology_request::command) command) {
   const auto token = ask([this](const reply& come) {
     if (const auto* no = std::get_if<refusal>(&come.what)) time_.fail("a queue can be declared", no->text);
   });
-  on_.node->find_vhost("/")->post(topology_request{self_, token, declaration(name_of(which), which, id_)});
+  on_.node->find_vhost("/")->post(topology_request{self_, token, std::move(command)});
 }
 
 std::shared_ptr<queue_port> node_client::find(target which) const {

@@ -16,6 +16,8 @@ public:
   void end();
 
   void declare(target which);
+  // A refusal fails the history.
+  void change_topology(decltype(topology_request::command) command);
   // Null: the node does not know the queue.
   [[nodiscard]] std::shared_ptr<queue_port> find(target which) const;
   void add_kind();
