@@ -1,6 +1,8 @@
 // Produces or consumes numbered records with librdkafka, for bench/topics.py. Prints the seconds that it took.
 //
-// usage: kafka_load produce|consume BROKERS TOPIC PARTITIONS RECORDS-PER-PARTITION RECORD-SIZE
+// usage: kafka_load ACTION BROKERS TOPIC PARTITIONS RECORDS-PER-PARTITION RECORD-SIZE
+//
+// The actions are `produce`, `consume`, and two more producers: `idempotent`, and `transactional`, which commits every 100 ms.
 #include <librdkafka/rdkafka.h>
 
 #include <algorithm>
@@ -10,7 +12,6 @@
 #include <cstdio>
 #include <cstdlib>
 #include <cstring>
-#include <initializer_list>
 #include <memory>
 #include <random>
 #include <string_view>
@@ -20,10 +21,11 @@
 namespace {
 
 constexpr int timeout_ms = 60'000;
+constexpr std::chrono::milliseconds commit_interval{100};
 using client_ptr = std::unique_ptr<rd_kafka_t, decltype(&rd_kafka_destroy)>;
 using topic_ptr = std::unique_ptr<rd_kafka_topic_t, decltype(&rd_kafka_topic_destroy)>;
 using queue_ptr = std::unique_ptr<rd_kafka_queue_t, decltype(&rd_kafka_queue_destroy)>;
-using settings = std::initializer_list<std::pair<const char*, const char*>>;
+using settings = std::vector<std::pair<const char*, const char*>>;
 using seconds = std::chrono::duration<double>;
 
 struct workload {
@@ -42,7 +44,11 @@ void require(bool condition, const char* reason) {
 
 void check(rd_kafka_resp_err_t code) { require(code == RD_KAFKA_RESP_ERR_NO_ERROR, rd_kafka_err2str(code)); }
 
-client_ptr make_client(rd_kafka_type_t role, settings chosen) {
+void check(const rd_kafka_error_t* error) {
+  if (error != nullptr) require(false, rd_kafka_error_string(error));
+}
+
+client_ptr make_client(rd_kafka_type_t role, const settings& chosen) {
   std::array<char, 512> reason{};
   auto* const config = rd_kafka_conf_new();
   for (const auto& [name, value] : chosen)
@@ -83,27 +89,51 @@ private:
   std::vector<char> bytes_;
 };
 
-seconds produce(const workload& load, record_source& records) {
-  const auto client = make_client(RD_KAFKA_PRODUCER, {{"bootstrap.servers", load.brokers},
-                                                      {"acks", "all"},
-                                                      {"batch.size", "262144"},
-                                                      {"linger.ms", "100"},
-                                                      {"socket.nagle.disable", "true"},
-                                                      {"message.timeout.ms", "60000"},
-                                                      {"queue.buffering.max.kbytes", "32768"}});
-  const auto topic = open_topic(client.get(), load);
-  const auto began = std::chrono::steady_clock::now();
-  for (std::int64_t number = 0; number < load.record_count; ++number) {
-    for (std::int32_t partition = 0; partition < load.partition_count; ++partition) {
-      while (rd_kafka_produce(topic.get(), partition, 0, records.at(number), load.record_size, nullptr, 0,
-                              nullptr) != 0) {
-        if (rd_kafka_last_error() != RD_KAFKA_RESP_ERR__QUEUE_FULL) check(rd_kafka_last_error());
-        rd_kafka_poll(client.get(), 100);
-      }
+client_ptr make_producer(std::string_view action, const workload& load) {
+  settings chosen{{"bootstrap.servers", load.brokers},
+                  {"acks", "all"},
+                  {"batch.size", "262144"},
+                  {"linger.ms", "100"},
+                  {"socket.nagle.disable", "true"},
+                  {"message.timeout.ms", "60000"}};
+  // A commit first drains the client's queue, so a long queue would make commits rare.
+  chosen.emplace_back("queue.buffering.max.kbytes", action == "produce" ? "32768" : "4096");
+  if (action != "produce") chosen.emplace_back("enable.idempotence", "true");
+  if (action == "transactional") chosen.emplace_back("transactional.id", load.topic);
+  return make_client(RD_KAFKA_PRODUCER, chosen);
+}
+
+void send_to_all(rd_kafka_t* client, rd_kafka_topic_t* topic, const workload& load, char* record) {
+  for (std::int32_t partition = 0; partition < load.partition_count; ++partition) {
+    while (rd_kafka_produce(topic, partition, 0, record, load.record_size, nullptr, 0, nullptr) != 0) {
+      if (rd_kafka_last_error() != RD_KAFKA_RESP_ERR__QUEUE_FULL) check(rd_kafka_last_error());
+      rd_kafka_poll(client, 100);
     }
   }
-  check(rd_kafka_flush(client.get(), timeout_ms));
-  return std::chrono::steady_clock::now() - began;
+}
+
+seconds produce(std::string_view action, const workload& load, record_source& records) {
+  using clock = std::chrono::steady_clock;
+  const bool is_transactional = action == "transactional";
+  const auto client = make_producer(action, load);
+  const auto topic = open_topic(client.get(), load);
+  std::int64_t number = 0;
+  auto commit_at = clock::now();
+  const auto send_below = [&](std::int64_t end) {
+    if (is_transactional) check(rd_kafka_begin_transaction(client.get()));
+    do {
+      send_to_all(client.get(), topic.get(), load, records.at(number));
+    } while (++number < end && (!is_transactional || clock::now() < commit_at));
+    commit_at = clock::now() + commit_interval;
+    check(rd_kafka_flush(client.get(), timeout_ms));
+    if (is_transactional) check(rd_kafka_commit_transaction(client.get(), timeout_ms));
+  };
+  if (is_transactional) check(rd_kafka_init_transactions(client.get(), timeout_ms));
+  // The first record is not timed, because librdkafka may wait half a second before it asks for a producer id.
+  if (action != "produce") send_below(1);
+  const auto began = clock::now();
+  while (number < load.record_count) send_below(load.record_count);
+  return clock::now() - began;
 }
 
 seconds consume(const workload& load, record_source& records) {
@@ -148,10 +178,12 @@ int positive(const char* text) {
 
 int main(int argc, char** argv) {
   const std::string_view action = argc == 7 ? argv[1] : "";
-  require(action == "produce" || action == "consume",
-          "usage: kafka_load produce|consume BROKERS TOPIC PARTITIONS RECORDS-PER-PARTITION RECORD-SIZE");
+  require(action == "produce" || action == "idempotent" || action == "transactional" || action == "consume",
+          "usage: kafka_load produce|idempotent|transactional|consume BROKERS TOPIC PARTITIONS "
+          "RECORDS-PER-PARTITION RECORD-SIZE");
   const workload load{argv[2], argv[3], positive(argv[4]), positive(argv[5]),
                       static_cast<std::size_t>(positive(argv[6]))};
   record_source records{load.record_size};
-  std::printf("%.6f\n", (action == "produce" ? produce(load, records) : consume(load, records)).count());
+  std::printf("%.6f\n",
+              (action == "consume" ? consume(load, records) : produce(action, load, records)).count());
 }

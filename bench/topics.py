@@ -7,6 +7,7 @@
 alone     produce and fetch on one node, alternating with the disk's own sequential synced writes
 cluster   produce and fetch with three replicas
 growth    a start, and a follower's catch-up, with the retained data and with ten times as much
+commits   a producer that commits a transaction every 100 ms, alternating with an idempotent one, on one node and on three
 """
 import argparse
 import contextlib
@@ -23,6 +24,7 @@ from typing import Any, NamedTuple
 
 import launcher
 import harness
+import kafka_gateway
 import kafka_stage
 
 KIB, MIB = 1 << 10, 1 << 20
@@ -30,7 +32,8 @@ BATCH_SIZE, PARTITIONS = 256 * KIB, 3
 SMALL_RECORD, LARGE_RECORD = KIB, 16 * KIB
 SYNC_SIZES = (BATCH_SIZE, 64 * BATCH_SIZE)  # one request, and all that a connection may have open
 DISK_SHARE_AIM, CPU_AIMS = 0.7, {1: 4, 3: 20}
-PARTS = ("alone", "cluster", "growth")
+TRANSACTION_SHARE_AIM = 0.8
+PARTS = ("alone", "cluster", "commits", "growth")
 
 
 class Transfer(NamedTuple):
@@ -126,6 +129,33 @@ def transfer_tables(chosen: argparse.Namespace) -> list[str]:
     return rows + disk
 
 
+def commit_row(chosen: argparse.Namespace, count: int) -> str:
+    mib = chosen.mib if count == 1 else chosen.mib // 2
+    with nodes(chosen, count) as stage:
+        stage.coordinator("any")  # This creates the coordinators.
+
+        def total(*series: str) -> float:
+            return float(sum(kafka_gateway.metric(node, each) for node in stage.nodes for each in series))
+
+        def rate(action: str) -> float:
+            topic = stage.topic(partitions=PARTITIONS)
+            measured = run_load(chosen, action, stage, topic, mib, SMALL_RECORD, PARTITIONS)
+            wait_stored(stage, mib)
+            harness.equal(stage.connect().delete_topic(topic).error, 0)
+            harness.poll("the segments are removed", lambda: not any(map(segment_bytes, stage.nodes)), 300)
+            return measured
+        plain, committing = medians(chosen, f"{count} nodes without and with transactions", lambda: (rate("idempotent"), rate("transactional")))
+        commits = total('kafka_requests_total{api="EndTxn"}') / chosen.rounds - 1  # The first commit of a run is not timed.
+        retries = total(*(f'kafka_errors_total{{api="{api}",code="51"}}' for api in ("AddPartitionsToTxn", "EndTxn")))
+    return (f"| {count} | {plain:,.0f} MiB/s | {committing:,.0f} MiB/s | {commits * committing / mib:.1f} | {retries:.0f} "
+            f"| {committing / plain:.2f} | {TRANSACTION_SHARE_AIM} |")
+
+
+def commit_table(chosen: argparse.Namespace) -> list[str]:
+    return ["| Nodes | Idempotent | Transactional | Commits per second | Retries after error 51 | Share | Aim |", "| ---: " * 7 + "|",
+            commit_row(chosen, 1), commit_row(chosen, 3)]
+
+
 def kill_and_uncache(node: Any) -> None:
     node.kill()
     for path in filter(pathlib.Path.is_file, pathlib.Path(node.data_dir).rglob("*")):
@@ -195,6 +225,8 @@ def main() -> None:
         parser.error("--mib is 2 or more, and the other numbers are 1 or more")
     if {"alone", "cluster"} & set(chosen.only):
         print(*transfer_tables(chosen), "", sep="\n", flush=True)
+    if "commits" in chosen.only:
+        print(*commit_table(chosen), "", sep="\n", flush=True)
     if "growth" in chosen.only:
         print(*growth_table(chosen), sep="\n")
 

@@ -22,6 +22,8 @@ def test_the_benchmark_reports_cpu_time_beside_the_aims(t):
     costs = re.findall(r"(?m)^\| (\d) \|.* = ([\d.]+) ms \| (\d+) ms", report)
     equal([(nodes, aim) for nodes, cost, aim in costs if float(cost) > 0], [("1", "4"), ("1", "4"), ("3", "20")], report)
     equal(re.findall(r"(?m)^\| (\d+) MiB \| [\d.]+ s", report), ["1", "10"], report)
+    commits = re.findall(r"(?m)^\| (\d) \|.* MiB/s \| ([\d.]+) \| \d+ \| [\d.]+ \| 0.8 \|", report)
+    equal([nodes for nodes, per_second in commits if float(per_second) > 0], ["1", "3"], report)
 
 
 def test_the_load_sends_full_batches_and_notices_a_wrong_record(t):
