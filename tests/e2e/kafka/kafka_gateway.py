@@ -119,8 +119,7 @@ def test_errors_of_produce_and_fetch(t):
                          (87, client.produce(topic, build_batch([b"x"], count=2))), (87, client.produce(compacted, [b"x"])),
                          (3, client.produce("missing", [b"x"])), (3, client.produce(topic, [b"x"], 1)), (3, client.produce(topic, [b"x"], -1)),
                          (10, client.produce(topic, [bytes(2000)])), (21, client.produce(topic, [b"x"], acks=2)),
-                         (45, numbered(1, 2)), (47, numbered(0, 1)), (76, client.produce(topic, zstd, version=6)),
-                         (53, client.produce(topic, [b"x"], transactional_id="tx"))):
+                         (45, numbered(1, 2)), (47, numbered(0, 1)), (76, client.produce(topic, zstd, version=6))):
         equal((result.error, result.base_offset), (code, -1))
     s.coordinator("g")
     for code, result in ((1, client.fetch(topic, 3, **PATIENT)), (1, client.fetch(topic, -1)), (3, client.fetch(topic, 0, 1, **PATIENT)),
@@ -132,7 +131,6 @@ def test_errors_of_produce_and_fetch(t):
     equal(client.call("Fetch", session_id=5, session_epoch=1).error, 70)
     declined = client.send_fetch(topic, 0, session_epoch=0).receive()
     equal((declined.error, declined.session_id, only_partition(declined).last_stable_offset), (0, 0, 2))
-    equal([client.call("InitProducerId", transactional_id="tx").error, client.call("FindCoordinator", 3, key="tx", key_type=1).error], [53, 53])
     equal(len({client.call("InitProducerId").producer_id for _ in range(5)}), 5)
     equal(metric(s.node, 'kafka_errors_total{api="Produce",code="87"}'), 3)
 

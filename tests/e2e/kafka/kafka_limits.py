@@ -56,7 +56,7 @@ def filled(fields, topic):
     """Gives each array one element, and each string the topic's name."""
     simple = {"string": topic, "records": build_batch([b"x"]), "int32": 0}
     values = {each.name: (each, filled(each.fields, topic) if each.fields else simple[each.type]) for each in fields
-              if each.fields or (each.type in simple and each.name != "transactional_id")}
+              if each.fields or each.type in simple}
     return {name: [value] if field.is_array else value for name, (field, value) in values.items()}
 
 

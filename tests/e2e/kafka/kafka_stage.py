@@ -113,12 +113,15 @@ class stage:
     def offset(self, topic, timestamp=LATEST, partition=0):
         return self._ask_leader(topic, partition, lambda asked: asked.list_offset(topic, timestamp, partition)).offset
 
+    def fetch(self, topic, offset, partition=0, **fields):
+        return self._ask_leader(topic, partition, lambda asked: asked.fetch(topic, offset, partition, **fields))
+
     def batches(self, topic, partition=0, offset=None):
         """Fetches from `offset`, or the log's start, to its present end."""
         offset = self.offset(topic, EARLIEST, partition) if offset is None else offset
         end, found = self.offset(topic, LATEST, partition), []
         while offset < end:
-            more = parse_batches(self._ask_leader(topic, partition, lambda asked: asked.fetch(topic, offset, partition)).records)
+            more = parse_batches(self.fetch(topic, offset, partition).records)
             require(more and more[-1].next_offset > offset, f"a fetch at {offset} makes no progress, and {topic}-{partition} ends at {end}")
             offset = more[-1].next_offset
             found += more

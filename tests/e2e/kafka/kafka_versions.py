@@ -1,10 +1,10 @@
 """Sends every advertised version of every request to a node, checks its effect, and has tshark decode both directions."""
 import struct
 
-from harness import equal, require
-from kafka_batches import build_batch, record, records_of
+from harness import equal, poll, require
+from kafka_batches import TRANSACTIONAL, build_batch, record, records_of
 from kafka_codec import APIS, errors_in
-from kafka_raw import client, one_partition, only_partition
+from kafka_raw import DEADLINE, client, one_partition, only_partition
 from kafka_stage import one_node
 from kafka_tshark import dissect
 
@@ -53,6 +53,8 @@ class tour:
             self.write_and_read(topic_id)
             member = self.join()
             self.commit_and_leave(member)
+            self.commit_a_transaction()
+            self.abort_as_operator()
             self.ask_for_missing_features()
             self.delete()
 
@@ -141,6 +143,34 @@ class tour:
         self.call("LeaveGroup", group_id=self.group, member_id=member["member_id"], members=[{"member_id": member["member_id"]}])
         self.call("OffsetDelete", **asked)
         equal([self.client.committed(self.group, self.topic, each).offset for each in range(2)], [2, -1])
+
+    def open_transaction(self):
+        """Writes one record to partition 0, and returns the fields that name the producer."""
+        self.call("FindCoordinator", key=self.group, keys=[self.group], key_type=1)
+        given = self.call("InitProducerId", transactional_id=self.group, transaction_timeout_ms=600_000)
+        producer = {"producer_id": given.producer_id, "producer_epoch": given.producer_epoch}
+        self.call("AddPartitionsToTxn", transactional_id=self.group, **producer, topics=[{"name": self.topic, "partitions": [0]}])
+        batch = build_batch([b"x"], flags=TRANSACTIONAL, base_sequence=0, **producer)
+        equal(self.client.produce(self.topic, batch, transactional_id=self.group).error, 0)
+        return producer
+
+    def commit_a_transaction(self):
+        sender = {"transactional_id": self.group, **self.open_transaction()}
+        equal([each.transactional_id for each in self.call("ListTransactions", states=["Ongoing"]).transactions], [self.group])
+        equal(self.call("DescribeTransactions", transactional_ids=[self.group]).transactions[0].producer_id, sender["producer_id"])
+        shown = only_partition(self.call("DescribeProducers", topics=[{"name": self.topic, "partitions": [0]}]))
+        equal([each.transaction_start_offset for each in shown.producers], [0])
+        self.call("AddOffsetsToTxn", **sender, group_id=self.group)
+        self.call("TxnOffsetCommit", **sender, group_id=self.group, topics=one_partition(self.topic, 1, offset=3, metadata="note"))
+        self.call("EndTxn", **sender, committed=True)
+        poll("the offset is committed", lambda: self.client.committed(self.group, self.topic, 1).offset == 3, DEADLINE)
+
+    def abort_as_operator(self):
+        producer = self.open_transaction()
+        self.call("WriteTxnMarkers", markers=[{**producer, "topics": [{"name": self.topic, "partitions": [0]}]}])
+        poll("the marker is written", lambda: self.client.list_offset(self.topic).offset == 4, DEADLINE)
+        fetched = self.client.fetch(self.topic, 0, version=min(self.version("Fetch"), 12), isolation_level=1)
+        equal([(each.producer_id, each.first_offset) for each in fetched.aborted_transactions], [(producer["producer_id"], 2)])
 
     def ask_for_missing_features(self):
         acl = {"resource_type": TOPIC_RESOURCE, "resource_name": self.topic, "principal": "User:guest", "host": "*", "operation": 3, "permission_type": 3}
