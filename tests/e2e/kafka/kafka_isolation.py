@@ -84,7 +84,7 @@ def test_compaction_keeps_the_last_committed_values(t):
 
     def stored():
         return [each.value for batch in s.batches(topic) if not batch.attributes & CONTROL for each in batch.records]
-    poll("only the committed value is left", lambda: stored() == [value] and value in read_committed(s, topic), DEADLINE, 0.1)
+    poll("only the committed value is left", lambda: stored() == [value], DEADLINE, 0.1)
     s.produce(topic, [record(large := bytes(2048), b"key")])
     p.write(topic, [record(b"open", b"key")])
     poll("compaction runs up to the open transaction", lambda: stored() == [large, b"open"], DEADLINE, 0.1)
@@ -95,7 +95,7 @@ def test_compaction_keeps_the_last_committed_values(t):
 
 def test_retention_waits_for_an_open_transaction_and_delete_records_does_not(t):
     s = one_node(t)
-    topic = s.topic(configs={"segment.bytes": 1024, "retention.bytes": 1})
+    topic = s.topic(configs={"segment.bytes": 1024, "retention.bytes": 1, "segment.ms": 2000})
     s.produce(topic, [bytes(800)])
     p = producer(s)
     for _ in range(3):

@@ -13,13 +13,16 @@ UNSUPPORTED_VERSION, SECURITY_DISABLED, MEMBER_ID_REQUIRED, TOPIC_RESOURCE = 35,
 UNKNOWN_TAG = b"\x01\x63\x03abc"
 
 # tshark 4.4 does not know these, but decodes them, because they have the layout of the version before.
-SAME_AS_BEFORE = {("ApiVersions", 4), ("DescribeAcls", 3), ("CreateAcls", 3), ("DeleteAcls", 3), ("CreatePartitions", 3)}
-NEWER_VERSION = {"kafka.unsupported_api_version", "kafka.assumed_api_version"}
-# Neither tshark 4.4 nor 4.6 can decode these.
+SAME_AS_BEFORE = {("ApiVersions", 4), ("DescribeAcls", 3), ("CreateAcls", 3), ("DeleteAcls", 3), ("CreatePartitions", 3),
+                  ("AddPartitionsToTxn", 2), ("AddOffsetsToTxn", 2), ("EndTxn", 2)}
+NEWER_VERSION = {"kafka.unsupported_api_version", "kafka.assumed_api_version", "kafka.unknown_api_key"}
+# tshark 4.4 cannot decode these.
 BEYOND_TSHARK = {
     # It does not know the version.
     ("ListGroups", 4), ("DeleteRecords", 2), ("OffsetForLeaderEpoch", 4), ("AlterConfigs", 2),
     ("DescribeLogDirs", 2), ("DescribeLogDirs", 3), ("DescribeLogDirs", 4),
+    ("AddPartitionsToTxn", 3), ("AddOffsetsToTxn", 3), ("EndTxn", 3), ("WriteTxnMarkers", 1),
+    ("DescribeProducers", 0), ("DescribeTransactions", 0), ("ListTransactions", 0), ("ListTransactions", 1),
     ("FindCoordinator", 0),  # It reads the key twice.
     ("DeleteTopics", 1), ("DeleteTopics", 2),  # It expects the throttle time only from version 3.
     ("DeleteAcls", 0), ("DeleteAcls", 1),  # It expects a compact array.
