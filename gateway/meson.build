@@ -17,7 +17,8 @@ gateway_sources = files(
   'core/vhost_content.cpp',
   'amqp091/connection.cpp', 'amqp091/handshake.cpp', 'amqp091/server.cpp', 'amqp091/session.cpp',
   'amqp091/session_consumers.cpp', 'amqp091/session_publish.cpp', 'amqp091/session_replies.cpp', 'amqp091/session_report.cpp',
-  'amqp091/session_topology.cpp', 'amqp091/session_transaction.cpp')
+  'amqp091/session_topology.cpp', 'amqp091/session_transaction.cpp', 'core/broker_session_commit.cpp',
+  'core/parked_frames.cpp')
 gateway_cold_sources = []
 gateway_codecs = [amqp091_codec]
 # Each folder adds to these three lists. A library for each protocol would need a precompiled header of its own.

@@ -140,10 +140,14 @@ void publish_path::route_to_actors(const envelope& message, std::string_view nam
   }
 }
 
+void publish_path::mark(const envelope& message, const std::vector<queue_ptr>& queues, bool is_reply) {
+  if (node_.tracer.is_watching())
+    node_.tracer.on_published(client_.vhost.name(), message, queues, client_.connection, is_reply);
+}
+
 void publish_path::trace(const envelope& message, const std::vector<queue_ptr>& queues,
                          publish_details details) {
-  if (node_.tracer.is_watching())
-    node_.tracer.on_published(client_.vhost.name(), message, queues, client_.connection, details.is_reply);
+  if (!details.is_marked) mark(message, queues, details.is_reply);
   if (node_.flows.is_on()) flow().on_published(message.exchange(), queues);
   if (client_.is_traced()) copy_publish_to_firehose(client_, details.channel, message, queues);
 }

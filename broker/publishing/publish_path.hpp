@@ -36,6 +36,7 @@ struct publish_details {
   bool wants_confirm = false;
   bool mandatory = false;  // The publisher is told if the message reaches no queue.
   bool is_reply = false;   // It goes to a direct reply-to address, so it needs no queue.
+  bool is_marked = false;  // `publish_path::mark` was called for it.
 };
 
 // The turn of a durable actor as a publisher. It also publishes MQTT's wills.
@@ -78,7 +79,9 @@ public:
                                              const envelope& message, std::string_view key,
                                              std::uint64_t chance, publish_route& out);
 
-  // Counts and traces a message. Call it before any queue has the message.
+  // Shows a message to the message tracer only.
+  void mark(const envelope& message, const std::vector<queue_ptr>& queues, bool is_reply);
+  // Counts and traces a message. Call this or `mark` before any queue has the message.
   void record(const envelope& message, const std::vector<queue_ptr>& queues,
               const std::shared_ptr<exchange_stats>& figures, publish_details details) {
     if (exchange_ != figures) [[unlikely]] {

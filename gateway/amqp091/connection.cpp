@@ -140,6 +140,8 @@ std::size_t connection::missing_size(bytes partial) const noexcept {
 
 std::size_t connection::on_input(bytes input) {
   if (auto* open = in<session>()) open->begin_input();
+  if (!parked_.empty() && !replay_parked()) [[unlikely]]
+    return 0;
   std::size_t used = 0;
   if (const auto* opening = in<handshake>(); opening != nullptr && opening->awaits_header()) [[unlikely]] {
     if (!decode_header(input)) return 0;
@@ -160,12 +162,31 @@ std::size_t connection::on_input(bytes input) {
       }
       break;
     }
-    on_frame(f);
+    if (is_committing(f.channel)) [[unlikely]] {
+      parked_.park(f.channel, {reinterpret_cast<const char*>(input.data()) + used, f.size});
+    } else {
+      on_frame(f);
+    }
     if (client_.is_stalled()) break;
     used += f.size;
     if (client_.should_pause()) break;
   }
   return used;
+}
+
+bool connection::is_committing(std::uint16_t number) {
+  return client_.session().has_commits() && opened().is_committing(number);
+}
+
+bool connection::replay_parked() {
+  return parked_.replay([this](std::uint16_t number, std::string_view encoded) {
+    if (is_committing(number)) return false;
+    frame f;
+    const auto status = decode_frame(std::as_bytes(std::span{encoded}), frame_max_, f);
+    expects(status == frame_status::complete, "only valid frames are parked");
+    on_frame(f);
+    return !client_.is_stalled();
+  });
 }
 
 bool connection::decode_header(bytes input) {

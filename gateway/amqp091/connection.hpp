@@ -19,6 +19,7 @@
 #include "gateway/amqp091/server.hpp"
 #include "gateway/amqp091/session.hpp"
 #include "gateway/core/connection.hpp"
+#include "gateway/core/parked_frames.hpp"
 
 #include <chrono>
 #include <span>
@@ -82,6 +83,7 @@ public:
   [[nodiscard]] gateway::connection& client() const noexcept { return client_; }
   [[nodiscard]] const server_settings& settings() const noexcept { return settings_; }
   [[nodiscard]] headers_told& oversized() const noexcept { return oversized_; }
+  [[nodiscard]] gateway::parked_frames& parked() noexcept { return parked_; }
   void log(node_context::severity level, const std::string& text) const { client_.log(level, text); }
   void log_in(gateway::login_request request);
   template <class Method>
@@ -136,12 +138,15 @@ private:
   // False: the phase `handshake` waits for more of it, or the connection is gone.
   bool decode_header(bytes input);
   void on_frame(const frame& f);
+  [[nodiscard]] bool is_committing(std::uint16_t number);
+  [[nodiscard]] bool replay_parked();
   void on_last_frame(const frame& f);
   void check_heartbeats();
 
   gateway::connection& client_;
   const server_settings& settings_;
   headers_told& oversized_;
+  gateway::parked_frames parked_{client_};
 
   std::uint32_t frame_max_ = 8192;  // until it is negotiated
   std::chrono::milliseconds heartbeat_{0};

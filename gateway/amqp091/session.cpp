@@ -168,7 +168,7 @@ bool session::on_connection_method(const any_method& m) {
     return connection_.refuse(reply_code::channel_error, "unexpected method in connection state running",
                               method_id_of(m));
   }
-  if (!requests_.empty()) return stall();
+  if (!requests_.empty() || core_.has_commits()) return stall();
   if (!closes) return on_new_secret(std::get<method::connection_update_secret>(m).new_secret);
   on_close();
   return false;
@@ -485,7 +485,6 @@ void session::answer(const request& r, reply& message) {
     return connection_.on_client_close();
   }
   if (r.about == id_of<method::channel_close>) return send(r.channel, method::channel_close_ok{});
-  if (r.about == id_of<method::tx_commit>) committing_ = nullptr;
   auto* c = find_channel(r.channel);
   if (c == nullptr || c->closing) return;
   if (auto* refused = std::get_if<refusal>(&message.what)) {
@@ -513,7 +512,6 @@ void session::answer(const request& r, reply& message) {
     case packed(id_of<method::queue_delete>):
       return answer_with(method::queue_delete_ok{as_count(std::get<messages_removed>(message.what).count)});
     case packed(id_of<method::basic_consume>): return answer_with(method::basic_consume_ok{r.name});
-    case packed(id_of<method::tx_commit>): return answer_with(method::tx_commit_ok{});
     case packed(id_of<method::basic_qos>): return answer_with(method::basic_qos_ok{});
     case packed(id_of<method::basic_cancel>): {
       c->consumers.erase(r.name);

@@ -51,6 +51,7 @@ public:
   // Before the frames of a chunk.
   void begin_input();
   void on_frame(const frame& f);
+  [[nodiscard]] bool is_committing(std::uint16_t number);
 
   // --- callbacks of the broker session ---
 
@@ -174,6 +175,7 @@ private:
   bool on(channel& c, const method::tx_select& m);
   bool on(channel& c, const method::tx_commit& m);
   bool on(channel& c, const method::tx_rollback& m);
+  void on_commit_ended(channel& c, const gateway::commit_report& report);
   void drop_transaction(channel& c);
 
   // --- direct reply-to: session_replies.cpp ---
@@ -206,7 +208,6 @@ private:
   std::uint16_t closed_last_ = 0;  // a channel that the client closed, and cannot have heard of it
   buffer refusals_;                // frames that `refuse_later` holds back
   request_queue requests_;
-  channel* committing_ = nullptr;  // the last request is its tx.commit, and is not answered yet
   enum class renewal : std::uint8_t { none, checking, accepted };
   renewal renewal_ = renewal::none;  // of the connection.update-secret at which the input is stalled
 };

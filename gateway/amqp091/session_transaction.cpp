@@ -36,21 +36,35 @@ bool session::on(channel& c, const method::tx_commit&) {
     return refuse_channel(c.number, reply_code::precondition_failed, not_transactional,
                           id_of<method::tx_commit>);
   }
-  committing_ = &c;
-  core_.commit(*c.tx, c, reply_to(ask(c, id_of<method::tx_commit>, false).token));
+  core_.commit({gateway::transaction_share{c.tx.get(), &c}},
+               [this, &c](const gateway::commit_report& report) { on_commit_ended(c, report); });
   return true;
 }
 
-// The channel of the transaction ends. If a commit was under way, the part that was handed out takes effect, and the client
-// gets no answer.
+bool session::is_committing(std::uint16_t number) {
+  const auto* const c = find_channel(number);
+  return c != nullptr && c->commit_count != 0;
+}
+
+void session::on_commit_ended(channel& c, const gateway::commit_report& report) {
+  using status = gateway::commit_report::status;
+  connection_.parked().wake();
+  if (report.is == status::committed) return send(c.number, method::tx_commit_ok{});
+  auto text = report.text();
+  // Clients know RabbitMQ's text for a commit that a queue has rejected, so only the log has the reason.
+  if (report.is != status::unknown && !report.is_over_limit) {
+    connection_.log(node_context::severity::info,
+                    "connection " + peer_ + ", channel " + std::to_string(c.number) + ": " + text);
+    text = "partial tx completion";
+  }
+  refuse_channel(c.number, reply_code::precondition_failed, text, id_of<method::tx_commit>);
+}
+
+// The channel of the transaction ends. If a commit is under way, the client does not learn its outcome.
 void session::drop_transaction(channel& c) {
+  if (c.commit_count != 0) connection_.parked().wake();
   core_.rollback(*c.tx, c);
   c.tx.reset();
-  if (committing_ != &c) return;
-  committing_ = nullptr;
-  requests_.last().channel = 0;
-  reply nobody_waits{requests_.last_token(), done{}};
-  on(nobody_waits);
 }
 
 }  // namespace posthorn::amqp091

@@ -19,6 +19,12 @@ constexpr std::size_t blocked_size_max = std::size_t{8} << 20;
 constexpr std::size_t unreserved_size_max = std::size_t{1} << 20;
 constexpr std::size_t upload_count_max = 4;
 
+bool is_transactional_work(const performative& body) noexcept {
+  if (const auto* transfer = std::get_if<transfer_frame>(&body)) return transfer->state.txn_id.has_value();
+  const auto* disposition = std::get_if<disposition_frame>(&body);
+  return disposition != nullptr && disposition->state.txn_id.has_value();
+}
+
 }  // namespace
 
 connection::connection(gateway::connection& transport, const settings& config)
@@ -38,6 +44,7 @@ std::size_t connection::on_input(gateway::bytes input) {
   auto rest = chars_of(input);
   date_ = transport_.server().node.context().clock.date();
   follow_blocking();
+  if (!parked_.empty() && !replay_parked()) return 0;
   while (awaited_count_ == 0) {
     const auto size = take_frame(rest);
     rest.remove_prefix(size);
@@ -63,7 +70,35 @@ std::size_t connection::take_frame(std::string_view input) {
   }
   const auto given = read_frame(input, receive_size_max_);
   if (!given) fail({condition::framing_error, given.error().text});
-  return given && given->size != 0 && on_frame(*given) ? given->size : 0;
+  if (!given || given->size == 0) return 0;
+  const bool is_taken = is_committing(given->channel)
+                            ? on_frame_during_commit(*given, input.substr(0, given->size))
+                            : on_frame(*given);
+  return is_taken ? given->size : 0;
+}
+
+bool connection::is_committing(std::uint16_t channel) {
+  if (!broker_.has_commits()) [[likely]]
+    return false;
+  const auto found = sessions_.find(channel);
+  return found != sessions_.end() && found->second.channel().commit_count != 0;
+}
+
+bool connection::on_frame_during_commit(const frame& given, std::string_view encoded) {
+  if (given.body.empty()) return true;
+  const auto decoded = decode_performative(given.body);
+  if (!decoded || std::holds_alternative<close_frame>(*decoded)) return on_frame(given);
+  if (!is_transactional_work(*decoded)) return parked_.park(given.channel, encoded);
+  // A discharge on another session must not overtake this work.
+  transport_.stall();
+  return false;
+}
+
+bool connection::replay_parked() {
+  return parked_.replay([this](std::uint16_t channel, std::string_view encoded) {
+    return awaited_count_ == 0 && !is_committing(channel) &&
+           on_frame(read_frame(encoded, receive_size_max_).value());
+  });
 }
 
 bool connection::on_frame(const frame& given) {
@@ -87,6 +122,10 @@ bool connection::on_frame(const frame& given) {
   if (const auto* opening = std::get_if<open_frame>(&body)) {
     on_open(*opening);
   } else if (const auto* closing = std::get_if<close_frame>(&body)) {
+    if (broker_.has_commits()) {
+      transport_.stall();
+      return false;
+    }
     on_close(*closing);
   } else if (const auto* begin = std::get_if<begin_frame>(&body)) {
     on_begin(given.channel, *begin);

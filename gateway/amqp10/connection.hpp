@@ -5,6 +5,7 @@
 //
 // Frames take effect in order: the input is stalled while a callback made by `awaited` is due. Transfers, flows and
 // dispositions do not wait. Only input destroys sessions and links, so such a callback may hold references to them.
+// A commit only parks the frames of its own sessions, and may end these.
 //
 // Threads   its transport's.
 // Limits    docs/amqp10.md lists them.
@@ -15,6 +16,7 @@
 #include "gateway/amqp10/settings.hpp"
 #include "gateway/amqp10/terminus_resolver.hpp"
 #include "gateway/core/connection.hpp"
+#include "gateway/core/parked_frames.hpp"
 
 #include <map>
 
@@ -49,6 +51,7 @@ public:
   [[nodiscard]] gateway::connection& transport() noexcept { return transport_; }
   [[nodiscard]] terminus_resolver& termini() noexcept { return termini_; }
   [[nodiscard]] coordinator& transactions() noexcept { return transactions_; }
+  [[nodiscard]] gateway::parked_frames& parked() noexcept { return parked_; }
   [[nodiscard]] std::uint32_t send_size_max() const noexcept { return send_size_max_; }
   // The time at which the current input is handled, in milliseconds since 1970.
   [[nodiscard]] std::int64_t date() const noexcept { return date_; }
@@ -91,6 +94,9 @@ private:
   [[nodiscard]] std::size_t take_frame(std::string_view input);
   // Returns false if the frame has to wait.
   [[nodiscard]] bool on_frame(const frame& given);
+  [[nodiscard]] bool on_frame_during_commit(const frame& given, std::string_view encoded);
+  [[nodiscard]] bool is_committing(std::uint16_t channel);
+  [[nodiscard]] bool replay_parked();
   void on_begin(std::uint16_t channel, const begin_frame& begin);
   // Runs `then` when the queues have the prefetched messages of these sessions back, which may be at once.
   void release_prefetched(const std::vector<session*>& closing, const std::function<void()>& then);
@@ -125,6 +131,7 @@ private:
 
   terminus_resolver termini_;
   coordinator transactions_;
+  gateway::parked_frames parked_{transport_};
   std::map<std::uint16_t, session> sessions_;  // Both sides use the client's channel.
 
   bool is_blocked_ = false;

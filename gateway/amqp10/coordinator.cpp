@@ -35,42 +35,53 @@ std::variant<std::string, terminus_error> coordinator::declare(const link_endpoi
   return std::to_string(last_number_);
 }
 
-void coordinator::discharge(const txn_discharge& request, const done_handler& then) {
+void coordinator::discharge(session& in, const txn_discharge& request, const done_handler& then) {
   const auto number = number_of(request.txn_id);
   const auto found = open_.find(number);
   if (found == open_.end()) return then(unknown_id());
-  for (const auto& [in, work] : found->second.parts) {
-    if (in->has_partial_message(number)) set_rollback_only(number, "one of its messages is incomplete");
+  for (const auto& [member, work] : found->second.parts) {
+    if (member->has_partial_message(number)) set_rollback_only(number, "one of its messages is incomplete");
   }
   const auto failure = found->second.failure;
-  if (!request.fail && failure.empty()) return commit_next(number, then);
+  if (!request.fail && failure.empty()) return commit(number, in, then);
   roll_back(number);
   if (request.fail) return then(std::nullopt);
   then(terminus_error{condition::transaction_rollback, "the transaction was rolled back: " + failure});
 }
 
-void coordinator::commit_next(std::uint64_t number, const done_handler& then) {
-  auto& parts = open_.at(number).parts;
-  auto next =
-      std::ranges::find_if(parts, [](const auto& one) { return one.second.publishes.publish_count() != 0; });
-  const bool publishes = next != parts.end();
-  if (!publishes)
-    next = std::ranges::find_if(parts, [](const auto& one) { return !one.second.delivery_ids.empty(); });
-  if (next == parts.end()) {
-    open_.erase(number);
-    return then(std::nullopt);
+void coordinator::commit(std::uint64_t number, session& in, const done_handler& then) {
+  auto& parts = committing_.insert(open_.extract(number)).position->second.parts;
+  // The discharging session takes part too, so that its link is not detached before the reply.
+  parts.try_emplace(&in);
+  std::vector<gateway::transaction_share> shares;
+  shares.reserve(parts.size());
+  for (auto& [member, work] : parts) shares.push_back({&work.held, &member->channel()});
+  broker_.commit(std::move(shares), [this, number, then](const gateway::commit_report& report) {
+    on_commit_ended(number, report, then);
+  });
+}
+
+void coordinator::on_commit_ended(std::uint64_t number, const gateway::commit_report& report,
+                                  const done_handler& then) {
+  using status = gateway::commit_report::status;
+  const auto ended = committing_.extract(number);
+  const auto& parts = ended.mapped().parts;
+  for (const auto& [in, work] : parts) {
+    if (report.has_applied_answers) {
+      in->on_committed(work.delivery_ids);
+    } else if (report.is != status::unknown) {
+      in->on_rolled_back(work.delivery_ids);
+    }
   }
-  auto& in = *next->first;
-  auto& work = next->second;
-  const auto on_committed = [this, number, then, publishes, &in, &work](const reply& response) {
-    if (!publishes) in.on_committed(std::exchange(work.delivery_ids, {}));
-    if (!std::holds_alternative<refusal>(response.what)) return commit_next(number, then);
-    roll_back(number);
-    then(terminus_error{
-        condition::precondition_failed,
-        "a queue is full or unavailable, so the transaction may have taken effect only in part"});
-  };
-  broker_.commit(publishes ? work.publishes : work.outcomes, in.channel(), on_committed);
+  if (report.is == status::committed) return then(std::nullopt);
+  const terminus_error why{
+      report.is_over_limit ? condition::transaction_rollback : condition::precondition_failed, report.text()};
+  then(why);
+  if (report.is != status::unknown) return;
+  // The client cannot know whether it still has these deliveries.
+  for (const auto& [in, work] : parts) {
+    if (!work.delivery_ids.empty()) in->end(why);
+  }
 }
 
 void coordinator::roll_back(std::uint64_t number) {
@@ -79,8 +90,7 @@ void coordinator::roll_back(std::uint64_t number) {
 }
 
 void coordinator::roll_back(session& in, part& work) {
-  broker_.rollback(work.publishes, in.channel());
-  broker_.rollback(work.outcomes, in.channel());
+  broker_.rollback(work.held, in.channel());
   in.on_rolled_back(work.delivery_ids);
 }
 
@@ -115,7 +125,7 @@ void coordinator::describe(channel_report& report) const {
     for (const auto& [in, work] : numbered.second.parts) {
       if (in->channel().number != report.number) continue;
       report.is_transactional = true;
-      report.uncommitted += work.publishes.publish_count();
+      report.uncommitted += work.held.publish_count();
       report.uncommitted_answers += work.delivery_ids.size();
     }
   }

@@ -1,8 +1,5 @@
 // The local transactions of a connection [amqp10 15]. Each may span several sessions.
 //
-// A commit first stores the publishes of all sessions, and only then applies the outcomes. If a step fails, the
-// remaining ones are rolled back, so a consumed message is never lost for a publish that was rejected.
-//
 // Threads   its connection's.
 #pragma once
 
@@ -19,7 +16,7 @@ class coordinator {
 public:
   // One session's share of a transaction.
   struct part {
-    gateway::transaction publishes, outcomes;
+    gateway::transaction held;
     std::vector<std::uint32_t> delivery_ids;  // of the outcomes
   };
   using done_handler = std::function<void(std::optional<terminus_error>)>;
@@ -33,8 +30,9 @@ public:
   // Returns the txn-id.
   [[nodiscard]] std::variant<std::string, terminus_error> declare(const link_endpoint& controller,
                                                                   const txn_declare& request);
-  // `then` may run before this returns. The connection's input must be stalled until it has run.
-  void discharge(const txn_discharge& request, const done_handler& then);
+  // `then` may run before this returns. Until it has run, the frames of `in` and of the transaction's sessions
+  // must be parked.
+  void discharge(session& in, const txn_discharge& request, const done_handler& then);
 
   // Returns null unless the transaction is open.
   [[nodiscard]] part* enlist(std::uint64_t number, session& in);
@@ -53,12 +51,13 @@ private:
     std::string failure{};  // If not empty, it can only be rolled back.
   };
 
-  void commit_next(std::uint64_t number, const done_handler& then);
+  void commit(std::uint64_t number, session& in, const done_handler& then);
+  void on_commit_ended(std::uint64_t number, const gateway::commit_report& report, const done_handler& then);
   void roll_back(std::uint64_t number);
   void roll_back(session& in, part& work);
 
   gateway::broker_session& broker_;
-  std::map<std::uint64_t, open_transaction> open_;
+  std::map<std::uint64_t, open_transaction> open_, committing_;
   std::uint64_t last_number_ = 0;
 };
 

@@ -121,6 +121,8 @@ void session::send_flow(flow_frame flow) {
 
 void session::end(std::optional<terminus_error> why) {
   if (has_ended_) return;
+  // The end would abandon a commit for which another session waits.
+  if (why && channel_.commit_count != 0) return connection_.fail(std::move(*why));
   release(why ? "its session failed" : "it ended its session");
   end_frame last;
   if (why) {

@@ -152,7 +152,7 @@ void session::publish(link_endpoint& link, const incoming_delivery& which, const
     auto* const work = connection_.transactions().enlist(*which.transaction, *this);
     if (work == nullptr)
       return reject(link, {which.id, which.format, which.is_settled}, coordinator::unknown_id());
-    if (auto why = broker_.hold(work->publishes, channel_, std::move(made)))
+    if (auto why = broker_.hold(work->held, channel_, std::move(made)))
       return reject(link, which, {condition::resource_limit_exceeded, std::move(why->text)});
     if (!is_released) settle(which, {state_kind::accepted});
   } else {
@@ -180,10 +180,11 @@ void session::control_transaction(link_endpoint& link, const incoming_delivery& 
     return settle(which, {state_kind::declared, std::get<std::string>(declared)});
   }
   const auto on_discharged = [this, &link, which](std::optional<terminus_error> why) {
+    connection_.parked().wake();
     if (why) return reject(link, which, std::move(*why));
     settle(which, {state_kind::accepted});
   };
-  transactions.discharge(std::get<txn_discharge>(*request), connection_.awaited(on_discharged));
+  transactions.discharge(*this, std::get<txn_discharge>(*request), on_discharged);
 }
 
 void session::manage(link_endpoint& link, const incoming_delivery& which, const message_sections& request) {

@@ -71,7 +71,7 @@ void session::on_disposition(const disposition_frame& disposition) {
         answer(one.tag, how, *change);
         return true;
       }
-      if (auto why = broker_.hold_answer(work->outcomes, channel_, one.tag, how, *change)) {
+      if (auto why = broker_.hold_answer(work->held, channel_, one.tag, how, *change)) {
         failure = {condition::resource_limit_exceeded, std::move(why->text)};
       } else {
         one.is_enlisted = true;

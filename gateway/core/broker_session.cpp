@@ -205,10 +205,12 @@ void broker_session::close_channel(session_channel& c, std::string_view why) {
   for (const auto& h : c.holders) {
     if (h.in_use && h.consuming && !h.takes_replies()) announce_departure(c, h, why);
   }
-  if (a.commit && a.commit->channel == &c) a.commit.reset();
+  abandon_commits(c);
   if (c.published.last() != 0) node_.figures.publishers.fetch_sub(1, std::memory_order_relaxed);
   if (c.replies) stop_replies(c);
   a.traffic.close(c);
+  // Another commit may wait for the capacity that this channel has used.
+  for (const auto& other : a.commits) schedule_commit(*other);
   c.rejections.clear();
   c.reported = c.confirm_base = 0;
   std::erase(a.channels, &c);
@@ -277,7 +279,8 @@ void broker_session::abandon(std::string_view why) {
   if (active_) {
     for (auto* c : std::vector{active_->channels}) attempt([&] { close_channel(*c, why); });
     active_->channels.clear();
-    active_->commit.reset();
+    active_->commits.clear();
+    has_commits_ = false;
     active_->traffic.leave_budget();
   }
   attempt([&] { end(why); });

@@ -33,6 +33,8 @@
 
 namespace posthorn::gateway {
 
+struct running_commit;
+
 enum class login_by : std::uint8_t {
   password,
   certificate,  // As `connection::certificate_user`.
@@ -262,7 +264,7 @@ public:
   // While a channel is paused, each of its consumers gets at most one more window of bytes (queue_traffic.hpp).
   void pause_deliveries(session_channel& c, bool is_paused);
 
-  // --- transactions: broker_session_transaction.cpp ---
+  // --- transactions: broker_session_transaction.cpp and broker_session_commit.cpp ---
   // The protocol owns any number of transactions, each on one channel. It commits or rolls back one before destroying it,
   // unless the connection is ending.
 
@@ -270,16 +272,18 @@ public:
   [[nodiscard]] std::optional<refusal> hold(transaction& tx, session_channel& c, envelope_ptr message,
                                             bool mandatory = false);
   // In place of `answer`. Use `multiple` only if the channel has no other transaction.
-  [[nodiscard]] static bool hold_answer(transaction& tx, session_channel& c, std::uint64_t tag, bool multiple,
-                                        outcome how);
+  [[nodiscard]] bool hold_answer(transaction& tx, session_channel& c, std::uint64_t tag, bool multiple,
+                                 outcome how);
   // Refuses an unknown tag, and a modification for which transactions have no memory left.
   [[nodiscard]] std::optional<refusal> hold_answer(transaction& tx, session_channel& c, std::uint64_t tag,
                                                    outcome how, modification_ptr change);
   // Drops the publishes, and makes the deliveries outstanding again. It also abandons a commit, without its callback.
   void rollback(transaction& tx, session_channel& c);
-  // One commit runs at a time, so the protocol stalls its input until `then`, which may destroy `tx`. The publishes take
-  // numbers on the channel. A refusal means that the transaction took effect only in part.
-  void commit(transaction& tx, session_channel& c, reply_handler then);
+  // Commits one transaction, which has at most one share on each channel. The protocol handles no input of these
+  // channels until `then`, which finds the shares empty and may destroy them. The publishes take numbers on their
+  // channels. Closing one of the channels abandons the commit.
+  void commit(std::vector<transaction_share> shares, commit_handler then);
+  [[nodiscard]] bool has_commits() const noexcept { return has_commits_; }
 
   // --- for the connection, and for features that only one protocol has ---
 
@@ -346,8 +350,8 @@ private:
   [[nodiscard]] std::optional<refusal> check_link_message(std::string_view exchange, std::string_view key,
                                                           bytes properties);
   std::uint64_t send_publish(session_channel& c, const envelope_ptr& message,
-                             const std::vector<queue_ptr>& queues, const reply_route& replies,
-                             const std::shared_ptr<exchange_stats>& figures, bool mandatory, bool has_lease);
+                             const std::vector<queue_ptr>& queues, const reply_route& replies);
+  void on_unroutable(session_channel& c, const envelope& message, bool mandatory, bool has_lease);
 
   void send_deliveries(const std::vector<delivery>& all);
   void trace_delivery(const session_channel& c, const channel_holder& holder, const delivery& what);
@@ -369,9 +373,20 @@ private:
 
   [[nodiscard]] std::optional<refusal> reserve_held(std::size_t size);
   void count_held(std::int64_t change);
-  void continue_commit(bool may_reply = true);
+  void discard(transaction& tx, session_channel& c);
+
+  void continue_commits();
+  void continue_commit(running_commit& run, bool may_reply = true);
+  void schedule_commit(running_commit& run);
+  void remove_commit(running_commit& run);
+  void abandon_commits(const session_channel& c, const transaction* only = nullptr);
+  void start_commit(running_commit& run);
+  void collect_commit(running_commit& run);
+  [[nodiscard]] bool collect_publishes(running_commit& run, transaction& tx);
+  [[nodiscard]] bool collect_answers(running_commit& run, transaction& tx, session_channel& c);
+  void finish_commit(running_commit& run, bool may_reply);
   void commit_publishes(transaction& tx, session_channel& c);
-  void commit_answers(transaction& tx, session_channel& c);
+  void commit_answers(running_commit& run, transaction& tx, session_channel& c);
 
   [[nodiscard]] client_identity identity() const;
   [[nodiscard]] std::string protocol_name() const;
@@ -398,7 +413,7 @@ private:
   lease_state lease_ = lease_state::held;
   bool is_logged_in_ = false, is_open_ = false;
   bool has_exclusive_ = false;  // some queue may have to go with this connection
-  bool is_retry_timed_ = false;
+  bool is_retry_timed_ = false, has_commits_ = false;
   std::uint32_t queueless_deliveries_ = 0;  // The metrics do not have these yet.
   std::string queueless_source_;            // Set only while the flow meter is on.
   std::uint64_t queueless_total_ = 0, queueless_reported_ = 0;

@@ -221,9 +221,7 @@ void broker_session::on(const consumer_cancelled& message) {
 // The consumer's queue has a new port, and has requeued what it held. Its answers count there as long as nobody else has got
 // those messages. Returns false if the consumer does not continue.
 bool broker_session::enter_again(session_channel& c, channel_holder& holder) {
-  if (const auto& running = active_->commit;
-      running && running->channel == &c && running->tx->at() == transaction::step::writing)
-    running->tx->refuse();
+  if (c.committing != nullptr && c.committing->at() == transaction::step::writing) c.committing->refuse();
   const auto* queue = snapshot().find_queue(holder.queue->name);
   if (queue == nullptr || (*queue)->id != holder.queue->id || !(*queue)->port) return false;
   send_gathered();

@@ -134,8 +134,9 @@ bool broker_session::waits_for_room(publish_budget& of, std::size_t other_in_fli
 bool broker_session::waits_for_queues() const {
   const auto& a = *active_;
   return a.traffic.is_full() || std::ranges::any_of(a.channels, [&](const session_channel* c) {
-           return (c->confirming || (a.commit && a.commit->channel == c)) &&
-                  c->published.answered() < c->published.last();
+           const bool is_unsettled = c->published.answered() < c->published.last();
+           return c->committing != nullptr ? c->committing->publish_count() != 0 || is_unsettled
+                                           : c->confirming && is_unsettled;
          });
 }
 
@@ -254,8 +255,12 @@ std::optional<refusal> broker_session::find_route(session_channel& c, envelope_p
 std::uint64_t broker_session::forward(session_channel& c, envelope_ptr message,
                                       const std::vector<queue_ptr>& queues, bool mandatory) {
   node_.mark_fan_out(message, queues.size());
-  return send_publish(c, message, queues, c.route.replies, c.route.figures, mandatory,
-                      lease_ == lease_state::held);
+  active_->path.record(*message, queues, c.route.figures,
+                       {c.number, c.confirming, mandatory, c.route.replies.known});
+  const auto number = send_publish(c, message, queues, c.route.replies);
+  if (queues.empty() && !c.route.replies.known) [[unlikely]]
+    on_unroutable(c, *message, mandatory, lease_ == lease_state::held);
+  return number;
 }
 
 void broker_session::count_publish(session_channel& c, const envelope& message,
@@ -266,11 +271,8 @@ void broker_session::count_publish(session_channel& c, const envelope& message,
 }
 
 std::uint64_t broker_session::send_publish(session_channel& c, const envelope_ptr& message,
-                                           const std::vector<queue_ptr>& queues, const reply_route& replies,
-                                           const std::shared_ptr<exchange_stats>& figures, bool mandatory,
-                                           bool has_lease) {
+                                           const std::vector<queue_ptr>& queues, const reply_route& replies) {
   auto& a = *active_;
-  a.path.record(*message, queues, figures, {c.number, c.confirming, mandatory, replies.known});
   const auto number = a.traffic.publish(c, message, queues);
   if (c.confirming && c.timed.number == 0) c.timed = {number, actor_status::now()};
   c.count(node_total::publish);
@@ -282,14 +284,16 @@ std::uint64_t broker_session::send_publish(session_channel& c, const envelope_pt
     }
   }
   connection_.worker().turn.spend(queues.size());
-  if (!queues.empty()) [[likely]]
-    return number;
-  a.has_unreported = true;
-  if (replies.known) return number;
+  if (queues.empty()) [[unlikely]]
+    a.has_unreported = true;
+  return number;
+}
+
+void broker_session::on_unroutable(session_channel& c, const envelope& message, bool mandatory,
+                                   bool has_lease) {
   c.count(mandatory ? node_total::return_unroutable : node_total::drop_unroutable);
   if (!has_lease) c.published.reject_last();  // Its queue may exist on the other nodes.
-  if (mandatory) connection_.state_machine().on_returned(c, *message);  // before the confirm [amqp 24]
-  return number;
+  if (mandatory) connection_.state_machine().on_returned(c, message);  // before the confirm [amqp 24]
 }
 
 void broker_session::on(const settled& message) {
@@ -300,8 +304,8 @@ void broker_session::on(const settled& message) {
     connection_.worker().turn.spend(1 + count / 4);
     report_settled(static_cast<session_channel&>(c));
   });
-  if (active_->commit) [[unlikely]]
-    continue_commit();
+  if (has_commits_) [[unlikely]]
+    continue_commits();
 }
 
 void broker_session::note_rejections(const settled& message) {
@@ -319,8 +323,8 @@ void broker_session::report_settled(session_channel& c) {
   if (last == c.reported || connection_.is_closing()) return;
   const auto before = std::max(std::exchange(c.reported, last), c.confirm_base);
   const auto rejected = c.published.take_rejected();
-  if (const auto& running = active_->commit; running && running->channel == &c) [[unlikely]]
-    running->tx->settle(last, rejected);
+  if (c.committing != nullptr) [[unlikely]]
+    c.committing->settle(last, rejected);
   if (c.confirming && last > before) {
     const auto count = static_cast<std::int64_t>(last - before) -
                        (rejected.end() - std::upper_bound(rejected.begin(), rejected.end(), before));

@@ -16,13 +16,6 @@ constexpr std::size_t transactions_max = std::size_t{64} << 20;
 constexpr std::uint64_t transactions_factor = 8;
 constexpr std::size_t transactions_share = std::size_t{1} << 20;
 
-// A queue that has become replicated goes on at a new port. Null: it is deleted.
-queue_ptr successor_of(const queue_definition& closed, const topology& where) {
-  const auto* now = where.find_queue(closed.name);
-  return now != nullptr && (*now)->id == closed.id && (*now)->port && !port_of(**now).is_closed() ? *now
-                                                                                                  : nullptr;
-}
-
 }  // namespace
 
 std::optional<refusal> broker_session::hold(transaction& tx, session_channel& c, envelope_ptr message,
@@ -32,6 +25,7 @@ std::optional<refusal> broker_session::hold(transaction& tx, session_channel& c,
                             c.route.figures,    mandatory,      lease_ == lease_state::held};
   if (auto no = reserve_held(next.size())) return no;
   connection_.worker().turn.spend(next.queues.size());
+  if (!tx.has_begun()) tx.begin(node_.now());
   tx.add(std::move(next));
   return std::nullopt;
 }
@@ -64,8 +58,10 @@ void broker_session::count_held(std::int64_t change) {
 bool broker_session::hold_answer(transaction& tx, session_channel& c, std::uint64_t tag, bool multiple,
                                  outcome how) {
   const auto which = c.delivered.set_aside(tag, multiple);
-  if (which) tx.add(transaction::answer{*which, how});
-  return which.has_value();
+  if (!which) return false;
+  if (!tx.has_begun()) tx.begin(node_.now());
+  tx.add(transaction::answer{*which, how});
+  return true;
 }
 
 std::optional<refusal> broker_session::hold_answer(transaction& tx, session_channel& c, std::uint64_t tag,
@@ -79,100 +75,21 @@ std::optional<refusal> broker_session::hold_answer(transaction& tx, session_chan
     c.delivered.reopen_aside(*which);
     return no;
   }
+  if (!tx.has_begun()) tx.begin(node_.now());
   tx.add(std::move(next));
   return std::nullopt;
 }
 
 void broker_session::rollback(transaction& tx, session_channel& c) {
   if (!is_open_) return;
-  if (active_->commit && active_->commit->tx == &tx) active_->commit.reset();
+  abandon_commits(c, &tx);
+  discard(tx, c);
+}
+
+void broker_session::discard(transaction& tx, session_channel& c) {
   count_held(-static_cast<std::int64_t>(tx.size()));
   while (const auto given = tx.next_answer()) c.delivered.reopen_aside(given->which);
   tx.rollback();
-}
-
-void broker_session::commit(transaction& tx, session_channel& c, reply_handler then) {
-  expects(!active_->commit, "one commit runs at a time");
-  tx.begin_commit(c.published.last());
-  active_->commit =
-      std::make_shared<activity::commit_state>(activity::commit_state{&tx, &c, std::move(then)});
-  continue_commit(/*may_reply=*/false);
-}
-
-// Takes the commit as far as the turn, the limits and the queues allow.
-void broker_session::continue_commit(bool may_reply) {
-  using step = transaction::step;
-  if (connection_.is_closing()) return;
-  const auto running = active_->commit;
-  auto& tx = *running->tx;
-  auto& c = *running->channel;
-  commit_publishes(tx, c);
-  if (may_reply) report_settled(c);
-  if (active_->commit != running || connection_.is_closing()) return;
-  tx.settle(c.reported, {});
-  commit_answers(tx, c);
-  send_gathered();
-  if (const auto verdict = tx.take_verdict()) {
-    active_->commit.reset();
-    reply told{0, done{}};
-    if (*verdict == transaction::verdict::partial)
-      told.what = refusal{refusal::kind::precondition_failed, "partial tx completion"};
-    if (may_reply && running->then) return running->then(told);
-    return reply_later(std::move(running->then), std::move(told));
-  }
-  const bool can_continue = tx.at() == step::answering || c.reported != c.published.answered() ||
-                            (tx.at() == step::publishing && !active_->traffic.is_full());
-  if (!can_continue || std::exchange(running->is_scheduled, true)) return;
-  connection_.handle().post([this, weak = std::weak_ptr{running}] {
-    if (weak.expired()) return;
-    active_->commit->is_scheduled = false;
-    continue_commit();
-  });
-}
-
-void broker_session::commit_publishes(transaction& tx, session_channel& c) {
-  auto& slice = connection_.worker().turn;
-  while (tx.at() == transaction::step::publishing && !active_->traffic.is_full() && !slice.is_over()) {
-    auto next = tx.next_publish();
-    if (!next) return tx.end_publishing(c.published.last());
-    count_held(-static_cast<std::int64_t>(next->size()));
-    slice.spend(1);
-    // A message whose queues were all deleted meanwhile is returned, if it is mandatory.
-    for (auto& queue : next->queues) {
-      // A forwarding port always counts as closed, because it stores nothing.
-      if (!port_of(*queue).is_forwarding_port() && port_of(*queue).is_closed())
-        queue = successor_of(*queue, *vhost_->snapshot());
-    }
-    std::erase(next->queues, nullptr);
-    send_publish(c, next->message, next->queues, next->replies, next->figures, next->mandatory,
-                 next->had_lease);
-  }
-}
-
-void broker_session::commit_answers(transaction& tx, session_channel& c) {
-  const auto on_erased = [this, &tx, weak = std::weak_ptr{active_->commit}](const reply& told) {
-    if (weak.expired()) return;
-    const auto* no = std::get_if<refusal>(&told.what);
-    if (no != nullptr && no->why == refusal::kind::resource_error) tx.refuse();
-    tx.on_written();
-    continue_commit();
-  };
-  auto& slice = connection_.worker().turn;
-  while (tx.at() == transaction::step::answering && !slice.is_over()) {
-    const auto given = tx.next_answer();
-    if (!given) return tx.end_answering([&](const queue_ptr& queue) { await_erased(queue, on_erased); });
-    if (given->change) count_held(-static_cast<std::int64_t>(given->size()));
-    std::size_t count = 0;
-    c.delivered.answer_aside(given->which, [&](const delivery_ledger::entry& e) {
-      ++count;
-      const auto& holder = c.holders[e.holder];
-      if (holder.is_lost) tx.refuse();
-      if ((!comes_back(given->how) || given->change) && holder.queue->durable) tx.wait_for(holder.queue);
-      active_->traffic.answer(c, e, given->how, given->change);
-    });
-    slice.spend(1);
-    count_answers(c, count, given->how);
-  }
 }
 
 }  // namespace posthorn::gateway

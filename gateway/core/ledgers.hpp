@@ -97,7 +97,8 @@ public:
   struct entry {
     std::uint32_t holder = 0;  // index of the channel's holder
     bool open = false;
-    bool aside = false;  // only when not open
+    bool aside = false;         // only when not open
+    bool is_collected = false;  // only when aside
     sequence at{};
   };
 
@@ -108,7 +109,7 @@ public:
     return first_ + open_.size() - 1;
   }
   std::uint64_t enter(std::uint32_t holder, sequence at) {
-    open_.push_back({holder, true, false, at});
+    open_.push_back({.holder = holder, .open = true, .at = at});
     return first_ + open_.size() - 1;
   }
 
@@ -141,6 +142,15 @@ public:
     }
     return which;
   }
+  // Calls `take(entry)` for those of the range that are aside. A delivery that several ranges contain counts for the
+  // first one, as in `answer_aside`.
+  template <class Take>
+  void collect_aside(tag_range which, Take&& take) {
+    for (auto n = which.first < first_ ? first_ : which.first; n <= which.last && n - first_ < open_.size();
+         ++n) {
+      if (auto& e = open_[n - first_]; e.aside && !std::exchange(e.is_collected, true)) take(e);
+    }
+  }
   // The transaction is committed: those of the range that are aside are answered. Calls `take(entry)` for each.
   template <class Take>
   void answer_aside(tag_range which, Take&& take) {
@@ -156,7 +166,9 @@ public:
   void reopen_aside(tag_range which) {
     for (auto n = which.first < first_ ? first_ : which.first; n <= which.last && n - first_ < open_.size();
          ++n) {
-      if (auto& e = open_[n - first_]; std::exchange(e.aside, false)) e.open = true;
+      auto& e = open_[n - first_];
+      e.is_collected = false;
+      if (std::exchange(e.aside, false)) e.open = true;
     }
   }
 

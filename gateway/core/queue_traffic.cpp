@@ -111,17 +111,7 @@ void queue_traffic::answer(channel_traffic& c, const delivery_ledger::entry& e, 
   auto& holder = c.holders[e.holder];
   --holder.held_count;
   if (holder.shares_limit && c.answered++ == 0) answering_.push_back(c.incarnation);
-  auto& answers = parcel_for(holder.queue).answers.answers;
-  if (answers.empty() || answers.back().holder != holder.id || answers.back().how != how ||
-      answers.back().change != change) {
-    answers.push_back({holder.id, how, {}, change});
-  }
-  auto& which = answers.back().which;
-  if (!which.empty() && which.back().last.value + 1 == e.at.value) {
-    which.back().last = e.at;
-  } else {
-    which.push_back({e.at, e.at});
-  }
+  append_answer(parcel_for(holder.queue).answers.answers, holder.id, e.at, how, change);
   remove_if_idle(c, e.holder);
 }
 

@@ -41,6 +41,21 @@ namespace posthorn::gateway {
   return {queue.id.value | std::uint64_t{queue.group != group_id{}} << 63U};
 }
 
+// Adds the answer to one delivery. It extends the last answer if that is of the same kind.
+inline void append_answer(std::vector<held_answer>& answers, consumer_id holder, sequence at, outcome how,
+                          const modification_ptr& change) {
+  if (answers.empty() || answers.back().holder != holder || answers.back().how != how ||
+      answers.back().change != change) {
+    answers.push_back({holder, how, {}, change});
+  }
+  auto& which = answers.back().which;
+  if (!which.empty() && which.back().last.value + 1 == at.value) {
+    which.back().last = at;
+  } else {
+    which.push_back({at, at});
+  }
+}
+
 // The state of a consumer that uses message credit: broker_session_credit.cpp.
 struct credit_flow {
   consumer_credit credit;

@@ -57,13 +57,7 @@ struct broker_session::activity {
   std::vector<consumer_id> scheduled_grants;
 
   std::size_t transactions_size = 0;  // bytes that all transactions hold
-  struct commit_state {
-    transaction* tx;
-    session_channel* channel;
-    reply_handler then;
-    bool is_scheduled = false;  // It continues after the other connections had their turn.
-  };
-  std::shared_ptr<commit_state> commit;  // Callbacks hold it weakly, because a commit can be abandoned.
+  std::vector<std::shared_ptr<running_commit>> commits;
 };
 
 }  // namespace posthorn::gateway

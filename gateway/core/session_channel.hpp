@@ -18,6 +18,8 @@
 
 namespace posthorn::gateway {
 
+class transaction;
+
 // The route of the last message, with its `queues`. It serves the next message that has the same names.
 struct route_cache : publish_route {
   std::uint64_t version = 0;  // The topology's `route_version` for which it holds; 0 if it cannot be reused.
@@ -51,6 +53,8 @@ struct session_channel : channel_traffic {
   reply_consumer_ptr replies;        // null unless it consumes direct replies
   bool explains_rejections = false;  // The protocol sets this if it calls `rejection_of`.
   std::map<std::uint64_t, publish_rejection> rejections;  // By number, until they are reported.
+  std::uint32_t commit_count = 0;     // The protocol parks the channel's frames unless this is 0.
+  transaction* committing = nullptr;  // Its commit uses the channel now.
 
   // Call this in `protocol::on_settled`, for a rejected publish.
   [[nodiscard]] publish_rejection rejection_of(std::uint64_t publish) const {

@@ -15,7 +15,8 @@ std::size_t transaction::publish::size() const noexcept {
 }
 
 void transaction::add(publish next) {
-  size_ += next.size();
+  next.counted_size = next.size();
+  size_ += next.counted_size;
   publishes_.push_back(std::move(next));
 }
 
@@ -46,7 +47,7 @@ std::optional<transaction::publish> transaction::next_publish() {
   if (publishes_.empty()) return std::nullopt;
   auto next = std::move(publishes_.front());
   publishes_.pop_front();
-  size_ -= next.size();
+  size_ -= next.counted_size;
   return next;
 }
 
@@ -69,10 +70,16 @@ std::optional<transaction::answer> transaction::next_answer() {
 }
 
 std::optional<transaction::verdict> transaction::take_verdict() {
-  if (step_ != step::writing || unwritten_ != 0) return std::nullopt;
+  if (!is_written()) return std::nullopt;
   const auto how = refused_ ? verdict::partial : verdict::complete;
   rollback();
   return how;
+}
+
+std::string commit_report::text() const {
+  if (is == status::aborted) return "the transaction was rolled back: " + why;
+  if (is == status::unknown) return "the outcome of the transaction is unknown: " + why;
+  return why + ", so the transaction may have taken effect only in part";
 }
 
 }  // namespace posthorn::gateway

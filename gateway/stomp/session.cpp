@@ -114,15 +114,16 @@ void session::send_receipts() {
   client_.close("the client sent DISCONNECT");
 }
 
-void session::on_settled(gateway::session_channel&, std::uint64_t last,
+void session::on_settled(gateway::session_channel& channel, std::uint64_t last,
                          std::span<const std::uint64_t> rejected) {
   receipts_.on_settled(rejected.empty() ? last : rejected.front() - 1);
   send_receipts();
   if (rejected.empty()) return;
   // STOMP has no negative receipt, and any later one would cover the rejected message.
   const auto id = receipts_.first_after(rejected.front());
-  close_with({"Message rejected", "a queue rejected a message, because it is full or unavailable",
-              id ? id : receipt_});
+  std::string detail = "a queue rejected a message, because it is full or unavailable";
+  if (channel.commit_count != 0) detail += "; the outcome of the transaction is unknown";
+  close_with({"Message rejected", std::move(detail), id ? id : receipt_});
 }
 
 gateway::reply_handler session::then(continuation next) {

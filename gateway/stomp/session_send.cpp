@@ -94,11 +94,17 @@ void session::on_begin() {
 void session::on_commit() {
   auto* committed = named_transaction();
   if (committed == nullptr) return;
-  auto finish = [this, name = std::string{*frame_.headers.find("transaction")}] {
-    transactions_.erase(name);
-    complete();
-  };
-  broker_.commit(committed->work, broker_.channel(), then(std::move(finish)));
+  is_waiting_ = true;
+  auto finish =
+      [this, name = std::string{*frame_.headers.find("transaction")}](const gateway::commit_report& report) {
+        is_waiting_ = false;
+        if (report.is != gateway::commit_report::status::committed)
+          return fail(report.is_over_limit ? "Bad transaction" : "Message rejected", report.text());
+        if (phase_ == phase::ending) return;
+        transactions_.erase(name);
+        complete();
+      };
+  broker_.commit({gateway::transaction_share{&committed->work, &broker_.channel()}}, std::move(finish));
 }
 
 void session::on_abort() {
