@@ -22,6 +22,7 @@
 #include "cluster/recovery/recoveries.hpp"
 #include "cluster/schema/key_reports.hpp"
 #include "cluster/schema/shared_schema.hpp"
+#include "cluster/standby/node_stamps.hpp"
 #include "cluster/standby/promotion.hpp"
 #include "cluster/standby/standby_watch.hpp"
 #include "cluster/store/stored_replicas.hpp"
@@ -261,23 +262,27 @@ private:
     auto limits = around_->limits();
     limits.defect = node.faults.in_cluster;
     if (settings_.spreads) limits.spread_after = settings_.spread_after;
-    groups_ =
-        make_journal_groups({.network = *links_,
-                             .store = *replicas_,
-                             .members = [this] { return group_->members(); },
-                             .directory = *directory,
-                             .writer = writer,
-                             .seed = around_->draw_seed(),
-                             .log = log_,
-                             .on_fatal = node.on_fatal,
-                             .settings = std::move(limits),
-                             .may_take_copy =
-                                 [this](group_id group) {
-                                   return adoptions_->may_take_copy(group) &&
-                                          recoveries_->may_take_copy(group) &&
-                                          successions_->may_take_copy(group);
-                                 },
-                             .queue_count = [this](group_id group) { return schema_->queue_count(group); }});
+    groups_ = make_journal_groups(
+        {.network = *links_,
+         .store = *replicas_,
+         .members = [this] { return group_->members(); },
+         .directory = *directory,
+         .writer = writer,
+         .seed = around_->draw_seed(),
+         .log = log_,
+         .on_fatal = node.on_fatal,
+         .settings = std::move(limits),
+         .may_take_copy =
+             [this](group_id group) {
+               return adoptions_->may_take_copy(group) && recoveries_->may_take_copy(group) &&
+                      successions_->may_take_copy(group);
+             },
+         .queue_count = [this](group_id group) { return schema_->queue_count(group); },
+         .awaits_causes = [this](
+                              group_id group,
+                              const change_ptr& change) { return standbys_->awaits_causes(group, change); }});
+    stamps_ = std::make_unique<node_stamps>(node_stamps::parts{node, *links_, *group_, *schema_, *groups_});
+    node.stamps = stamps_.get();
     schema_->on_groups([this](std::vector<group_definition> all) { groups_->define(std::move(all)); });
     leads_ = std::make_unique<node_leaderships>(leader_journal::parts{node, *links_, *groups_, *replicas_},
                                                 *schema_, queues_->addresses(), recovered);
@@ -437,6 +442,7 @@ private:
   std::unique_ptr<key_reports> key_reports_;
   std::unique_ptr<replica_store> replicas_;
   std::unique_ptr<journal_groups> groups_;
+  std::unique_ptr<node_stamps> stamps_;
   std::unique_ptr<discovery> discovery_;
   std::unique_ptr<node_leaderships> leads_;
   std::unique_ptr<adoptions> adoptions_;

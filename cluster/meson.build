@@ -31,6 +31,7 @@ cluster_core = static_library('cluster_core',
   'links/tls_stream.cpp', 'links/warning_limiter.cpp', 'schema/metadata_leases.cpp', 'schema/schema.cpp',
   'schema/schema_codec.cpp', 'schema/schema_groups.cpp', 'schema/topology_difference.cpp', 'standby/recovery_point.cpp',
   'consensus/cluster_directory.cpp', 'groups/replica_plan.cpp', 'groups/spreading.cpp', 'schema/absent_members.cpp',
+  'standby/causal_cut.cpp',
   cluster_schema_headers,
   override_options: hot_code, cpp_pch: small_pch['json'], kwargs: cluster_core_settings)
 cluster_core_cold = static_library('cluster_core_cold',

@@ -25,7 +25,8 @@ struct group_context : group_parts {
   std::map<group_id, std::vector<node_number>> preferred;
   std::map<group_id, std::optional<std::vector<node_number>>> heirs;
   journal_groups::shard_target_rule is_shard_target;
-  std::set<group_id> copying;  // groups with an open request for a copy
+  std::set<group_id> copying;          // groups with an open request for a copy
+  std::set<group_id> awaiting_causes;  // These run again after the next write of the log.
   // Schedules the group's work for the next iteration of the event loop.
   std::function<void(group_id)> wake;
   std::vector<group_write> writes;  // written to the log together

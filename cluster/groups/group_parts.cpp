@@ -246,6 +246,15 @@ public:
     return all;
   }
 
+  log_position applied_position(group_id group) const override {
+    return groups_.at(group).applied_position();
+  }
+
+  bool awaits_entry(group_id group, log_position entry) const override {
+    const auto found = groups_.find(group);
+    return found == groups_.end() || restarting_.contains(group) || found->second.awaits_entry(entry);
+  }
+
   bool hears_majority(group_id group) const override {
     const auto found = groups_.find(group);
     // A group that this node does not know yet is about to be founded.
@@ -632,6 +641,7 @@ private:
         with_replica(id, [](group_replica& one) { one.on_written(); });
         wake(id);
       }
+      for (const auto id : std::exchange(node_.awaiting_causes, {})) wake(id);
     };
     if (node_.has_defect("count_before_write")) node_.network.post(std::exchange(done, [] {}));
     node_.writer({.groups = std::exchange(node_.writes, {})}, std::move(done));

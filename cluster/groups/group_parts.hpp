@@ -38,6 +38,8 @@ struct group_parts {
   // While this returns false, the node does not fetch a copy of that group.
   std::function<bool(group_id)> may_take_copy{};
   std::function<std::size_t(group_id)> queue_count{};
+  // A standby holds a committed change back while this returns true.
+  std::function<bool(group_id, const std::shared_ptr<const std::string>&)> awaits_causes{};
 };
 
 // Registers listeners with the links, so call it before the cluster thread starts or on that thread, and

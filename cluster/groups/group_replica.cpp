@@ -10,6 +10,8 @@ namespace {
 constexpr std::chrono::seconds hand_over_time_max{4};
 // A drained node stands for election so much later, by when another voter has won if one can.
 constexpr std::chrono::milliseconds drained_reluctance{100};
+// A standby keeps at most this many bytes of a group's log behind a change that waits for its causes.
+constexpr std::size_t held_back_size_max = std::size_t{16} << 20U;
 
 consensus_settings raft_settings_of(const group_context& node) {
   return {.heartbeat = group_tick,
@@ -61,6 +63,7 @@ void group_replica::restart(group_state from) {
                     raft_settings_of(node_)};
   claimant_ = {};
   joiner_ = {};
+  unapplied_.reset();
   joined_ = carried_;
   if (raft_.lacks_store()) {
     if (!copy_) copy_.emplace(node_, group_.id, raft_);
@@ -260,6 +263,7 @@ void group_replica::give_up_store(const std::string& why) {
   raft_.lose_store();
   if (raft_.can_compact(carried_)) raft_.compact(carried_, {});
   joiner_ = {};
+  unapplied_.reset();
   copy_.emplace(node_, group_.id, raft_);
   node_.wake(group_.id);
 }
@@ -278,19 +282,35 @@ void group_replica::work_on_copy() {
 // The store gets nothing that the own log lacks, so a start finds the term of the store's index there.
 void group_replica::carry_out() {
   expects(carried_ <= joined_, "a change is applied after all its entries");
+  if (unapplied_ && !apply_joined()) return;
   const auto begin = joined_;
   while (joined_ < std::min(raft_.commit_index(), raft_.written_index())) {
     if (raft_.size_between(begin, joined_) > node_.settings.in_flight_size_max) return node_.wake(group_.id);
     expects(joined_ >= raft_.snapshot().index, "the log keeps each entry until it is applied");
     const auto entry = raft_.entry(++joined_);
-    auto change = joiner_.add(entry, leader_ ? leader_->take_spread(joined_) : nullptr);
+    unapplied_ = joiner_.add(entry, leader_ ? leader_->take_spread(joined_) : nullptr);
     carried_size_ += entry->data.size();
-    if (entry->rest != 0) continue;
-    carried_ = joined_;
-    give_to_store(std::move(change));
-    fault_site("raft.applied", role());
-    if (leader_) leader_->on_carried_out(carried_, *entry);
+    if (entry->rest == 0 && !apply_joined()) return;
   }
+}
+
+// Returns false if the change has to wait.
+bool group_replica::apply_joined() {
+  if (awaits_causes()) {
+    node_.awaiting_causes.insert(group_.id);
+    return false;
+  }
+  carried_ = joined_;
+  give_to_store(std::exchange(unapplied_, nullptr));
+  fault_site("raft.applied", role());
+  if (leader_) leader_->on_carried_out(carried_, *raft_.entry(carried_));
+  return true;
+}
+
+bool group_replica::awaits_causes() const {
+  return unapplied_ && !leader_ && node_.awaits_causes && node_.nodes.is_standby(node_.nodes.self()) &&
+         raft_.size_between(joined_, raft_.last_index()) <= held_back_size_max &&
+         node_.awaits_causes(group_.id, unapplied_);
 }
 
 // After an exception in the store, only a new start can tell how much of the change it has.
@@ -354,6 +374,12 @@ group_replica::time group_replica::deadline() const {
 store_id group_replica::leader() const noexcept {
   if (is_halted_) return {};
   return raft_.leads() || raft_.term() > claim_.term ? raft_.leader() : claimant_;
+}
+
+bool group_replica::awaits_entry(log_position wanted) const {
+  if (copy_ || wanted.index <= carried_) return false;
+  const auto entry = wanted.index <= raft_.written_index() ? raft_.entry(wanted.index) : nullptr;
+  return !entry || entry->term != wanted.term;
 }
 
 replica_end group_replica::end() const {

@@ -76,6 +76,8 @@ public:
   [[nodiscard]] store_id leader() const noexcept;
   [[nodiscard]] group_figures figures() const;
   [[nodiscard]] replica_end end() const;
+  [[nodiscard]] log_position applied_position() const { return {carried_, raft_.entry(carried_)->term}; }
+  [[nodiscard]] bool awaits_entry(log_position wanted) const;
 
 private:
   struct asked_hand_over {
@@ -89,6 +91,8 @@ private:
   void work_while_halted();
   void work_on_copy();
   void carry_out();
+  [[nodiscard]] bool apply_joined();
+  [[nodiscard]] bool awaits_causes() const;
   void give_to_store(change_ptr change);
   void compact();
   void answer_hand_overs();
@@ -107,6 +111,7 @@ private:
   std::uint64_t joined_ = 0, carried_ = 0;
   std::uint64_t carried_size_ = 0;
   change_joiner joiner_;
+  change_ptr unapplied_;  // This change ends at `joined_`. Only a standby keeps it for long.
   std::uint64_t needed_from_ = 0;
   std::size_t trailing_max_;
 

@@ -10,6 +10,7 @@
 
 #include "cluster/consensus/schema_group.hpp"
 #include "cluster/groups/group_definition.hpp"
+#include "cluster/groups/log_stamp.hpp"
 #include "cluster/groups/replica_store.hpp"
 
 #include <chrono>
@@ -153,6 +154,10 @@ public:
   // timeout of this node's running time. Also returns false for a standby, because no node waits for one.
   [[nodiscard]] virtual bool hears(node_number other) const = 0;
   [[nodiscard]] virtual std::vector<group_position> positions() const = 0;
+  // Returns the entry that `on_begun` or `on_committed` reports. Call it only from these.
+  [[nodiscard]] virtual log_position applied_position(group_id group) const = 0;
+  // Returns true if this committed entry is not on this node's disk, and no copy of the group is under way.
+  [[nodiscard]] virtual bool awaits_entry(group_id group, log_position entry) const = 0;
   // The following also work on a node that has no replica of the group.
   [[nodiscard]] virtual bool hears_majority(group_id group) const = 0;
   // Any thread may call these two.

@@ -2,6 +2,7 @@
 
 #include "actors/run_here.hpp"
 #include "actors/woken_together.hpp"
+#include "broker/interfaces/causal_stamps.hpp"
 #include "broker/journal/batch_work.hpp"
 #include "broker/journal/written_timers.hpp"
 #include "broker/queues/batch_encryption.hpp"
@@ -224,6 +225,15 @@ void leader_journal::submit(std::vector<waiting_batch> batches, std::vector<mail
   if (is_over_ || (writes.empty() && dropped.empty())) return;
   const bool is_encoded = !is_full && dropped.empty() && batches.size() == 1 && writes.size() == 1 &&
                           !batches.front().change.empty();
+  // The stamp is the last write of its change. It precedes a change that is already encoded.
+  const auto stamp = next_stamp();
+  if (!stamp.records.empty()) {
+    writes.push_back({receipts_of(group_), nullptr, &stamp});
+    if (is_encoded) {
+      under_way_.emplace_back();
+      with_.groups.submit(group_, change_of(std::span{writes}.last(1), {}));
+    }
+  }
   auto change = is_encoded ? std::move(batches.front().change) : change_of(writes, dropped);
   with_.node.counters.bytes_written->inc(static_cast<std::int64_t>(change.size()));
   const auto is_of_outbox = [](const mailbox_write& one) { return is_outbox_for_actors(one.mailbox); };
@@ -231,6 +241,17 @@ void leader_journal::submit(std::vector<waiting_batch> batches, std::vector<mail
                    std::count_if(writes.begin(), writes.end(), is_of_outbox) >= busy_outbox_count;
   under_way_.push_back(std::move(sent));
   with_.groups.submit(group_, std::move(change));
+}
+
+// Has no record unless the node has heard a stamp since the last change.
+atomic_writes leader_journal::next_stamp() {
+  atomic_writes out;
+  const auto& stamps = *with_.node.stamps;
+  const auto count = stamps.heard_count();
+  if (std::exchange(stamped_count_, count) == count) return out;
+  if (auto value = stamps.stamp(); !value.empty())
+    out.records.push_back({receipts_of(group_), std::string{stamp_record_key}, std::move(value)});
+  return out;
 }
 
 void leader_journal::on_committed() {

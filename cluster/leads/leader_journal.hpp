@@ -62,12 +62,15 @@ private:
   void submit(std::vector<waiting_batch> batches, std::vector<mailbox_id> dropped);
   [[nodiscard]] std::string change_of(std::span<const mailbox_write> writes,
                                       std::span<const mailbox_id> dropped) const;
+  [[nodiscard]] atomic_writes next_stamp();
   void answer(sent_batch& sent) const;
   void end_if_damaged() const;
 
   const parts with_;
   const group_id group_;
   std::deque<std::vector<sent_batch>> under_way_;
+  std::uint64_t stamped_count_ =
+      0;                        // The group's last stamp covers this many of those that the node has heard.
   bool travels_alone_ = false;  // No change follows the last one until that is committed.
   // Committed batches that are not yet readable in the store. They hold ports, which must be released when
   // the leadership ends, before the broker is destroyed.

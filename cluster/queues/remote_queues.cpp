@@ -3,6 +3,7 @@
 #include "actors/run_here.hpp"
 #include "actors/woken_together.hpp"
 #include "broker/broker.hpp"
+#include "broker/interfaces/causal_stamps.hpp"
 #include "broker/queues/outgoing.hpp"
 #include "cluster/schema/shared_schema.hpp"
 #include "durable/actor_registry.hpp"
@@ -58,6 +59,10 @@ bool remote_queues::is_up(node_number other) const {
 void remote_queues::send(node_number to, std::vector<traffic_item> items) {
   traffic out{0, std::move(items)};
   gate_.name_index(out);
+  // The relay's frames contain nothing but parcels and receipts.
+  if (!out.items.empty() && (std::holds_alternative<parcel>(out.items.front()) ||
+                             std::holds_alternative<receipt>(out.items.front())))
+    out.stamp = node.stamps->stamp();
   if (to == node.number) return network.post([this, to, own = std::move(out)]() mutable { take(to, own); });
   if (!network.is_up(to)) return;
   auto made = frame_of(out);
@@ -102,6 +107,7 @@ void remote_queues::on_down(node_number other) {
 
 void remote_queues::take(node_number from, traffic& come) {
   const run_here queues{node.system};
+  node.stamps->hear(come.stamp);
   std::optional<woken_together> outboxes;
   const bool knows_all = come.schema_index != 0 && come.schema_index <= schema_.followed_index();
   for (auto& any : come.items) {

@@ -10,6 +10,7 @@ struct Traffic {
   schemaIndex @0 :UInt64;  # the receiver waits until it has followed the schema so far
   items @1 :List(Item);  # in order
   lead @2 :Lead;  # only traffic with replicated mailboxes has this; traffic.hpp says what it means
+  stamp @3 :Data;  # only with parcels and receipts: broker/interfaces/causal_stamps.hpp
 
   struct Lead {
     group @0 :UInt64;

@@ -113,6 +113,7 @@ struct traffic {
   std::uint64_t schema_index = 0;
   std::vector<traffic_item> items;
   lead_part lead{};
+  std::string stamp{};
 };
 
 // An envelope that several items share is included in the frame only once.

@@ -19,6 +19,7 @@ public:
     const auto whole = read_frame<Traffic>(from_, [&](Traffic::Reader root) {
       out = {root.getSchemaIndex(), all<traffic_item>(root.getItems())};
       if (root.hasLead()) out.lead = get(root.getLead());
+      out.stamp.assign(root.getStamp().begin(), root.getStamp().end());
     });
     if (!whole) return whole.error();
     if (fault_ != nullptr) return corrupted(std::string{"a frame has "} + fault_);

@@ -28,6 +28,7 @@ public:
       root.setSchemaIndex(what.schema_index);
       put_all(root.initItems(size(what.items)), what.items);
       if (what.lead.group != group_id{}) put(root.initLead(), what.lead);
+      if (!what.stamp.empty()) root.setStamp(kj::arrayPtr(what.stamp.data(), what.stamp.size()).asBytes());
     });
     out.envelopes = std::move(envelopes_);
     return out;

@@ -1,10 +1,13 @@
 #include "cluster/standby/promotion.hpp"
 
 #include "access/access_record.hpp"
+#include "broker/interfaces/causal_stamps.hpp"
 #include "cluster/consensus/cluster_directory.hpp"
 #include "cluster/consensus/member_table.hpp"
 #include "cluster/consensus/schema_replica.hpp"
 #include "cluster/schema/schema_codec.hpp"
+#include "cluster/standby/causal_cut.hpp"
+#include "mailbox/message/outbox_ids.hpp"
 #include "mailbox/queue/stream_gap.hpp"
 #include "mailbox/routing/queue_arguments.hpp"
 #include "persist/lmdb/file_system.hpp"
@@ -14,6 +17,7 @@
 #include <algorithm>
 #include <array>
 #include <map>
+#include <set>
 #include <vector>
 
 namespace posthorn::cluster {
@@ -122,6 +126,33 @@ result<group_write> gaps_after(const group_write& taken_over, const std::vector<
   return write;
 }
 
+result<std::map<group_id, received_log>> take_group_logs(cluster_directory& directory,
+                                                         const schema_image& image,
+                                                         const replica_writer& replicas) {
+  std::set<group_id> used;
+  for (const auto& [name, vhost] : image.vhosts) {
+    vhost.where.for_each_queue([&used](const queue_ptr& queue) { used.insert(queue->group); });
+    vhost.where.for_each_exchange([&used](const exchange_state& one) { used.insert(one.definition.group); });
+  }
+  const auto stored = replicas.snapshot();
+  if (!stored) return stored.error();
+  std::map<group_id, received_log> out;
+  for (const auto& [name, text] : image.records) {
+    if (!name.starts_with(record_kind::group)) continue;
+    const auto group = group_record::of_text(text);
+    if (!group) return group.error();
+    const auto id = group->id;
+    // This node has yet to bring its own mailboxes into the group, and is its only founder.
+    if (group->adopts && group->founders.front() == directory.as_opened().store.value && !directory.knows(id))
+      continue;
+    // A damaged stamp must not prevent the promotion.
+    const auto stamp = stored->read().record_of(receipts_of(id), stamp_record_key);
+    out[id] = {directory.take(id), replicas.stored_index(id), stamp ? log_stamp::read(*stamp) : std::nullopt,
+               used.contains(id) || !group->kinds.empty()};
+  }
+  return out;
+}
+
 result<void> take_over(cluster_directory& directory, const cluster_settings& settings,
                        replica_writer& replicas, std::int64_t date) {
   auto standing = directory.as_opened();
@@ -137,17 +168,15 @@ result<void> take_over(cluster_directory& directory, const cluster_settings& set
   std::vector<group_write> writes{
       with_last_entry(schema_group_id, log, {.data = member_table::promotion(start), .replicas = alone})};
   const auto streams = streams_by_group(replayed->value.image());
-  for (const auto& [name, text] : replayed->value.image().records) {
-    if (!name.starts_with(record_kind::group)) continue;
-    const auto group = group_record::of_text(text);
-    if (!group) return group.error();
-    // This node has yet to bring its own mailboxes into the group, and is its only founder.
-    if (group->adopts && group->founders.front() == standing.store.value && !directory.knows(group->id))
-      continue;
-    auto write = take_group_over(group->id, directory.take(group->id), alone, replicas);
+  auto logs = take_group_logs(directory, replayed->value.image(), replicas);
+  if (!logs) return logs.error();
+  // An ordinary member has applied its changes without waiting for their causes.
+  if (own->start.is_standby) cut_to_causes(*logs, standing.cluster.value, replayed->value.image().index);
+  for (const auto& [group, received] : *logs) {
+    auto write = take_group_over(group, received.log, alone, replicas);
     if (!write) return write.error();
     writes.push_back(std::move(*write));
-    const auto its_streams = streams.find(group->id);
+    const auto its_streams = streams.find(group);
     if (its_streams == streams.end()) continue;
     auto gaps = gaps_after(writes.back(), its_streams->second, replicas, date);
     if (!gaps) return gaps.error();

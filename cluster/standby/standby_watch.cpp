@@ -2,6 +2,7 @@
 
 #include "broker/broker.hpp"
 #include "cluster/links/periodic_work.hpp"
+#include "cluster/standby/node_stamps.hpp"
 #include "cluster/standby/standby.capnp.h"
 #include "persist/lmdb/file_system.hpp"
 
@@ -211,9 +212,28 @@ standby_watch::report standby_watch::measure() {
   report own{std::move(held), point_.moment()};
   if (!own.point || with_.network.now() - *own.point > unused_after)
     own.point = point_.moment(unused_groups());
+  // A copy, or a change that has waited for too long, may be ahead of its causes. The metadata index is not
+  // compared, because a standby that restarts without the main site may not know it.
+  const auto is_ahead = [this](group_id group) {
+    return lacks_causes(applied_stamp(broker_->context(), group), UINT64_MAX);
+  };
+  if (own.point && std::ranges::any_of(defined_, is_ahead)) own.point.reset();
   const auto self = with_.group.members()->self;
   const std::lock_guard guard{mutex_};
   return reports_[self] = std::move(own);
+}
+
+bool standby_watch::awaits_causes(group_id group, const change_ptr& change) {
+  return broker_ == nullptr || lacks_causes(stamp_in(group, change), with_.schema.followed_index());
+}
+
+bool standby_watch::lacks_causes(const std::optional<log_stamp>& stamp, std::uint64_t metadata_index) {
+  if (!stamp || stamp->cluster != with_.group.members()->cluster.value) return false;
+  const auto is_missing = [this](const auto& cause) {
+    return with_.groups.awaits_entry(cause.first, cause.second) && defined_.contains(cause.first) &&
+           !unused_groups().contains(cause.first);
+  };
+  return stamp->metadata_index > metadata_index || std::ranges::any_of(stamp->groups, is_missing);
 }
 
 const std::set<group_id>& standby_watch::unused_groups() {

@@ -13,6 +13,7 @@
 
 #include "cluster/groups/journal_groups.hpp"
 #include "cluster/schema/shared_schema.hpp"
+#include "cluster/standby/causal_cut.hpp"
 #include "cluster/standby/recovery_point.hpp"
 
 #include <filesystem>
@@ -68,6 +69,8 @@ public:
   void on_site_promoted(std::function<void(const std::string&)> told) { on_site_promoted_ = std::move(told); }
   // Calls `done` within ten seconds. It changes nothing.
   void judge_promotion(bool is_forced, verdict_taker done);
+  // Returns true if this standby must not apply the change yet (causal_cut.hpp).
+  [[nodiscard]] bool awaits_causes(group_id group, const change_ptr& change);
 
   // Any thread may call the following.
   [[nodiscard]] bool is_standby() const;
@@ -96,6 +99,7 @@ private:
   void answer(node_number to, std::int64_t asked_at);
   void ask(node_number whom, const report& own);
   report measure();
+  [[nodiscard]] bool lacks_causes(const std::optional<log_stamp>& stamp, std::uint64_t metadata_index);
   const std::set<group_id>& unused_groups();
   void keep(time point);
   void judge(bool is_forced, time ordered_at, const verdict_taker& done);

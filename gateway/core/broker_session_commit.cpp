@@ -260,7 +260,10 @@ void broker_session::finish_commit(running_commit& run, bool may_reply) {
     if (!std::ranges::all_of(run.shares, [](const auto& one) { return one.tx->is_written(); })) return;
   }
   run.at = commit_phase::over;
-  if (has_refused_share(run))
+  const auto is_partial = [](const transaction_share& one) {
+    return one.tx->take_verdict() == transaction::verdict::partial;
+  };
+  if (!run.report.has_applied_answers || std::ranges::any_of(run.shares, is_partial))
     run.fail(run.is_single ? commit_status::unknown : commit_status::partial,
              "a queue is full or unavailable");
 }

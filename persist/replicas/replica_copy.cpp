@@ -1,6 +1,7 @@
 #include "persist/replicas/replica_copy.hpp"
 
 #include "mailbox/message/encrypted_envelope.hpp"
+#include "mailbox/message/outbox_ids.hpp"
 #include "mailbox/queue/encrypted_annotations.hpp"
 #include "persist/lmdb/record.hpp"
 #include "persist/replicas/kept_content.hpp"
@@ -87,7 +88,7 @@ result<std::optional<mailbox_id>> first_stored_mailbox(const store_snapshot& fro
     const auto is_earlier = [&] {
       return found && *found && **found < out->value_or(mailbox_id{UINT64_MAX});
     };
-    while (is_earlier() && source_of(**found) == id_source::outbox)
+    while (is_earlier() && source_of(**found) == id_source::outbox && **found != receipts_of({}))
       found = first_mailbox_in(from.txn.handle(), table, {(*found)->value + 1});
     if (!found) return found;
     if (is_earlier()) out = found;

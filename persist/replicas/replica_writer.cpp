@@ -3,6 +3,7 @@
 #include "mailbox/queue/parcel_record.hpp"
 #include "persist/replicas/kept_content.hpp"
 #include "persist/replicas/missing_spans.hpp"
+#include "persist/replicas/restored_transactions.hpp"
 #include "persist/store.hpp"
 
 #include <algorithm>
@@ -357,6 +358,11 @@ result<bool> replica_writer::pass_on(const group_succession& plan) {
 }
 
 result<void> replica_writer::dissolve() {
+  const auto resolve = [this](write_transaction& txn) {
+    return resolve_restored_transactions(txn, store_.tables_);
+  };
+  if (auto r = store_.empty_log(); !r) return r;
+  if (auto r = store_.write(resolve); !r) return r;
   if (!is_used()) return renumber(std::nullopt);
   if (auto r = write([](replica_transaction& txn) { return txn.dissolve(); }); !r) return r;
   return open();

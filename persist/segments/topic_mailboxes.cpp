@@ -1,5 +1,6 @@
 #include "persist/segments/topic_mailboxes.hpp"
 
+#include "mailbox/message/outbox_ids.hpp"
 #include "mailbox/queue/counted_publishes.hpp"
 #include "mailbox/routing/queue_arguments.hpp"
 #include "persist/lmdb/record.hpp"
@@ -60,6 +61,7 @@ result<void> keep_only_topic_records(write_transaction& txn, const store_tables&
   const auto mailboxes = mailboxes_in(txn.handle(), tables.replica_notes);
   if (!mailboxes) return mailboxes.error();
   for (const auto mailbox : *mailboxes) {
+    if (mailbox == receipts_of({})) continue;
     const auto queue = stored_queue(txn.handle(), tables, mailbox);
     if (!queue) return queue.error();
     const auto kept = *queue && is_topic_mailbox(**queue)

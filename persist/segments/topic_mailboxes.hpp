@@ -26,7 +26,8 @@ result<void> erase_topic_state(write_transaction& txn, const store_tables& table
 // Leaves out the records of Raft groups.
 result<void> copy_topic_state(write_transaction& txn, const store_tables& tables, segment_writer& segments,
                               mailbox_id from, mailbox_id to);
-// Erases everything else from the table `replica_notes`, in a store that gives up its replicas.
+// Erases everything else from the table `replica_notes`, in a store that gives up its replicas. The records of
+// the node's own journal stay.
 result<void> keep_only_topic_records(write_transaction& txn, const store_tables& tables);
 
 }  // namespace posthorn

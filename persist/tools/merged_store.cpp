@@ -6,6 +6,7 @@
 #include "persist/lmdb/file_system.hpp"
 #include "persist/lmdb/record.hpp"
 #include "persist/replicas/decoded_change.hpp"
+#include "persist/replicas/restored_transactions.hpp"
 #include "persist/segments/topic_mailboxes.hpp"
 #include "persist/tables/definitions.hpp"
 #include "persist/tools/backup_pieces.hpp"
@@ -175,6 +176,7 @@ result<void> merged_store::add_slice(std::optional<node_number> owner, std::stri
     for (const auto& record : std::exchange(one.with.records, {})) {
       if (auto kept = receipt_in_record(record.key, record.value)) add_receipt(std::move(*kept));
       if (const auto seen = seen_in_record(record, 0)) one.with.seen.push_back(*seen);
+      if (is_transaction_record(record)) transactions_.push_back(record);
       if (topic_mailboxes_.contains(record.of) && !is_record_of_raft_group(record.key, record.value))
         one.with.records.push_back(record);
     }
@@ -208,6 +210,9 @@ result<void> merged_store::finish(const copied_definitions& all, const fs::path&
     topologies.push_back({name, changes.emplace_back(as_changes(vhost))});
   atomic_writes with;
   for (const auto& [key, one] : receipts_) with.receipts.push_back(one);
+  auto parts = committed_parts(transactions_);
+  if (!parts) return parts.error();
+  with.records = std::move(*parts);
   const mailbox_write write{{}, nullptr, &with};
   if (auto r = store_->commit({.mailboxes = {&write, 1}, .topologies = topologies, .access = all.access}); !r)
     return r;

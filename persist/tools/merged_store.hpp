@@ -62,6 +62,7 @@ private:
   std::unique_ptr<store> store_;
   std::map<std::pair<mailbox_id, node_number>, receipt> receipts_;
   std::set<mailbox_id> topic_mailboxes_;
+  std::vector<mailbox_record> transactions_;
   std::uint64_t message_count_ = 0;
 };
 

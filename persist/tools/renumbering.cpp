@@ -1,6 +1,7 @@
 // The ids of a cluster's mailboxes name their homes. A store that founds another cluster gives them ids of its own first.
 #include "persist/lmdb/record.hpp"
 #include "persist/replicas/replica_writer.hpp"
+#include "persist/replicas/restored_transactions.hpp"
 #include "persist/segments/topic_mailboxes.hpp"
 #include "persist/store.hpp"
 #include "persist/store/restored_streams.hpp"
@@ -171,6 +172,7 @@ private:
     const auto content = read_record(value, seed_of(ids.from.value));
     if (!content) return content.error();
     if (auto r = txn.erase(tables_.queues, id_key{ids.from.value}); !r) return r;
+    if (auto r = renumber_in_transactions(txn, tables_, ids.from, ids.to); !r) return r;
     return put_sealed(txn, tables_.queues, id_key{ids.to.value}, *content, seed_of(ids.to.value));
   }
 

@@ -6,6 +6,7 @@
 #include "cluster/calls/call_frame.hpp"
 #include "cluster/consensus/peer_message.hpp"
 #include "cluster/groups/group_frames.hpp"
+#include "cluster/groups/log_stamp.hpp"
 #include "tests/fuzz/invariant.hpp"
 
 #include <algorithm>
@@ -62,5 +63,7 @@ extern "C" int LLVMFuzzerTestOneInput(const std::uint8_t* data, std::size_t size
   }
   (void)read_with_round_trip(input, read_copy_frame);
   (void)read_with_round_trip(input, read_call_frame);
+  if (const auto stamp = log_stamp::read({reinterpret_cast<const char*>(data), size}))
+    require(log_stamp::read(stamp->encoded()) == stamp, "a stamp survives a round trip");
   return 0;
 }

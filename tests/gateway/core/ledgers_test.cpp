@@ -282,4 +282,20 @@ TEST_CASE("a delivery ledger with transactions behaves like two maps", "[ledgers
   }
 }
 
+TEST_CASE("a commit collects a delivery for the first answer that covers it [27]", "[ledgers]") {
+  delivery_ledger l;
+  for (std::uint64_t at = 1; at <= 3; ++at) l.enter(0, {at});
+  const auto collect = [&l](tag_range which) {
+    std::vector<std::uint64_t> out;
+    l.collect_aside(which, [&](const delivery_ledger::entry& e) { out.push_back(e.at.value); });
+    return out;
+  };
+  const auto one = l.set_aside(2, false).value();
+  const auto all = l.set_aside(3, true).value();
+  CHECK(collect(one) == std::vector<std::uint64_t>{2});
+  CHECK(collect(all) == std::vector<std::uint64_t>{1, 3});
+  l.reopen_aside();
+  CHECK(collect(l.set_aside(2, true).value()) == std::vector<std::uint64_t>{1, 2});
+}
+
 }  // namespace ledgers_test

@@ -142,4 +142,25 @@ TEST_CASE("answers of one kind to neighbours are kept as one, and no others", "[
   CHECK(answers(tx) == std::vector<answer>{{{4, 1000}, ack}, {{1, 2}, ack}, {{3, 3}, back}, {{1, 8}, ack}});
 }
 
+TEST_CASE("a queue that fails after the decision does not fail the commit [27]", "[transaction]") {
+  transaction tx;
+  tx.add(a_publish("1"));
+  CHECK(tx.collect_publish() != nullptr);
+  CHECK(tx.collect_publish() == nullptr);
+  tx.on_decided();
+  settle_all(tx);
+  tx.refuse();
+  tx.end_answering([](const queue_ptr&) {});
+  CHECK(tx.take_verdict() == transaction::verdict::complete);
+}
+
+TEST_CASE("the age of a transaction counts from its first work", "[transaction]") {
+  transaction tx;
+  tx.begin(100);
+  tx.begin(150);
+  CHECK(tx.age(170) == 70);
+  tx.rollback();
+  CHECK(tx.age(200) == 0);
+}
+
 }  // namespace transaction_test
