@@ -57,7 +57,7 @@ cluster = static_library('cluster',
   'queues/proxies.cpp', 'queues/remote_clients.cpp', 'queues/remote_holders.cpp', 'queues/remote_queues.cpp',
   'queues/schema_gate.cpp', 'queues/traffic_reading.cpp', 'queues/traffic_writing.cpp', 'schema/lease_keeper.cpp',
   'schema/shared_histories.cpp', 'schema/shared_schema.cpp', 'store/stored_replicas.cpp', cluster_schema_headers,
-  'calls/call_frame.cpp', 'calls/member_calls.cpp',
+  'calls/call_frame.cpp', 'calls/member_calls.cpp', 'standby/node_stamps.cpp',
   override_options: hot_code, cpp_pch: small_pch['broker'], kwargs: cluster_settings)
 cluster_cold = static_library('cluster_cold',
   'cluster_node.cpp', 'actors/crash_exchange.cpp', 'actors/hosted_children.cpp', 'actors/kind_leaders.cpp',

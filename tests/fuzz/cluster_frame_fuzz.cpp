@@ -1,4 +1,5 @@
 // Reads the input as a peer message, a groups frame, a copy frame, and the frame of a call to a leader.
+// It also reads the input as a stamp.
 //
 // Invariants:
 //   1. A frame that was accepted can be encoded and read again, and then has the same encoding.
