@@ -5,6 +5,7 @@
 #include "broker/interfaces/transactions.hpp"
 #include "broker/kafka/transaction_calls.hpp"
 #include "broker/queues/queue_port.hpp"
+#include "broker/transactions/journal_calls.hpp"
 #include "mailbox/routing/topics.hpp"
 
 #include <utility>
@@ -14,10 +15,11 @@ namespace posthorn {
 
 namespace {
 
-std::string journal_for_operators(const node_context& node, journal_key journal) {
-  if (journal.group != group_id{}) return "group " + std::to_string(journal.group.value);
-  const auto name = node.others == nullptr ? node.node_name : node.others->name_of(journal.node);
-  return "node " + (name.empty() ? std::to_string(journal.node.value) : name);
+using queue_transactions::describe_journal;
+
+std::string queue_transaction_name(const transaction_id& id) {
+  return std::to_string(id.node.value) + '.' + std::to_string(id.incarnation) + '.' +
+         std::to_string(id.slot) + '.' + std::to_string(id.number);
 }
 
 http::transaction_summary kafka_transaction_summary(const kafka::transaction_description& from,
@@ -45,13 +47,14 @@ node_transactions::summaries node_transactions::list_over_queues() const {
   summaries out;
   for (const auto& record : node.transaction_manager->unfinished()) {
     if (const auto* const decided = std::get_if<decision_record>(&record)) {
-      out.push_back({decided->vhost, to_string(decided->id), "committing", now - decided->since});
+      out.push_back(
+          {decided->vhost, queue_transaction_name(decided->id), "committing", now - decided->since});
       for (const auto& one : decided->participants)
-        out.back().participants.push_back(journal_for_operators(node, one));
+        out.back().participants.push_back(describe_journal(node, one));
     } else if (const auto* const prepared = std::get_if<part_record>(&record)) {
-      out.push_back({prepared->vhost, to_string(prepared->id),
+      out.push_back({prepared->vhost, queue_transaction_name(prepared->id),
                      prepared->is_committed ? "committing" : "prepared", now - prepared->since});
-      out.back().coordinator = journal_for_operators(node, prepared->coordinator);
+      out.back().coordinator = describe_journal(node, prepared->coordinator);
       for (const auto& one : prepared->queues) out.back().participants.push_back(one.name);
     }
   }
@@ -64,7 +67,7 @@ void node_transactions::abort_over_queues(const std::string& name,
   auto& manager = *broker_.load()->context().transaction_manager;
   for (const auto& record : manager.unfinished()) {
     const auto id = std::visit([](const auto& one) { return one.id; }, record);
-    if (to_string(id) != name) continue;
+    if (queue_transaction_name(id) != name) continue;
     return manager.resolve(id, [then = std::move(then)](transaction_outcome outcome) {
       if (outcome == transaction_outcome::unknown) return then(abort_outcome::unavailable);
       then(outcome == transaction_outcome::aborted ? abort_outcome::aborted : abort_outcome::too_late);
@@ -78,7 +81,7 @@ void node_transactions::list_in_kafka(const std::string& vhost, const queue_defi
   const auto& node = broker_.load()->context();
   kafka::call_transactions(coordinator, {}, kafka::transaction_list{.only_unfinished = true},
                            [vhost, now = node.clock.cluster_time(),
-                            journal = journal_for_operators(node, journal_key_of(port_of(coordinator))),
+                            journal = describe_journal(node, journal_key_of(port_of(coordinator))),
                             then = std::move(then)](const kafka::transaction_answer& answer) {
                              if (answer.error != kafka::error_code::none) return then(std::nullopt);
                              summaries out;

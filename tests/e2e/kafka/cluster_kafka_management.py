@@ -5,6 +5,7 @@ from harness import equal, poll, require
 from kafka_management import GROUP, RESET, TOPIC, columns, fill, get, lag_series, offsets
 from kafka_raw import DEADLINE
 from kafka_stage import three_nodes
+from kafka_transactional import FENCED, producer
 
 
 def test_any_node_shows_lag_and_resets_offsets(t):
@@ -51,3 +52,14 @@ def test_lag_is_unknown_while_a_partition_is_down(t):
     node.api("DELETE", "queues/%2F/orders-2", status=400)
     next(each for each in s.running() if each is not node).kill()
     poll("the list says that it is incomplete", lambda: "groups may be missing" in str(get(node, "/api/consumer-groups")[1]), DEADLINE)
+
+
+def test_any_node_lists_and_aborts_a_transaction(t):
+    s = three_nodes(t)
+    topic = s.topic()
+    p = producer(s).write(topic, [b"x"])
+    for node in s.nodes:
+        poll("the node lists it once", lambda at=node: columns(at.api("GET", "transactions"), "name", "state") == [("tx", "open")], DEADLINE)
+    coordinator = s.coordinator("tx")
+    next(each for each in s.nodes if each is not coordinator).api("DELETE", "transactions/%2F/tx", status=204)
+    equal(p.end(True), FENCED)

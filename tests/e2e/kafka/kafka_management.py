@@ -11,6 +11,7 @@ from harness import equal, poll, require
 from kafka_batches import record
 from kafka_raw import DEADLINE
 from kafka_stage import one_node
+from kafka_transactional import FENCED, TIMEOUT_MAX, producer, settled
 from management import door
 
 TOPIC, GROUP = "topics/%2F/orders", "consumer-groups/%2F/billing"
@@ -163,6 +164,25 @@ def test_permissions_are_those_of_kafka_clients(t):
     door(s.node, "watch:watch").ask("DELETE", GROUP, None, 401)
 
 
+def test_a_transaction_is_shown_and_aborted_with_permission(t):
+    s, path = fill(one_node(t)), "transactions/%2F/a%2F1"
+    producer(s, "idle")
+    p = producer(s, "a/1").write("orders", [b"x"], 0, 2)
+    equal(columns(s.api("GET", "transactions"), "name", "protocol", "state", "participants", "producer_id", "timeout_ms"),
+          [("a/1", "kafka", "open", ["orders-0", "orders-2"], str(p.identity["producer_id"]), TIMEOUT_MAX)])
+    equal(columns(s.api("GET", TOPIC)["partitions"], "stable_offset", "end_offset"), [(10, 11), (20, 20), (30, 31)])
+    s.api("PUT", "users/anna", {"password": "anna", "tags": "management"}, 201)
+    s.api("PUT", "permissions/%2F/anna", {"configure": "", "write": "", "read": ""}, 201)
+    anna = door(s.node, "anna:anna")
+    for right, names, status in ((None, [], 404), ("write", ["a/1"], 401), ("configure", ["a/1"], 204)):
+        s.api("PUT", "permissions/%2F/anna", {each: "^transaction:a" if each == right else "" for each in ("configure", "write", "read")}, 204)
+        equal(columns(anna.ask("GET", "transactions"), "name"), names)
+        anna.ask("DELETE", path, None, status)
+    equal((len(settled(s, "orders")), p.end(True)), (10, FENCED))
+    poll("the transaction has ended", lambda: not s.api("GET", "transactions/%2F"), DEADLINE)
+    s.api("GET", path, None, 404)
+
+
 def test_coordinators_are_hidden(t):
     s = fill(one_node(t))
     for path in ("queues", "exchanges", "bindings", "streams", "topics", "definitions", "flow", "cluster"):
@@ -243,3 +263,10 @@ def test_the_command_line(t):
         equal(offsets(s), expected, flags)
     run("consumer-groups delete billing")
     run("consumer-groups list", "there are no consumer groups")
+    run("transactions list", "there are no unfinished transactions")
+    run("transactions abort tx", "no unfinished transaction 'tx'", 1)
+    p = producer(s).write("orders", [b"x"], 1)
+    run("transactions list", "/ tx kafka open")
+    run("transactions show tx", "PARTICIPANTS orders-1")
+    run("transactions abort tx")
+    equal(p.end(True), FENCED)
