@@ -40,6 +40,7 @@ mailbox = static_library('mailbox',
   'message/encrypted_envelope.cpp', 'queue/encrypted_annotations.cpp',
   'routing/key_prefix.cpp', 'routing/id_pattern.cpp', 'message/subscribed_message.cpp',
   'kafka/aborted_ranges.cpp', 'kafka/participant_table.cpp',
+  'queue/mailbox_transactions.cpp', 'queue/transaction_records.cpp',
   include_directories: root_inc, dependencies: [base_dep, mailbox_schema_dep, xxhash_dep, compression_deps],
   override_options: hot_code + (get_option('sanitize') == 'address' ? ['optimization=1'] : []), cpp_pch: core_pch)
 mailbox_dep = declare_dependency(link_with: mailbox, include_directories: root_inc,

@@ -255,21 +255,26 @@ bool mailbox::has_too_many() const noexcept {
          too_many(ready_count() + delayed_count(), ready_size_ + book_->parked_size - book_->dead_size);
 }
 
-bool mailbox::refuses(const envelope& message, effects& out, std::int64_t now) {
-  if (book_->rules.on_overflow == mailbox_rules::overflow::drop_head) return false;
+// Returns true if the next message must be rejected. Of `count` ready messages with `size` bytes, consumers are about
+// to get `taken`.
+bool mailbox::exceeds_limits(std::uint64_t count, std::uint64_t size, std::uint64_t taken,
+                             std::uint64_t next_size, bool was_full) const noexcept {
+  if (taken != 0) size = size / count * (count - taken);
+  count -= taken;
+  size += book_->parked_size;
   // As in RabbitMQ, a quorum queue refuses once it holds too much, and a classic one what would be too much, even if
   // somebody waits for it.
+  if (!book_->rules.quorum) return too_many(count + delayed_count() + 1, size - book_->dead_size + next_size);
+  // Messages that stand aside are still there; so are dead letters that no queue has taken.
+  count += book_->parked.size();
+  return was_full ? !well_below_limits(count, size) : too_many(count, size);
+}
+
+bool mailbox::refuses(const envelope& message, effects& out, std::int64_t now) {
+  if (book_->rules.on_overflow == mailbox_rules::overflow::drop_head) return false;
   const auto is_too_much = [&](std::uint64_t promised) {
-    const auto ready = ready_count() - promised;
-    const auto size_ready = promised == 0 ? ready_size_ : ready_size_ / ready_count() * ready;
-    if (!book_->rules.quorum) {
-      return too_many(ready + delayed_count() + 1,
-                      size_ready + book_->parked_size - book_->dead_size + size_of(message));
-    }
-    // Messages that stand aside are still there; so are dead letters that no queue has taken.
-    const auto count = ready + book_->parked.size();
-    const auto size = size_ready + book_->parked_size;
-    return book_->refuses ? !well_below_limits(count, size) : too_many(count, size);
+    return exceeds_limits(ready_count() + book_->reserved_count, ready_size_ + book_->reserved_size, promised,
+                          message.body().size(), book_->refuses);
   };
   book_->refuses = is_too_much(0) && (hands_out_unwritten_ || is_too_much(promised_count()));
   if (!book_->refuses) return false;

@@ -45,7 +45,7 @@
 // _holders has consumers, their answers, and how long they may take; _aside has messages that are neither ready nor held;
 // _journal what becomes durable; _memory what is only in the store for want of memory; _repair what operators do;
 // _replicated what only the leader of a replicated mailbox does; _selection serves consumers with a selector;
-// _modified keeps the annotations and delays that consumers add.
+// _modified keeps the annotations and delays that consumers add; _transactions locks and admits messages.
 //
 // Time      is told by the caller, in milliseconds since 1970. A message that expires in the very millisecond in which it
 //           comes reaches a consumer that waits for it; nobody gets it later, in that millisecond or after it.
@@ -58,6 +58,7 @@
 #include "mailbox/queue/balance.hpp"
 #include "mailbox/queue/consumer_order.hpp"
 #include "mailbox/queue/dead_letter.hpp"
+#include "mailbox/queue/held_answer.hpp"
 #include "mailbox/queue/mailbox_commands.hpp"
 #include "mailbox/queue/mailbox_effects.hpp"
 #include "mailbox/queue/mailbox_rules.hpp"
@@ -231,6 +232,26 @@ public:
   // others. No one is blamed, and nothing is written.
   void set_aside(consumer_id holder, consumer_id aside, std::span<const sequence_range> which);
 
+  // A transaction locks held messages until its outcome is known. If their consumer answers them, times out or is
+  // released meanwhile, they only move to this holder.
+  static constexpr consumer_id detached_holder{UINT64_MAX};
+  struct locked_messages {
+    std::vector<sequence_range>
+        stored;  // The store has these once `first_unwritten` is beyond `last_unwritten`.
+    sequence last_unwritten;
+  };
+  // Locks nothing and returns nullopt if a message is not held by its consumer, is locked, or is named twice.
+  [[nodiscard]] std::optional<locked_messages> lock(std::span<const held_answer> answers);
+  // After a restart, it locks those of the messages that are ready. They are detached.
+  void lock_ready(std::span<const sequence_range> which, const store_reader& read, std::int64_t now);
+  void unlock(consumer_id id, std::span<const sequence_range> which);
+  // Acknowledges locked messages after another batch has erased `locked_messages::stored`.
+  void forget_locked(consumer_id id, std::span<const sequence_range> which, effects& out);
+  // This many messages and bytes have not arrived yet, but count when a publish is checked against the limits.
+  void set_reserved(std::uint64_t count, std::uint64_t size) noexcept;
+  // Returns true if the limits would reject none of these messages.
+  [[nodiscard]] bool admits(std::span<const message_size> messages) const;
+
   // The outcome for a dead letter that `waits`: its copies go with the next batch, in which it is erased; or there is no
   // queue that takes it, and it comes out again after a while. Neither may be said of any other message.
   void on_dead_letter_routed(sequence at, effects& out);
@@ -368,6 +389,7 @@ private:
     kept where : 4 = kept::in_memory;
     bool redelivered : 1 = false;
     bool counted : 1 = false;  // return_counts_ has it
+    bool is_locked : 1 = false;
 
     [[nodiscard]] bool persistent() const noexcept { return where == kept::journaled; }
     [[nodiscard]] bool gone() const noexcept { return where == kept::gone; }
@@ -499,6 +521,7 @@ private:
     sequence_set binned, skipped;
     std::map<sequence, modification> modified;  // Each of these messages is also in return_counts_.
     std::size_t annotations_size = 0;
+    std::uint64_t reserved_count = 0, reserved_size = 0;
   };
 
   class selection;  // mailbox_selection.hpp
@@ -551,6 +574,13 @@ private:
     fresh_ = hands_out_unwritten_ ? next_ : std::min(next_, first_unwritten());
   }
   [[nodiscard]] std::uint64_t promised_count() const noexcept;
+  [[nodiscard]] std::uint64_t consumer_capacity(std::uint64_t most) const noexcept;
+  [[nodiscard]] bool exceeds_limits(std::uint64_t count, std::uint64_t size, std::uint64_t taken,
+                                    std::uint64_t next_size, bool was_full) const noexcept;
+  template <class Each>
+  void for_each_held(consumer_id id, std::span<const sequence_range> which, Each each);
+  void add_detached_holder();
+  void detach(const holder& from, entry&& e);
   [[nodiscard]] holder& holder_of(const consumer_spec& spec);
   entry* next_ready(effects& out);
   entry take_next();

@@ -88,6 +88,11 @@ void mailbox::stop_consuming(holder& h) {
   leave_turns(h);
 }
 
+void mailbox::detach(const holder& from, entry&& e) {
+  expects(from.spec.id != detached_holder, "a detached message is unlocked before it leaves");
+  hold(*holders_.at(detached_holder), std::move(e));
+}
+
 template <class Back>
 void mailbox::release_to(consumer_id id, Back back) {
   const auto found = holders_.find(id);
@@ -105,6 +110,10 @@ void mailbox::release_to(consumer_id id, Back back) {
     if (e.gone()) continue;
     held_size_ -= e.size;
     if (order_) order_->let_go(e.at, left::unanswered);
+    if (e.is_locked) {
+      detach(h, std::move(e));
+      continue;
+    }
     if (!by_taking) {
       back(std::move(e));
       continue;
@@ -255,7 +264,7 @@ bool mailbox::holds(consumer_id id, sequence at) const {
 }
 
 void mailbox::drop_if_idle(holder& h) {
-  if (h.consuming || h.held_count != 0) return;
+  if (h.consuming || h.held_count != 0 || h.spec.id == detached_holder) return;
   leave_group(h);
   holders_.erase(consumer_id{h.spec.id});
 }
@@ -330,7 +339,12 @@ void mailbox::take_held(holder& h, std::span<const sequence_range> which, left h
     if (e.message) held_resident_ -= e.message->footprint();
     if (order_) [[unlikely]]
       order_->let_go(e.at, how);
-    take(e);
+    if (e.is_locked) [[unlikely]] {
+      if (e.message) held_resident_ += e.message->footprint();
+      detach(h, entry{e});
+    } else {
+      take(e);
+    }
     e.message.reset();
     e.where = kept::gone;
   };

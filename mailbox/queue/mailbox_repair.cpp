@@ -46,11 +46,16 @@ message_page mailbox::look(sequence from, std::size_t count_max, const store_rea
   std::size_t count = 0, size = 0;
   for (; count < found.size() && found[count].at <= whole_up_to; ++count) {
     auto& one = found[count];
-    if (!one.message) one.message = std::move(read({{one.at, one.at}, 1, 0}).front().message);
-    size += one.message->footprint();
+    if (!one.message) {
+      // The batch of a transaction may have just erased a held message.
+      auto loaded = read({{one.at, one.at}, 1, 0, /*may_find_none=*/one.state == message_state::held});
+      if (!loaded.empty()) one.message = std::move(loaded.front().message);
+    }
+    if (one.message) size += one.message->footprint();
     if (count + 1 == count_max || size >= load_request::size_most) whole_up_to = one.at;
   }
   found.resize(count);
+  std::erase_if(found, [](const seen_message& one) { return !one.message; });
   if (whole_up_to != sequence_end) page.next = sequence{whole_up_to.value + 1};
   return page;
 }

@@ -71,7 +71,11 @@ bool mailbox::waits_to_be_written(const lane& its) const noexcept {
 
 // Consumers would have so many of the ready messages by now if these did not wait for their commit.
 std::uint64_t mailbox::promised_count() const noexcept {
-  const auto most = std::min<std::uint64_t>(ready_count(), sent_.size() + unsent_.size() - elided_);
+  return consumer_capacity(std::min<std::uint64_t>(ready_count(), sent_.size() + unsent_.size() - elided_));
+}
+
+// Returns the number of messages that the consumers could take now, up to `most`.
+std::uint64_t mailbox::consumer_capacity(std::uint64_t most) const noexcept {
   const auto active = active_consumer();
   std::uint64_t room = 0;
   for (const auto& [id, h] : holders_) {

@@ -65,7 +65,7 @@ using transaction_record = std::variant<slot_record, decision_record, part_recor
 }
 // The key depends only on the record's type and id.
 [[nodiscard]] std::string key_of(const transaction_record& record);
-[[nodiscard]] std::string value_of(const transaction_record& record);
+[[nodiscard]] std::string value_of(transaction_record record);
 // Returns `corrupted` unless the two functions above have made these bytes.
 [[nodiscard]] result<transaction_record> read_transaction_record(std::string_view key,
                                                                  std::string_view value);

@@ -120,7 +120,7 @@ void stream_log::on_stored(std::span<const sequence> which, std::int64_t now) {
 // A message can be read when it is stored, and all before it.
 void stream_log::advance() {
   const auto seen_before = seen_;
-  for (; seen_ < tail_.size() && tail_[seen_].stored; ++seen_) {
+  for (; seen_ < tail_.size() && tail_[seen_].stored && tail_[seen_].at < fence_; ++seen_) {
     const auto& e = tail_[seen_];
     segments_.add(e.at, e.message->bytes().size(), e.came_at);
     readable_last_ = e.at;

@@ -65,6 +65,10 @@ public:
   // is stored; a crash before that leaves both. A message whose sequence retention has passed is gone.
   [[nodiscard]] std::vector<arrival> arrive(std::span<loaded_message> messages, std::int64_t now);
 
+  // No further message from this sequence on becomes readable. The owner sets it before each `arrive` and commit.
+  void set_fence(sequence first) noexcept { fence_ = first; }
+  [[nodiscard]] bool waits_at_fence() const noexcept { return seen_ < tail_.size() && tail_[seen_].stored; }
+
   // Prefetch and credit count; no_ack, priority and weight do not.
   void add_reader(const consumer_spec& spec, const stream_start& start, stream_filter filter = {});
   // Says where a new reader begins. Nothing: `out.load` asks for a message first, as in `dispatch`.
@@ -201,7 +205,7 @@ private:
   sequence stored_only_last_{};  // everything that can be read behind it is in the tail
   std::size_t resident_ = 0;     // bytes of the tail's envelopes
   std::int64_t last_time_ = 0;
-  sequence next_{1};
+  sequence next_{1}, fence_ = sequence_end;
   // A message that came too late to be read there, and is not known to be erased.
   struct late_message {
     sequence at{};

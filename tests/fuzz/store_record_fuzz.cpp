@@ -4,9 +4,10 @@
 // Invariants:
 //   1. A record with one flipped bit, or under another key, is rejected.
 //   2. The commit log drops a damaged last entry, reports an earlier one, and ignores other epochs.
-//   3. Definitions and crash records survive a round trip.
+//   3. Definitions, crash records and the records of transactions survive a round trip.
 //   4. The messages of a replicated change lie within its bytes, in order.
 #include "broker/monitoring/history_format.hpp"
+#include "mailbox/queue/transaction_records.hpp"
 #include "persist/lmdb/crash_record.hpp"
 #include "persist/lmdb/keys.hpp"
 #include "persist/lmdb/record.hpp"
@@ -157,6 +158,17 @@ void check_change(std::string_view input) {
   }
 }
 
+// The input is the letter of the record's type, followed by its value, which begins with the rest of the key.
+void check_transaction(std::string_view input) {
+  if (input.empty()) return;
+  const auto key = "tx/" + std::string{input.substr(0, input.front() == 's' ? 13 : 29)};
+  const auto first = read_transaction_record(key, input.substr(1));
+  if (!is_accepted(first)) return;
+  const auto stored = value_of(*first);
+  const auto second = read_transaction_record(key, stored);
+  require(second && value_of(*second) == stored, "the record of a transaction survives a round trip");
+}
+
 void check_history(std::string_view input) {
   (void)decode_history(input);
   auto saved = decode_history_content(input);
@@ -182,6 +194,7 @@ extern "C" int LLVMFuzzerTestOneInput(const std::uint8_t* data, std::size_t size
     case 'g': check_change(input); break;
     case 's': check_segment_record(input); break;
     case 'h': check_history(input); break;
+    case 't': check_transaction(input); break;
     default: break;
   }
   return 0;
