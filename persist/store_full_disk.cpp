@@ -1,8 +1,12 @@
 // Commits of a store without room for new messages: first whatever frees room, then what fits.
 #include "persist/store.hpp"
 
+#include "mailbox/message/outbox_ids.hpp"
 #include "mailbox/queue/batch_annotations.hpp"
+#include "mailbox/queue/transaction_records.hpp"
 
+#include <algorithm>
+#include <iterator>
 #include <set>
 
 namespace posthorn {
@@ -17,8 +21,23 @@ bool is_removal(const topology_change& change) noexcept {
          std::holds_alternative<binding_removed>(change);
 }
 
+// Consumers that acknowledge in transactions need these small records to free any space.
+bool is_transaction_without_messages(const mailbox_write& one) noexcept {
+  return one.mailbox == receipts_of({}) && one.with->transfers.empty() && !one.with->changes_actors() &&
+         std::ranges::all_of(one.with->records,
+                             [](const mailbox_record& r) { return is_transaction_key(r.key); });
+}
+
+// Returns the write at `index` and those that join it.
+std::span<const mailbox_write> joined_writes(std::span<const mailbox_write> all, std::size_t index) noexcept {
+  auto end = index + 1;
+  while (end < all.size() && all[end].joins_previous) ++end;
+  return all.subspan(index, end - index);
+}
+
 bool only_frees_room(const mailbox_write& one) noexcept {
-  return one.with == nullptr && (one.batch == nullptr || annotations_size_of(*one.batch) == 0);
+  return (one.with == nullptr || is_transaction_without_messages(one)) &&
+         (one.batch == nullptr || annotations_size_of(*one.batch) == 0);
 }
 
 // Whether a write goes into one of these mailboxes.
@@ -51,7 +70,7 @@ result<std::vector<bool>> store::relieve(std::span<const mailbox_write> mailboxe
   for (const bool with_others : {false, true}) {
     std::vector<std::size_t> which;
     for (std::size_t i = 0; i < mailboxes.size(); ++i) {
-      if (only_frees_room(mailboxes[i]) != with_others) which.push_back(i);
+      if (!mailboxes[i].joins_previous && only_frees_room(mailboxes[i]) != with_others) which.push_back(i);
     }
     std::vector<std::span<const std::size_t>> left;
     if (!which.empty()) left.emplace_back(which);
@@ -63,10 +82,8 @@ result<std::vector<bool>> store::relieve(std::span<const mailbox_write> mailboxe
         left.push_back(now.first(now.size() / 2));
       };
       some.clear();
-      for (const auto i : now) {
-        some.push_back(mailboxes[i]);
-        some.back().without_appends = true;
-      }
+      for (const auto i : now) std::ranges::copy(joined_writes(mailboxes, i), std::back_inserter(some));
+      for (auto& one : some) one.without_appends = true;
       // An actor's messages must not be written before the record that the mailbox is its own.
       if (std::any_of(some.begin(), some.end(), [&](const auto& m) { return writes_into(m, failed); })) {
         // A turn that is left out may be the one that creates its actor.

@@ -1,4 +1,5 @@
 // The store's log: small commits go there, and what is left of them comes into the tables with the next large one.
+#include "mailbox/queue/transaction_records.hpp"
 #include "persist/lmdb/damage_remedy.hpp"
 #include "persist/lmdb/keys.hpp"
 #include "persist/replicas/unwritten_group.hpp"
@@ -60,11 +61,13 @@ bool is_turn_for_log(const atomic_writes& turn) {
 }
 
 // It also takes the batch of a partition or coordinator, unless that drops segments. The records of a journal
-// itself are read from the tables.
+// itself are read from the tables, except those of transactions.
 bool is_topic_write_for_log(const mailbox_write& write) {
   const auto& with = *write.with;
   const auto drops = [](const kafka::log_write& log) { return !log.dropped.empty(); };
-  const auto is_of_journal = [](const mailbox_record& one) { return source_of(one.of) == id_source::outbox; };
+  const auto is_of_journal = [](const mailbox_record& one) {
+    return source_of(one.of) == id_source::outbox && !is_transaction_key(one.key);
+  };
   return (!with.logs.empty() || !with.records.empty()) && write.log_checksums.empty() && !write.is_removed &&
          !with.changes_actors() && with.seen.empty() && with.binned.empty() && with.unbinned.empty() &&
          with.receipts.empty() && std::ranges::none_of(with.logs, drops) &&
@@ -115,7 +118,7 @@ bool is_for_log(const commit_request& request, const recent_changes& recent, tur
       size += turns.size - before;
       for (const auto& one : m.with->records) size += one.key.size() + one.value.size();
       for (const auto& sent : m.with->transfers) size += sent.message->bytes().size();
-      if (size > size_max) return false;
+      if (size > size_max || std::ranges::any_of(m.with->transfers, &transfer::transient)) return false;
     }
     count += m.batch->appends.size() + m.batch->erasures.size();
     if (count > logged_count_max && !is_spread) return false;

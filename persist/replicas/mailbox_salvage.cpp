@@ -1,5 +1,6 @@
 #include "persist/replicas/mailbox_salvage.hpp"
 
+#include "mailbox/queue/transaction_records.hpp"
 #include "persist/replicas/decoded_change.hpp"
 #include "persist/replicas/replica_view.hpp"
 #include "persist/replicas/replica_writer.hpp"
@@ -16,8 +17,13 @@ void erase_remains(log_remains& from, sequence_range range) {
   from.erased.add(range);
 }
 
-result<void> add_remains(const carried_batch& batch, std::map<mailbox_id, log_remains>& to) {
-  bool moves = false;
+bool publishes_in_transaction(const carried_batch& batch) {
+  return !batch.messages.empty() &&
+         std::ranges::any_of(batch.with.records, [](const auto& one) { return is_transaction_key(one.key); });
+}
+
+// The erasures of a batch that moves messages are ignored, because the copies may be lost.
+result<void> add_remains(const carried_batch& batch, bool moves, std::map<mailbox_id, log_remains>& to) {
   for (const auto& one : batch.messages) {
     moves = moves || one.mailbox != batch.mailbox;
     const auto its = to.find(one.mailbox);
@@ -46,8 +52,11 @@ result<std::map<mailbox_id, log_remains>> read_log_remains(
   for (const auto& bytes : changes) {
     const auto change = decode_change(bytes, clock_ahead);
     if (!change) return change.error();
+    bool moves = false;
     for (const auto& batch : change->batches) {
-      if (const auto added = add_remains(batch, out); !added) return added.error();
+      // The acks of a transaction are batches of their own, which follow its messages.
+      moves = publishes_in_transaction(batch) || (moves && batch.messages.empty());
+      if (const auto added = add_remains(batch, moves, out); !added) return added.error();
     }
   }
   return out;

@@ -199,7 +199,8 @@ result<void> commit_writer::write_messages(mailbox_writes mailboxes) {
     }
     if (m.with != nullptr) {
       for (const auto& t : m.with->transfers) {
-        const auto written = put_message(*c, t.to, t.at, {false, t.expires_at, t.message}, m.parts_are_there);
+        const auto written =
+            put_message(*c, t.to, t.at, {t.transient, t.expires_at, t.message}, m.parts_are_there);
         if (!written) return written;
       }
     }

@@ -42,6 +42,10 @@ result<recovered_store> store::recover() {
   };
   if (auto r = erase_unfinished(remains.unfinished, tell_progress); !r) return r.error();
   if (auto r = restore_deliveries(std::move(remains.deliveries), out); !r) return r.error();
+  for (const auto& part : remains.trimmed_parts) {
+    if (auto r = write([&](write_transaction& txn) { return put_mailbox_record(txn, tables_, part); }); !r)
+      return r.error();
+  }
   if (auto r = add_ownerless(remains); !r) return r.error();
   if (auto r = tidy_partitions(out); !r) return r.error();
   const auto in_transaction = [this](const auto& work) { return write(work); };
@@ -57,6 +61,7 @@ result<void> store::read_all(const read_transaction& txn, recovered_store& out, 
   if (auto r = recover_last_numbers(txn, tables_, erasures, out); !r) return r;
   if (auto r = recover_seen(txn, tables_, out, remains); !r) return r;
   if (auto r = recover_bin(txn, tables_, out); !r) return r;
+  if (auto r = recover_transactions(txn, tables_, erasures, remains); !r) return r;
   auto deliveries = tables_.deliveries.read(txn.handle());
   if (!deliveries) return deliveries.error();
   for (const auto& [mailbox, its] : *deliveries) {

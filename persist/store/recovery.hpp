@@ -8,6 +8,7 @@
 #include "mailbox/message/ids.hpp"
 #include "persist/lmdb/transaction.hpp"
 #include "persist/store/recovered_store.hpp"
+#include "persist/tables/actor_records.hpp"
 #include "persist/tables/past_deliveries_table.hpp"
 #include "persist/tables/pending_erasures.hpp"
 #include "persist/tables/store_tables.hpp"
@@ -25,6 +26,7 @@ struct recovery_remains {
   std::vector<mailbox_id> ownerless;          // mailboxes with messages whose queue is gone
   std::vector<mailbox_id> deleted_exchanges;  // they left something in the table `seen`
   past_deliveries_table::content deliveries;
+  std::vector<mailbox_record> trimmed_parts;  // see `recover_transactions`
   recovery_progress progress;
   bool leaves_queues_unread = false;  // decided before anything is read
 };
@@ -44,6 +46,11 @@ result<void> recover_seen(const read_transaction& txn, const store_tables& table
 
 // The entries of the bin, without their counts.
 result<void> recover_bin(const read_transaction& txn, const store_tables& tables, recovered_store& out);
+
+// Removes the messages that are gone from the prepared transactions of the node's own journal, because new messages
+// may get their sequences.
+result<void> recover_transactions(const read_transaction& txn, const store_tables& tables,
+                                  const erasure_map& erasures, recovery_remains& remains);
 
 // Messages, mailbox by mailbox, after all of the above. `on_progress` may be empty.
 result<void> recover_messages(const read_transaction& txn, const store_tables& tables,

@@ -34,6 +34,7 @@ struct transfer {
   sequence at{};
   envelope_ptr message;
   std::int64_t expires_at = 0;  // milliseconds since 1970; 0: never
+  bool transient = false;       // The next start erases it. A Raft group has no such messages.
 };
 
 // The values are stored.

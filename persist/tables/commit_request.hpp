@@ -29,6 +29,8 @@ struct mailbox_write {
   std::span<const std::uint64_t> log_checksums{};
   // The partition or coordinator was deleted, so its logs and records are left out.
   bool is_removed = false;
+  // `store::relieve` writes it in one transaction with the write before it.
+  bool joins_previous = false;
 };
 
 // The changes of one virtual host.

@@ -3,6 +3,7 @@
 #include "mailbox/kafka/topic_encryption.hpp"
 #include "mailbox/message/encrypted_envelope.hpp"
 #include "mailbox/queue/encrypted_annotations.hpp"
+#include "mailbox/queue/transaction_records.hpp"
 #include "persist/lmdb/directory_lock.hpp"
 #include "persist/lmdb/environment.hpp"
 #include "persist/lmdb/keys.hpp"
@@ -456,6 +457,20 @@ private:
            seen_in_record({{}, std::string{key.substr(kind_at + 1)}, std::string{as_text(*content)}}, 0);
   }
 
+  void check_transaction(const cursor::item& item) {
+    constexpr auto kind_at = sizeof(mailbox_id);
+    const auto key = as_text(item.key);
+    if (key.size() <= kind_at || key[kind_at] != static_cast<char>(replica_key::record) ||
+        !is_transaction_key(key.substr(kind_at + 1)))
+      return;
+    const auto content = read_replica_record("replica_notes", item);
+    if (!content) return;
+    auto read = read_transaction_record(key.substr(kind_at + 1), as_text(*content));
+    if (!read) return problem(read.error().text);
+    if (auto* part = std::get_if<part_record>(&*read); part != nullptr && keys_ != nullptr)
+      note_altered("a prepared transaction: ", decrypt_annotations(*part, *keys_));
+  }
+
   void read_replicas() {
     for (const auto* name : {"groups", "group_members", "replica_notes"}) {
       each(name, [&](const cursor::item& item) {
@@ -476,6 +491,7 @@ private:
         [&](const cursor::item& item) {
           if (is_seen_record(item)) ++report_.seen;
           if (keys_ != nullptr) check_note_tag(item);
+          check_transaction(item);
           const auto block = outline_block_in(item);
           for (const auto& one : block.outlines) {
             if (look_up(messages, message_key{block.mailbox, one.at}) &&
