@@ -28,6 +28,7 @@ broker = static_library('broker',
   'publishing/event_exchange.cpp',
   'monitoring/history_format.cpp', 'leader_calls.cpp',
   'kafka/partition_transactions.cpp',
+  'queues/queue_transactions.cpp',
   override_options: hot_code, cpp_pch: caf_pch, kwargs: broker_settings)
 broker_cold = static_library('broker_cold',
   'broker_access.cpp', 'broker_metrics.cpp', 'broker_problems.cpp', 'auth/access_token.cpp', 'auth/jwks_cache.cpp',

@@ -36,7 +36,8 @@ inline constexpr std::size_t parts_at_once = commit_share::work_max / (4096 + co
 // Appends a write for each erasure that the batch makes in another mailbox.
 inline void add_foreign_erasures(const write_batch& batch, std::vector<mailbox_write>& to) {
   if (!batch.with) return;
-  for (auto& one : batch.with->erasures) to.push_back({one.mailbox, &one.batch});
+  for (auto& one : batch.with->erasures)
+    to.push_back({.mailbox = one.mailbox, .batch = &one.batch, .joins_previous = true});
 }
 
 }  // namespace posthorn

@@ -493,10 +493,18 @@ private:
     return growth + growth_of_record * (topologies_.size() + access_records_.size() + events_.size() / 8);
   }
 
+  static bool waits_for_room(const write_batch& b) {
+    if (!b.with) return false;
+    // A call's result and the erasure of its request both wait.
+    if (b.from && !b.with->erasures.empty()) return true;
+    // That something was seen is written with what was seen, or a second try would be taken for a repetition.
+    return (!b.with->writes.seen.empty() && !b.batch.appends.empty()) || segment_growth_of(b) != 0;
+  }
+
   // What frees room is written all the same: it has a reserve of its own. New messages go back to whoever sent them, and come
   // again; so does what takes more than it gives.
   void commit_without_room(std::span<const store::topology_write> topologies,
-                           std::vector<mailbox_write> writes) {
+                           std::span<const mailbox_write> all) {
     disk_.on_no_room();
     if (!topologies.empty() || !access_records_.empty()) {
       const auto defined =
@@ -508,24 +516,24 @@ private:
       if (defined) forget_removed();
     }
     stop_unless_room(node_.store.erase_unfinished(unfinished()));
-    // A call's result and the erasure of its request must share a transaction, so both wait for room.
-    writes.resize(writing_.size());
+    std::vector<mailbox_write> writes;
+    std::vector<std::size_t> positions;
     for (std::size_t i = 0; i < writing_.size(); ++i) {
-      if (const auto& with = writing_[i].batch.with; with && !with->erasures.empty()) writes[i] = {};
-    }
-    for (auto& w : writes) {
+      const auto& b = writing_[i].batch;
+      positions.push_back(writes.size());
+      auto& w = writes.emplace_back();
+      if (waits_for_room(b)) continue;
+      w = all[i];
       w.parts_are_there = false;
-      // That something was seen is written with what was seen, or a second try would be taken for a repetition.
-      if (w.with != nullptr && !w.with->seen.empty() && !w.batch->appends.empty()) w = {};
-      if (w.with != nullptr && appended_size(w.with->logs) != 0) w = {};
       w.is_removed = removed_partitions_.contains(w.mailbox);
+      add_foreign_erasures(b, writes);
     }
     const auto done = node_.store.relieve(writes);
     stop_unless_room(done);
     bool is_kept = true;
     for (std::size_t i = 0; i < writing_.size(); ++i) {
       auto& b = writing_[i].batch;
-      if (done && (*done)[i] && writes[i].batch != nullptr) {
+      if (done && (*done)[positions[i]] && !waits_for_room(b)) {
         answer(b, true);
         continue;
       }

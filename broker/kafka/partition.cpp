@@ -193,6 +193,7 @@ private:
   void handle(change_rules&) {}
   void handle(ask_exchange&) {}
   void handle(order_actor&) {}
+  void handle(hold_changed& message) { removed_queue{port_.described, /*rejects=*/true}(message); }
   void handle(queue_not_removed&) {}
 
   // --- the end ---

@@ -4,6 +4,7 @@
 #include "broker/queues/batch_encryption.hpp"
 #include "broker/queues/channel_limit.hpp"
 #include "broker/queues/link_parcels.hpp"
+#include "broker/queues/queue_transactions.hpp"
 #include "broker/queues/recalled_requests.hpp"
 #include "broker/queues/removed_queue.hpp"
 #include "mailbox/queue/batch_annotations.hpp"
@@ -148,6 +149,8 @@ void mailbox_actor::publish(std::vector<arrival>& messages, std::int64_t now, bo
   const auto settled = static_cast<std::ptrdiff_t>(fx().settlements.size());
   note_arrivals(now);
   if (box_.consumer_count() == 0 || records_) writer_.announce({last + 1}, messages);
+  if (rules_->on_overflow != mailbox_rules::overflow::drop_head) [[unlikely]]
+    box_.set_reserved(port_.admitted, port_.admitted_size);
   box_.publish(messages, fx(), now, is_admitted);
   if (!box_.waits_for_memory() || records_) [[likely]]
     return;
@@ -165,6 +168,14 @@ void mailbox_actor::handle(change_rules&) {
   if (rules_->expires && rules_->expires != before->expires) last_used_ = node_.now();
   box_.change_rules(*rules_, node_.now());
   run();
+}
+
+void mailbox_actor::handle(hold_changed& message) {
+  auto& hold = *message.hold;
+  if (!hold.answers.empty())
+    return hold.reject({refusal::kind::precondition_failed, port_.described + " has no consumers"});
+  if (hold.is != transaction_hold::stage::open) return;
+  if (auto grant = admit_publishes(port_, box_, hold)) hold.grant(std::move(*grant));
 }
 
 void mailbox_actor::handle(repair& message) {
@@ -191,7 +202,9 @@ void mailbox_actor::handle(await_erased& request) {
 void mailbox_actor::answer_purges() {
   auto unanswered = std::exchange(purges_, {});
   for (auto& p : unanswered) {
-    if (p.sent) {
+    if (p.sent && p.then) {
+      p.then();
+    } else if (p.sent) {
       self_->send(p.who.from, reply{p.who.token, messages_removed{p.count}});
     } else {
       purges_.push_back(std::move(p));
@@ -206,8 +219,9 @@ void mailbox_actor::handle(inspect_queue& request) {
 }
 
 void mailbox_actor::remove() {
-  for (const auto& p : std::exchange(purges_, {}))
-    self_->send(p.who.from, reply{p.who.token, messages_removed{p.count}});
+  for (const auto& p : std::exchange(purges_, {})) {
+    if (!p.then) self_->send(p.who.from, reply{p.who.token, messages_removed{p.count}});
+  }
   fault_site("mailbox.removing", port_.described);
   repairs_.reset();
   peers_.tell_cancelled(self_);
@@ -273,7 +287,7 @@ bool mailbox_actor::defers_write() {
 bool mailbox_actor::only_publishers_wait() const noexcept {
   return !box_.waits_for_memory() && purges_.empty() && unsettled_.empty() && noted_.empty() &&
          next_.empty() && !records_ && !repairs_ && !parcels_ && !writer_.is_finishing() &&
-         port_.path.empty() && port_.retires == queue_port::retirement::none;
+         port_.path.empty() && port_.retires == queue_port::retirement::none && !is_write_awaited_;
 }
 
 void mailbox_actor::write() {
@@ -298,6 +312,9 @@ void mailbox_actor::write() {
   ++batch_count_;
   fault_site("mailbox.batch_taken", port_.described);
   auto with = take_outgoing(batch);
+  if (letters_.some_wait()) [[unlikely]] {
+    for (auto& p : purges_) p.sent = p.sent && !p.then;
+  }
   if (records_) [[unlikely]] {
     records_->add_to(with, box_.settled_by_batch());
     if (!batch.appends.empty()) records_->linger().on_append(node_.now());

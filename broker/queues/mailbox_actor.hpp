@@ -25,6 +25,7 @@
 #include "mailbox/queue/write_deadlines.hpp"
 
 #include <cstdint>
+#include <functional>
 #include <memory>
 #include <optional>
 #include <string>
@@ -89,6 +90,7 @@ protected:
   void handle(take_over&) {}
   void handle(order_actor&) {}
   void handle(call_mailbox&) {}
+  void handle(hold_changed& message);  // The hold has no answers.
   void handle(repair& message);
   void handle(change_rules&);
   void handle(await_erased& request);
@@ -105,6 +107,8 @@ protected:
   }
   // Answered when the journal has it, so that nothing purged comes back.
   void purge(purge_queue& request);
+  // Calls `then` when all erasures and dead letters so far are durable, unless the mailbox ends or fails first.
+  void when_erased(std::function<void()> then) { purges_.push_back({.who = {}, .then = std::move(then)}); }
   // The mailbox is removed: settles and answers everybody, and ends the actor.
   void remove();
 
@@ -165,7 +169,8 @@ protected:
   std::unique_ptr<recalled_requests> recalls_;  // null unless workers of an activity consume from the queue
   bool is_linger_armed_ = false;                // a `linger_tick` will come
   bool removed_ = false;
-  bool is_write_held_ = false;  // the next batch waits a moment for the result of a worker
+  bool is_write_held_ = false;     // the next batch waits a moment for the result of a worker
+  bool is_write_awaited_ = false;  // A transaction waits until its messages are written.
 
 private:
   friend void drop_unfinished_effects();
@@ -175,6 +180,7 @@ private:
     std::uint64_t count = 0;
     bool sent = false;  // its erasures are in the batch under way
     bool is_patient = false;
+    std::function<void()> then{};  // If it is set, `who` is nobody.
   };
 
   void publish(std::vector<arrival>& messages, std::int64_t now, bool is_admitted = false);

@@ -36,6 +36,20 @@ bool skips_mailbox(const outgoing::parcel& p) {
          });
 }
 
+std::shared_ptr<void> fence_stream(queue_port& stream) {
+  const sequence at{stream.last_given().value + 1};
+  stream.stream->fences.add(at);
+  return {&stream, [weak = stream.weak_from_this(), at](void*) {
+            if (const auto alive = weak.lock()) alive->stream->fences.remove(at);
+          }};
+}
+
+void join_claim(std::shared_ptr<void>& to, std::shared_ptr<void> more) {
+  if (!more) return;
+  if (to) more = std::make_shared<std::pair<std::shared_ptr<void>, std::shared_ptr<void>>>(to, more);
+  to = std::move(more);
+}
+
 }  // namespace
 
 struct outgoing::capacity_claim {
@@ -75,6 +89,22 @@ bool outgoing::add(const journal& from, queue_port& to, const envelope_ptr& mess
   return successor && add(from, *successor, message, now);
 }
 
+bool outgoing::add_in_order(const journal& from, queue_port& to, std::span<const envelope_ptr> messages,
+                            std::span<const envelope_ptr> encrypted, std::int64_t now,
+                            std::shared_ptr<void> claim) {
+  if (to.stream && !to.is_proxy()) join_claim(claim, fence_stream(to));
+  // A mailbox takes the stored messages of a parcel before the others.
+  stores_transient = std::ranges::any_of(messages, [](const envelope_ptr& one) { return one->persistent(); });
+  std::size_t count = 0;
+  for (; count < messages.size(); ++count) {
+    if (!add(from, to, messages[count], now, encrypted.empty() ? envelope_ptr{} : encrypted[count])) break;
+    parcels.back().messages.is_admitted = true;
+  }
+  stores_transient = false;
+  if (count != 0) join_claim(parcels.back().messages.claim, std::move(claim));
+  return count == messages.size();
+}
+
 bool outgoing::add_through_outbox(const journal& from, const queue_port& to, const envelope_ptr& message,
                                   std::int64_t now) {
   const auto way = to.origin->node.groups->way_through_outbox(from, to, message);
@@ -87,7 +117,7 @@ void outgoing::claim_capacity(const envelope& message) {
   if (last.claimed == nullptr) {
     auto made = std::make_shared<capacity_claim>(last.to);
     last.claimed = made.get();
-    last.messages.claim = std::move(made);
+    join_claim(last.messages.claim, std::move(made));
   }
   const auto size = message.body().size();
   ++last.claimed->count;
@@ -114,8 +144,9 @@ bool outgoing::add_here(queue_port& to, const queue_port& receiver, const envelo
                         std::int64_t now, envelope_ptr encrypted) {
   // A stream stores every message, with the time at which it came; an exchange stores each that waits in it, with the time at
   // which it is due. An outbox stores all, so that they have one order and take no memory while they wait.
-  const bool to_be_stored = to.is_proxy() || to.is_replicated() ||
-                            (to.durable && (message->persistent() || to.stream || to.delays));
+  const bool survives = to.is_proxy() || to.is_replicated() ||
+                        (to.durable && (message->persistent() || to.stream || to.delays));
+  const bool to_be_stored = survives || (stores_transient && to.durable);
   std::optional<sequence> at;
   if (to_be_stored) {
     at = to.reserve();
@@ -131,7 +162,7 @@ bool outgoing::add_here(queue_port& to, const queue_port& receiver, const envelo
                                       : expiry_of(to.rules().get(), *message, now);
   if (auto key = encrypted ? nullptr : data_key_of(receiver))
     encrypted = encrypt_transfer(receiver.origin->node, std::move(key), to.id, message);
-  writes.transfers.push_back({to.id, *at, encrypted ? encrypted : message, expires_at});
+  writes.transfers.push_back({to.id, *at, encrypted ? encrypted : message, expires_at, !survives});
   last.messages.stored.push_back({*at, message, expires_at});
   return true;
 }
@@ -175,7 +206,9 @@ void outgoing::note_passage(const std::shared_ptr<vhost_port>& vhost,
 
 void outgoing::hand_over() {
   flows.commit();
-  for (const auto& one : erasures) one.when_written();
+  for (const auto& one : erasures) {
+    if (one.when_written) one.when_written();
+  }
   for (const auto& trace : traces) trace();
   traces.clear();
   for (auto& p : parcels) {

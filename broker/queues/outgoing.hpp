@@ -62,6 +62,7 @@ struct outgoing {
   flow_batch flows;                           // is counted when the messages are handed over
   std::vector<std::function<void()>> traces;  // These run when the messages are handed over.
   std::shared_ptr<outgoing> creation;         // see `queue_port::create_actor_with`
+  bool stores_transient = false;              // Only `add_in_order` sets it, while it runs.
 
   [[nodiscard]] bool empty() const noexcept {
     return parcels.empty() && passed.empty() && answers.empty() && traces.empty() && writes.states.empty() &&

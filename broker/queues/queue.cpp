@@ -4,12 +4,14 @@
 #include "base/fault_injection.hpp"
 #include "base/key_ring.hpp"
 #include "broker/interfaces/actor_directory.hpp"
+#include "broker/interfaces/transactions.hpp"
 #include "broker/queues/channel_limit.hpp"
 #include "broker/queues/claims.hpp"
 #include "broker/queues/leader_requests.hpp"
 #include "broker/queues/link_parcels.hpp"
 #include "broker/queues/mailbox_actor.hpp"
 #include "broker/queues/message_spans.hpp"
+#include "broker/queues/queue_transactions.hpp"
 #include "broker/queues/recalled_requests.hpp"
 #include "broker/queues/share_queues.hpp"
 #include "broker/queues/succession.hpp"
@@ -50,6 +52,7 @@ public:
     if (!begin_work(self)) return;
     peers_.watch_all(self_);
     if (!is_open()) return;
+    restore_transactions();
     restore_parcels();
     box_.restore_delays(reader(), node_.now());
     run();
@@ -86,7 +89,14 @@ public:
     on_idle();
   }
 
+  [[nodiscard]] bool awaits_foreign_erasures() const override {
+    return transactions_ && transactions_->has_sealed();
+  }
+
   void salvage(salvaged_state& into) override {
+    if (transactions_)
+      transactions_->reject_all(
+          {refusal::kind::resource_error, port_.described + " failed and was restarted"});
     mailbox_actor::salvage(into);
     if (requests_) requests_->salvage(into);
     answer_cancellations();
@@ -132,6 +142,10 @@ private:
   }
 
   void end_run(std::int64_t now) override {
+    if (transactions_ && !removed_) [[unlikely]] {
+      transactions_->notify();
+      is_write_awaited_ = is_write_awaited_ && transactions_->awaits_write();
+    }
     if (!browsers_.empty()) [[unlikely]]
       serve_browsers(now);
     if (peers_.owes_reports() && noted_.empty()) [[unlikely]]
@@ -202,20 +216,10 @@ private:
       if (a.holder == watched_.by) look_for_watched(a);
       if (parcels_) [[unlikely]]
         acknowledge_parcels(a);
-      if (a.change) [[unlikely]]
-        modify(a.holder, a);
-      switch (a.how) {
-        case outcome::acknowledged:
-          box_.acknowledge(a.holder, a.which, fx());
-          if (records_ && peers_.is_answered_by_proxy(a.holder)) break;
-          for (const auto& r : a.which)
-            port_.figures().add(queue_event::acknowledged, r.last.value - r.first.value + 1);
-          break;
-        case outcome::rejected: box_.reject(a.holder, a.which, fx(), blame::yes); break;
-        case outcome::discarded: box_.reject(a.holder, a.which, fx()); break;
-        case outcome::returned: box_.give_back(a.holder, a.which, fx(), blame::yes, node_.now()); break;
-        case outcome::released: box_.give_back(a.holder, a.which, fx(), blame::no, node_.now()); break;
-        case outcome::unsent: box_.return_unsent(a.holder, a.which, node_.now()); break;
+      apply(a.holder, a);
+      if (a.how == outcome::acknowledged && !(records_ && peers_.is_answered_by_proxy(a.holder))) {
+        for (const auto& r : a.which)
+          port_.figures().add(queue_event::acknowledged, r.last.value - r.first.value + 1);
       }
       // As in RabbitMQ, what one consumer gave back goes out again before another one's comes back.
       if (comes_back(a.how) && &a != &message.answers.back()) dispatch(node_.now());
@@ -232,6 +236,19 @@ private:
       set_sent_max(g.to, g.sent_max);
     }
     run();
+  }
+
+  void apply(consumer_id holder, const held_answer& a) {
+    if (a.change) [[unlikely]]
+      modify(holder, a);
+    switch (a.how) {
+      case outcome::acknowledged: box_.acknowledge(holder, a.which, fx()); break;
+      case outcome::rejected: box_.reject(holder, a.which, fx(), blame::yes); break;
+      case outcome::discarded: box_.reject(holder, a.which, fx()); break;
+      case outcome::returned: box_.give_back(holder, a.which, fx(), blame::yes, node_.now()); break;
+      case outcome::released: box_.give_back(holder, a.which, fx(), blame::no, node_.now()); break;
+      case outcome::unsent: box_.return_unsent(holder, a.which, node_.now()); break;
+    }
   }
 
   void modify(consumer_id holder, const held_answer& answer) {
@@ -334,6 +351,33 @@ private:
   }
 
   void handle(purge_queue& request) { purge(request); }
+
+  // --- transactions ---
+
+  queue_transactions& transactions() {
+    if (!transactions_) {
+      transactions_ = std::make_unique<queue_transactions>(queue_transactions::parts{
+          port_, box_, reader(), [this](consumer_id holder, const held_answer& a) { apply(holder, a); },
+          [this](std::function<void()> then) { when_erased(std::move(then)); }});
+    }
+    return *transactions_;
+  }
+
+  // A damaged queue only seems to be empty, so it cannot apply a transaction.
+  void restore_transactions() {
+    if (std::exchange(has_restored_transactions_, true) || node_.transaction_manager == nullptr ||
+        port_.content == queue_port::content_state::damaged)
+      return;
+    const auto holds = node_.transaction_manager->holds_of(origin_.journal, port_.id);
+    if (!holds.empty()) transactions().restore(holds, fx());
+  }
+
+  void handle(hold_changed& message) {
+    if (message.hold->answers.empty()) return mailbox_actor::handle(message);
+    transactions().on_changed(message.hold, fx());
+    is_write_awaited_ = transactions_->awaits_write();
+    run();
+  }
 
   // --- consumers come and go ---
 
@@ -610,6 +654,8 @@ private:
       self_->send(w.from, reply{w.token, messages_removed{count}});
     answer_cancellations();
     if (requests_) requests_->answer_as_removed();
+    if (const auto ended = std::move(transactions_))
+      ended->reject_all({refusal::kind::not_found, "no " + port_.described});
     unlist_bin();
     remove();
   }
@@ -645,6 +691,7 @@ private:
     box_.store_ready();
     box_.store_parked();
     run();
+    if (transactions_ && !transactions_->empty()) return;
     if (!writer_.is_free() || box_.has_unsent() || removal_asked_ || !end_retirement(port_)) return;
     removed_ = true;
     remove();
@@ -660,6 +707,7 @@ private:
 
   void handle(take_over& message) {
     if (const auto recovered = std::move(recovered_)) weigh_notes(*recovered, message.of.get());
+    restore_transactions();
     restore_parcels();
     if (message.of) {
       auto& holders = message.of->holders;
@@ -744,6 +792,7 @@ private:
 
   void handle(journal_lead_lost& message) {
     if (requests_) requests_->drop();
+    transactions_.reset();
     unlist_bin();
     mailbox_actor::handle(message);
   }
@@ -754,6 +803,8 @@ private:
   std::unique_ptr<leader_requests> requests_;     // null: the queue is not replicated
   // A replicated queue with a delivery limit keeps this until its claims come.
   std::unique_ptr<recovered_mailbox> recovered_;
+  std::unique_ptr<queue_transactions> transactions_;  // null until a transaction answers a message
+  bool has_restored_transactions_ = false;
   std::optional<consumer_id> exclusive_consumer_;
   std::vector<consumer_id> late_;        // whose time for an answer is over, in this run
   std::vector<queue_browser> browsers_;  // in the order of their turns

@@ -14,18 +14,23 @@ namespace posthorn {
 
 namespace {
 
+std::size_t answered_count(const std::vector<held_answer>& answers) noexcept {
+  std::size_t count = 0;
+  for (const auto& answer : answers) {
+    for (const auto& range : answer.which) count += range.last.value - range.first.value + 1;
+  }
+  return count;
+}
+
 // Beside what waits in the mailbox, this says how much its actor has to do. Who publishes or acknowledges much at a time is
 // served better by a thread of its own. The outbox of a proxy port limits its own work.
 bool is_small(const queue_message& message, const queue_port& to) noexcept {
   constexpr std::size_t few = 8;
   if (const auto* publishes = std::get_if<publish_batch>(&message)) return publishes->messages.size() <= few;
-  if (const auto* held = std::get_if<answer_held>(&message)) {
-    std::size_t count = 0;
-    for (const auto& answer : held->answers) {
-      for (const auto& range : answer.which) count += range.last.value - range.first.value + 1;
-    }
-    return count <= few && held->grants.empty();
-  }
+  if (const auto* held = std::get_if<answer_held>(&message))
+    return answered_count(held->answers) <= few && held->grants.empty();
+  if (const auto* changed = std::get_if<hold_changed>(&message))
+    return answered_count(changed->hold->answers) <= few && changed->hold->incoming.size() <= few;
   if (const auto* sent = std::get_if<arrived>(&message))
     return to.is_proxy() || (sent->stored.empty() && !sent->unstored.empty() && sent->unstored.size() <= few);
   return std::holds_alternative<journal_written>(message);

@@ -9,6 +9,7 @@
 #include "actors/worker.hpp"
 #include "broker/node_context.hpp"
 #include "broker/queues/queue_stats.hpp"
+#include "broker/queues/stream_fences.hpp"
 #include "broker/telemetry/turn_stats.hpp"
 
 #include <atomic>
@@ -59,6 +60,7 @@ struct stream_figures {
   std::atomic<std::uint64_t> lag_max{0};  // offsets that the reader furthest behind has to go
   // Only a partition sets this. Its readers of committed records stop here.
   std::atomic<std::uint64_t> stable_offset{0};
+  stream_fences fences;  // Senders write these.
 
   struct reader {
     std::uint64_t lag = 0;     // offsets that it has to go

@@ -68,6 +68,8 @@ void reject_unhandled(queue_port& port, queue_message& message, const std::strin
           cancel_claimed(one);
         } else if constexpr (std::is_same_v<Message, repair>) {
           one.order->answer(refused(why));
+        } else if constexpr (std::is_same_v<Message, hold_changed>) {
+          one.hold->reject({refusal::kind::resource_error, why});
         } else if constexpr (requires { one.token; } && !std::is_same_v<Message, cancel_consumer> &&
                              !std::is_same_v<Message, share_limit>) {
           caf::anon_send(one.from, reply{one.token, refusal{refusal::kind::resource_error, why}});
@@ -243,6 +245,8 @@ private:
       forget(wish->consumer.id);
     } else if (const auto* held = std::get_if<answer_held>(&failed)) {
       keep_grants(*held, consumers);
+    } else if (std::holds_alternative<hold_changed>(failed)) {
+      return true;
     }
     return std::visit(
         [](const auto& one) {

@@ -3,6 +3,7 @@
 
 #include "broker/messages.hpp"
 #include "broker/queues/repair_command.hpp"
+#include "broker/queues/transaction_hold.hpp"
 
 #include <string>
 #include <string_view>
@@ -22,6 +23,10 @@ struct removed_queue {
   void operator()(const ask_exchange&) const {}
   void operator()(const repair& message) const {
     message.order->answer(error{errc::unreachable, "there is no " + described});
+  }
+  void operator()(const hold_changed& message) const {
+    message.hold->reject(rejects ? refusal{refusal::kind::resource_error, described + " is not available"}
+                                 : refusal{refusal::kind::not_found, "no " + described});
   }
   void operator()(const publish_batch& message) const {
     settled answer{{}, std::string{name}};

@@ -92,7 +92,10 @@ public:
         retention_armed_ = 0;
         log_.retain(node_.now());
         break;
-      case figures_tick: return show_readers();
+      case figures_tick:
+        // A sender that fails removes its fence without a message.
+        if (log_.waits_at_fence()) port_.post(arrived{});
+        return show_readers();
       default: break;
     }
     run();
@@ -140,6 +143,8 @@ private:
     node_.counters.published->inc(static_cast<std::int64_t>(message.stored.size() + message.unstored.size()));
     port_.figures().add(queue_event::published, message.stored.size() + message.unstored.size());
     port_.take_reserved(message.stored);
+    message.claim.reset();
+    log_.set_fence(port_.stream->fences.first());
     auto late = log_.arrive(message.stored, node_.now());
     node_.reached("arrived");
     fault_site("mailbox.arrived", port_.described);
@@ -160,6 +165,11 @@ private:
   void handle(ask_exchange&) {}
   void handle(order_actor&) {}
   void handle(call_mailbox&) {}
+  void handle(hold_changed& message) {
+    if (message.hold->answers.empty()) return message.hold->grant({});
+    message.hold->reject({refusal::kind::precondition_failed,
+                          port_.described + " is a stream: its messages cannot be removed"});
+  }
   void handle(repair& message) {
     message.order->answer(refused(port_.described + " is a stream: its messages cannot be removed"));
   }
@@ -354,6 +364,7 @@ private:
     node_.reached("commit.answered");
     fault_site("mailbox.written", port_.described);
     if (records_) records_->on_written();
+    log_.set_fence(port_.stream->fences.first());
     log_.on_committed(out_, node_.now());
     run();
   }
@@ -363,6 +374,7 @@ private:
     if (!writer_.on_unwritten(message, unwritten)) return;
     if (records_) records_->on_unwritten(unwritten);
     const bool erased = message.batch.erasures.empty();
+    log_.set_fence(port_.stream->fences.first());
     log_.on_not_committed(std::move(message.batch), out_, node_.now());
     if (writer_.is_finishing() && erased) {
       // There is no room for the rest, and nobody was told that it would survive.

@@ -1,5 +1,7 @@
 #include "broker/queues/succession.hpp"
 
+#include "broker/queues/transaction_hold.hpp"
+
 namespace posthorn {
 
 namespace {
@@ -31,6 +33,12 @@ void urge_retirement(queue_port& old, queue_port::retirement phase) {
 }
 
 bool pass_to_successor(queue_port& old, queue_message& message) {
+  // A hold belongs to one journal. The old queue finishes those that it has, and takes no new ones.
+  if (const auto* changed = std::get_if<hold_changed>(&message)) {
+    if (changed->hold->is != transaction_hold::stage::open || old.successor.load().expired()) return false;
+    changed->hold->reject({refusal::kind::resource_error, old.described + " is being replicated: try again"});
+    return true;
+  }
   const auto next = is_from_client(message) ? old.successor.load().lock() : nullptr;
   if (next) next->post(std::move(message));
   return next != nullptr;

@@ -8,7 +8,7 @@
 //
 // Only the queue revokes, and only the manager makes the other changes. It posts `hold_changed` to the queue's own
 // port for a new hold, and after a change to `erased`, `applying` or `aborted`. The last three may be repeated.
-// A hold without answers needs only the first message.
+// A hold without answers needs only the first message, and may also go to a stream or a durable actor.
 //
 // Threads   any. After the first message, the manager changes only `is`.
 #pragma once
@@ -40,6 +40,9 @@ struct transaction_hold {
     auto expected = stage::open;
     return is.compare_exchange_strong(expected, next);
   }
+  void grant(granted what) {
+    if (on_held && is == stage::open) std::exchange(on_held, nullptr)(std::move(what));
+  }
   // The queue cannot work on this hold. A queue that is deleted, which is `not_found`, has nothing left to apply.
   void reject(refusal why) {
     if (leave_open(stage::revoked)) {
@@ -52,7 +55,7 @@ struct transaction_hold {
   std::atomic<stage> is{stage::open};
   std::vector<held_answer> answers;  // None of them requeues.
   std::vector<message_size> incoming;
-  // It is called at most once, and not after the leader term has ended. A deleted queue is `not_found`, a full or
+  // It is called at most once, and not after an abort or the leader term. A deleted queue is `not_found`, a full or
   // stopped one `resource_error`, and a message that its consumer has lost `precondition_failed`.
   std::function<void(std::variant<granted, refusal>)> on_held;
   // The answers are durable and the queue's counts show them, or the queue is deleted. It may be null, or repeat.
