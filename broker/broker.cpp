@@ -32,6 +32,7 @@
 #include "broker/restore/former_member.hpp"
 #include "broker/telemetry/node_events.hpp"
 #include "broker/telemetry/node_totals.hpp"
+#include "broker/transactions/transaction_manager.hpp"
 #include "persist/lmdb/damage_remedy.hpp"
 #include "persist/lmdb/file_system.hpp"
 #include "persist/replicas/replica_writer.hpp"
@@ -105,10 +106,13 @@ struct broker::runtime {
   }
   // The system waits for the last actor, and actors use the context: so the system goes first.
   ~runtime() {
+    if (transactions) transactions->stop();
     context.calls->stop();
     load.reset();
     unread.stop();
     readers.stop();
+    context.transaction_manager = nullptr;
+    transactions.reset();
     root.reset();
     vhosts.reset();
     context.access.reset();
@@ -132,6 +136,7 @@ struct broker::runtime {
   quota_registry quotas;
   unread_queues unread{context};
   reader_threads readers;
+  std::unique_ptr<transaction_manager> transactions;
   event_bus bus;
   std::shared_ptr<supervisor> root;
   std::shared_ptr<supervisor> vhosts;
@@ -363,6 +368,10 @@ void broker::listen_to_actors() {
 // Makes the virtual hosts and the durable actors from what the store held, and starts everything.
 result<void> broker::start_tree(recovered_store recovered) {
   auto& node = runtime_->context;
+  auto transactions = transaction_manager::open(node);
+  if (!transactions) return transactions.error();
+  runtime_->transactions = std::move(*transactions);
+  node.transaction_manager = runtime_->transactions.get();
   for (const auto& entry : node.access->snapshot()->vhosts()) {
     recovered.vhosts.try_emplace(entry->what.name);
   }
@@ -398,7 +407,9 @@ result<void> broker::start_tree(recovered_store recovered) {
   });
   if (settings_.simulated != nullptr) settings_.simulated->run();
   auto started = runtime_->root->wait_until_started();
-  if (started) node.durable->start();
+  if (!started) return started;
+  node.durable->start();
+  runtime_->transactions->start();
   return started;
 }
 
@@ -407,6 +418,7 @@ void broker::stop(std::string_view how) {
   if (runtime_->load) runtime_->load->stop();
   if (settings_.others) settings_.others->stop();
   if (!runtime_->root) return runtime_.reset();  // the start has failed before anything ran
+  runtime_->transactions->stop();
   auth_chain_->stop();
   logins_->stop();
   runtime_->unread.stop();
@@ -440,6 +452,7 @@ void broker::abandon() {
   if (!runtime_) return;
   runtime_->context.stopping = true;
   if (runtime_->load) runtime_->load->stop();
+  if (runtime_->transactions) runtime_->transactions->stop();
   drop_unfinished_effects();
   const auto* const registry = runtime_->context.durable;
   std::vector<std::shared_ptr<queue_port>> ports;

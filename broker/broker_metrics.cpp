@@ -3,6 +3,7 @@
 #include "broker/broker.hpp"
 #include "broker/catalog/vhost_keys.hpp"
 #include "broker/interfaces/actor_directory.hpp"
+#include "broker/interfaces/transactions.hpp"
 #include "broker/limits/quota_registry.hpp"
 #include "broker/monitoring/load_history.hpp"
 #include "broker/otlp/span_exporter.hpp"
@@ -137,6 +138,15 @@ void add_bin(const message_trash& bin, metric_lines& lines) {
   lines.gauge("posthorn_bin_bytes", "Total body size of the messages in the trash.", size);
 }
 
+void add_transactions(const transaction_service& manager, metric_lines& lines) {
+  std::uint64_t count = 0;
+  for (const auto& one : manager.unfinished()) {
+    if (const auto* const part = std::get_if<part_record>(&one); part != nullptr && !part->is_committed)
+      ++count;
+  }
+  lines.gauge("posthorn_transactions_in_doubt", "Prepared parts that wait for their outcome.", count);
+}
+
 void add_mailboxes(const std::vector<std::shared_ptr<vhost_port>>& vhosts, const actor_directory& actors,
                    std::int64_t now, metric_lines& lines) {
   mailbox_totals all;
@@ -220,6 +230,7 @@ std::string broker::metrics() const {
   metric_lines lines{out};
   add_mailboxes(vhosts(), *shared().durable, shared().now(), lines);
   add_publishes(shared(), lines);
+  add_transactions(*shared().transaction_manager, lines);
   add_bin(shared().bin, lines);
   shared().durable->add_metrics(out);
   shared().quotas->add_metrics(out);

@@ -15,6 +15,7 @@
 #include "broker/queues/vhost.hpp"
 #include "broker/queues/working_port.hpp"
 #include "broker/telemetry/failure_streak.hpp"
+#include "broker/transactions/transaction_manager.hpp"
 #include "persist/lmdb/lock_file.hpp"
 #include "persist/replicas/replica_writer.hpp"
 
@@ -143,6 +144,7 @@ std::vector<problem> broker::problems() const {
   auth_chain_->find_problems(out);
   if (node.others != nullptr) node.others->find_stalled_outboxes(node, out);
   find_topic_problems(node, vhosts(), out);
+  find_stuck_transactions(node, out);
   find_ending_certificate(node, out);
   find_key_problems(node, out);
   std::stable_sort(out.begin(), out.end(),

@@ -142,7 +142,7 @@ public:
   // Wakes those that have messages, in the groups that this node leads. There may be many.
   void wake_led_actors();
   // The led port of "kind/id", awake. Null: this node does not lead its group, or lacks the kind.
-  [[nodiscard]] std::shared_ptr<queue_port> find_led(std::string_view name);
+  [[nodiscard]] std::shared_ptr<queue_port> find_led(std::string_view name) override;
   // The name is that of an actor, or of a kind, which stands for any of its shards. 0: the kind is not replicated.
   [[nodiscard]] group_id group_of(std::string_view name) const;
   // Null: this node has no open lead of the group.

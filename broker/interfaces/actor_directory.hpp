@@ -37,6 +37,8 @@ public:
   [[nodiscard]] virtual bool knows(std::string_view name) const = 0;
   [[nodiscard]] virtual bool has_kind(std::string_view kind) const = 0;
   [[nodiscard]] virtual std::shared_ptr<queue_port> find(std::string_view name) = 0;
+  // Returns the actor's own port if this node leads its Raft group.
+  [[nodiscard]] virtual std::shared_ptr<queue_port> find_led(std::string_view name) = 0;
   [[nodiscard]] virtual queue_ptr definition_of(std::string_view name) = 0;
   [[nodiscard]] virtual std::shared_ptr<queue_port> port_for(const queue_definition& queue) = 0;
   [[nodiscard]] virtual ports route(const topology& where, const envelope& message, const passage& with) = 0;

@@ -46,6 +46,8 @@ public:
   virtual void when_leading(std::function<void()> then) { then(); }
   // Returns true if no other node can be the leader at this moment.
   [[nodiscard]] virtual bool has_lease() const { return true; }
+  // Returns true if its group had no disk space a moment ago. A batch without `from` is written all the same.
+  [[nodiscard]] virtual bool is_full() { return false; }
   // How much the next batch of a mailbox may hold, so that nobody waits long for another's.
   [[nodiscard]] virtual batch_limits batch_max() const noexcept = 0;
   // Whether a consumer may have a message before it is durable. Where another node may take over and never hear of the

@@ -17,7 +17,8 @@ namespace posthorn {
 class journal;
 struct transaction_hold;
 
-// A queue appears at most once among the targets, and at most once among the sources.
+// A queue appears at most once among the targets, and at most once among the sources. The caller converts the
+// messages for a subscription, and names the mailbox of its actor.
 struct transaction_work {
   struct target {
     queue_ptr queue;
@@ -45,7 +46,7 @@ public:
   transaction_service& operator=(const transaction_service&) = delete;
 
   // Returns false if the target cannot take part. The caller then publishes to it after the commit.
-  [[nodiscard]] virtual bool takes(const queue_port& target) const = 0;
+  [[nodiscard]] virtual bool takes(const queue_definition& target) const = 0;
   virtual void commit(transaction_work work, std::function<void(commit_result)> then) = 0;
 
   // The holds that a queue must claim when it opens or is rebuilt.

@@ -10,6 +10,7 @@
 #include "broker/queues/held_answers.hpp"
 #include "broker/queues/queue_port.hpp"
 
+#include <functional>
 #include <memory>
 #include <utility>
 
@@ -42,6 +43,12 @@ inline void answer_after_delivery(const node_context& node, outgoing& sent) {
     if (!answers) answers = std::make_shared<held_answers>(node, sent);
     one.messages.claim = {one.to.get(), delivery_watch{std::move(one.messages.claim), {}, answers}};
   }
+}
+
+// Calls `then` on any thread, when a mailbox has counted the messages that were posted to it, or an outbox has
+// delivered them. Unlike a watch, it outlasts a stall. It is also called if the port fails or ends, and must not throw.
+inline void when_delivered(queue_port& port, std::function<void()> then) {
+  port.post(arrived{{}, {}, {&port, [then = std::move(then)](const void*) { then(); }}});
 }
 
 // Ends the claim of messages that have arrived in an outbox. Returns their watch, or null if they have none.

@@ -168,6 +168,8 @@ struct queue_port final : mailbox_port, std::enable_shared_from_this<queue_port>
   // The figures of a queue count its messages only if they are `known`: broker/queues/unread_queues.hpp.
   enum class content_state : std::uint8_t { known, unread, damaged };
   std::atomic<content_state> content{content_state::known};
+  // The mailbox rejects requests after repeated failures: broker/queues/rebuild.hpp.
+  std::atomic<bool> is_stopped{false};
 
   // fixed after construction
   std::unique_ptr<const queue_origin> origin;  // what its actor begins with; null in a forwarding port

@@ -93,6 +93,7 @@ public:
         failures_.reset();
         if (recovery_->is_open) recovery_->waiting.emplace_front(take_over{});
         phase_ = phase::failed;
+        port_.is_stopped = false;
       }
       if (inner_) inner_->begin(self_, false);
       go_on();
@@ -175,6 +176,7 @@ private:
     if (!recovery_) recovery_ = std::make_unique<recovery>();
     auto& state = *recovery_;
     phase_ = failures_.is_stopped() ? phase::stopped : phase::failed;
+    port_.is_stopped = phase_ == phase::stopped;
     state.scan.reset();
     if (inner_) {
       state.failed = std::move(inner_);
@@ -339,6 +341,7 @@ private:
   void stop(const std::string& cause) {
     failures_.stop(node(), tree_path_of(port_), port_.described, cause);
     phase_ = phase::stopped;
+    port_.is_stopped = true;
     port_.consumers = 0;
     for (auto& message : std::exchange(recovery_->waiting, {})) on_while_stopped(message);
   }

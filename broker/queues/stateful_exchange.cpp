@@ -935,6 +935,8 @@ void exchange_order::answer(result<std::uint64_t> cancelled) {
   if (const auto tell = std::exchange(on_cancelled, nullptr)) tell(cancelled);
 }
 
+bool deduplicates(const exchange_definition& exchange) { return rules_of(exchange).has_value(); }
+
 std::shared_ptr<queue_port> add_exchange_actor(node_context& node, const std::shared_ptr<vhost_port>& vhost,
                                                const exchange_definition& exchange,
                                                const recovered_mailbox& recovered,

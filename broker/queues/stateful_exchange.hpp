@@ -71,6 +71,9 @@ struct exchange_order {
   void answer(result<std::uint64_t> cancelled);
 };
 
+// Returns true if the exchange drops messages that it has seen before.
+[[nodiscard]] bool deduplicates(const exchange_definition& exchange);
+
 // Makes the port, and tells the supervisor `exchanges` of the vhost to start the actor.
 [[nodiscard]] std::shared_ptr<queue_port> add_exchange_actor(node_context& node,
                                                              const std::shared_ptr<vhost_port>& vhost,

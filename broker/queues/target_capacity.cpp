@@ -26,14 +26,6 @@ bool reaches_limit(const queue_port& queue, mailbox_load load) {
           (rules->size_max && load.size >= *rules->size_max));
 }
 
-// Returns null if no outbox lies between them, or if it does not exist yet.
-std::shared_ptr<queue_port> outbox_between_ports(const journal& from, queue_port& to) {
-  if (to.is_forwarding_port()) return nullptr;
-  if (from.group() != group_id{} || to.is_replicated()) return to.origin->node.groups->outbox_for(from, to);
-  if (to.shared_outbox) return to.shared_outbox;
-  return to.is_proxy() ? to.shared_from_this() : nullptr;
-}
-
 mailbox_load load_of_outbox(const queue_port& outbox) {
   auto load = coming_to(outbox);
   load.count += outbox.outbox.count;
@@ -49,6 +41,13 @@ capacity capacity_by_own_limits(const queue_port& outbox, std::int64_t now) {
 }
 
 }  // namespace
+
+std::shared_ptr<queue_port> outbox_between_ports(const journal& from, queue_port& to) {
+  if (to.is_forwarding_port()) return nullptr;
+  if (from.group() != group_id{} || to.is_replicated()) return to.origin->node.groups->outbox_for(from, to);
+  if (to.shared_outbox) return to.shared_outbox;
+  return to.is_proxy() ? to.shared_from_this() : nullptr;
+}
 
 bool rejects_overflow(const queue_port& queue) {
   const auto rules = queue.rules();

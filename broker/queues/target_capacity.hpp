@@ -24,6 +24,9 @@ inline constexpr std::uint64_t outbox_count_max = 10'000, outbox_size_max = std:
 // actor or its messages go through an outbox.
 [[nodiscard]] std::shared_ptr<queue_port> port_within(const journal& from, queue_port& to);
 
+// Returns null if no outbox lies between them, or if it does not exist yet.
+[[nodiscard]] std::shared_ptr<queue_port> outbox_between_ports(const journal& from, queue_port& to);
+
 // Like `queue_port::is_full`, but also counts the messages that are on their way to the queue.
 [[nodiscard]] bool is_full_with_coming(const queue_port& queue);
 

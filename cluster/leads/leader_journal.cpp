@@ -41,7 +41,10 @@ mailbox_write write_of(write_batch& batch) noexcept {
 }
 
 bool is_parcel_for_stream(const write_batch& batch) noexcept {
-  return !batch.from && batch.with && !batch.with->parcels.empty() && batch.with->parcels.front().to->stream;
+  if (batch.from || !batch.with || batch.with->parcels.empty()) return false;
+  // The batch of a transaction belongs to another mailbox. It keeps its place, and its fences hold the stream back.
+  const auto& to = *batch.with->parcels.front().to;
+  return to.stream && to.id == batch.mailbox;
 }
 
 // Actors and operators read these from the store's tables.
@@ -65,6 +68,9 @@ void add_removed(const write_batch& batch, std::vector<mailbox_id>& dropped) {
   if (batch.from) add(*batch.from);
   if (!batch.with) return;
   for (const auto& one : batch.with->parcels) add(*one.to);
+  for (const auto& one : batch.with->erasures) {
+    if (one.port) add(*one.port);
+  }
 }
 
 }  // namespace
@@ -118,6 +124,17 @@ void leader_journal::when_leading(std::function<void()> then) {
 }
 
 bool leader_journal::has_lease() const { return !is_over_ && with_.network.now() < lease_end_.load(); }
+
+// An idle group submits nothing, so only the question itself renews the answer.
+bool leader_journal::is_full() {
+  if (!was_full_) return false;
+  const std::lock_guard guard{mutex_};
+  if (is_over_) return false;
+  with_.network.post([self = shared_from_this()] {
+    if (!self->is_over_) self->was_full_ = self->with_.groups.is_full(self->group_);
+  });
+  return true;
+}
 
 void leader_journal::check_lease() {
   std::unique_lock held{mutex_};
@@ -200,6 +217,7 @@ void leader_journal::submit_waiting() {
 // On a full disk, new messages, turns and appends to segments go back to their mailboxes, and what makes room is written.
 void leader_journal::submit(std::vector<waiting_batch> batches, std::vector<mailbox_id> dropped) {
   const bool is_full = with_.groups.is_full(group_);
+  was_full_ = is_full;
   std::vector<sent_batch> sent;
   sent.reserve(batches.size());
   std::vector<mailbox_write> writes;

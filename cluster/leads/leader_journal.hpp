@@ -30,6 +30,7 @@ public:
   void write(write_batch batch) override;
   void when_leading(std::function<void()> then) override;
   [[nodiscard]] bool has_lease() const override;
+  [[nodiscard]] bool is_full() override;
   [[nodiscard]] batch_limits batch_max() const noexcept override { return {}; }
   [[nodiscard]] bool hands_out_unwritten() const noexcept override { return false; }
   [[nodiscard]] result<std::vector<loaded_message>> load(mailbox_id mailbox,
@@ -76,6 +77,7 @@ private:
   // the leadership ends, before the broker is destroyed.
   std::deque<std::vector<sent_batch>> unreadable_;
   std::atomic<std::chrono::milliseconds> lease_end_{};  // a copy for other threads
+  std::atomic<bool> was_full_{false};
 
   std::mutex mutex_;  // guards changes of the following
   std::deque<waiting_batch> waiting_;

@@ -2,6 +2,7 @@
 
 #include "access/group_record.hpp"
 #include "broker/interfaces/catalog_port.hpp"
+#include "broker/interfaces/transactions.hpp"
 #include "broker/queues/outgoing.hpp"
 #include "broker/queues/port_factory.hpp"
 #include "cluster/links/periodic_work.hpp"
@@ -91,7 +92,9 @@ void node_leaderships::on_won(group_id group, std::uint64_t epoch) {
     leads_.emplace(group, lead{made, {with_.node, made, unused_by(epoch)}});
   }
   with_.replicas.when_readable(group, [this, group, epoch, made] {
-    if (!made->is_over()) begin(group, epoch, metadata_waits_max);
+    if (made->is_over()) return;
+    with_.node.transaction_manager->on_lead(made);
+    begin(group, epoch, metadata_waits_max);
   });
 }
 
@@ -172,6 +175,7 @@ void node_leaderships::end(group_id group) {
   one.journal->end();
   for (const auto& [id, proxy] : proxies_[group]) proxy->led = port_ptr{};
   held.unlock();
+  with_.node.transaction_manager->on_lead_ended(group);
   if (one.now == lead::phase::waits_for_store) return;
   for (const auto& told : listeners_) {
     if (told.on_ended && one.now != lead::phase::closed) told.on_ended(group);

@@ -79,6 +79,8 @@ public:
     if (port_.is_brief && cache_.count() != count_ && !std::exchange(is_resting_, true))
       self_->delayed_send(self_, std::chrono::milliseconds{1}, tick{rest_tick});
     forward();
+    while (!waiters_.empty() && (waiting_.empty() || waiters_.begin()->first < waiting_.first()))
+      waiters_.erase(waiters_.begin());
     // The thread that commits a change then runs its outboxes, so that their parcels share a frame.
     port_.is_brief.store(uses_cache() && cache_.count() == count_ && cache_.size() <= brief_size_max,
                          std::memory_order_relaxed);
@@ -122,6 +124,7 @@ private:
   template <class Other>
   void handle(Other&) {}
   void handle(arrived& message) {
+    if (message.stored.empty() && message.claim) waiters_.emplace(waiting_.last(), std::move(message.claim));
     if (!message.stored.empty()) port_.outbox.is_empty = false;
     port_.take_reserved(message.stored);
     for (const auto& one : message.stored) {
@@ -156,6 +159,7 @@ private:
     set_count(0);
     cache_.clear();
     watches_.clear();
+    waiters_.clear();
     port_.close_to_others();
     port_.close();
     self_->quit();
@@ -353,6 +357,8 @@ private:
   sequence_set waiting_;  // the range from before the start may have gaps
   std::uint64_t count_ = 0;
   std::map<sequence, std::shared_ptr<void>> watches_;  // The key is the last message of each.
+  // The callers of `when_delivered` wait for the messages up to their keys.
+  std::multimap<sequence, std::shared_ptr<void>> waiters_;
   std::vector<sequence_range> taken_;  // the receiver has these, and they are still to be erased
   std::optional<node_number> home_;    // where the last parcel went
   mailbox_id receiver_{};              // a queue that is recovered has new receipts

@@ -14,6 +14,7 @@
 #include "persist/tables/receipt_table.hpp"
 
 #include <algorithm>
+#include <span>
 
 namespace posthorn::cluster {
 
@@ -56,6 +57,9 @@ std::optional<std::size_t> room_in(queue_port& queue, const std::vector<parcel::
     return std::nullopt;
   length += queue.ready;
   size += queue.ready_size;
+  // The queue has admitted the messages of prepared transactions, so they may exceed its limits.
+  length -= std::min(length, queue.admitted.load());
+  size -= std::min(size, queue.admitted_size.load());
   std::size_t count = 0;
   for (; count < letters.size(); ++count) {
     if ((rules->length_max && length >= *rules->length_max) || (rules->size_max && size >= *rules->size_max))
@@ -275,14 +279,17 @@ std::optional<std::size_t> outbox_relay::take_for_queue(const parcel& come, cons
   if (queue && queue->is_proxy()) queue = queue->led.load();
   const auto room = queue ? room_in(*queue, come.letters) : std::nullopt;
   if (!room) return std::nullopt;
-  const auto now = way_.node.now();
-  std::size_t count = 0, size = 0;
-  for (;
-       count < *room && into.add(in, *queue, come.letters[count].message, now, come.letters[count].encrypted);
-       ++count)
-    size += come.letters[count].message->body().size();
-  if (count != 0) into.parcels.back().messages.claim = queue->claim_room(count, size);
-  return count;
+  if (*room == 0) return 0;
+  std::vector<envelope_ptr> messages, encrypted;
+  std::size_t size = 0;
+  for (const auto& letter : std::span{come.letters}.first(*room)) {
+    messages.push_back(letter.message);
+    encrypted.push_back(letter.encrypted);
+    size += letter.message->body().size();
+  }
+  const bool is_open =
+      into.add_in_order(in, *queue, messages, encrypted, way_.node.now(), queue->claim_room(*room, size));
+  return is_open ? *room : 0;
 }
 
 // A full mailbox takes them all the same, for it would hold up all other actors of its kind. A kind that the program has not

@@ -43,7 +43,7 @@ void add_atomic_targets(running_commit& run, transaction::publish& one, const tr
   for (auto& queue : one.queues) {
     const auto* const actor = queue->is_subscription ? &*port_of(*queue).subscriber : nullptr;
     const queue_ptr& target = actor != nullptr ? actor->mailbox : queue;
-    if (!manager.takes(port_of(*target))) continue;
+    if (!manager.takes(*target)) continue;
     work_for_queue(run.work.targets, run.target_index, target)
         .messages.push_back(actor != nullptr ? actor->convert(*one.message) : one.message);
     queue.swap(one.queues[one.atomic_count++]);

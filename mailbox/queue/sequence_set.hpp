@@ -33,6 +33,7 @@ public:
   [[nodiscard]] sequence first_outside(sequence from) const noexcept;
   // The highest sequence in the set, or 0 if the set is empty.
   [[nodiscard]] sequence last() const noexcept { return empty() ? sequence{} : ranges_.rbegin()->second; }
+  [[nodiscard]] sequence first() const noexcept { return empty() ? sequence{} : ranges_.begin()->first; }
   // The ranges are in order, and no two of them touch.
   [[nodiscard]] std::vector<sequence_range> ranges() const;
 

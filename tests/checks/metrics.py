@@ -22,7 +22,7 @@ PREFIX, SUFFIX = "(posthorn|rabbitmq(_global_messages|_auth_attempts)?)_", "(_se
 def pattern_of(name: str) -> str:
     if name.startswith(("posthorn_", "rabbitmq_")):
         return name
-    return "posthorn_" + name.replace("-", "_") + SUFFIX if "-" in name else PREFIX + name
+    return "posthorn_" + name.replace("-", "_") + SUFFIX if "-" in name else PREFIX + name + "(_total)?"
 
 
 def defined_in(source: str) -> set[str]:

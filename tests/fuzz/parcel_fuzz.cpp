@@ -1,6 +1,7 @@
 // A parcel of an exactly-once link. The input is also read as a response and as a queue's record of parcels.
 //
 // Beyond not crashing, this must hold: an accepted message fits an envelope, and is encoded to the same fields.
+#include "broker/transactions/commit_messages.hpp"
 #include "mailbox/message/link_parcel.hpp"
 #include "mailbox/message/properties.hpp"
 #include "mailbox/queue/parcel_record.hpp"
@@ -8,10 +9,28 @@
 
 #include <algorithm>
 
+namespace {
+
+// The input is also a reply of a commit, a request, and the lists after a request's valid beginning.
+void check_commit_messages(std::string_view input) {
+  using namespace posthorn::queue_transactions;
+  using posthorn::fuzz::require;
+  if (const auto reply = decode_reply(input)) require(encode_reply(*reply) == input, "a reply is unchanged");
+  (void)decode_request(input, {});
+  auto bytes = encode_request({});
+  bytes.resize(bytes.size() - 2 * sizeof(std::uint32_t));
+  bytes += input;
+  if (const auto request = decode_request(bytes, {}))
+    require(encode_request(*request) == bytes, "a request is unchanged");
+}
+
+}  // namespace
+
 extern "C" int LLVMFuzzerTestOneInput(const std::uint8_t* data, std::size_t size) {
   using namespace posthorn;
   using namespace posthorn::fuzz;
   const auto input = std::as_bytes(std::span{data, size});
+  check_commit_messages(chars_of(input));
   if (const auto response = read_response(input); is_accepted(response))
     require(chars_of(input).starts_with(encode_response(*response)), "a response is encoded as it was read");
 
