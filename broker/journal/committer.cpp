@@ -14,6 +14,7 @@
 #include "broker/queues/queue_port.hpp"
 #include "broker/queues/vhost.hpp"
 #include "broker/telemetry/failure_streak.hpp"
+#include "mailbox/message/outbox_ids.hpp"
 #include "mailbox/queue/batch_annotations.hpp"
 #include "persist/replicas/replica_writer.hpp"
 #include "persist/segments/topic_mailboxes.hpp"
@@ -141,6 +142,8 @@ private:
 
   void handle(write_batch& message) {
     if (node_.faults.confirm_before_commit && message.from) message.from->post(journal_written{});
+    if (node_.faults.confirm_before_commit && message.mailbox == receipts_of({}) && message.when_written)
+      std::exchange(message.when_written, nullptr)();
     const auto size = segment_growth_of(message);
     if (size > direct_append_max || direct_size_ + size > direct_appends_max ||
         segments_.has_batch_of(message.mailbox))

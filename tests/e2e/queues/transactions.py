@@ -1,9 +1,10 @@
 """Transactions over kill -9: what was committed is there as a whole, whatever was on its way."""
 import threading
+import time
 
 from amqp_raw import closed, gone
 from behaviours_stage import bodies, got
-from harness import equal, poll, require
+from harness import closes, equal, poll, require
 
 QUEUES, PARTS, ORDERS = ("a", "b", "c"), 10, 150
 
@@ -152,3 +153,33 @@ def test_a_transaction_holds_no_more_than_its_limit_27(t):
     poll("the node gives its memory back", lambda: node.rss_anon() - before <= 100 << 20)
     with node.connect() as connection:
         equal(connection.channel().count("q"), (0, 0))
+
+
+def test_a_transaction_that_is_too_old_rolls_back(t):
+    connection = t.node(options=["--transactions-timeout", "1ms"]).connect()
+    channel = connection.channel()
+    channel.queue("q", durable=True)
+    channel.call("tx.select")
+    channel.publish("", "q", b"late")
+    channel.call("basic.qos")
+    began = time.monotonic()
+    poll("the transaction is too old", lambda: time.monotonic() > began + 0.05)
+    with closes(406, "PRECONDITION_FAILED - the transaction was rolled back: it was open for longer than transactions.timeout (1 ms)"):
+        channel.call("tx.commit")
+    equal(connection.channel(2).count("q"), (0, 0))
+
+
+def test_pipelined_transactions_keep_their_order(t):
+    """Together they exceed what the node parks for a committing channel."""
+    node = t.node()
+    channel = node.connect().channel()
+    channel.queue("q", durable=True)
+    channel.call("tx.select")
+    sent = [b"%02d" % number * 30_000 for number in range(40)]
+    for number, body in enumerate(sent):
+        channel.publish("", "q", body, delivery_mode=2)
+        if number % 2:
+            channel.send("tx.commit")
+    for _ in range(len(sent) // 2):
+        channel.wait("tx.commit-ok", timeout=20)
+    require(take_all(node, "q") == sent, "the queue lacks messages, or has them in another order")

@@ -135,7 +135,8 @@ def test_a_transaction_does_not_commit_an_acknowledgement_that_was_lost(t):
     equal(answer_to(channel, b"only"), "basic.ack")
     worker.call("tx.select")
     worker.send("basic.ack", delivery_tag=worker.get("work").delivery_tag)
-    inject.throw("mailbox.answered", WORK)
+    inject.throw("mailbox.accepted", WORK)
+    answer_to(channel, b"fails")
     with closes(406, "PRECONDITION_FAILED - partial tx completion"):
         worker.call("tx.commit")
     equal(channel.get("work").body, b"only")

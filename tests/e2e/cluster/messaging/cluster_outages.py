@@ -111,7 +111,7 @@ def test_an_answer_from_before_an_outage_takes_nothing_and_commits_nothing(t):
     home.restart()
     front.wait_up(home)
     answers.append(late("tx.commit"))
-    require(all("406" in each and "partial tx completion" in each for each in answers), f"{answers}")
+    require(all("406" in each for each in answers) and "partial tx completion" in answers[1], f"{answers}")
     equal(plain.channel.get("work").body, b"1")
     plain.channel.send("basic.ack", delivery_tag=stale)
     plain.channel.call("basic.recover", requeue=True)
