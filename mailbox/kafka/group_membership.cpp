@@ -133,6 +133,14 @@ error_code group_membership::admit_commit(const member_identity& who, std::int32
                                                             : error_code::none;
 }
 
+error_code group_membership::admit_transactional_commit(const member_identity& who, std::int32_t generation) {
+  if (!who.id.empty() || (who.instance && generation >= 0)) {
+    if (const auto wrong = check_member(find_member(who), who); wrong != error_code::none) return wrong;
+  }
+  return generation < 0 || generation == roster_.generation ? error_code::none
+                                                            : error_code::illegal_generation;
+}
+
 // --- joining ---
 
 void group_membership::on(group_join request, const group_step& step) {

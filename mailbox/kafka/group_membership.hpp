@@ -29,6 +29,7 @@ struct group_reply {
 struct group_effects {
   std::vector<group_reply> replies{};
   std::int64_t rebalance_count = 0;
+  std::vector<step_request> inquiries{};  // Each goes to the coordinator of its transaction.
 };
 
 // The circumstances of one request or timer.
@@ -76,6 +77,8 @@ public:
   // A member's commit also counts as its heartbeat.
   [[nodiscard]] error_code admit_commit(const member_identity& who, std::int32_t generation,
                                         std::int64_t now);
+  // This checks only what the producer has given, and also passes during a rebalance.
+  [[nodiscard]] error_code admit_transactional_commit(const member_identity& who, std::int32_t generation);
 
   // Returns when `on_time` is due, or nullopt if nothing waits.
   [[nodiscard]] std::optional<std::int64_t> next_deadline() const;

@@ -42,6 +42,8 @@ result<void> group_table::restore(const group_records& stored, const group_envir
       if (!read || !by_number.contains(read->group))
         return corrupted("the record of a committed offset is damaged");
       by_number[read->group]->second.offsets.restore(*read);
+    } else if (!restore_pending(key, value)) {
+      return corrupted("the record of a transaction's offsets is damaged");
     }
   }
   for (const auto& [number, group] : by_number) settle(group, at);
@@ -54,8 +56,7 @@ void group_table::on(group_ticket ticket, const std::string& id, group_request r
     return out.replies.push_back({ticket, answer(groups_.end(), *list, at)});
   if (id.empty() || id.size() > group_limits::name_size_max)
     return out.replies.push_back({ticket, {error_code::invalid_group_id}});
-  const auto group = groups_.try_emplace(id, last_number_ + 1).first;
-  last_number_ = std::max(last_number_, group->second.number);
+  const auto group = find_or_add(id);
   const group_step step{at.now, out, ticket, next_random(random_), growth_max(group)};
   std::visit(
       [&]<class Request>(Request& one) {
@@ -69,13 +70,53 @@ void group_table::on(group_ticket ticket, const std::string& id, group_request r
   settle(group, at);
 }
 
+// --- transactions ---
+
+// The keys of the transactions sort before those of their offsets.
+bool group_table::restore_pending(const std::string& key, const std::string& value) {
+  if (key.starts_with(participant_key_prefix)) return participant_.restore(value);
+  if (!key.starts_with(pending_offset_key_prefix)) return true;
+  const auto number = number_in_record_key(pending_offset_key_prefix, key);
+  auto read = read_pending_offset(value);
+  if (!number || !read || !participant_.table().open().contains(read->producer)) return false;
+  pending_.restore(*number, std::move(*read));
+  return true;
+}
+
+step_reply group_table::on(const step_request& request, const group_environment& at, group_effects& out) {
+  const auto producer = request.producer.id;
+  const auto outcome = participant_.on(request, at.date, changes_);
+  if (outcome.closed) {
+    for (const auto& one : pending_.end(producer, request.step == transaction_step::commit, changes_))
+      commit(one, at);
+  } else if (outcome.reply.result == step_result::wait && participant_.table().open().contains(producer)) {
+    out.inquiries.push_back(participant_.table().find(producer)->open->inquiry());
+  }
+  return outcome.reply;
+}
+
+// The pending offset has reserved its memory.
+void group_table::commit(const pending_offset& offset, const group_environment& at) {
+  const auto* topic = at.find_topic(offset.topic);
+  if (topic == nullptr || topic->id != offset.id) return;
+  const auto group = find_or_add(offset.group);
+  group->second.offsets.erase_if_deleted(offset.topic, topic, changes_);
+  (void)group->second.offsets.commit(offset.topic, offset.id, offset.value, SIZE_MAX, changes_);
+  settle(group, at);
+}
+
 // --- offsets ---
+
+error_code group_table::admit(place group, const group_commit& request, const group_environment& at) {
+  auto& members = group->second.members;
+  if (!request.transaction) return members.admit_commit(request.member, request.generation, at.now);
+  const auto wrong = members.admit_transactional_commit(request.member, request.generation);
+  return wrong != error_code::none ? wrong : participant_.admit(*request.transaction, changes_);
+}
 
 group_answer group_table::answer(place group, group_commit& request, const group_environment& at) {
   auto& offsets = group->second.offsets;
-  if (const auto wrong = group->second.members.admit_commit(request.member, request.generation, at.now);
-      wrong != error_code::none)
-    return {wrong};
+  if (const auto wrong = admit(group, request, at); wrong != error_code::none) return {wrong};
   const auto size_max = offsets.size() + growth_max(group);
   for (auto& [name, partitions] : request.offsets) {
     const auto* topic = at.find_topic(name);
@@ -86,7 +127,13 @@ group_answer group_table::answer(place group, group_commit& request, const group
         one.error = error_code::unknown_topic_or_partition;
       } else if (one.metadata.size() > group_limits::offset_metadata_size_max) {
         one.error = error_code::offset_metadata_too_large;
-      } else if (!offsets.commit(name, topic->id, one, size_max, changes_)) {
+      } else if (request.transaction) {
+        if (!pending_.add({request.transaction->producer.id, group->first, name, topic->id, one},
+                          growth_max(group), changes_))
+          one.error = error_code::policy_violation;
+      } else if (offsets.commit(name, topic->id, one, size_max, changes_)) {
+        pending_.supersede(group->first, name, one.partition, changes_);
+      } else {
         one.error = error_code::policy_violation;
       }
     }
@@ -98,7 +145,9 @@ group_answer group_table::answer(place group, group_read_offsets& request, const
   auto& offsets = group->second.offsets;
   if (!request.partitions) {
     offsets.erase_deleted_topics(at.find_topic, changes_);
-    return {.group = {.offsets = offsets.all()}};
+    auto all = offsets.all();
+    if (request.requires_stable) pending_.mark_unstable(group->first, all, /*adds_missing=*/true);
+    return {.group = {.offsets = std::move(all)}};
   }
   for (auto& [name, partitions] : *request.partitions) {
     offsets.erase_if_deleted(name, at.find_topic(name), changes_);
@@ -107,12 +156,14 @@ group_answer group_table::answer(place group, group_read_offsets& request, const
       one = found != nullptr ? *found : partition_offset{one.partition};
     }
   }
+  if (request.requires_stable)
+    pending_.mark_unstable(group->first, *request.partitions, /*adds_missing=*/false);
   return {.group = {.offsets = std::move(*request.partitions)}};
 }
 
 group_answer group_table::answer(place group, group_delete_offsets& request, const group_environment& at) {
   const auto& members = group->second.members;
-  if (is_blank(group->second)) return {error_code::group_id_not_found};
+  if (is_blank(group->second) && !pending_.contains(group->first)) return {error_code::group_id_not_found};
   if (!members.is_empty() && members.roster().protocol_type != consumer_protocol_type)
     return {error_code::non_empty_group};
   const auto subscribed = members.subscriptions();
@@ -121,7 +172,8 @@ group_answer group_table::answer(place group, group_delete_offsets& request, con
     for (auto& one : partitions) {
       if (!topic_has_partition(topic, one.partition)) {
         one.error = error_code::unknown_topic_or_partition;
-      } else if (!subscribed || subscribed->contains(name)) {
+      } else if (!subscribed || subscribed->contains(name) ||
+                 pending_.contains(group->first, name, one.partition)) {
         one.error = error_code::group_subscribed_to_topic;
       } else {
         group->second.offsets.erase(name, one.partition, changes_);
@@ -139,6 +191,7 @@ group_answer group_table::answer(place group, group_describe& request, const gro
 }
 
 group_answer group_table::answer(place group, group_delete&, const group_environment&) {
+  if (pending_.contains(group->first)) return {error_code::non_empty_group};
   if (is_blank(group->second)) return {error_code::group_id_not_found};
   if (!group->second.members.is_empty()) return {error_code::non_empty_group};
   make_blank(group);
@@ -172,7 +225,12 @@ void group_table::on_time(const group_environment& at, group_effects& out) {
     group->second.members.on_time({at.now, out});
     settle(group, at);
   }
+  if (at.now >= next_inquiry_) {
+    next_inquiry_ = at.now + participant_table::inquiry_interval;
+    out.inquiries = participant_.table().inquiries(at.date);
+  }
   if (at.now < next_expiry_) return;
+  participant_.forget_closed(at.date, changes_);
   next_expiry_ = at.now + group_expiry_interval;
   for (auto group = groups_.begin(); group != groups_.end();) {
     expire(group, at);
@@ -181,15 +239,17 @@ void group_table::on_time(const group_environment& at, group_effects& out) {
 }
 
 std::optional<std::int64_t> group_table::next_deadline() const {
-  if (groups_.empty()) return std::nullopt;
-  return deadlines_.empty() ? next_expiry_ : std::min(next_expiry_, deadlines_.begin()->first);
+  const bool has_transactions = !participant_.table().open().empty();
+  if (groups_.empty() && !has_transactions) return std::nullopt;
+  const auto due = has_transactions ? std::min(next_expiry_, next_inquiry_) : next_expiry_;
+  return deadlines_.empty() ? due : std::min(due, deadlines_.begin()->first);
 }
 
 // An offset that was committed to an empty group counts from its commit.
 void group_table::expire(place group, const group_environment& at) {
   auto& one = group->second;
   one.offsets.erase_deleted_topics(at.find_topic, changes_);
-  if (!one.members.is_empty() || one.members.awaits_member()) return;
+  if (!one.members.is_empty() || one.members.awaits_member() || pending_.contains(group->first)) return;
   if (const auto limit = at.date - group_limits::offset_retention; one.empty_since <= limit)
     one.offsets.erase_committed_until(limit, changes_);
   if (one.offsets.is_empty() && one.empty_since <= at.date - group_limits::unused_group_retention)
@@ -197,6 +257,12 @@ void group_table::expire(place group, const group_environment& at) {
 }
 
 // --- bookkeeping ---
+
+group_table::place group_table::find_or_add(const std::string& id) {
+  const auto group = groups_.try_emplace(id, last_number_ + 1).first;
+  last_number_ = std::max(last_number_, group->second.number);
+  return group;
+}
 
 bool group_table::is_blank(const entry& group) noexcept {
   return !group.is_stored && group.members.is_empty() && !group.members.awaits_member();
@@ -212,7 +278,7 @@ void group_table::make_blank(place group) {
 
 // New groups leave the last eighth free, so that existing ones can still rebalance and commit.
 std::size_t group_table::growth_max(place group) const noexcept {
-  const auto taken = size_ + (is_blank(group->second) ? bare_group_size(group->first) + size_max_ / 8 : 0);
+  const auto taken = size() + (is_blank(group->second) ? bare_group_size(group->first) + size_max_ / 8 : 0);
   return size_max_ - std::min(size_max_, taken);
 }
 

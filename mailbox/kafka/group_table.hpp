@@ -6,6 +6,8 @@
 #include "base/result.hpp"
 #include "mailbox/kafka/group_limits.hpp"
 #include "mailbox/kafka/group_offsets.hpp"
+#include "mailbox/kafka/group_participant.hpp"
+#include "mailbox/kafka/pending_offsets.hpp"
 
 namespace posthorn::kafka {
 
@@ -24,20 +26,24 @@ public:
 
   // Fills a new table. `corrupted`: a record cannot be read, and the table must not be used.
   [[nodiscard]] result<void> restore(const group_records& stored, const group_environment& at);
+  // See `group_participant`.
+  void note_gap(std::int64_t date, bool is_new) { participant_.note_gap(date, is_new, changes_); }
 
   // Replies to the ticket exactly once, in this call or a later one.
   void on(group_ticket ticket, const std::string& id, group_request request, const group_environment& at,
           group_effects& out);
+  // Takes a step of a transaction that commits offsets.
+  [[nodiscard]] step_reply on(const step_request& request, const group_environment& at, group_effects& out);
   // Ends the sessions and rebalances that are due, and lets offsets and unused groups expire.
   void on_time(const group_environment& at, group_effects& out);
-  // Returns when `on_time` is due, or nullopt if there are no groups.
+  // Returns when `on_time` is due, or nullopt if there are no groups and no open transactions.
   [[nodiscard]] std::optional<std::int64_t> next_deadline() const;
 
   [[nodiscard]] bool has_changes() const noexcept { return !changes_.empty() || !changed_groups_.empty(); }
   // These records must be written together.
   [[nodiscard]] group_records take_changes();
   // Estimates the memory that all groups take.
-  [[nodiscard]] std::size_t size() const noexcept { return size_; }
+  [[nodiscard]] std::size_t size() const noexcept { return size_ + pending_.size(); }
 
 private:
   struct entry {
@@ -53,10 +59,14 @@ private:
   };
   using place = std::map<std::string, entry>::iterator;
 
+  [[nodiscard]] bool restore_pending(const std::string& key, const std::string& value);
+  [[nodiscard]] place find_or_add(const std::string& id);
   // A request for a missing group gets a blank one, which `settle` removes again unless the request has used it.
   [[nodiscard]] static bool is_blank(const entry& group) noexcept;
   [[nodiscard]] std::size_t growth_max(place group) const noexcept;
 
+  [[nodiscard]] error_code admit(place group, const group_commit& request, const group_environment& at);
+  void commit(const pending_offset& offset, const group_environment& at);
   group_answer answer(place group, group_commit& request, const group_environment& at);
   group_answer answer(place group, group_read_offsets& request, const group_environment& at);
   group_answer answer(place group, group_delete_offsets& request, const group_environment& at);
@@ -75,7 +85,9 @@ private:
   std::uint64_t last_number_ = 0;
   std::map<std::string, entry> groups_;
   std::set<std::pair<std::int64_t, std::string>> deadlines_;
-  std::int64_t next_expiry_ = 0;
+  std::int64_t next_expiry_ = 0, next_inquiry_ = 0;
+  group_participant participant_;
+  pending_offsets pending_;
   group_records changes_;
   std::set<std::string> changed_groups_;  // They are encoded once for each write, however often they change.
 };

@@ -3,6 +3,7 @@
 #include "base/key_ring.hpp"
 #include "mailbox/kafka/group_records.hpp"
 #include "mailbox/kafka/record_batch.hpp"
+#include "mailbox/kafka/transaction_records.hpp"
 
 namespace posthorn::kafka {
 namespace {
@@ -71,7 +72,8 @@ std::string encrypt_group_record(std::string_view value, encryptor& cipher) {
 }
 
 result<std::string> decrypt_group_record(std::string_view key, std::string value, const key_ring& keys) {
-  const bool is_of_group = key.starts_with(group_key_prefix) || key.starts_with(offset_key_prefix);
+  const bool is_of_group =
+      key.starts_with(group_key_prefix) || key.starts_with(offset_key_prefix) || is_transaction_key(key);
   if (!is_of_group || !value.starts_with(encrypted_group_mark)) return value;
   return keys.decrypt(content_kind::topic_record, std::string_view{value}.substr(1));
 }

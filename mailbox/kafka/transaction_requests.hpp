@@ -15,7 +15,7 @@ namespace posthorn::kafka {
 
 struct transaction_sender {
   producer_identity producer{};
-  std::uint64_t connection = 0;  // It differs between the connections of a client (connection_guard.hpp).
+  std::uint64_t connection = 0;  // It differs between the connections of a client.
 };
 
 // Fences earlier producers of this id. Answers with `producer` when their transactions have ended.
@@ -49,7 +49,6 @@ struct transaction_list {
   bool only_unfinished = false;
 };
 
-// The index is sent to other nodes: add alternatives only at the end.
 using transaction_request = std::variant<transaction_init, transaction_add, transaction_end,
                                          transaction_abort, transaction_describe, transaction_list>;
 
@@ -72,7 +71,8 @@ struct transaction_description {
   transaction_state state{};
   std::int32_t timeout = 0;
   std::int64_t began_at = -1;  // A date in cluster time; -1 unless the transaction is unfinished.
-  std::vector<participant_name> participants{};  // After the decision, only those that have yet to confirm it.
+  std::vector<participant_name>
+      participants{};  // After the decision, only those that have yet to confirm it.
 };
 
 // A fenced producer gets error 90. After error 51, the caller repeats its request.
