@@ -17,6 +17,7 @@
 #include "broker/interfaces/leader_calls.hpp"
 #include "broker/journal/committer.hpp"
 #include "broker/kafka/reader_threads.hpp"
+#include "broker/kafka/transaction_calls.hpp"
 #include "broker/limits/quota_registry.hpp"
 #include "broker/monitoring/health_history.hpp"
 #include "broker/monitoring/load_history.hpp"
@@ -292,6 +293,7 @@ result<void> broker::prepare(const recovered_store& recovered) {
   node.last_binding = recovered.last_binding.value;
   listen_to_actors();
   if (auto joined = join_cluster(recovered); !joined) return joined;
+  kafka::serve_transactions(*node.calls, [this](std::string_view name) { return find_vhost(name); });
   node.committer = std::make_shared<committer_port>(node);
   node.journal = std::make_unique<local_journal>(node);
   auto access = first_access(recovered);

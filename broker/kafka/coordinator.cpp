@@ -1,15 +1,19 @@
 #include "broker/kafka/coordinator.hpp"
 
+#include "actors/simulation.hpp"
 #include "base/fault_injection.hpp"
 #include "base/key_ring.hpp"
 #include "broker/interfaces/metadata_log.hpp"
 #include "broker/kafka/coordinator_call.hpp"
+#include "broker/kafka/held_replies.hpp"
+#include "broker/kafka/transaction_calls.hpp"
+#include "broker/kafka/transaction_monitor.hpp"
 #include "broker/queues/batch_writer.hpp"
 #include "broker/queues/removed_queue.hpp"
 #include "broker/queues/salvaged_state.hpp"
 #include "broker/queues/succession.hpp"
 #include "broker/queues/vhost.hpp"
-#include "mailbox/kafka/group_table.hpp"
+#include "mailbox/kafka/coordinator_state.hpp"
 #include "mailbox/kafka/topic_encryption.hpp"
 #include "mailbox/routing/topics.hpp"
 #include "persist/segments/segment_reader.hpp"
@@ -24,52 +28,28 @@ namespace posthorn::kafka {
 
 namespace {
 
-std::size_t described_group_size(const group_description& group) noexcept {
-  auto size = sizeof group + group.id.size();
-  for (const auto& one : group.members)
-    size += sizeof one + one.client_id.size() + one.metadata.size() + one.assignment.size();
-  for (const auto& topic : group.offsets) {
-    size += sizeof topic + topic.topic.size();
-    for (const auto& one : topic.partitions) size += sizeof one + one.metadata.size();
-  }
-  return size;
-}
+// A participant's reply, on its way back to the coordinator's actor.
+struct returned_step final : mailbox_call {
+  returned_step(std::uint64_t of, step_reply given) noexcept : ticket{of}, reply{given} {}
 
-// Answers that wait for the same write and the same lease. Their memory counts in `total` until they are gone.
-class held_group_answers {
-public:
-  explicit held_group_answers(std::shared_ptr<std::atomic<std::size_t>> total) noexcept
-      : total_{std::move(total)} {}
-  ~held_group_answers() { *total_ -= size_; }
-  held_group_answers(const held_group_answers&) = delete;
-  held_group_answers& operator=(const held_group_answers&) = delete;
-
-  void add(std::shared_ptr<coordinator_call> asked, group_answer answer) {
-    auto size = sizeof(coordinator_call) + asked->group.size() + sizeof answer +
-                described_group_size(answer.group) + answer.assignment.size() +
-                answer.member_errors.size() * sizeof(error_code);
-    for (const auto& one : answer.groups) size += described_group_size(one);
-    size_ += size;
-    *total_ += size;
-    answers_.emplace_back(std::move(asked), std::move(answer));
-  }
-  void send() {
-    for (auto& [asked, answer] : answers_) asked->answer(std::move(answer));
-  }
-
-private:
-  const std::shared_ptr<std::atomic<std::size_t>> total_;
-  std::size_t size_ = 0;
-  std::vector<std::pair<std::shared_ptr<coordinator_call>, group_answer>> answers_;
+  std::uint64_t ticket;
+  step_reply reply;
 };
+
+std::uint64_t coordinator_seed(const node_context& node) {
+  if (node.simulated != nullptr) return node.simulated->next_id();
+  std::random_device entropy;
+  return std::uint64_t{entropy()} << 32U | entropy();
+}
 
 class coordinator_logic final : public salvageable_logic {
 public:
-  explicit coordinator_logic(queue_port& port)
+  coordinator_logic(queue_port& port, const recovered_mailbox& recovered)
       : port_{port},
         node_{port.origin->node},
         rebalances_{node_.system.metrics().counter_singleton("posthorn", "kafka-rebalances",
                                                              "Rebalances of consumer groups.", "1", true)},
+        used_{std::max(recovered.used, recovered.last)},
         writer_{port} {}
 
   void begin(worker_actor::pointer self, bool) override {
@@ -93,7 +73,8 @@ public:
     } else {
       timers_.erase(static_cast<std::int64_t>(t.number - first_deadline_tick));
       load();
-      if (groups_) step([this](const auto& at, auto& out) { groups_->on_time(at, out); });
+      step_groups([this](const auto& at, auto& out) { state_->groups.on_time(at, out); });
+      step_transactions([this](const auto& at, auto& out) { state_->transactions.on_time(at, out); });
     }
     run();
   }
@@ -102,11 +83,12 @@ public:
   void salvage(salvaged_state& into) override {
     into.is_removed = has_ended_;
     into.take_over_from(writer_);
+    if (monitor_) monitor_->withdraw();
     drop_calls();
   }
 
 private:
-  using held_answers = std::shared_ptr<held_group_answers>;
+  using held_answers = std::shared_ptr<held_replies>;
 
   // Beyond this, requests are rejected until the disk or the lease has let answers go.
   static constexpr std::size_t held_size_max = std::size_t{32} << 20U;
@@ -116,35 +98,84 @@ private:
 
   // The groups wait for current metadata: a topic that this node does not know yet would count as deleted.
   void load() {
-    if (groups_ || lease_of(node_.schema) != lease_state::held) return;
+    if (state_ || lease_of(node_.schema) != lease_state::held) return;
     const auto vhost = port_.origin->vhost.lock();
     if (!vhost) return;
+    const auto index = own_index(*vhost->snapshot());
+    if (!index) return;
     vhost_name_ = vhost->name();
     const auto records = read_mailbox_records(node_.store, port_.id);
     if (port_.origin->journal.is_over()) throw lead_is_over{};
     if (!records) throw std::runtime_error{records.error().text};
-    std::random_device entropy;
-    group_table read{std::uint64_t{entropy()} << 32U | entropy()};
-    if (const auto restored = read.restore(*records, {node_.now(), node_.clock.cluster_time()}); !restored)
-      throw std::runtime_error{restored.error().text};
-    groups_ = std::move(read);
+    coordinator_state read{
+        coordinator_seed(node_),
+        {coordinator_seed(node_), *index, node_.transaction_times.kafka_timeout_max.count()}};
+    const auto restored = read.restore(*records, used_, replaces_mailbox(node_.schema, port_.id),
+                                       {node_.now(), node_.clock.cluster_time()});
+    if (!restored) throw std::runtime_error{restored.error().text};
+    state_ = std::move(read);
+    monitor_.emplace(port_, *vhost);
+  }
+
+  [[nodiscard]] std::optional<std::int32_t> own_index(const topology& where) const {
+    for (std::int32_t index = 0; index < coordinator_count; ++index) {
+      if (const auto found = find_coordinator(where, index); found && found->name == port_.origin->name)
+        return index;
+    }
+    return std::nullopt;
   }
 
   // --- requests ---
 
   void handle(call_mailbox& message) {
-    const auto asked = std::dynamic_pointer_cast<coordinator_call>(std::exchange(message.call, nullptr));
-    if (!asked || writer_.is_finishing()) return;
+    const auto any = std::exchange(message.call, nullptr);
+    if (const auto* const back = dynamic_cast<const returned_step*>(any.get()))
+      return step_transactions([&](const auto& at, auto& out) {
+        state_->transactions.on_reply(back->ticket, back->reply, at, out);
+      });
+    if (writer_.is_finishing()) return;
     load();
-    if (!groups_) return asked->answer({error_code::coordinator_loading});
-    if (*held_size_ > held_size_max || (has_failed_write_ && !is_heartbeat(*asked)))
-      return asked->answer({error_code::coordinator_not_available});
+    if (const auto asked = std::dynamic_pointer_cast<coordinator_call>(any)) return serve(asked);
+    if (const auto asked = std::dynamic_pointer_cast<transaction_call>(any)) return serve(asked);
+    if (const auto asked = std::dynamic_pointer_cast<step_call>(any)) serve(asked);
+  }
+
+  [[nodiscard]] error_code admit(bool needs_disk = true) const noexcept {
+    if (!state_) return error_code::coordinator_loading;
+    const bool is_overloaded = *held_size_ > held_size_max || (has_failed_write_ && needs_disk);
+    return is_overloaded ? error_code::coordinator_not_available : error_code::none;
+  }
+
+  void serve(const std::shared_ptr<coordinator_call>& asked) {
+    if (const auto no = admit(!is_heartbeat(*asked)); no != error_code::none) return asked->answer({no});
     fault_site("mailbox.received", port_.described);
-    step([&](const auto& at, auto& out) {
+    const auto* const commit = std::get_if<group_commit>(&asked->request);
+    const bool is_transactional = commit != nullptr && commit->transaction;
+    step_groups([&](const auto& at, auto& out) {
       open_[++last_ticket_] = asked;
-      groups_->on(last_ticket_, asked->group, std::move(asked->request), at, out);
+      state_->groups.on(last_ticket_, asked->group, std::move(asked->request), at, out);
     });
+    if (is_transactional) when_durable().fault_points.emplace_back("transaction.offsets");
     fault_site("mailbox.accepted", port_.described);
+  }
+
+  void serve(const std::shared_ptr<transaction_call>& asked) {
+    if (const auto no = admit(); no != error_code::none) return asked->answer({no});
+    step_transactions([&](const auto& at, auto& out) {
+      open_transaction_calls_[++last_ticket_] = asked;
+      state_->transactions.on(last_ticket_, asked->id, std::exchange(asked->request, {}), at, out);
+    });
+  }
+
+  void serve(const std::shared_ptr<step_call>& asked) {
+    if (admit() != error_code::none) return;
+    step_groups([&](const auto& at, auto& out) {
+      const auto& request = asked->request;
+      const step_reply given = request.step == transaction_step::inquire
+                                   ? state_->transactions.on_inquiry(request, at)
+                                   : state_->groups.on(request, at, out);
+      when_durable().add([asked, given] { asked->answer(given); });
+    });
   }
 
   [[nodiscard]] static bool is_heartbeat(const coordinator_call& asked) noexcept {
@@ -152,9 +183,9 @@ private:
   }
 
   template <class Work>
-  void step(const Work& work) {
+  void step_groups(const Work& work) {
     const auto vhost = port_.origin->vhost.lock();
-    if (!vhost) return;
+    if (!vhost || !state_) return;
     const auto where = vhost->snapshot();
     const auto lookup = [&where](std::string_view name) -> const topic_definition* {
       const auto* found = find_topic(*where, name);
@@ -163,22 +194,86 @@ private:
     group_effects out;
     work(group_environment{node_.now(), node_.clock.cluster_time(), lookup}, out);
     rebalances_->inc(out.rebalance_count);
-    for (auto& one : out.replies) hold(one);
+    for (auto& one : out.replies) {
+      auto asked = open_.extract(one.ticket);
+      expects(!asked.empty(), "a request to a consumer group gets one reply");
+      auto& held = is_heartbeat(*asked.mapped()) ? present(ready_) : when_durable();
+      held.add(std::move(asked.mapped()), std::move(one.answer));
+    }
+    for (const auto& one : out.inquiries) inquire(one);
   }
 
-  void hold(group_reply& given) {
-    auto asked = open_.extract(given.ticket);
-    expects(!asked.empty(), "a request to a consumer group gets one reply");
-    auto& held = is_heartbeat(*asked.mapped()) ? ready_
-                 : has_unsent()                ? after_next_write_
-                 : writer_.is_writing()        ? after_this_write_
-                                               : ready_;
-    if (!held) held = std::make_shared<held_group_answers>(held_size_);
-    held->add(std::move(asked.mapped()), std::move(given.answer));
+  // --- transactions ---
+
+  template <class Work>
+  void step_transactions(const Work& work) {
+    if (!state_) return;
+    transaction_effects out;
+    work(group_environment{node_.now(), node_.clock.cluster_time()}, out);
+    for (auto& one : out.replies) {
+      auto asked = open_transaction_calls_.extract(one.ticket);
+      expects(!asked.empty(), "a request about a transaction gets one reply");
+      when_durable().add(std::move(asked.mapped()), std::move(one.answer));
+    }
+    monitor_->report(out, state_->transactions);
+    for (const auto event : out.events) reach_fault_point(event);
+  }
+
+  void reach_fault_point(transaction_event event) {
+    switch (event) {
+      case transaction_event::added: return when_durable().fault_points.push_back("transaction.added");
+      case transaction_event::checked: return node_.reached("transaction.checked");
+      case transaction_event::committed:
+      case transaction_event::aborted: return when_durable().fault_points.push_back("transaction.decided");
+      case transaction_event::notified: return node_.reached("transaction.notified");
+      case transaction_event::finished: return node_.reached("transaction.finished");
+    }
+  }
+
+  void send_due_steps() {
+    if (!state_) return;
+    for (auto& one : state_->transactions.take_steps(node_.now())) {
+      if (one.request.step == transaction_step::check && node_.faults.in_cluster == "marker_before_decision")
+        one.request.step = transaction_step::commit;
+      // If the step is dropped before it is sent, this call reports `wait`.
+      const auto sent = std::make_shared<step_call>(
+          one.request, [own = port_.weak_from_this(), ticket = one.ticket](step_reply given) {
+            if (const auto port = own.lock())
+              port->post(call_mailbox{std::make_shared<returned_step>(ticket, given)});
+          });
+      when_durable().add([own = port_.weak_from_this(), to = std::move(one.to), sent] {
+        if (const auto port = own.lock())
+          send_step(*port, to, sent->request, [sent](step_reply given) { sent->answer(given); });
+      });
+    }
+  }
+
+  // An inquiry claims nothing, so it needs neither the disk nor the lease.
+  void inquire(const step_request& inquiry) {
+    send_step(port_, {std::string{groups_topic}, {}, inquiry.coordinator}, inquiry,
+              [own = port_.weak_from_this(), inquiry](step_reply given) {
+                const auto next = step_after_inquiry(inquiry, given);
+                if (const auto port = own.lock(); port && next)
+                  port->post(call_mailbox{std::make_shared<step_call>(*next, nullptr)});
+              });
+  }
+
+  // --- replies ---
+
+  held_replies& present(held_answers& held) {
+    if (!held) held = std::make_shared<held_replies>(held_size_);
+    return *held;
+  }
+
+  // Returns the replies that leave when all changes up to now are durable.
+  held_replies& when_durable() {
+    return present(has_unsent() ? after_next_write_ : writer_.is_writing() ? after_this_write_ : ready_);
   }
 
   void release(held_answers& held) {
-    if (held) port_.origin->journal.when_leading([all = std::exchange(held, nullptr)] { all->send(); });
+    if (!held) return;
+    for (const auto point : held->fault_points) node_.reached(point);
+    port_.origin->journal.when_leading([all = std::exchange(held, nullptr)] { all->send(); });
   }
 
   // A program's router can name any queue as its member. Its messages are dropped here.
@@ -198,7 +293,7 @@ private:
   // --- the journal ---
 
   [[nodiscard]] bool has_unsent() const noexcept {
-    return !unwritten_.empty() || (groups_ && groups_->has_changes());
+    return !unwritten_.empty() || (state_ && state_->has_changes());
   }
 
   void write() {
@@ -207,7 +302,7 @@ private:
     auto with = std::exchange(unwritten_, {});
     std::optional<encryptor> cipher;
     if (auto current = node_.store.keys().current(vhost_name_)) cipher.emplace(std::move(current));
-    for (auto& [key, value] : groups_->take_changes()) {
+    for (auto& [key, value] : state_->take_changes()) {
       if (cipher) value = encrypt_group_record(value, *cipher);
       with.writes.records.push_back({port_.id, key, std::move(value)});
     }
@@ -233,18 +328,19 @@ private:
 
   void run() {
     if (has_ended_ || port_.status.ending) return;
+    send_due_steps();
     write();
     release(ready_);
     if (writer_.is_free() && writer_.is_finishing()) return stop();
     if (writer_.is_free() && port_.retires == queue_port::retirement::due && end_retirement(port_))
       return end();
-    port_.resident.store(groups_ ? groups_->size() : 0, std::memory_order_relaxed);
+    port_.resident.store(state_ ? state_->size() : 0, std::memory_order_relaxed);
     arm_timer();
   }
 
   void arm_timer() {
     const auto now = node_.now();
-    const auto due = groups_ ? groups_->next_deadline() : now + load_retry_delay;
+    const auto due = state_ ? state_->next_deadline() : now + load_retry_delay;
     if (!due || (!timers_.empty() && *timers_.begin() <= *due) || port_.origin->vhost.expired()) return;
     timers_.insert(*due);
     self_->delayed_send(self_, std::chrono::milliseconds{std::max<std::int64_t>(*due - now, 0) + 1},
@@ -270,6 +366,7 @@ private:
   }
 
   void stop() {
+    if (monitor_) monitor_->withdraw();
     port_.status.ending = true;
     self_->quit();
   }
@@ -278,13 +375,14 @@ private:
   void end() {
     has_ended_ = true;
     drop_calls();
-    groups_.reset();
+    state_.reset();
     port_.resident = 0;
     stop();
   }
 
   void drop_calls() {
     open_.clear();
+    open_transaction_calls_.clear();
     ready_ = after_this_write_ = after_next_write_ = nullptr;
   }
 
@@ -292,15 +390,20 @@ private:
   queue_port& port_;
   node_context& node_;
   caf::telemetry::int_counter* const rebalances_;
+  const sequence used_;
 
-  std::optional<group_table> groups_;  // nullopt until they are loaded.
-  std::string vhost_name_;             // Set when the groups are loaded.
+  // `load` sets these three.
+  std::optional<coordinator_state> state_;
+  std::optional<transaction_monitor> monitor_;
+  std::string vhost_name_;
+
   batch_writer writer_;
   outgoing unwritten_;  // The journal has returned these records.
   bool has_failed_write_ = false, has_ended_ = false;
   std::set<std::int64_t> timers_;  // The deadlines of the current actor's timers.
 
   group_ticket last_ticket_ = 0;
+  std::map<group_ticket, std::shared_ptr<transaction_call>> open_transaction_calls_;  // One for each id.
   std::map<group_ticket, std::shared_ptr<coordinator_call>> open_;  // At most one for each member.
   held_answers ready_, after_this_write_, after_next_write_;        // Each is null if it has none.
   const std::shared_ptr<std::atomic<std::size_t>> held_size_ = std::make_shared<std::atomic<std::size_t>>(0);
@@ -308,8 +411,8 @@ private:
 
 }  // namespace
 
-std::unique_ptr<mailbox_logic> make_coordinator_logic(queue_port& port, const recovered_mailbox&) {
-  return std::make_unique<coordinator_logic>(port);
+std::unique_ptr<mailbox_logic> make_coordinator_logic(queue_port& port, const recovered_mailbox& recovered) {
+  return std::make_unique<coordinator_logic>(port, recovered);
 }
 
 }  // namespace posthorn::kafka

@@ -27,4 +27,22 @@ private:
   std::function<void(group_answer)> then_;
 };
 
+class transaction_call final : public mailbox_call {
+public:
+  transaction_call(std::string of, transaction_request asked, std::function<void(transaction_answer)> then)
+      : id{std::move(of)}, request{std::move(asked)}, then_{std::move(then)} {}
+  ~transaction_call() override { answer({error_code::not_coordinator}); }
+
+  // Only the first answer counts.
+  void answer(transaction_answer given) {
+    if (const auto then = std::exchange(then_, nullptr)) then(std::move(given));
+  }
+
+  std::string id;
+  transaction_request request;
+
+private:
+  std::function<void(transaction_answer)> then_;
+};
+
 }  // namespace posthorn::kafka

@@ -16,10 +16,14 @@ void call_coordinator(const queue_definition& coordinator, std::string group, gr
   if (const auto port = leading_port(coordinator))
     return port->post(call_mailbox{
         std::make_shared<coordinator_call>(std::move(group), std::move(request), std::move(then))});
+  then({absent_coordinator_error(coordinator)});
+}
+
+error_code absent_coordinator_error(const queue_definition& coordinator) {
   const auto leader = coordinator.port ? port_of(coordinator).home() : std::nullopt;
-  if (!leader) return then({error_code::coordinator_not_available});
+  if (!leader) return error_code::coordinator_not_available;
   const bool is_here = *leader == port_of(coordinator).origin->node.number;
-  then({is_here ? error_code::coordinator_loading : error_code::not_coordinator});
+  return is_here ? error_code::coordinator_loading : error_code::not_coordinator;
 }
 
 }  // namespace posthorn::kafka

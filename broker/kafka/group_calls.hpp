@@ -22,4 +22,7 @@ namespace posthorn::kafka {
 void call_coordinator(const queue_definition& coordinator, std::string group, group_request request,
                       std::function<void(group_answer)> then);
 
+// Returns that error for a coordinator that does not run on this node.
+[[nodiscard]] error_code absent_coordinator_error(const queue_definition& coordinator);
+
 }  // namespace posthorn::kafka

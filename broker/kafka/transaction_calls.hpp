@@ -1,6 +1,7 @@
 // Requests to the coordinators of transactions, and the steps between coordinators and participants.
 //
 // Threads   any. Each `then` runs exactly once, on any thread and perhaps before the function returns.
+//           It may not run if the node stops.
 #pragma once
 
 #include "broker/kafka/mailbox_call.hpp"
@@ -23,6 +24,10 @@ void call_transactions(const queue_definition& coordinator, std::string id, tran
 // after any failure, and `done` if the topic was deleted.
 void send_step(queue_port& from, const participant_name& to, step_request request,
                std::function<void(step_reply)> then);
+
+// Passes the requests and steps that reach this node to its partitions and coordinators.
+void serve_transactions(leader_calls& calls,
+                        std::function<std::shared_ptr<vhost_port>(std::string_view)> find_vhost);
 
 // A step, as the actor of a partition or a coordinator receives it.
 class step_call final : public mailbox_call {
