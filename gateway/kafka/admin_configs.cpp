@@ -75,7 +75,11 @@ failure describe_broker_configs(call& c, const std::string& name, described_conf
                           defaults.partition_count == usual.partition_count ? default_config_source
                                                                             : broker_config_source),
          described_config("socket.request.max.bytes", config_type::int32,
-                          std::to_string(c.config().max_request_size), broker_config_source)};
+                          std::to_string(c.config().max_request_size), broker_config_source),
+         described_config("transaction.max.timeout.ms", config_type::int32,
+                          std::to_string(std::min<std::int64_t>(
+                              c.shared().node.transaction_times.kafka_timeout_max.count(), INT32_MAX)),
+                          broker_config_source)};
   for (const auto& [of_broker, of_topic] : broker_config_names) {
     const auto& rule = *find_config_rule(of_topic);
     const auto chosen = defaults.config.find(of_topic);

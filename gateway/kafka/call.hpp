@@ -29,6 +29,7 @@ struct call_origin {
   // Both are null if the access registry has the user's permissions.
   identity_ptr external{};
   vhost_permissions_ptr granted{};
+  std::uint64_t connection = 0;  // It is random, and tells the connections of a client apart on all nodes.
 };
 
 // Reaches a call from any thread, also after it has ended.
@@ -68,7 +69,8 @@ public:
   [[nodiscard]] const std::string& client_host() const noexcept { return origin_.host; }
   [[nodiscard]] const std::string& user() const noexcept { return origin_.user; }
   [[nodiscard]] const identity_ptr& external() const noexcept { return origin_.external; }
-  // Null for a group request that another node has forwarded.
+  [[nodiscard]] std::uint64_t connection_number() const noexcept { return origin_.connection; }
+  // Null for a request that another node has forwarded.
   [[nodiscard]] gateway::connection* connection() const noexcept { return client_; }
   [[nodiscard]] hub& shared() const noexcept { return hub_; }
   [[nodiscard]] broker& node() const noexcept;

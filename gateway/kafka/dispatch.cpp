@@ -21,6 +21,10 @@ constexpr bool names_groups = requires(Request request) {
   request.groups;
 };
 template <class Request>
+constexpr bool names_transaction = requires(Request request) {
+  request.transactional_id;
+};
+template <class Request>
 constexpr bool has_handler = requires(call& c, Request request) {
   handle(c, request);
 };
@@ -40,6 +44,7 @@ node_number node_for_group(call& c, const offset_fetch_request_group& group) {
 void forward_request(call& c, node_number node, const body_coder& write_request,
                      const body_coder& on_response) {
   peer_request request{c.vhost().name(), c.user(), c.client_host()};
+  request.connection = c.connection_number();
   if (const auto& who = c.external()) {
     request.user.clear();
     request.external = encode_identity(*who);
@@ -55,13 +60,27 @@ void forward_request(call& c, node_number node, const body_coder& write_request,
                          transfer_response_header(in, c.header());
                          on_response(in);
                          if (in.error() != nullptr)
-                           c.connection()->close("the node of the group's coordinator did not respond");
+                           c.connection()->close("the node of the coordinator did not respond");
                        }));
+}
+
+// Until all members know the requests of transactions, this node handles them, and refuses.
+template <class Request>
+node_number node_for_request(call& c, const Request& request) {
+  const auto& node = c.shared().node;
+  if (names_transaction<Request> && !node.members_support_transactions()) return node.number;
+  if constexpr (Request::api == api_key::init_producer_id) {
+    return request.transactional_id ? node_for_group(c, *request.transactional_id) : node.number;
+  } else if constexpr (names_transaction<Request> && Request::api != api_key::txn_offset_commit) {
+    return node_for_group(c, request.transactional_id);
+  } else {
+    return node_for_group(c, request.group_id);
+  }
 }
 
 template <class Request>
 void route_to_coordinator(call& c, Request& request) {
-  const auto node = node_for_group(c, request.group_id);
+  const auto node = node_for_request(c, request);
   if (node == c.shared().node.number) return handle(c, request);
   forward_request(
       c, node, [&](wire& out) { transfer(out, request); },
@@ -131,13 +150,14 @@ void route_request(call& c, list_groups_request& request) {
 template <class Request>
 void route_request(call& c, Request& request) {
   if (c.connection() == nullptr) {
-    expects(names_one_group<Request> || names_groups<Request>, "only group requests are forwarded");
+    expects(names_one_group<Request> || names_groups<Request> || names_transaction<Request>,
+            "only requests to coordinators are forwarded");
     return handle(c, request);
   }
   if constexpr (names_groups<Request>) {
     if (!request.groups.empty()) return route_to_coordinators(c, request);
   }
-  if constexpr (names_one_group<Request>) {
+  if constexpr (names_one_group<Request> || names_transaction<Request>) {
     route_to_coordinator(c, request);
   } else {
     handle(c, request);

@@ -7,6 +7,7 @@
 #include "mailbox/routing/topics.hpp"
 
 #include <deque>
+#include <map>
 #include <set>
 
 namespace posthorn::kafka {
@@ -23,6 +24,24 @@ constexpr std::chrono::seconds probe_grace{1}, fetch_grace{5};
 
 std::string_view piece_of(std::span<const std::byte> bytes) {
   return {reinterpret_cast<const char*>(bytes.data()), bytes.size()};
+}
+
+// KafkaJS takes at most one entry for each record, from the front. So the entries have the order in which their
+// transactions appear among the batches.
+std::vector<fetch_response_transaction> aborted_transactions_in(const partition_answer& found) {
+  std::map<std::pair<std::int64_t, std::int64_t>, fetch_response_transaction> unseen;
+  for (const auto& one : found.aborted) unseen[{one.producer, one.marker}] = {one.producer, one.first};
+  std::vector<fetch_response_transaction> out;
+  for (const auto& batch : found.batches) {
+    if (unseen.empty()) break;
+    const auto producer = header_of(batch.bytes->body()).producer;
+    const auto next = unseen.lower_bound({producer, batch.offset});
+    if (next != unseen.end() && next->second.producer_id == producer &&
+        next->second.first_offset < batch.next_offset)
+      out.push_back(unseen.extract(next).mapped());
+  }
+  for (const auto& [key, one] : unseen) out.push_back(one);
+  return out;
 }
 
 class fetch_run {
@@ -101,7 +120,8 @@ private:
     reserved_ += size;
     ask_partition(call_, *one.partition,
                   fetch_batches{one.next_offset(), static_cast<std::uint64_t>(size), size != 0,
-                                one.wanted.current_leader_epoch, one.on_growth},
+                                one.wanted.current_leader_epoch, one.on_growth, /*is_browsing=*/false,
+                                reads_committed()},
                   call_.later<partition_answer>(
                       [this, i, size](partition_answer answer) { on_answer(i, size, answer); }));
   }
@@ -114,12 +134,17 @@ private:
     one.found.error = answer.error;
     one.found.start = answer.start;
     one.found.end = answer.end;
+    one.found.stable = answer.stable;
+    if (!answer.batches.empty() && !answer.aborted.empty()) {
+      one.found.aborted = std::move(answer.aborted);
+      is_due_ = true;  // A compaction before a further read could remove the markers of these ranges.
+    }
     for (auto& batch : answer.batches) {
       one.size += std::ssize(batch.bytes->body());
       size_ += std::ssize(batch.bytes->body());
       one.found.batches.push_back(std::move(batch));
     }
-    const bool has_more = one.next_offset() < answer.end;
+    const bool has_more = one.next_offset() < (reads_committed() ? answer.stable : answer.end);
     if (answer.error != error_code::none || (has_more && !answer.batches.empty())) {
       is_due_ = true;
     } else if ((has_more && asked_size == 0) || (one.has_grown && !is_satisfied())) {
@@ -135,6 +160,8 @@ private:
     readable_.insert(i);
     proceed();
   }
+
+  [[nodiscard]] bool reads_committed() const noexcept { return request_.isolation_level != 0; }
 
   [[nodiscard]] bool is_satisfied() const {
     return is_due_ || size_ >= std::min<std::int64_t>(request_.min_bytes, target_);
@@ -187,10 +214,13 @@ private:
       pieces.push_back(piece_of(prefixes_.emplace_back(prefix_of(batch))));
       pieces.push_back(piece_of(bytes.subspan(batch_prefix_size)));
       sent_ += std::ssize(bytes);
-      record_count += header_of(bytes).count;
+      if (const auto header = header_of(bytes); (header.attributes & batch_header::control) == 0)
+        record_count += header.count;
     }
     if (record_count != 0) count_deliveries(*one.partition, record_count);
-    result.high_watermark = result.last_stable_offset = one.found.end;
+    result.high_watermark = one.found.end;
+    result.last_stable_offset = one.found.stable;
+    result.aborted_transactions = aborted_transactions_in(one.found);
     result.log_start_offset = one.found.start;
     return result;
   }

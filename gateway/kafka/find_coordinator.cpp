@@ -2,6 +2,7 @@
 #include "broker/kafka/group_calls.hpp"
 #include "gateway/kafka/brokers.hpp"
 #include "gateway/kafka/handlers.hpp"
+#include "gateway/kafka/transaction_access.hpp"
 #include "mailbox/routing/topics.hpp"
 
 namespace posthorn::kafka {
@@ -12,8 +13,7 @@ constexpr std::chrono::seconds coordinator_creation_timeout{5};
 
 std::optional<failure> check_coordinator_key(call& c, std::int8_t type, const std::string& key) {
   constexpr std::int8_t group = 0, transaction = 1;
-  if (type == transaction)
-    return failure{error_code::transactional_id_authorization_failed, "transactions are not supported"};
+  if (type == transaction) return check_transaction_lookup(c, key);
   if (type != group) return failure{error_code::invalid_request, "the key type is unknown"};
   if (c.may_use_group(key)) return std::nullopt;
   return failure{error_code::group_authorization_failed, "a group needs the read permission on group:NAME"};

@@ -1,10 +1,10 @@
-// OffsetCommit, OffsetFetch and OffsetDelete.
+// OffsetCommit, TxnOffsetCommit, OffsetFetch and OffsetDelete.
 //
 // The coordinator gets a forbidden topic without its partitions, so its answer has all topics in the request's order.
 #include "gateway/kafka/group_access.hpp"
 #include "gateway/kafka/handlers.hpp"
-
-#include <set>
+#include "gateway/kafka/partitions.hpp"
+#include "gateway/kafka/transaction_access.hpp"
 
 namespace posthorn::kafka {
 
@@ -14,7 +14,8 @@ using offset_fetch_topics = std::optional<std::vector<offset_fetch_request_topic
 
 partition_offset offset_to_ask(std::int32_t index) { return {index}; }
 
-partition_offset offset_to_ask(const offset_commit_request_partition& one) {
+template <class Partition>
+partition_offset offset_to_ask(const Partition& one) {
   return {one.index, one.offset, one.leader_epoch, one.metadata.value_or("")};
 }
 
@@ -62,14 +63,11 @@ void respond_by_partition(call& c, const Request& request, group_answer answer) 
 }
 
 // Repeated partitions are removed, since each would repeat its metadata in the response.
-group_read_offsets offsets_to_fetch(call& c, offset_fetch_topics& topics) {
-  if (!topics) return {};
-  std::map<std::string_view, std::set<std::int32_t>> seen;
-  for (auto& topic : *topics) {
-    auto& known = seen[topic.name];
-    std::erase_if(topic.partitions, [&known](std::int32_t index) { return !known.insert(index).second; });
-  }
-  return {permitted_offsets(*topics, [&c](std::string_view name) { return c.may_describe(name); })};
+group_read_offsets offsets_to_fetch(call& c, offset_fetch_topics& topics, bool requires_stable) {
+  if (!topics) return {.requires_stable = requires_stable};
+  remove_repeated_partitions(*topics);
+  return {permitted_offsets(*topics, [&c](std::string_view name) { return c.may_describe(name); }),
+          requires_stable};
 }
 
 // Version 1 has no field for the group's error, and reports it at each partition.
@@ -97,6 +95,17 @@ void handle(call& c, offset_commit_request& request) {
             [&c, &request](group_answer answer) { respond_by_partition(c, request, std::move(answer)); });
 }
 
+void handle(call& c, txn_offset_commit_request& request) {
+  if (const auto no = check_transactional_id(c, request.transactional_id))
+    return respond_by_partition(c, request, {no->code});
+  ask_group(c, request.group_id,
+            group_commit{readable_offsets(c, request.topics),
+                         {request.member_id, request.group_instance_id},
+                         request.generation_id,
+                         sender_of(c, request)},
+            [&c, &request](group_answer answer) { respond_by_partition(c, request, std::move(answer)); });
+}
+
 void handle(call& c, offset_delete_request& request) {
   ask_group(c, request.group_id, group_delete_offsets{readable_offsets(c, request.topics)},
             [&c, &request](group_answer answer) {
@@ -108,7 +117,7 @@ void handle(call& c, offset_delete_request& request) {
 
 void handle(call& c, offset_fetch_request& request) {
   if (c.version() < 8) {
-    return ask_group(c, request.group_id, offsets_to_fetch(c, request.topics),
+    return ask_group(c, request.group_id, offsets_to_fetch(c, request.topics, request.require_stable),
                      [&c, &request](group_answer answer) {
                        c.respond(offset_fetch_response{.topics = fetched_offsets(c, request.topics, answer),
                                                        .error = answer.error});
@@ -118,7 +127,7 @@ void handle(call& c, offset_fetch_request& request) {
   group_series series;
   for (const auto& one : request.groups) series.groups.push_back(one.group_id);
   series.request_for = [&c, &request](std::size_t index) {
-    return offsets_to_fetch(c, request.groups[index].topics);
+    return offsets_to_fetch(c, request.groups[index].topics, request.require_stable);
   };
   series.on_answer = [&c, &request, &response](std::size_t index, group_answer answer) {
     const auto& asked = request.groups[index];

@@ -12,14 +12,15 @@ void handle(call& c, describe_cluster_request& request);
 void handle(call& c, find_coordinator_request& request);
 
 // Partitions. Produce is in produce.hpp.
-void handle(call& c, init_producer_id_request& request);
 void handle(call& c, fetch_request& request);
 void handle(call& c, list_offsets_request& request);
 void handle(call& c, offset_for_leader_epoch_request& request);
 void handle(call& c, delete_records_request& request);
+void handle(call& c, describe_producers_request& request);
 
 // Consumer groups. These ask only the coordinators that run on this node.
 void handle(call& c, offset_commit_request& request);
+void handle(call& c, txn_offset_commit_request& request);
 void handle(call& c, offset_fetch_request& request);
 void handle(call& c, offset_delete_request& request);
 void handle(call& c, join_group_request& request);
@@ -29,6 +30,15 @@ void handle(call& c, leave_group_request& request);
 void handle(call& c, describe_groups_request& request);
 void handle(call& c, list_groups_request& request);
 void handle(call& c, delete_groups_request& request);
+
+// Transactions.
+void handle(call& c, init_producer_id_request& request);
+void handle(call& c, add_partitions_to_txn_request& request);
+void handle(call& c, add_offsets_to_txn_request& request);
+void handle(call& c, end_txn_request& request);
+void handle(call& c, describe_transactions_request& request);
+void handle(call& c, list_transactions_request& request);
+void handle(call& c, write_txn_markers_request& request);
 
 // Administration.
 void handle(call& c, create_topics_request& request);

@@ -15,7 +15,9 @@ endif
 gateway_sources += files(
   'brokers.cpp', 'call.cpp', 'dispatch.cpp', 'fetch.cpp', 'find_coordinator.cpp', 'gateway.cpp', 'group_access.cpp',
   'group_commits.cpp', 'group_members.cpp', 'metadata.cpp', 'offsets.cpp', 'partitions.cpp', 'peer_service.cpp', 'peers.cpp',
-  'produce.cpp', 'request_metrics.cpp', 'session.cpp', 'session_login.cpp', 'truncated_offsets.cpp')
+  'produce.cpp', 'request_metrics.cpp', 'session.cpp', 'session_login.cpp', 'truncated_offsets.cpp', 'transaction_access.cpp',
+  'transactions.cpp')
 gateway_cold_sources += files(
-  'admin_changes.cpp', 'admin_cluster.cpp', 'admin_configs.cpp', 'admin_topics.cpp', 'group_administration.cpp', 'sasl.cpp')
+  'admin_changes.cpp', 'admin_cluster.cpp', 'admin_configs.cpp', 'admin_topics.cpp', 'group_administration.cpp', 'sasl.cpp',
+  'transaction_administration.cpp')
 gateway_codecs += kafka_codec

@@ -1,4 +1,4 @@
-// Handles ListOffsets, OffsetForLeaderEpoch and DeleteRecords, each of which makes one call per partition.
+// Handles ListOffsets, OffsetForLeaderEpoch, DeleteRecords and DescribeProducers. Each makes one call per partition.
 #include "gateway/kafka/handlers.hpp"
 #include "gateway/kafka/partitions.hpp"
 
@@ -33,6 +33,13 @@ struct offset_queries {
   std::size_t asked = 0, answered = 0;
 };
 
+std::int32_t queried_index(std::int32_t index) { return index; }
+
+template <class Partition>
+std::int32_t queried_index(const Partition& one) {
+  return one.index;
+}
+
 // `make` returns the request to one partition, and `fill` copies a successful answer into its result.
 template <class Request, class Make, class Fill>
 void query_partitions(call& c, const Request& request, std::optional<permission> needed,
@@ -45,9 +52,9 @@ void query_partitions(call& c, const Request& request, std::optional<permission>
     results.name = topic.name;
     results.partitions.reserve(topic.partitions.size());
     for (const auto& wanted : topic.partitions) {
-      const auto found = access_partition(c, topic.name, wanted.index, needed);
+      const auto found = access_partition(c, topic.name, queried_index(wanted), needed);
       auto& result = results.partitions.emplace_back();
-      result.index = wanted.index;
+      result.index = queried_index(wanted);
       result.error = found.stream ? error_code::request_timed_out : found.error;
       if (!found.stream) continue;
       queries.all.push_back({found.stream, make(wanted), [&result, fill](const partition_answer& answer) {
@@ -66,8 +73,8 @@ void query_partitions(call& c, const Request& request, std::optional<permission>
 void handle(call& c, list_offsets_request& request) {
   query_partitions(
       c, request, std::nullopt, request_timeout(),
-      [](const auto& wanted) {
-        return find_offset{wanted.timestamp, wanted.current_leader_epoch};
+      [&request](const auto& wanted) {
+        return find_offset{wanted.timestamp, wanted.current_leader_epoch, request.isolation_level != 0};
       },
       [](auto& result, const partition_answer& answer) {
         result.offset = answer.offset;
@@ -93,6 +100,18 @@ void handle(call& c, delete_records_request& request) {
       c, request, permission::configure, request_timeout(request.timeout_ms),
       [](const auto& wanted) { return delete_before{wanted.offset}; },
       [](auto& result, const partition_answer& answer) { result.low_watermark = answer.start; });
+}
+
+// Coordinators have no epochs. Repeated partitions are removed, since each would repeat all its producers.
+void handle(call& c, describe_producers_request& request) {
+  remove_repeated_partitions(request.topics);
+  query_partitions(
+      c, request, permission::read, request_timeout(), [](std::int32_t) { return list_producers{}; },
+      [](auto& result, const partition_answer& answer) {
+        for (const auto& one : answer.producers)
+          result.producers.push_back(
+              {one.producer.id, one.producer.epoch, one.last_sequence, one.seen_at, 0, one.first_offset});
+      });
 }
 
 }  // namespace posthorn::kafka

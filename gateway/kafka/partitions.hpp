@@ -6,6 +6,9 @@
 #include "broker/kafka/partition_calls.hpp"
 #include "gateway/kafka/call.hpp"
 
+#include <map>
+#include <set>
+
 namespace posthorn::kafka {
 
 struct found_partition {
@@ -16,6 +19,15 @@ struct found_partition {
 // Without `needed`, any permission on the topic is enough.
 [[nodiscard]] found_partition access_partition(call& c, std::string_view topic, std::int32_t index,
                                                std::optional<permission> needed);
+
+template <class Topic>
+void remove_repeated_partitions(std::vector<Topic>& topics) {
+  std::map<std::string_view, std::set<std::int32_t>> seen;
+  for (auto& topic : topics) {
+    auto& known = seen[topic.name];
+    std::erase_if(topic.partitions, [&known](std::int32_t index) { return !known.insert(index).second; });
+  }
+}
 
 // Like `call_partition`, but on the given node.
 void ask_partition_at(call& c, node_number node, const queue_definition& partition, partition_request request,

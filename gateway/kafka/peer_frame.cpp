@@ -24,8 +24,26 @@ public:
 private:
   template <class... Parts>
   void parts(Parts&... all) {
-    (part(all), ...);
+    untagged(all...);
     wire_.tags();
+  }
+  template <class... Parts>
+  void untagged(Parts&... all) {
+    (part(all), ...);
+  }
+  // Ends a structure with the parts that members below protocol 18 neither send nor read.
+  template <class... Parts>
+  void tagged(Parts&... all) {
+    if (!wire_.is_reading()) {
+      std::string bytes;
+      auto out = wire::writer(bytes);
+      peer_coder{out, envelopes_}.untagged(all...);
+      wire_.tags(bytes);
+    } else if (const auto found = wire_.tags({}); !found.empty()) {
+      auto in = wire::reader(found, found.size());
+      peer_coder{in, envelopes_}.untagged(all...);
+      if (in.error() != nullptr) wire_.fail(in.error());
+    }
   }
   template <class Value>
   void part(Value& value) {
@@ -48,30 +66,48 @@ private:
     batch = envelopes_[taken_++];
     if (batch->body().size() < batch_header_size) wire_.fail("a batch is too short");
   }
-  void part(std::vector<log_batch>& batches) {
-    batches.resize(wire_.length(batches.size(), wire::length_of::array).value_or(0));
-    for (auto& m : batches) parts(m.offset, m.next_offset, m.epoch, m.bytes);
+  template <class Element>
+  void part(std::vector<Element>& all) {
+    all.resize(wire_.length(all.size(), wire::length_of::array).value_or(0));
+    for (auto& one : all) part(one);
+  }
+  void part(log_batch& m) { parts(m.offset, m.next_offset, m.epoch, m.bytes); }
+  void part(aborted_range& m) { parts(m.producer, m.first, m.marker); }
+  void part(producer_description& m) {
+    parts(m.producer.id, m.producer.epoch, m.last_sequence, m.coordinator, m.seen_at, m.first_offset);
   }
   void part(std::string& value) { transfer_bytes(wire_, value); }
   void part(std::uint16_t& value) { value = static_cast<std::uint16_t>(wire_.integer(value, 2)); }
   void part(advertised_address& m) { parts(m.host, m.port); }
 
   void part(append_batch& m) { parts(m.batch); }
-  void part(fetch_batches& m) { parts(m.offset, m.size_max, m.first_may_exceed, m.current_epoch); }
-  void part(find_offset& m) { parts(m.timestamp, m.current_epoch); }
+  void part(fetch_batches& m) {
+    untagged(m.offset, m.size_max, m.first_may_exceed, m.current_epoch);
+    tagged(m.is_committed);
+  }
+  void part(find_offset& m) {
+    untagged(m.timestamp, m.current_epoch);
+    tagged(m.is_committed);
+  }
   void part(find_arrival& m) { parts(m.offset); }
   void part(find_epoch_end& m) { parts(m.epoch, m.current_epoch); }
   void part(delete_before& m) { parts(m.offset); }
+  void part(list_producers&) { parts(); }
 
   void part(peer_hello& m) { parts(m.plain, m.tls, m.rack, m.wants_reply); }
   void part(peer_goodbye&) { parts(); }
   void part(peer_partition_call& m) { parts(m.vhost, m.name, m.mailbox.value, m.request); }
   void part(partition_answer& m) {
-    parts(m.error, m.offset, m.timestamp, m.start, m.end, m.epoch, m.batches);
+    untagged(m.error, m.offset, m.timestamp, m.start, m.end, m.epoch, m.batches);
+    if (wire_.is_reading()) m.stable = m.end;
+    tagged(m.stable, m.aborted, m.producers);
   }
   void part(peer_growth&) { parts(); }
   void part(peer_unwatch& m) { parts(m.numbers); }
-  void part(peer_request& m) { parts(m.vhost, m.user, m.host, m.bytes); }
+  void part(peer_request& m) {
+    untagged(m.vhost, m.user, m.host, m.bytes);
+    tagged(m.connection);
+  }
   void part(peer_response& m) { parts(m.bytes); }
 
   wire& wire_;

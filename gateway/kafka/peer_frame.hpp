@@ -35,11 +35,12 @@ struct peer_unwatch {
   std::vector<std::uint64_t> numbers{};
 };
 
-// A client's request to a consumer group, with its header.
+// A client's request to a coordinator, with its header.
 struct peer_request {
   std::string vhost{}, user{}, host{}, bytes{};
   // The encoded identity of an external user. `user` is then empty, so a node that ignores this field allows nothing.
   std::string external{};
+  std::uint64_t connection = 0;
 };
 
 struct peer_response {

@@ -55,6 +55,7 @@ void peer_service::serve(request_id id, peer_request& wanted) {
   auto vhost = hub_.server.node.find_vhost(wanted.vhost);
   if (in.error() != nullptr || !vhost) return hub_.peers.send(id.first, {id.second, peer_response{}});
   call_origin origin{wanted.user, wanted.host, std::move(vhost)};
+  origin.connection = wanted.connection;
   if (!wanted.external.empty()) origin.external = identity_of(wanted.external);
   if (origin.external) origin.granted = origin.external->permissions_in(wanted.vhost);
   call_owner& owner = *this;

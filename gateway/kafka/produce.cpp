@@ -2,9 +2,9 @@
 
 #include "broker/kafka/reader_threads.hpp"
 #include "broker/limits/quota_registry.hpp"
-#include "gateway/kafka/handlers.hpp"
 #include "gateway/kafka/hub.hpp"
 #include "gateway/kafka/partitions.hpp"
+#include "gateway/kafka/transaction_access.hpp"
 #include "mailbox/kafka/record_batch.hpp"
 #include "mailbox/routing/topics.hpp"
 
@@ -40,10 +40,13 @@ std::vector<batch_verdict> check_some(std::span<unchecked_batch> batches, std::i
   return verdicts;
 }
 
-std::optional<failure> check_produce(const call& c, const produce_request& request) {
+std::optional<failure> check_produce(call& c, const produce_request& request) {
   if (c.version() < 3) return failure{error_code::unsupported_version};
-  if (request.transactional_id)
-    return failure{error_code::transactional_id_authorization_failed, "transactions are not supported"};
+  if (auto no =
+          request.transactional_id ? check_transactional_id(c, *request.transactional_id) : std::nullopt) {
+    if (no->code == error_code::coordinator_not_available) no->code = error_code::not_leader;
+    return no;
+  }
   if (request.acks < -1 || request.acks > 1)
     return failure{error_code::invalid_required_acks, "acks must be -1, 0 or 1"};
   return std::nullopt;
@@ -59,6 +62,7 @@ public:
 
   void start(const produce_request& request, std::string_view blocked_by) {
     wants_response_ = request.acks != 0;
+    has_transactional_id_ = request.transactional_id.has_value();
     const auto invalid = check_produce(call_, request);
     response_.topics.reserve(request.topics.size());
     for (const auto& topic : request.topics) {
@@ -147,6 +151,9 @@ private:
     }
     auto& batch = std::get<envelope_ptr>(verdict);
     const auto header = header_of(batch->body());
+    if (header.is_transactional() && !has_transactional_id_)
+      return refuse(*to.result,
+                    {error_code::invalid_record, "a transactional batch needs a transactional id"});
     charge(static_cast<std::uint64_t>(header.count), batch->body().size());
     ++unanswered_;
     auto then = call_.later<partition_answer>(
@@ -225,7 +232,7 @@ private:
   produce_response response_;
   std::size_t checked_ = 0, unanswered_ = 0, invalid_records_ = 0;
   std::uint64_t admitted_records_ = 1;  // The request's admission has already used this much of a rate quota.
-  bool wants_response_ = true;
+  bool wants_response_ = true, has_transactional_id_ = false;
   bool has_bomb_ = false;  // A batch decompresses beyond the limit. No later one is checked.
 };
 
@@ -233,13 +240,6 @@ private:
 
 void produce(call& c, const produce_request& request, const produce_admission& admission) {
   c.keep<produce_run>(c, admission).start(request, admission.blocked_by);
-}
-
-void handle(call& c, init_producer_id_request& request) {
-  if (request.transactional_id)
-    return c.respond(init_producer_id_response{.error = error_code::transactional_id_authorization_failed});
-  c.respond(init_producer_id_response{.producer_id = static_cast<std::int64_t>(random_62_bits()),
-                                      .producer_epoch = 0});
 }
 
 }  // namespace posthorn::kafka

@@ -153,6 +153,7 @@ std::optional<gateway::open_refusal> session::open(const std::string& vhost) {
 
 void session::enter_open() {
   origin_ = {broker_.user(), host_of_peer(client_.peer()), broker_.vhost()};
+  origin_.connection = random_62_bits();
   if (const auto& who = broker_.external(); !uses_registry(who.get())) {
     origin_.external = who;
     origin_.granted = who->permissions_in(origin_.vhost->name());

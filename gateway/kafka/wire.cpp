@@ -115,14 +115,22 @@ std::optional<std::size_t> wire::length(std::optional<std::size_t> value, length
   return size;
 }
 
-void wire::tags() {
-  if (!is_flexible_) return;
-  auto count = varint(0);
-  if (count > elements_left_) return fail("it has too many tagged fields");
-  for (elements_left_ -= count; count != 0 && error_ == nullptr; --count) {
-    varint(0);
-    raw({}, varint(0));
+void wire::tags() { tags({}); }
+
+std::string_view wire::tags(std::string_view first) {
+  if (!is_flexible_) return {};
+  auto count = varint(first.empty() ? 0 : 1);
+  if (is_reading()) {
+    if (count > elements_left_) fail("it has too many tagged fields");
+    elements_left_ -= std::min<std::size_t>(count, elements_left_);
   }
+  std::string_view found;
+  for (; count != 0 && error_ == nullptr; --count) {
+    const auto tag = varint(0);
+    const auto value = raw(first, varint(static_cast<std::uint32_t>(first.size())));
+    if (tag == 0) found = value;
+  }
+  return found;
 }
 
 void transfer(wire& w, bool& value) { transfer_integer(w, value); }

@@ -67,6 +67,8 @@ public:
   std::string_view raw(std::string_view value, std::size_t size);
   // Skips the tagged fields at the end of a structure, or writes that there are none.
   void tags();
+  // The same with one field, whose tag is 0. A reader returns an empty view if it is missing.
+  std::string_view tags(std::string_view first);
 
 private:
   std::uint32_t varint(std::uint32_t value);
