@@ -34,6 +34,7 @@ broker = static_library('broker',
   'transactions/journal_transactions.cpp', 'transactions/local_part.cpp', 'transactions/open_decisions.cpp',
   'transactions/participant.cpp', 'transactions/running_commit.cpp', 'transactions/serial_executor.cpp',
   'transactions/transaction_manager.cpp',
+  'kafka/held_replies.cpp', 'kafka/transaction_calls.cpp', 'kafka/transaction_monitor.cpp',
   override_options: hot_code, cpp_pch: caf_pch, kwargs: broker_settings)
 broker_cold = static_library('broker_cold',
   'broker_access.cpp', 'broker_metrics.cpp', 'broker_problems.cpp', 'auth/access_token.cpp', 'auth/jwks_cache.cpp',
