@@ -26,7 +26,7 @@ public:
     const std::lock_guard guard{mutex_};
     if (waiting_.empty()) {
       if (pass_on(batch)) return true;
-      vhost->post(import_topology{{declaration()},
+      vhost->post(import_topology{{scheduler_declaration()},
                                   [self = shared_from_this()](const auto&) { self->on_declared(); }});
     }
     waiting_.push_back(std::move(batch));
@@ -34,24 +34,13 @@ public:
   }
 
 private:
-  static declare_exchange declaration() {
-    std::string arguments;
-    encode_table({{"x-delayed-type", field_value::of_string("direct")}}, arguments);
-    return {.name = std::string{scheduler_exchange},
-            .type = std::string{delayed_exchange_type},
-            .durable = true,
-            .internal = true,
-            .arguments = arguments.substr(sizeof(std::uint32_t))};
-  }
-
   // Returns false, and leaves the batch as it is, if there is no scheduler.
   bool pass_on(publish_batch& batch) {
     const auto vhost = vhost_.lock();
-    const auto where = vhost ? vhost->snapshot() : nullptr;
-    const auto* exchange = where ? where->find_exchange(scheduler_exchange) : nullptr;
-    if (exchange == nullptr || !is_scheduler(exchange->definition) || !exchange->own_mailbox) return false;
+    const auto scheduler = vhost ? find_scheduler(*vhost) : nullptr;
+    if (!scheduler) return false;
     node_.counters.scheduled->inc(static_cast<std::int64_t>(batch.messages.size()));
-    port_of(*exchange->own_mailbox).post(std::move(batch));
+    port_of(*scheduler).post(std::move(batch));
     return true;
   }
 
@@ -76,6 +65,22 @@ bool is_scheduler(const exchange_definition& exchange) noexcept {
          exchange.internal && !exchange.auto_delete;
 }
 
+declare_exchange scheduler_declaration() {
+  std::string arguments;
+  encode_table({{"x-delayed-type", field_value::of_string("direct")}}, arguments);
+  return {.name = std::string{scheduler_exchange},
+          .type = std::string{delayed_exchange_type},
+          .durable = true,
+          .internal = true,
+          .arguments = arguments.substr(sizeof(std::uint32_t))};
+}
+
+queue_ptr find_scheduler(const vhost_port& vhost) {
+  const auto where = vhost.snapshot();
+  const auto* const exchange = where->find_exchange(scheduler_exchange);
+  return exchange != nullptr && is_scheduler(exchange->definition) ? exchange->own_mailbox : nullptr;
+}
+
 std::optional<refusal> route_scheduled(const node_context& node, const vhost_port& vhost,
                                        std::vector<queue_ptr>& out) {
   if (!node.members_support_gateways()) return node_context::needs_upgrade("scheduled delivery");
@@ -88,6 +93,10 @@ std::optional<refusal> route_scheduled(const node_context& node, const vhost_por
   }
   out.push_back(vhost.scheduler);
   return std::nullopt;
+}
+
+bool is_scheduler_entry(const queue_definition& queue) noexcept {
+  return port_of(queue).is_forwarding_port() && queue.name == scheduler_exchange;
 }
 
 queue_ptr make_scheduler_entry(node_context& node, const std::shared_ptr<vhost_port>& vhost) {

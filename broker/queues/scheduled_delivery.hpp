@@ -17,6 +17,9 @@ namespace posthorn {
 inline constexpr std::string_view scheduler_exchange = "posthorn.scheduled";
 // Returns false for another kind of exchange that a client has declared under that name.
 [[nodiscard]] bool is_scheduler(const exchange_definition& exchange) noexcept;
+[[nodiscard]] declare_exchange scheduler_declaration();
+// Returns the scheduler's mailbox, or null if it is not declared.
+[[nodiscard]] queue_ptr find_scheduler(const vhost_port& vhost);
 
 [[nodiscard]] inline bool is_scheduled(std::span<const std::byte> properties) {
   return has_headers(properties) && scheduled_delay_of(properties) > 0;
@@ -28,5 +31,6 @@ inline constexpr std::string_view scheduler_exchange = "posthorn.scheduled";
 
 // Makes that destination, a pseudo queue with a forwarding port.
 [[nodiscard]] queue_ptr make_scheduler_entry(node_context& node, const std::shared_ptr<vhost_port>& vhost);
+[[nodiscard]] bool is_scheduler_entry(const queue_definition& queue) noexcept;
 
 }  // namespace posthorn

@@ -5,7 +5,7 @@
 #include <algorithm>
 #include <utility>
 
-namespace posthorn::queue_transactions {
+namespace posthorn::two_phase_commit {
 
 client_commits::client_commits(node_context& node, serial_executor& jobs) : node_{node}, jobs_{jobs} {
   auto& registry = node.system.metrics();
@@ -61,4 +61,4 @@ void client_commits::count(transaction_outcome outcome, std::chrono::steady_cloc
   durations_->observe(std::chrono::duration<double>{std::chrono::steady_clock::now() - began_at}.count());
 }
 
-}  // namespace posthorn::queue_transactions
+}  // namespace posthorn::two_phase_commit

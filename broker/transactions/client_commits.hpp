@@ -14,7 +14,7 @@
 #include <memory>
 #include <vector>
 
-namespace posthorn::queue_transactions {
+namespace posthorn::two_phase_commit {
 
 class client_commits {
 public:
@@ -45,4 +45,4 @@ private:
   caf::telemetry::dbl_histogram* durations_ = nullptr;
 };
 
-}  // namespace posthorn::queue_transactions
+}  // namespace posthorn::two_phase_commit

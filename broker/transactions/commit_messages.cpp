@@ -5,7 +5,7 @@
 #include <utility>
 #include <variant>
 
-namespace posthorn::queue_transactions {
+namespace posthorn::two_phase_commit {
 
 namespace {
 
@@ -95,4 +95,4 @@ result<commit_reply> decode_reply(std::string_view bytes) {
   return out;
 }
 
-}  // namespace posthorn::queue_transactions
+}  // namespace posthorn::two_phase_commit

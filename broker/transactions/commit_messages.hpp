@@ -15,7 +15,7 @@
 #include <string_view>
 #include <vector>
 
-namespace posthorn::queue_transactions {
+namespace posthorn::two_phase_commit {
 
 // The values of both enumerations travel between nodes.
 enum class commit_step : std::uint8_t {
@@ -62,4 +62,4 @@ struct commit_reply {
 [[nodiscard]] std::string encode_reply(const commit_reply& reply);
 [[nodiscard]] result<commit_reply> decode_reply(std::string_view bytes);
 
-}  // namespace posthorn::queue_transactions
+}  // namespace posthorn::two_phase_commit

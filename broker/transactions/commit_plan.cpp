@@ -1,15 +1,17 @@
 #include "broker/transactions/commit_plan.hpp"
 
 #include "broker/interfaces/actor_names.hpp"
+#include "broker/interfaces/catalog_port.hpp"
 #include "broker/interfaces/leader_calls.hpp"
 #include "broker/publishing/publish_path.hpp"
 #include "broker/queues/queue_port.hpp"
+#include "broker/queues/scheduled_delivery.hpp"
 
 #include <algorithm>
 #include <tuple>
 #include <utility>
 
-namespace posthorn::queue_transactions {
+namespace posthorn::two_phase_commit {
 
 namespace {
 
@@ -30,7 +32,15 @@ void add_source_share(journal_shares& shares, transaction_work::source& source) 
   share.request->part.queues.push_back({port.id, port.origin->name, std::move(source.answers)});
 }
 
-// Returns false for an actor whose kind is unknown.
+void address_to_scheduler(node_context& node, const std::string& vhost, transaction_work::target& target) {
+  const auto host = node.access->follow.find_vhost(vhost);
+  auto scheduler = host ? find_scheduler(*host) : nullptr;
+  if (!scheduler) return;
+  target.queue = std::move(scheduler);
+  node.counters.scheduled->inc(std::ssize(target.messages));
+}
+
+// Returns false for an actor whose kind is unknown, and for a scheduler that could not be declared.
 bool add_target_share(node_context& node, journal_shares& shares, transaction_work::target& target) {
   if (target.messages.empty()) return true;
   auto port = receiving_port(node, *target.queue);
@@ -82,8 +92,9 @@ std::variant<commit_plan, refusal> plan_commit(node_context& node, transaction_w
   journal_shares shares;
   for (auto& one : work.sources) add_source_share(shares, one);
   for (auto& one : work.targets) {
+    if (is_scheduler_entry(*one.queue)) address_to_scheduler(node, work.vhost, one);
     if (!add_target_share(node, shares, one))
-      return refusal{refusal::kind::precondition_failed, "no program runs actor '" + one.queue->name + "'"};
+      return refusal{refusal::kind::precondition_failed, port_of(*one.queue).described + " is not available"};
   }
   if (auto excess = check_commit_limits(shares)) return std::move(*excess);
   if (shares.empty()) shares.try_emplace(journal_key{{}, node.number});
@@ -103,4 +114,4 @@ std::variant<commit_plan, refusal> plan_commit(node_context& node, transaction_w
   return out;
 }
 
-}  // namespace posthorn::queue_transactions
+}  // namespace posthorn::two_phase_commit

@@ -10,7 +10,7 @@
 #include <map>
 #include <variant>
 
-namespace posthorn::queue_transactions {
+namespace posthorn::two_phase_commit {
 
 // A message counts once for each of its targets.
 inline constexpr std::size_t commit_size_max = std::size_t{256} << 20U;
@@ -25,4 +25,4 @@ struct commit_plan {
 
 [[nodiscard]] std::variant<commit_plan, refusal> plan_commit(node_context& node, transaction_work work);
 
-}  // namespace posthorn::queue_transactions
+}  // namespace posthorn::two_phase_commit

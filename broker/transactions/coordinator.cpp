@@ -5,7 +5,7 @@
 
 #include <algorithm>
 
-namespace posthorn::queue_transactions {
+namespace posthorn::two_phase_commit {
 
 namespace {
 
@@ -134,8 +134,7 @@ void coordinator::add_publishes(attempt& of, const port_list& targets, outgoing&
     const auto& target = of.request->targets[i];
     auto port = targets[i];
     // An actor that has just fallen asleep wakes with another port. A deleted queue counts as done [amqp 26].
-    while (port &&
-           !batch.add_in_order(in_.writes, *port, target.messages, {}, now, reservations[target.id])) {
+    while (port && !batch.add_in_order(in_.writes, *port, target.messages, {}, now, reservations[port->id])) {
       auto next = in_.find(of.request->part.vhost, target.id, target.name).port;
       port = next != port ? std::move(next) : nullptr;
     }
@@ -231,4 +230,4 @@ void coordinator::on_tick() {
   }
 }
 
-}  // namespace posthorn::queue_transactions
+}  // namespace posthorn::two_phase_commit

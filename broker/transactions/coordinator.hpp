@@ -17,7 +17,7 @@
 #include <utility>
 #include <vector>
 
-namespace posthorn::queue_transactions {
+namespace posthorn::two_phase_commit {
 
 class coordinator {
 public:
@@ -76,4 +76,4 @@ private:
   std::uint64_t last_reply_ = 0;
 };
 
-}  // namespace posthorn::queue_transactions
+}  // namespace posthorn::two_phase_commit

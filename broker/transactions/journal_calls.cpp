@@ -9,7 +9,7 @@
 #include <algorithm>
 #include <utility>
 
-namespace posthorn::queue_transactions {
+namespace posthorn::two_phase_commit {
 
 namespace {
 
@@ -98,4 +98,4 @@ std::string describe_journal(const node_context& node, journal_key which) {
   return "node " + (name.empty() ? std::to_string(which.node.value) : "'" + name + "'");
 }
 
-}  // namespace posthorn::queue_transactions
+}  // namespace posthorn::two_phase_commit

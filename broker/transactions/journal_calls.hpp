@@ -10,7 +10,7 @@
 #include <memory>
 #include <string>
 
-namespace posthorn::queue_transactions {
+namespace posthorn::two_phase_commit {
 
 using request_ptr = std::shared_ptr<commit_request>;  // A request is not changed after it was sent.
 using reply_handler = std::function<void(const commit_reply&)>;
@@ -29,4 +29,4 @@ void call_journal(node_context& node, journal_key to, const request_ptr& request
 [[nodiscard]] bool is_journal_splitting(const node_context& node, journal_key which);
 [[nodiscard]] std::string describe_journal(const node_context& node, journal_key which);
 
-}  // namespace posthorn::queue_transactions
+}  // namespace posthorn::two_phase_commit

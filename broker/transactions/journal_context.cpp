@@ -12,7 +12,7 @@
 #include <algorithm>
 #include <array>
 
-namespace posthorn::queue_transactions {
+namespace posthorn::two_phase_commit {
 
 namespace {
 
@@ -139,4 +139,4 @@ void journal_context::append_listed(std::vector<transaction_record>& out) const 
   for (const auto& [name, record] : records_) out.push_back(record);
 }
 
-}  // namespace posthorn::queue_transactions
+}  // namespace posthorn::two_phase_commit

@@ -16,7 +16,7 @@
 #include <utility>
 #include <vector>
 
-namespace posthorn::queue_transactions {
+namespace posthorn::two_phase_commit {
 
 using hold_ptr = std::shared_ptr<transaction_hold>;
 
@@ -74,4 +74,4 @@ private:
   std::map<std::string, transaction_record> records_;
 };
 
-}  // namespace posthorn::queue_transactions
+}  // namespace posthorn::two_phase_commit

@@ -6,7 +6,7 @@
 #include <chrono>
 #include <variant>
 
-namespace posthorn::queue_transactions {
+namespace posthorn::two_phase_commit {
 
 result<void> journal_transactions::restore() {
   in_.owner = weak_from_this();
@@ -70,4 +70,4 @@ void journal_transactions::on_tick() {
   resume();
 }
 
-}  // namespace posthorn::queue_transactions
+}  // namespace posthorn::two_phase_commit

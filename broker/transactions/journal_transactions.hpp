@@ -9,7 +9,7 @@
 #include <utility>
 #include <vector>
 
-namespace posthorn::queue_transactions {
+namespace posthorn::two_phase_commit {
 
 class journal_transactions : public std::enable_shared_from_this<journal_transactions> {
 public:
@@ -37,4 +37,4 @@ private:
   bool was_open_ = false, is_ticking_ = false;
 };
 
-}  // namespace posthorn::queue_transactions
+}  // namespace posthorn::two_phase_commit

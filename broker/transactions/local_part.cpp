@@ -5,7 +5,7 @@
 #include <algorithm>
 #include <utility>
 
-namespace posthorn::queue_transactions {
+namespace posthorn::two_phase_commit {
 
 namespace {
 
@@ -14,15 +14,6 @@ using hold_stage = transaction_hold::stage;
 bool has_only_acks(const transaction_hold& hold) {
   return std::all_of(hold.answers.begin(), hold.answers.end(),
                      [](const held_answer& one) { return one.how == outcome::acknowledged; });
-}
-
-// An actor reserves nothing, so concurrent transactions may together exceed its limit.
-bool overflows_actor(const queue_port& actor, const commit_target& target) {
-  const auto rules = actor.rules();
-  std::uint64_t size = actor.ready_size;
-  for (const auto one : target.sizes) size += one.body;
-  return (rules->length_max && actor.ready + target.sizes.size() > *rules->length_max) ||
-         (rules->size_max && size > *rules->size_max);
 }
 
 }  // namespace
@@ -118,12 +109,8 @@ std::optional<commit_reply> local_part::add_target(const commit_target& target) 
   if (port.is_stopped || port.content == queue_port::content_state::damaged)
     return refusal_reply(port.described + " has stopped: see 'posthorn status'");
   if (port.stream || port.exchange || !rejects_overflow(port)) return std::nullopt;
-  if (port.path.empty()) {
-    auto& incoming = share_of(found.port).hold->incoming;
-    incoming.insert(incoming.end(), target.sizes.begin(), target.sizes.end());
-  } else if (overflows_actor(port, target)) {
-    return refusal_reply("the mailbox of " + port.described + " is full");
-  }
+  auto& incoming = share_of(found.port).hold->incoming;
+  incoming.insert(incoming.end(), target.sizes.begin(), target.sizes.end());
   return std::nullopt;
 }
 
@@ -224,4 +211,4 @@ void local_part::abort() {
   }
 }
 
-}  // namespace posthorn::queue_transactions
+}  // namespace posthorn::two_phase_commit

@@ -12,7 +12,7 @@
 #include <string>
 #include <vector>
 
-namespace posthorn::queue_transactions {
+namespace posthorn::two_phase_commit {
 
 // Returns the reply that ends the request, or nullopt if the mailbox is usable or deleted [amqp 26].
 [[nodiscard]] std::optional<commit_reply> obstacle_of(const found_mailbox& found, const std::string& name);
@@ -72,4 +72,4 @@ private:
   std::function<void()> when_applied_;
 };
 
-}  // namespace posthorn::queue_transactions
+}  // namespace posthorn::two_phase_commit

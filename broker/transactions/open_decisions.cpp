@@ -4,7 +4,7 @@
 
 #include <utility>
 
-namespace posthorn::queue_transactions {
+namespace posthorn::two_phase_commit {
 
 void open_decisions::add(const decision_record& record) {
   all_.emplace(record.id, decision{record, in_.node.now()});
@@ -49,4 +49,4 @@ void open_decisions::on_reply(const transaction_id& id, journal_key from, const 
   for (const auto& then : gone.mapped().waiters) then();
 }
 
-}  // namespace posthorn::queue_transactions
+}  // namespace posthorn::two_phase_commit

@@ -11,7 +11,7 @@
 #include <set>
 #include <vector>
 
-namespace posthorn::queue_transactions {
+namespace posthorn::two_phase_commit {
 
 class open_decisions {
 public:
@@ -40,4 +40,4 @@ private:
   std::map<transaction_id, decision> all_;
 };
 
-}  // namespace posthorn::queue_transactions
+}  // namespace posthorn::two_phase_commit

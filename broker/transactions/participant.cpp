@@ -7,7 +7,7 @@
 #include <string>
 #include <utility>
 
-namespace posthorn::queue_transactions {
+namespace posthorn::two_phase_commit {
 
 namespace {
 
@@ -237,4 +237,4 @@ void participant::on_tick() {
   }
 }
 
-}  // namespace posthorn::queue_transactions
+}  // namespace posthorn::two_phase_commit

@@ -14,7 +14,7 @@
 #include <memory>
 #include <vector>
 
-namespace posthorn::queue_transactions {
+namespace posthorn::two_phase_commit {
 
 // A journal has up to this many parts, and as many decisions.
 inline constexpr std::size_t unfinished_count_max = 16'384;
@@ -83,4 +83,4 @@ private:
   std::map<transaction_id, reservation> reservations_;
 };
 
-}  // namespace posthorn::queue_transactions
+}  // namespace posthorn::two_phase_commit

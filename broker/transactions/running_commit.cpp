@@ -4,7 +4,7 @@
 
 #include <utility>
 
-namespace posthorn::queue_transactions {
+namespace posthorn::two_phase_commit {
 
 namespace {
 
@@ -123,4 +123,4 @@ refusal running_commit::unreachable(journal_key which) const {
           describe_journal(node_, which) + " is not available: see 'posthorn cluster status'"};
 }
 
-}  // namespace posthorn::queue_transactions
+}  // namespace posthorn::two_phase_commit

@@ -17,7 +17,7 @@
 #include <memory>
 #include <optional>
 
-namespace posthorn::queue_transactions {
+namespace posthorn::two_phase_commit {
 
 class running_commit : public std::enable_shared_from_this<running_commit> {
 public:
@@ -55,4 +55,4 @@ private:
   bool is_in_doubt_ = false;  // A `decide` without a reply may take effect at any time.
 };
 
-}  // namespace posthorn::queue_transactions
+}  // namespace posthorn::two_phase_commit

@@ -7,7 +7,7 @@
 
 #include <caf/action.hpp>
 
-namespace posthorn::queue_transactions {
+namespace posthorn::two_phase_commit {
 
 void serial_executor::post(job work, bool is_slow) {
   std::unique_lock held{mutex_};
@@ -71,4 +71,4 @@ bool serial_executor::run(const job& work) noexcept {
   return true;
 }
 
-}  // namespace posthorn::queue_transactions
+}  // namespace posthorn::two_phase_commit

@@ -17,7 +17,7 @@ namespace posthorn {
 struct node_context;
 }
 
-namespace posthorn::queue_transactions {
+namespace posthorn::two_phase_commit {
 
 class serial_executor : public std::enable_shared_from_this<serial_executor> {
 public:
@@ -57,4 +57,4 @@ private:
   bool has_runner_ = false, is_stopped_ = false;
 };
 
-}  // namespace posthorn::queue_transactions
+}  // namespace posthorn::two_phase_commit

@@ -1,7 +1,9 @@
 #include "broker/transactions/transaction_manager.hpp"
 
 #include "broker/interfaces/actor_names.hpp"
+#include "broker/interfaces/catalog_port.hpp"
 #include "broker/interfaces/leader_calls.hpp"
+#include "broker/queues/scheduled_delivery.hpp"
 #include "broker/queues/stateful_exchange.hpp"
 #include "broker/transactions/client_commits.hpp"
 #include "broker/transactions/journal_transactions.hpp"
@@ -14,7 +16,7 @@
 
 namespace posthorn {
 
-namespace queue_transactions {
+namespace two_phase_commit {
 namespace {
 
 // Reports `unknown` if it is dropped first, as when a leader's term ends.
@@ -62,13 +64,20 @@ public:
   [[nodiscard]] bool takes(const queue_definition& queue) const override {
     if (queue.of_actor) return !is_name_of_client(queue.name) && !is_name_of_router(queue.name);
     const auto& target = port_of(queue);
-    if (target.is_forwarding_port()) return false;
+    if (target.is_forwarding_port()) return is_scheduler_entry(queue);
     if (target.exchange) return target.delays && !deduplicates(*target.exchange);
     return !target.stream || target.rules()->stream.value_or(stream_rules{}).role == stream_role::plain;
   }
 
   void commit(transaction_work work, std::function<void(commit_result)> then) override {
-    commits_.commit(std::move(work), std::move(then));
+    const bool schedules =
+        std::ranges::any_of(work.targets, [](const auto& one) { return is_scheduler_entry(*one.queue); });
+    const auto vhost = schedules ? node_.access->follow.find_vhost(work.vhost) : nullptr;
+    if (!vhost || find_scheduler(*vhost)) return commits_.commit(std::move(work), std::move(then));
+    // The first scheduled message of a virtual host declares its scheduler.
+    vhost->post(import_topology{{scheduler_declaration()},
+                                jobs_->wrap([this, work = std::move(work), then = std::move(then)](
+                                                const auto&) { commits_.commit(work, then); })});
   }
 
   [[nodiscard]] std::vector<hold_ptr> holds_of(const journal& of, mailbox_id queue) override {
@@ -159,10 +168,10 @@ std::pair<std::int64_t, std::string> wait_of_record(const node_context& node,
 }
 
 }  // namespace
-}  // namespace queue_transactions
+}  // namespace two_phase_commit
 
 result<std::unique_ptr<transaction_manager>> transaction_manager::open(node_context& node) {
-  auto made = std::make_unique<queue_transactions::node_transactions>(node);
+  auto made = std::make_unique<two_phase_commit::node_transactions>(node);
   if (const auto added = made->add_journal(nullptr); !added) return added.error();
   return std::unique_ptr<transaction_manager>{std::move(made)};
 }
@@ -170,7 +179,7 @@ result<std::unique_ptr<transaction_manager>> transaction_manager::open(node_cont
 void find_stuck_transactions(const node_context& node, std::vector<problem>& out) {
   std::map<std::string, problem> by_reason;
   for (const auto& record : node.transaction_manager->unfinished()) {
-    const auto [since, reason] = queue_transactions::wait_of_record(node, record);
+    const auto [since, reason] = two_phase_commit::wait_of_record(node, record);
     const auto age = node.clock.cluster_time() - since;
     if (age < node.transaction_times.warn_after.count()) continue;
     const auto date = node.clock.date() - age;

@@ -15,7 +15,7 @@ namespace posthorn {
 
 namespace {
 
-using queue_transactions::describe_journal;
+using two_phase_commit::describe_journal;
 
 std::string queue_transaction_name(const transaction_id& id) {
   return std::to_string(id.node.value) + '.' + std::to_string(id.incarnation) + '.' +

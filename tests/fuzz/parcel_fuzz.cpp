@@ -13,7 +13,7 @@ namespace {
 
 // The input is also a reply of a commit, a request, and the lists after a request's valid beginning.
 void check_commit_messages(std::string_view input) {
-  using namespace posthorn::queue_transactions;
+  using namespace posthorn::two_phase_commit;
   using posthorn::fuzz::require;
   if (const auto reply = decode_reply(input)) require(encode_reply(*reply) == input, "a reply is unchanged");
   (void)decode_request(input, {});
