@@ -4,7 +4,7 @@
 #include "broker/queues/batch_encryption.hpp"
 #include "broker/queues/channel_limit.hpp"
 #include "broker/queues/link_parcels.hpp"
-#include "broker/queues/queue_transactions.hpp"
+#include "broker/queues/queue_holds.hpp"
 #include "broker/queues/recalled_requests.hpp"
 #include "broker/queues/removed_queue.hpp"
 #include "mailbox/queue/batch_annotations.hpp"

@@ -11,7 +11,7 @@
 #include "broker/queues/link_parcels.hpp"
 #include "broker/queues/mailbox_actor.hpp"
 #include "broker/queues/message_spans.hpp"
-#include "broker/queues/queue_transactions.hpp"
+#include "broker/queues/queue_holds.hpp"
 #include "broker/queues/recalled_requests.hpp"
 #include "broker/queues/share_queues.hpp"
 #include "broker/queues/succession.hpp"
@@ -354,9 +354,9 @@ private:
 
   // --- transactions ---
 
-  queue_transactions& transactions() {
+  queue_holds& transactions() {
     if (!transactions_) {
-      transactions_ = std::make_unique<queue_transactions>(queue_transactions::parts{
+      transactions_ = std::make_unique<queue_holds>(queue_holds::parts{
           port_, box_, reader(), [this](consumer_id holder, const held_answer& a) { apply(holder, a); },
           [this](std::function<void()> then) { when_erased(std::move(then)); }});
     }
@@ -803,7 +803,7 @@ private:
   std::unique_ptr<leader_requests> requests_;     // null: the queue is not replicated
   // A replicated queue with a delivery limit keeps this until its claims come.
   std::unique_ptr<recovered_mailbox> recovered_;
-  std::unique_ptr<queue_transactions> transactions_;  // null until a transaction answers a message
+  std::unique_ptr<queue_holds> transactions_;  // null until a transaction answers a message
   bool has_restored_transactions_ = false;
   std::optional<consumer_id> exclusive_consumer_;
   std::vector<consumer_id> late_;        // whose time for an answer is over, in this run

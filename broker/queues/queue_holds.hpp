@@ -21,7 +21,7 @@ namespace posthorn {
 [[nodiscard]] std::optional<transaction_hold::granted> admit_publishes(queue_port& port, mailbox& box,
                                                                        transaction_hold& hold);
 
-class queue_transactions {
+class queue_holds {
 public:
   using hold_ptr = std::shared_ptr<transaction_hold>;
   struct parts {
@@ -32,7 +32,7 @@ public:
     std::function<void(std::function<void()>)> when_erased;
   };
 
-  explicit queue_transactions(parts with) : with_{std::move(with)} {}
+  explicit queue_holds(parts with) : with_{std::move(with)} {}
 
   // Locks the messages of prepared transactions. Call it before any consumer gets or claims a message.
   void restore(const std::vector<hold_ptr>& holds, effects& out);

@@ -9,7 +9,7 @@
 #include <catch2/catch_test_macros.hpp>
 #include <catch2/generators/catch_generators.hpp>
 
-namespace queue_transactions_test {
+namespace queue_holds_test {
 
 using namespace posthorn;
 using namespace posthorn::probed;
@@ -211,4 +211,4 @@ TEST_CASE("a stream shows nothing after a transaction until that is written or d
   CHECK(bodies_of(b.taken()) == (is_written ? texts{"a", "b"} : texts{"b"}));
 }
 
-}  // namespace queue_transactions_test
+}  // namespace queue_holds_test

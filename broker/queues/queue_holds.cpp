@@ -1,4 +1,4 @@
-#include "broker/queues/queue_transactions.hpp"
+#include "broker/queues/queue_holds.hpp"
 
 #include "mailbox/queue/sequence_set.hpp"
 
@@ -46,11 +46,11 @@ std::optional<transaction_hold::granted> admit_publishes(queue_port& port, mailb
   return transaction_hold::granted{{}, reserve_admitted(port, hold.incoming.size(), size)};
 }
 
-std::vector<queue_transactions::active_hold>::iterator queue_transactions::find(const hold_ptr& hold) {
+std::vector<queue_holds::active_hold>::iterator queue_holds::find(const hold_ptr& hold) {
   return std::ranges::find(active_, hold, &active_hold::hold);
 }
 
-void queue_transactions::restore(const std::vector<hold_ptr>& holds, effects& out) {
+void queue_holds::restore(const std::vector<hold_ptr>& holds, effects& out) {
   for (const auto& hold : holds) {
     const hold_stage now = hold->is;
     if (now == hold_stage::recorded || now == hold_stage::applying) lock_again(hold);
@@ -60,7 +60,7 @@ void queue_transactions::restore(const std::vector<hold_ptr>& holds, effects& ou
   }
 }
 
-void queue_transactions::on_changed(const hold_ptr& hold, effects& out) {
+void queue_holds::on_changed(const hold_ptr& hold, effects& out) {
   const hold_stage now = hold->is;
   auto found = find(hold);
   if (found == active_.end()) {
@@ -79,7 +79,7 @@ void queue_transactions::on_changed(const hold_ptr& hold, effects& out) {
   active_.erase(found);
 }
 
-void queue_transactions::open(const hold_ptr& hold) {
+void queue_holds::open(const hold_ptr& hold) {
   auto grant = admit_publishes(with_.port, with_.box, *hold);
   if (!grant) return;
   auto locked = with_.box.lock(hold->answers);
@@ -92,12 +92,12 @@ void queue_transactions::open(const hold_ptr& hold) {
   active_.push_back({hold, phase::granting, false, locked->last_unwritten, std::move(*grant)});
 }
 
-void queue_transactions::lock_again(const hold_ptr& hold) {
+void queue_holds::lock_again(const hold_ptr& hold) {
   with_.box.lock_ready(answered_in(*hold).ranges(), with_.read, with_.port.origin->node.now());
   active_.push_back({hold, phase::held, true});
 }
 
-void queue_transactions::apply(active_hold& one) {
+void queue_holds::apply(active_hold& one) {
   for (const auto& answer : one.hold->answers) {
     for (const auto holder : {answer.holder, mailbox::detached_holder}) {
       with_.box.unlock(holder, answer.which);
@@ -108,7 +108,7 @@ void queue_transactions::apply(active_hold& one) {
   with_.when_erased([this, hold = one.hold] { find(hold)->is = phase::applied; });
 }
 
-void queue_transactions::forget(active_hold& one, effects& out) const {
+void queue_holds::forget(active_hold& one, effects& out) const {
   for (const auto& answer : one.hold->answers) {
     for (const auto holder : {answer.holder, mailbox::detached_holder})
       with_.box.forget_locked(holder, answer.which, out);
@@ -116,7 +116,7 @@ void queue_transactions::forget(active_hold& one, effects& out) const {
   one.is = phase::applied;
 }
 
-void queue_transactions::abort(const active_hold& one, effects& out) const {
+void queue_holds::abort(const active_hold& one, effects& out) const {
   auto freed = answered_in(*one.hold);
   if (one.is_restored) {
     // The record of an aborted transaction can survive a crash beside a later one for the same message.
@@ -131,7 +131,7 @@ void queue_transactions::abort(const active_hold& one, effects& out) const {
   with_.box.give_back(mailbox::detached_holder, ranges, out, blame::no, with_.port.origin->node.now());
 }
 
-void queue_transactions::notify() {
+void queue_holds::notify() {
   for (auto& one : active_) {
     // An erasure must not reach the journal before its message.
     if (one.is == phase::granting && one.last_unwritten < with_.box.first_unwritten()) {
@@ -143,20 +143,20 @@ void queue_transactions::notify() {
   std::erase_if(active_, [](const active_hold& one) { return one.is == phase::applied; });
 }
 
-void queue_transactions::reject_all(const refusal& why) {
+void queue_holds::reject_all(const refusal& why) {
   for (auto& one : active_) {
     one.grant = {};
     one.hold->reject(why);
   }
 }
 
-bool queue_transactions::awaits_write() const noexcept {
+bool queue_holds::awaits_write() const noexcept {
   return std::ranges::any_of(active_, [this](const active_hold& one) {
     return one.is == phase::granting && with_.box.first_unwritten() <= one.last_unwritten;
   });
 }
 
-bool queue_transactions::has_sealed() const noexcept {
+bool queue_holds::has_sealed() const noexcept {
   return std::ranges::any_of(active_,
                              [](const active_hold& one) { return one.hold->is == hold_stage::sealed; });
 }
