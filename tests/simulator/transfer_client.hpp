@@ -139,6 +139,7 @@ private:
     for (const auto& name : record->plan.targets) {
       auto& to = work.targets.emplace_back();
       to.queue = name == audited_queue ? node_.context().actors->definition_of("auditor/1") : find(name);
+      if (!node_.context().transaction_manager->takes(*to.queue)) time_.fail("each target takes part", name);
       for (const auto entry : record->entries()) to.messages.push_back(numbered(to.queue->name, entry));
     }
     node_.context().transaction_manager->commit(std::move(work), [this, token](const commit_result& how) {

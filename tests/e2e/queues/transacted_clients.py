@@ -19,7 +19,10 @@ WITHIN = 60.0
 
 
 def _failure(text):
-    return UNKNOWN if "unknown" in text else REFUSED
+    if "the outcome of the transaction is unknown" in text:
+        return UNKNOWN
+    require("was rolled back" in text or "partial tx completion" in text, text)
+    return REFUSED
 
 
 class amqp091_session:
@@ -64,8 +67,6 @@ class amqp10_session:
         self.id = self.discharge = None
 
     def begin(self):
-        backlog = self.session.connection.backlog
-        backlog[:] = [each for each in backlog if each.kind != "flow"]
         declared = self.controller.send(make("declare"))
         require(declared.kind == "declared", str(declared))
         self.id = declared.txn_id

@@ -129,6 +129,18 @@ def test_deliveries_that_a_failure_has_dropped_do_not_use_up_a_channel(t):
     equal(len(inject.thrown()), 1, "exceptions")
 
 
+def test_an_exception_after_the_decision_does_not_undo_a_commit(t):
+    node, inject = faulty(t)
+    channel, worker = confirming(node), node.connect().channel()
+    equal([answer_to(channel, body) for body in (b"first", b"second")], ["basic.ack"] * 2)
+    worker.call("tx.select")
+    worker.send("basic.ack", delivery_tag=worker.get("work").delivery_tag)
+    inject.throw("mailbox.answered", WORK)
+    worker.call("tx.commit")
+    poll("the queue fails", inject.thrown)
+    equal(channel.get("work").body, b"second")
+
+
 def test_a_transaction_does_not_commit_an_acknowledgement_that_was_lost(t):
     node, inject = faulty(t)
     channel, worker = confirming(node), node.connect().channel()

@@ -1,16 +1,20 @@
 """Transactions over the queues of several nodes and Raft groups: docs/transactions.md."""
-from atomic_commits import refuse_five_commits_in_each_protocol
+import json
+
 from amqp10_transactions import transaction
-from behaviours_stage import open_channel
+from atomic_commits import refuse_five_commits_in_each_protocol
+from behaviours_stage import get_soon, open_channel
 from cluster_backup import alone_with, back_up
 from cluster_harness import cluster
 from cluster_standby import add_standbys, start_following, wait_followed
+from cluster_turns import ledger_nodes, runner_of
 from harness import equal, poll, require, skip
 from older_release import upgrade
 from replicas import WITHIN, leader_of, wait_whole
 from stomp_clients import ready
 from transacted_clients import COMMITTED, REFUSED, UNKNOWN, amqp091_session, amqp10_session, begin_move, move
 from transfers import OPTIONS, REPLICATED, ROUTES, content, declare, transfers
+from turn_ledger import declare_turns, tell
 
 
 def loaded(t, group, routes=ROUTES):
@@ -44,6 +48,22 @@ def test_money_keeps_its_sum_through_kills_freezes_and_orderly_restarts(t):
 
 def test_a_refused_commit_leaves_nothing_in_any_group(t):
     refuse_five_commits_in_each_protocol(t, cluster(t, options=OPTIONS))
+
+
+def test_an_actor_runs_only_on_committed_messages(t):
+    group = ledger_nodes(t)
+    group.start()
+    for kind in ("first", "second"):
+        runner_of(group, kind)
+    declare_turns(group[0])
+    source, full = declare(group, "quorum-1-in", *[b"x"] * 6), declare(group, "full-2-out")
+    wait_whole(group)
+    for number in range(6):
+        session, is_refused = amqp091_session(ready(group[number // 2])), number % 2 == 0
+        tell(session.channel, "first/a", "Add", {"number": number})
+        equal(move(session, [source], [full] * is_refused), REFUSED if is_refused else COMMITTED)
+    reader = open_channel(t, group[0])
+    equal([json.loads(get_soon(reader, "turns", timeout=WITHIN).body)["number"] for _ in range(3)], [1, 3, 5])
 
 
 def test_a_waiting_commit_does_not_stall_other_sessions(t):
