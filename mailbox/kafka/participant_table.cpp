@@ -70,7 +70,9 @@ bool participant_entry::opens(const step_request& request) const noexcept {
 
 error_code participant_entry::admit(std::int16_t epoch) const noexcept {
   if (epoch < producer.epoch) return error_code::invalid_producer_epoch;
-  return open && open->opened.producer.epoch == epoch ? error_code::none : error_code::invalid_txn_state;
+  // The end of a suspect transaction may have been lost, and the data may belong to a later one.
+  if (!open || open->is_suspect) return error_code::invalid_txn_state;
+  return open->opened.producer.epoch == epoch ? error_code::none : error_code::invalid_txn_state;
 }
 
 std::string participant_entry::stored() const {

@@ -295,6 +295,7 @@ TEST_CASE("a transaction that may have lost records fails its check") {
   s.restart();
   CHECK(s.take({checking, writer, 1}) == step_result::lost);
   CHECK(s.log.transactions().inquiries(0).size() == 1);
+  CHECK(s.send(writer, 0).error == error_code::invalid_txn_state);
   CHECK(s.take({.step = committing, .producer = writer, .serial = 1, .count = 1}) == step_result::lost);
   for (const std::int64_t start : {0, 500'000, 700'000}) {
     s.take({.step = opening, .producer = {start, 0}, .serial = 1, .began_at = start});
