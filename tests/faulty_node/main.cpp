@@ -8,6 +8,7 @@
 //   POSTHORN_FAULT=slow_counts             a queue counts dead letters, and what an earlier lead has left, 0.4 s late
 //   POSTHORN_FAULT=no_claims               a new leader does not learn which messages clients hold
 //   POSTHORN_FAULT=no_permit               deliveries go out however long they have lain in a socket
+//   POSTHORN_FAULT=standby_ignores_after   changes do not tell a standby which changes of other groups they follow
 //   POSTHORN_FAULT=crash:POINT:N           the process exits with 86 when it reaches that point for the Nth time
 //   POSTHORN_FAULT=exceptions              handlers throw as the named pipe POSTHORN_FAULT_PIPE says: see injector.hpp
 #include "node/daemon.hpp"
@@ -34,7 +35,7 @@ int main(int argc, char** argv) {
     faults.slow_start = true;
   } else if (fault == "slow_counts") {
     faults.count_delay = std::chrono::milliseconds{400};
-  } else if (fault == "no_claims" || fault == "no_permit") {
+  } else if (fault == "no_claims" || fault == "no_permit" || fault == "standby_ignores_after") {
     faults.in_cluster = fault;
   } else if (const std::string prefix = "crash:"; fault.starts_with(prefix)) {
     const auto end = fault.rfind(':');

@@ -27,16 +27,18 @@ struct led_mailbox {
   queue_ptr definition;
 };
 
+// A leader without a lease is the second choice: it is idle, or deposed.
 inline std::optional<led_mailbox> find_led(const world& all, const std::string& topic, std::int32_t index) {
+  std::optional<led_mailbox> out;
   for (const auto& one : all.machines) {
     if (one.running == nullptr || !one.running->is_ready) continue;
     const auto known = one.running->node->find_vhost("/")->snapshot();
     const auto found = topic == kafka::groups_topic ? kafka::find_coordinator(*known, index)
                                                     : kafka::find_partition(*known, topic, index);
-    if (found && one.running->has_lease(found->group) && leading_port(*found))
-      return led_mailbox{one.running, found};
+    if (found && leading_port(*found) && (!out || one.running->has_lease(found->group)))
+      out = led_mailbox{one.running, found};
   }
-  return std::nullopt;
+  return out;
 }
 
 // The transactional id is also the name of the group.

@@ -82,17 +82,20 @@ void storm_with_zombies(trial& run, workload& load) {
   load.await_commits();
 }
 
-// The coordinator still reaches the participants, but its decision reaches no replica.
+// The coordinator still reaches the participants, but its writes reach no replica. It also stores the offsets.
 void lose_a_decision(trial& run, workload& load) {
   load.may_abort = false;
   load.start_producer("a");
   load.await_commits();
-  const auto place = run_to_step(run.all, "checked");
-  load.kill_producers();
+  const auto place = run_to_step(run.all, "offsets");
   run.all.net.on_groups_frame = [place](std::size_t from, std::size_t, frame& what) {
-    if (from == place) what = to_frame(groups_frame{});
+    if (from != place) return;
+    auto read = read_groups_frame(what, {}).value();
+    read.notes.clear();
+    what = to_frame(read);
   };
-  run.all.run_for(50ms);
+  run.all.run_for(100ms);
+  load.kill_producers();
   run.all.crash(place);
   run.await("the others take over", 10s, [&] { return run.all.has_leaders(); });
 }

@@ -113,9 +113,13 @@ def test_backups_under_load_have_whole_transactions(t):
         copy.node.stop()
 
 
-def test_a_promotion_keeps_transactions_whole_when_one_group_lags(t):
-    s = three_nodes(t, "--cluster-spread", "false", relayed=True)
+def promote_with_a_lagging_group(t, fault=None):
+    """The standby hears nothing from one partition's leader after the first transaction. Returns its stage and the topic."""
+    s = three_nodes(t, "--cluster-spread", "false", relayed=True, down_after=2, start=False)
     main = s.nodes = list(s.nodes)
+    for each in main if fault else ():
+        each.binary, each.environment = t.suite.options.faulty_node, {"POSTHORN_FAULT": fault}
+    s.cluster.start()
     topic, p = s.topic(partitions=3), producer(s)
     for partition, node in enumerate(main):
         lead_from(s.cluster, f"{topic}-{partition}", node)
@@ -124,9 +128,10 @@ def test_a_promotion_keeps_transactions_whole_when_one_group_lags(t):
     write_number(p, topic, 0).commit()
     wait_followed(far, far)
     coordinator = s.coordinator(p.name)
-    s.cluster.relays.cut(next(each for each in main if each is not coordinator), far)
+    s.cluster.relays.cut(unheard := next(each for each in main if each is not coordinator), far)
     for number in range(1, 10):
         write_number(p, topic, number).commit()
+    far.wait_down(unheard)  # Meanwhile, the standby receives the changes of the other leaders.
     for each in main:
         each.freeze()
     for each in main:
@@ -134,10 +139,22 @@ def test_a_promotion_keeps_transactions_whole_when_one_group_lags(t):
     for each in main:
         far.wait_down(each)
     promote(far)
-    promoted = stage(t, [far])
+    return stage(t, [far]), topic
+
+
+def test_a_promotion_keeps_transactions_whole_when_one_group_lags(t):
+    promoted, topic = promote_with_a_lagging_group(t)
     count = max(1, len(outcome(promoted, topic)))
     write_number(producer(promoted), topic, count).commit()
     equal(outcome(promoted, topic), numbers(count + 1))
+
+
+def test_a_promotion_without_the_order_between_groups_splits_transactions(t):
+    if not t.suite.options.faulty_node:
+        raise skip("no --faulty-node given")
+    promoted, topic = promote_with_a_lagging_group(t, "standby_ignores_after")
+    counts = [len(settled(promoted, topic, each)) for each in ALL]
+    require(len(set(counts)) > 1, f"the defect has no effect: the partitions have {counts} records")
 
 
 def test_a_transaction_aborts_when_a_partition_has_lost_its_records(t):

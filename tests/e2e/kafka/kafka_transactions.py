@@ -1,6 +1,6 @@
 """The coordinator of transactions on one node: fencing, offsets, errors, permissions and restarts."""
 from cluster_harness import write_secret
-from harness import equal, poll, require
+from harness import equal, poll
 from kafka_batches import TRANSACTIONAL, build_batch
 from kafka_codec import errors_in
 from kafka_log import crash
@@ -228,7 +228,7 @@ def test_a_restore_aborts_what_was_open_in_the_backup(t):
     p.write(topic, [b"other half"], 1)
     s.node.kill()
     p.s = copy = restored(t, backup, "copy")
-    require(p.end(True) in (FENCED, INVALID_STATE), "the copy does not refuse to commit half of a transaction")
+    equal(p.end(True), FENCED)
     equal([settled(copy, topic, 0), settled(copy, topic, 1), settled_offset(copy, "g", topic)], [[b"whole"], [b"whole"], 1])
     producer(copy).write(topic, [b"later"]).commit()
     equal(settled(copy, topic), [b"whole", b"later"])
