@@ -36,8 +36,17 @@ struct returned_step final : mailbox_call {
   step_reply reply;
 };
 
+void send_coordinator_step(const std::weak_ptr<queue_port>& coordinator, const outgoing_step& step) {
+  const auto from = coordinator.lock();
+  if (!from) return;
+  send_step(*from, step.to, step.request, [coordinator, ticket = step.ticket](step_reply given) {
+    if (const auto port = coordinator.lock())
+      port->post(call_mailbox{std::make_shared<returned_step>(ticket, given)});
+  });
+}
+
 std::uint64_t coordinator_seed(const node_context& node) {
-  if (node.simulated != nullptr) return node.simulated->next_id();
+  if (node.simulated != nullptr) return node.simulated->next_id() + (std::uint64_t{node.number.value} << 48U);
   std::random_device entropy;
   return std::uint64_t{entropy()} << 32U | entropy();
 }
@@ -130,9 +139,7 @@ private:
   void handle(call_mailbox& message) {
     const auto any = std::exchange(message.call, nullptr);
     if (const auto* const back = dynamic_cast<const returned_step*>(any.get()))
-      return step_transactions([&](const auto& at, auto& out) {
-        state_->transactions.on_reply(back->ticket, back->reply, at, out);
-      });
+      return on_step_reply(back->ticket, back->reply);
     if (writer_.is_finishing()) return;
     load();
     if (const auto asked = std::dynamic_pointer_cast<coordinator_call>(any)) return serve(asked);
@@ -219,6 +226,11 @@ private:
     for (const auto event : out.events) reach_fault_point(event);
   }
 
+  void on_step_reply(std::uint64_t ticket, const step_reply& given) {
+    step_transactions(
+        [&](const auto& at, auto& out) { state_->transactions.on_reply(ticket, given, at, out); });
+  }
+
   void reach_fault_point(transaction_event event) {
     switch (event) {
       case transaction_event::added: return when_durable().fault_points.push_back("transaction.added");
@@ -233,18 +245,11 @@ private:
   void send_due_steps() {
     if (!state_) return;
     for (auto& one : state_->transactions.take_steps(node_.now())) {
-      if (one.request.step == transaction_step::check && node_.faults.in_cluster == "marker_before_decision")
-        one.request.step = transaction_step::commit;
-      // If the step is dropped before it is sent, this call reports `wait`.
-      const auto sent = std::make_shared<step_call>(
-          one.request, [own = port_.weak_from_this(), ticket = one.ticket](step_reply given) {
-            if (const auto port = own.lock())
-              port->post(call_mailbox{std::make_shared<returned_step>(ticket, given)});
-          });
-      when_durable().add([own = port_.weak_from_this(), to = std::move(one.to), sent] {
-        if (const auto port = own.lock())
-          send_step(*port, to, sent->request, [sent](step_reply given) { sent->answer(given); });
-      });
+      const bool is_early =
+          one.request.step == transaction_step::commit && node_.faults.in_cluster == "marker_before_decision";
+      auto& held = is_early ? present(ready_) : when_durable();
+      held.step_tickets.push_back(one.ticket);
+      held.add([own = port_.weak_from_this(), step = std::move(one)] { send_coordinator_step(own, step); });
     }
   }
 
@@ -268,6 +273,13 @@ private:
   // Returns the replies that leave when all changes up to now are durable.
   held_replies& when_durable() {
     return present(has_unsent() ? after_next_write_ : writer_.is_writing() ? after_this_write_ : ready_);
+  }
+
+  // The calls fail, and the steps are repeated later.
+  void drop(held_answers& held) {
+    const auto dropped = std::exchange(held, nullptr);
+    if (!dropped) return;
+    for (const auto ticket : dropped->step_tickets) on_step_reply(ticket, {step_result::wait});
   }
 
   void release(held_answers& held) {
@@ -321,7 +333,8 @@ private:
   void handle(journal_unwritten& message) {
     if (!writer_.on_unwritten(message, unwritten_)) return;
     has_failed_write_ = !unwritten_.empty();
-    after_this_write_ = after_next_write_ = nullptr;
+    drop(after_this_write_);
+    drop(after_next_write_);
     if (writer_.is_finishing()) return stop();
     writer_.try_later();
   }

@@ -29,6 +29,7 @@ public:
   void add(std::function<void()> send_one, std::size_t size = 0);
   void send();
 
+  std::vector<std::uint64_t> step_tickets;
   std::vector<std::string_view> fault_points;  // The coordinator reaches these when the write is durable.
 
 private:

@@ -51,7 +51,7 @@ void transaction_monitor::report(const transaction_effects& effects, const trans
   const auto reason = problem_of(table);
   if (std::exchange(problem_, reason) == reason) return;
   if (reason.empty()) return node_.problems.end(problem_kind::transaction, path_);
-  node_.problems.begin(problem_kind::transaction, path_, prefix_ + reason, node_.clock.date());
+  node_.problems.begin(problem_kind::transaction, path_, one_line(prefix_ + reason), node_.clock.date());
 }
 
 void transaction_monitor::withdraw() {
@@ -73,7 +73,7 @@ std::string transaction_monitor::problem_of(const transaction_table& table) cons
 }
 
 void transaction_monitor::log(log_severity level, const std::string& text) {
-  if (lines_.take(node_.now())) node_.log(level, prefix_ + text);
+  if (lines_.take(node_.now())) node_.log(level, one_line(prefix_ + text));
 }
 
 }  // namespace posthorn::kafka

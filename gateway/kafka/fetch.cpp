@@ -214,8 +214,7 @@ private:
       pieces.push_back(piece_of(prefixes_.emplace_back(prefix_of(batch))));
       pieces.push_back(piece_of(bytes.subspan(batch_prefix_size)));
       sent_ += std::ssize(bytes);
-      if (const auto header = header_of(bytes); (header.attributes & batch_header::control) == 0)
-        record_count += header.count;
+      if (const auto header = header_of(bytes); !header.is_control()) record_count += header.count;
     }
     if (record_count != 0) count_deliveries(*one.partition, record_count);
     result.high_watermark = one.found.end;

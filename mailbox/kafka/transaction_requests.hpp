@@ -36,7 +36,8 @@ struct transaction_end {
   bool commits = false;
 };
 
-// An operator aborts the open transaction. Error 105: the id is unknown. Error 48: nothing is open or being aborted.
+// An operator aborts the oldest unfinished transaction. Error 105: the id is unknown. Error 48: there is no such
+// transaction, or it is committed.
 struct transaction_abort {
   std::optional<producer_identity> producer{};  // If this is set, the id is ignored.
 };

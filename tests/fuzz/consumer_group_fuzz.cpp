@@ -1,17 +1,39 @@
 // The input is read as a consumer's subscription, as its assignment, and as the records of a group and of an offset.
+// It is also read as each record and message of transactions.
 //
 // Beyond not crashing, this must hold: an accepted record is written back with the same content, and a coordinator can
 // describe its group and let all members expire.
 #include "mailbox/kafka/group_payloads.hpp"
 #include "mailbox/kafka/group_table.hpp"
 #include "mailbox/kafka/topic_encryption.hpp"
+#include "mailbox/kafka/transaction_messages.hpp"
+#include "mailbox/kafka/transaction_records.hpp"
 #include "tests/base/test_keys.hpp"
 #include "tests/fuzz/invariant.hpp"
+
+namespace {
+
+template <class Read, class Write>
+void check_round_trip(std::string_view input, Read read, Write write) {
+  const auto value = read(input);
+  if (!value) return;
+  const auto written = write(*value);
+  const auto again = read(written);
+  posthorn::fuzz::require(again && write(*again) == written, "a second round trip changes nothing");
+}
+
+}  // namespace
 
 extern "C" int LLVMFuzzerTestOneInput(const std::uint8_t* data, std::size_t size) {
   using namespace posthorn::kafka;
   using namespace posthorn::fuzz;
   const auto input = chars_of(std::as_bytes(std::span{data, size}));
+  check_round_trip(input, read_transactional_id, transaction_record_value);
+  check_round_trip(input, read_pending_offset, pending_offset_value);
+  check_round_trip(input, read_coordinator_gap, coordinator_gap_value);
+  check_round_trip(input, decode_transaction_message, encode_transaction_message);
+  check_round_trip(input, decode_step_reply, encode_step_reply);
+  check_round_trip(input, decode_transaction_answer, encode_transaction_answer);
   if (const auto topics = subscribed_topics(input))
     require(topics->size() <= size / 2, "each topic takes bytes");
   if (const auto topics = assigned_topics(input))
