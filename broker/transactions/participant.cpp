@@ -112,7 +112,11 @@ void participant::commit(const transaction_id& id, const reply_handler& reply) {
     return;
   }
   // A deposed leader does not know the parts that its successor has prepared.
-  in_.writes.when_leading([reply] { reply({reply_status::done}); });
+  const auto waiting = awaiting_lease_.insert(awaiting_lease_.end(), reply);
+  in_.writes.when_leading(in_.callback([this, waiting] {
+    (*waiting)({reply_status::done});
+    awaiting_lease_.erase(waiting);
+  }));
 }
 
 void participant::abort(const transaction_id& id) {

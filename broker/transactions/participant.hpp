@@ -10,6 +10,7 @@
 
 #include <cstddef>
 #include <functional>
+#include <list>
 #include <map>
 #include <memory>
 #include <vector>
@@ -81,6 +82,8 @@ private:
   std::map<transaction_id, part> parts_;
   // These outlive their parts, since the messages come later, through an outbox.
   std::map<transaction_id, reservation> reservations_;
+  // Dropping a reply may run jobs, and a journal drops its callbacks under a lock. So the replies wait here.
+  std::list<reply_handler> awaiting_lease_;
 };
 
 }  // namespace posthorn::two_phase_commit
