@@ -20,9 +20,9 @@ from collections.abc import Iterator
 from typing import Any, NamedTuple
 
 import launcher
-import amqp_raw  # type: ignore[import]  # launcher.py puts these on the import path.
-import harness  # type: ignore[import]
-import replicas  # type: ignore[import]
+import amqp_raw
+import harness
+import replicas
 
 PLACES, KINDS = ("standalone", "leader", "follower"), ("publish", "consumed", "ack", "move")
 SHAPES = ((1, 1, 500), (10, 1, 300), (1000, 1, 15), (1, 32, 100), (10, 32, 40))
