@@ -1,5 +1,6 @@
 #include "broker/kafka/partition_queries.hpp"
 
+#include "mailbox/kafka/aborted_ranges.hpp"
 #include "mailbox/kafka/leader_epoch.hpp"
 
 #include <algorithm>
@@ -8,6 +9,17 @@ namespace posthorn::kafka {
 namespace {
 
 constexpr std::size_t search_step_size = std::size_t{1} << 20U;
+constexpr std::size_t arrival_search_size = std::size_t{16} << 10U;
+
+// Returns null if only markers and aborted batches are left. A consumer need not commit its offset past those.
+const log_batch* first_unread_batch(const partition_log& log, const std::vector<log_batch>& batches) {
+  if (batches.empty()) return nullptr;
+  const auto aborted = log.aborted(batches);
+  for (const auto& batch : batches) {
+    if (!is_hidden_batch(batch, aborted)) return &batch;
+  }
+  return batches.back().next_offset < log.end() ? &batches.back() : nullptr;
+}
 
 }  // namespace
 
@@ -138,12 +150,13 @@ void partition_queries::on(const partition_call_ptr& asked, const find_arrival& 
   if (request.committed_at != 0 &&
       began_after_commit(of_.log.state().epoch(), request.committed_at, of_.node.clock.cluster_time()))
     offset = std::min(offset, of_.log.end_of_epoch(epoch_of_date(request.committed_at)).second);
-  reads_.read({.offset = offset}, [this, asked, offset](const log_reads::outcome& found) {
+  const segment_read wanted{.offset = offset, .size_max = arrival_search_size};
+  reads_.read(wanted, [this, asked, offset](const log_reads::outcome& found) {
     if (!found) return answer(asked, {error_code::storage_error});
+    const auto* const next = first_unread_batch(of_.log, *found);
     answer(asked,
            {.offset = offset,
-            .timestamp =
-                found->empty() ? -1 : of_.node.clock.date_of(found->front().arrived_at - of_.time_ahead())});
+            .timestamp = next == nullptr ? -1 : of_.node.clock.date_of(next->arrived_at - of_.time_ahead())});
   });
 }
 

@@ -181,6 +181,8 @@ def test_a_transaction_is_shown_and_aborted_with_permission(t):
     equal((len(settled(s, "orders")), p.end(True)), (10, FENCED))
     poll("the transaction has ended", lambda: not s.api("GET", "transactions/%2F"), DEADLINE)
     s.api("GET", path, None, 404)
+    s.commit("reader", "orders", 10)
+    equal(columns([s.api("GET", "consumer-groups/%2F/reader")], "lag", "lag_ms"), [(2, 0)], "an aborted record and its marker have no age")
 
 
 def test_coordinators_are_hidden(t):
