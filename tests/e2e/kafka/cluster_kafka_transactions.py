@@ -41,7 +41,7 @@ def write_number(p, topic, number):
 
 
 def test_each_transfer_is_booked_once_through_kills_pauses_and_restarts(t):
-    """The long form is --rounds 100. Each fault lasts until another node has taken over the victim's role."""
+    """[kafka 28] The long form is --rounds 100. Each fault lasts until another node has taken over the victim's role."""
     group = cluster(t, 3, ["--password-hash", "sha256"], down_after=2, start=False, listeners=["kafka"])
     s, rounds, done = with_actors(t, group), t.rounds(3), collections.Counter()
     group.start()
@@ -85,6 +85,7 @@ def test_one_address_serves_all_transactions(t):
 
 
 def test_backups_under_load_have_whole_transactions(t):
+    """[kafka 30]"""
     s, confirmed, is_over = three_nodes(t), [], threading.Event()
     topic, p, backups = s.topic(partitions=3), producer(s), {}
     wait_whole(s.cluster)
@@ -143,6 +144,7 @@ def promote_with_a_lagging_group(t, fault=None):
 
 
 def test_a_promotion_keeps_transactions_whole_when_one_group_lags(t):
+    """[kafka 30]"""
     promoted, topic = promote_with_a_lagging_group(t)
     count = max(1, len(outcome(promoted, topic)))
     write_number(producer(promoted), topic, count).commit()

@@ -44,6 +44,7 @@ def test_an_open_transaction_holds_committed_readers_back(t):
 
 
 def test_aborted_records_are_hidden_from_any_offset(t):
+    """[kafka 29]"""
     s = one_node(t)
     topic = s.topic()
     committed = interleave(s, topic)
@@ -57,6 +58,7 @@ def test_aborted_records_are_hidden_from_any_offset(t):
 
 
 def test_feeds_amqp_consumers_and_shovels_get_committed_records_only(t):
+    """[kafka 29]"""
     s = one_node(t)
     topic = s.topic()
     feed(s, topic, "fed", FIRST)
@@ -74,6 +76,7 @@ def test_feeds_amqp_consumers_and_shovels_get_committed_records_only(t):
 
 
 def test_compaction_keeps_the_last_committed_values(t):
+    """[kafka 29]"""
     s = one_node(t)
     topic, p = s.topic(configs=COMPACTED), producer(s)
     for number in range(t.rounds(20)):

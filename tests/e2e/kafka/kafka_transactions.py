@@ -221,6 +221,7 @@ def test_an_open_transaction_survives_a_kill_of_an_encrypted_node(t):
 
 
 def test_a_restore_aborts_what_was_open_in_the_backup(t):
+    """[kafka 30]"""
     s = one_node(t)
     topic, p, backup = s.topic(partitions=2), producer(s), f"{t.directory}/backup"
     p.write(topic, [b"whole"], 0, 1).write_offset("g", topic, 1).commit().write(topic, [b"half"]).write_offset("g", topic, 2)
