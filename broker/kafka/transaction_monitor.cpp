@@ -13,7 +13,7 @@ namespace {
 
 constexpr std::int64_t loss_listing_time = 3'600'000, problem_check_interval = 100;
 
-caf::telemetry::int_counter* ended_transactions_counter(node_context& node, const char* outcome) {
+caf::telemetry::int_counter* ended_transactions_counter(node_context& node, std::string_view outcome) {
   return node.system.metrics()
       .counter_family("posthorn", "kafka-transactions", {"outcome"}, "Decided Kafka transactions.", "1", true)
       ->get_or_add({{"outcome", outcome}});
