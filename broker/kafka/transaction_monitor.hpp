@@ -4,6 +4,7 @@
 #pragma once
 
 #include "base/log_rate_limiter.hpp"
+#include "broker/queues/queue_port.hpp"
 #include "broker/queues/vhost.hpp"
 #include "mailbox/kafka/transaction_table.hpp"
 
