@@ -15,7 +15,7 @@ from pathlib import Path
 from behaviours import only_skips
 
 ROOT = Path(__file__).resolve().parents[2]
-COUNTS = {"mqtt": 24, "stomp": 13, "kafka": 27, "link": 11, "amqp10": 15, "zmtp": 6}
+COUNTS = {"mqtt": 24, "stomp": 13, "kafka": 30, "link": 11, "amqp10": 15, "zmtp": 6}
 PAGES = {"mqtt": "docs/mqtt.md", "stomp": "docs/stomp.md", "kafka": "docs/kafka.md", "link": "docs/links.md",
          "amqp10": "docs/amqp10.md", "zmtp": "docs/zeromq.md"}
 TESTS = ("tests/e2e/**/*.py", "tests/**/*_test.cpp", "dashboard/tests/browser/*.test.ts")
