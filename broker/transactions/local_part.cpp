@@ -1,5 +1,6 @@
 #include "broker/transactions/local_part.hpp"
 
+#include "broker/queues/stream.hpp"
 #include "broker/queues/target_capacity.hpp"
 
 #include <algorithm>
@@ -108,6 +109,8 @@ std::optional<commit_reply> local_part::add_target(const commit_target& target) 
   }
   if (port.is_stopped || port.content == queue_port::content_state::damaged)
     return refusal_reply(port.described + " has stopped: see 'posthorn status'");
+  // The port may have started before the node had read its metadata.
+  if (port.stream && port.last_given() == sequence{}) skip_lost_offsets(port);
   if (port.stream || port.exchange || !rejects_overflow(port)) return std::nullopt;
   auto& incoming = share_of(found.port).hold->incoming;
   incoming.insert(incoming.end(), target.sizes.begin(), target.sizes.end());
@@ -189,6 +192,11 @@ void local_part::notify(mailbox_id id, const queue_share& queue) {
   if (found.is == state::here) {
     found.port->post(hold_changed{queue.hold});
   } else if (found.is != state::not_ready) {
+    if (found.is != state::deleted && queue.hold->is == hold_stage::applying) {
+      in_.node.log(node_context::severity::error, "a committed transaction in vhost '" + identity_.vhost +
+                                                      "' may have lost its acks in queue '" + queue.name +
+                                                      "', which was replicated or recovered meanwhile");
+    }
     queue.hold->on_applied();
   }
 }
