@@ -4,6 +4,7 @@
 #include "broker/catalog/vhost_keys.hpp"
 #include "broker/interfaces/actor_directory.hpp"
 #include "broker/interfaces/transactions.hpp"
+#include "broker/kafka/mailbox_call.hpp"
 #include "broker/limits/quota_registry.hpp"
 #include "broker/monitoring/load_history.hpp"
 #include "broker/otlp/span_exporter.hpp"
@@ -11,6 +12,7 @@
 #include "broker/queues/working_port.hpp"
 #include "broker/telemetry/connection_failures.hpp"
 #include "broker/telemetry/metrics_text.hpp"
+#include "mailbox/routing/topics.hpp"
 #include "persist/replicas/replica_writer.hpp"
 
 #include <algorithm>
@@ -147,6 +149,21 @@ void add_transactions(const transaction_service& manager, metric_lines& lines) {
   lines.gauge("posthorn_transactions_in_doubt", "Prepared parts that wait for their outcome.", count);
 }
 
+void add_kafka_transactions(const std::vector<std::shared_ptr<vhost_port>>& vhosts, std::int64_t now,
+                            metric_lines& lines) {
+  auto oldest = now;
+  for (const auto& vhost : vhosts) {
+    const auto snapshot = vhost->snapshot();
+    for (std::int32_t index = 0; index < kafka::coordinator_count; ++index) {
+      const auto coordinator = kafka::find_coordinator(*snapshot, index);
+      const auto port = coordinator ? leading_port(*coordinator) : nullptr;
+      if (const auto since = port ? port->head_since.load() : 0; since != 0) oldest = std::min(oldest, since);
+    }
+  }
+  lines.gauge("posthorn_kafka_oldest_transaction_seconds", "Age of the oldest unfinished Kafka transaction.",
+              static_cast<std::uint64_t>(now - oldest) / 1000);
+}
+
 void add_mailboxes(const std::vector<std::shared_ptr<vhost_port>>& vhosts, const actor_directory& actors,
                    std::int64_t now, metric_lines& lines) {
   mailbox_totals all;
@@ -231,6 +248,7 @@ std::string broker::metrics() const {
   add_mailboxes(vhosts(), *shared().durable, shared().now(), lines);
   add_publishes(shared(), lines);
   add_transactions(*shared().transaction_manager, lines);
+  add_kafka_transactions(vhosts(), shared().now(), lines);
   add_bin(shared().bin, lines);
   shared().durable->add_metrics(out);
   shared().quotas->add_metrics(out);

@@ -43,7 +43,7 @@ mailbox = static_library('mailbox',
   'queue/mailbox_transactions.cpp', 'queue/transaction_records.cpp',
   'kafka/coordinator_state.cpp', 'kafka/group_participant.cpp', 'kafka/pending_offsets.cpp', 'kafka/step_queue.cpp',
   'kafka/transaction_messages.cpp', 'kafka/transaction_records.cpp', 'kafka/transaction_table.cpp',
-  'kafka/transactional_producer.cpp',
+  'kafka/transactional_producer.cpp', 'kafka/transaction_steps.cpp',
   include_directories: root_inc, dependencies: [base_dep, mailbox_schema_dep, xxhash_dep, compression_deps],
   override_options: hot_code + (get_option('sanitize') == 'address' ? ['optimization=1'] : []), cpp_pch: core_pch)
 mailbox_dep = declare_dependency(link_with: mailbox, include_directories: root_inc,

@@ -19,7 +19,8 @@ namespace posthorn::kafka {
 // `not_enough_replicas`: the disk is full, or an unknown producer has to retry.
 // Only `request_timed_out` means that the batch may have been written.
 struct append_batch {
-  envelope_ptr batch;  // From `check_batch`.
+  envelope_ptr batch;      // From `check_batch`.
+  std::int64_t owner = 0;  // From `transaction_owner`, if the batch is transactional.
 };
 
 // Answers with `batches`, `start`, `stable` and `end`, without waiting for new records.

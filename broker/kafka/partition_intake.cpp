@@ -55,11 +55,11 @@ void partition_intake::add_to(log_change& change, journal_batch& batch, const ba
          change.write().appends.size() < appends_per_write_max) {
     auto next = std::move(calls_.front());
     calls_.pop_front();
-    auto& records = std::get<append_batch>(next->request).batch;
+    auto& [records, owner] = std::get<append_batch>(next->request);
     const auto header = header_of(records->body());
     const auto decided = change.is_new_producer(header.producer) && !unknown_.admit(header)
                              ? append_outcome{error_code::not_enough_replicas}
-                             : change.append(std::move(records));
+                             : change.append(std::move(records), /*is_from_node=*/false, owner);
     if (decided.error != error_code::none && change.appended_size() == 0) {
       answer_as_leader(of_.port.origin->journal, std::move(next), {decided.error});
       continue;

@@ -21,8 +21,9 @@ caf::telemetry::int_counter* ended_transactions_counter(node_context& node, std:
 
 }  // namespace
 
-transaction_monitor::transaction_monitor(const queue_port& coordinator, const vhost_port& vhost)
+transaction_monitor::transaction_monitor(queue_port& coordinator, const vhost_port& vhost)
     : node_{coordinator.origin->node},
+      oldest_since_{coordinator.head_since},
       path_{vhost.queues->path() + '/' + path_part(coordinator.origin->name)},
       prefix_{"Kafka in vhost " + in_quotes(vhost.name()) + ": "},
       committed_{ended_transactions_counter(node_, "committed")},
@@ -39,6 +40,8 @@ void transaction_monitor::report(const transaction_effects& effects, const trans
   const auto growth = count - std::exchange(counted_, count);
   open_->inc(growth);
   const auto now = node_.now();
+  const auto began_at = table.oldest_date();
+  oldest_since_ = began_at ? *began_at - node_.clock.cluster_ahead() : 0;
   for (const auto& text : effects.warnings) log(log_severity::warning, text);
   for (const auto& text : effects.losses) {
     log(log_severity::error, text);
@@ -55,6 +58,7 @@ void transaction_monitor::report(const transaction_effects& effects, const trans
 }
 
 void transaction_monitor::withdraw() {
+  oldest_since_ = 0;
   open_->dec(std::exchange(counted_, 0));
   if (!std::exchange(problem_, {}).empty()) node_.problems.end(problem_kind::transaction, path_);
 }

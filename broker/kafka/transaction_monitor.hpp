@@ -11,13 +11,14 @@
 #include <caf/telemetry/counter.hpp>
 #include <caf/telemetry/gauge.hpp>
 
+#include <atomic>
 #include <string>
 
 namespace posthorn::kafka {
 
 class transaction_monitor {
 public:
-  transaction_monitor(const queue_port& coordinator, const vhost_port& vhost);
+  transaction_monitor(queue_port& coordinator, const vhost_port& vhost);
 
   void report(const transaction_effects& effects, const transaction_table& table);
   // Call this when the coordinator stops running here. A destructor could run after the node's metrics are gone.
@@ -28,6 +29,8 @@ private:
   void log(log_severity level, const std::string& text);
 
   node_context& node_;
+  // The node's metrics read the start of the oldest unfinished transaction from the port's `head_since`.
+  std::atomic<std::int64_t>& oldest_since_;
   const std::string path_, prefix_;
   caf::telemetry::int_counter* const committed_;
   caf::telemetry::int_counter* const aborted_;

@@ -98,11 +98,13 @@ void handle(call& c, offset_commit_request& request) {
 void handle(call& c, txn_offset_commit_request& request) {
   if (const auto no = check_transactional_id(c, request.transactional_id))
     return respond_by_partition(c, request, {no->code});
+  auto from = sender_of(c, request);
+  from.owner = transaction_owner(request.transactional_id, request.producer_id);
   ask_group(c, request.group_id,
             group_commit{readable_offsets(c, request.topics),
                          {request.member_id, request.group_instance_id},
                          request.generation_id,
-                         sender_of(c, request)},
+                         from},
             [&c, &request](group_answer answer) { respond_by_partition(c, request, std::move(answer)); });
 }
 

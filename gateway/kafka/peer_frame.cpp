@@ -80,7 +80,10 @@ private:
   void part(std::uint16_t& value) { value = static_cast<std::uint16_t>(wire_.integer(value, 2)); }
   void part(advertised_address& m) { parts(m.host, m.port); }
 
-  void part(append_batch& m) { parts(m.batch); }
+  void part(append_batch& m) {
+    untagged(m.batch);
+    tagged(m.owner);
+  }
   void part(fetch_batches& m) {
     untagged(m.offset, m.size_max, m.first_may_exceed, m.current_epoch);
     tagged(m.is_committed);

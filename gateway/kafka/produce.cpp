@@ -62,7 +62,7 @@ public:
 
   void start(const produce_request& request, std::string_view blocked_by) {
     wants_response_ = request.acks != 0;
-    has_transactional_id_ = request.transactional_id.has_value();
+    transactional_id_ = request.transactional_id;
     const auto invalid = check_produce(call_, request);
     response_.topics.reserve(request.topics.size());
     for (const auto& topic : request.topics) {
@@ -151,15 +151,16 @@ private:
     }
     auto& batch = std::get<envelope_ptr>(verdict);
     const auto header = header_of(batch->body());
-    if (header.is_transactional() && !has_transactional_id_)
+    if (header.is_transactional() && !transactional_id_)
       return refuse(*to.result,
                     {error_code::invalid_record, "a transactional batch needs a transactional id"});
     charge(static_cast<std::uint64_t>(header.count), batch->body().size());
     ++unanswered_;
+    const auto owner = transactional_id_ ? transaction_owner(*transactional_id_, header.producer) : 0;
     auto then = call_.later<partition_answer>(
         [this, &to, header](const partition_answer& answer) { on_answer(to, header, answer); });
     ask_partition(
-        call_, *to.partition, append_batch{std::move(batch)},
+        call_, *to.partition, append_batch{std::move(batch), owner},
         [then = std::move(then), memory = memory_](partition_answer answer) { then(std::move(answer)); });
   }
 
@@ -232,7 +233,8 @@ private:
   produce_response response_;
   std::size_t checked_ = 0, unanswered_ = 0, invalid_records_ = 0;
   std::uint64_t admitted_records_ = 1;  // The request's admission has already used this much of a rate quota.
-  bool wants_response_ = true, has_transactional_id_ = false;
+  std::optional<std::string> transactional_id_;
+  bool wants_response_ = true;
   bool has_bomb_ = false;  // A batch decompresses beyond the limit. No later one is checked.
 };
 

@@ -6,6 +6,8 @@
 #include "gateway/kafka/handlers.hpp"
 #include "gateway/kafka/hub.hpp"
 #include "gateway/kafka/transaction_access.hpp"
+#include "mailbox/kafka/transaction_limits.hpp"
+#include "mailbox/routing/topics.hpp"
 
 #include <set>
 
@@ -104,8 +106,8 @@ struct transaction_aborting {
     while (response.markers.size() < request.markers.size()) {
       if (!who || !who->may_administer()) {
         finish_marker(error_code::cluster_authorization_failed);
-      } else if (marker().committed) {
-        finish_marker(error_code::invalid_request);
+      } else if (const auto wrong = read_marker(); wrong != error_code::none) {
+        finish_marker(wrong);
       } else {
         return search_from(0, error_code::invalid_txn_state);
       }
@@ -113,13 +115,26 @@ struct transaction_aborting {
     c.respond(std::move(response));
   }
 
+  error_code read_marker() {
+    if (marker().committed) return error_code::invalid_request;
+    wanted = {producer_identity{marker().producer_id, marker().producer_epoch}};
+    for (const auto& topic : marker().topics) {
+      for (const auto index : topic.partitions) {
+        if (!find_partition(c.snapshot(), topic.name, index)) return error_code::unknown_topic_or_partition;
+        if (wanted.participants.size() == transaction_limits::participant_count_max)
+          return error_code::invalid_request;
+        wanted.participants.push_back({topic.name, find_topic(c.snapshot(), topic.name)->topic->id, index});
+      }
+    }
+    return wanted.participants.empty() ? error_code::invalid_request : error_code::none;
+  }
+
   // A producer id does not tell its coordinator.
   void search_from(std::int32_t index, error_code if_unknown) {
-    const transaction_abort wanted{producer_identity{marker().producer_id, marker().producer_epoch}};
     ask_transactions(c, index, {}, wanted, [this, index, if_unknown](const transaction_answer& answer) {
-      const bool is_found = answer.error == error_code::none ||
-                            answer.error == error_code::invalid_txn_state ||
-                            answer.error == error_code::producer_fenced;
+      const bool is_found =
+          answer.error == error_code::none || answer.error == error_code::invalid_txn_state ||
+          answer.error == error_code::concurrent_transactions || answer.error == error_code::producer_fenced;
       const auto code = answer.error == error_code::transactional_id_not_found ? if_unknown : answer.error;
       if (!is_found && index + 1 < coordinator_count) return search_from(index + 1, code);
       finish_marker(code == error_code::producer_fenced ? error_code::invalid_producer_epoch : code);
@@ -143,6 +158,7 @@ struct transaction_aborting {
   call& c;
   const write_txn_markers_request& request;
   write_txn_markers_response response{};
+  transaction_abort wanted{};
 };
 
 }  // namespace

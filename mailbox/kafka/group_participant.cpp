@@ -43,7 +43,8 @@ participant_entry::outcome group_participant::on(const step_request& request, st
 error_code group_participant::admit(const transaction_sender& from, group_records& changes) {
   const auto* const known = table_.find(from.producer.id);
   auto entry = known != nullptr ? *known : participant_entry{};
-  if (const auto wrong = entry.admit(from.producer.epoch); wrong != error_code::none) return wrong;
+  if (const auto wrong = entry.admit(from.producer.epoch, from.owner); wrong != error_code::none)
+    return wrong;
   auto& last = senders_[from.producer.id];
   const bool has_moved = std::exchange(last.connection, from.connection) != from.connection;
   // This is the only error after which KafkaJS repeats the request.

@@ -63,25 +63,26 @@ const participant_entry* log_change::find_transaction(std::int64_t producer) con
   return log_.transactions().find(producer);
 }
 
-append_outcome log_change::append(envelope_ptr batch, bool is_from_node) {
+append_outcome log_change::append(envelope_ptr batch, bool is_from_node, std::int64_t owner) {
   if (const auto header = header_of(batch->body()); header.producer >= 0) {
-    if (const auto decided = check_producer(header)) return *decided;
+    if (const auto decided = check_producer(header, owner)) return *decided;
     note_producer(header);
   }
   return {.offset = place(std::move(batch), is_from_node)};
 }
 
-std::optional<append_outcome> log_change::check_producer(const batch_header& header) const {
+std::optional<append_outcome> log_change::check_producer(const batch_header& header,
+                                                         std::int64_t owner) const {
   const auto* const entry = find_transaction(header.producer);
   const auto admitted =
-      entry != nullptr ? entry->admit(header.producer_epoch) : error_code::invalid_txn_state;
+      entry != nullptr ? entry->admit(header.producer_epoch, owner) : error_code::invalid_txn_state;
   if (admitted == error_code::invalid_producer_epoch) return append_outcome{admitted};
   const auto* const known = find_producer(header.producer);
   const auto decided = known != nullptr ? known->check(header) : std::nullopt;
   if (decided && decided->error != error_code::out_of_order_sequence) return decided;
-  const bool is_open = entry != nullptr && entry->open;
-  if (header.is_transactional() ? admitted != error_code::none : is_open)
-    return append_outcome{error_code::invalid_txn_state};
+  if (header.is_transactional() && admitted != error_code::none) return append_outcome{admitted};
+  // A plain batch could take the sequences of a transactional producer, whose own would then count as duplicates.
+  if (!header.is_transactional() && entry != nullptr) return append_outcome{error_code::invalid_txn_state};
   return decided;
 }
 

@@ -29,8 +29,8 @@ public:
 
   // Returns true if this idempotent producer has certainly never written to the partition.
   [[nodiscard]] bool is_new_producer(std::int64_t id) const;
-  // `batch` was checked. The outcome holds only if this change is written.
-  [[nodiscard]] append_outcome append(envelope_ptr batch, bool is_from_node = false);
+  // `batch` was checked, and `owner` is its `transaction_owner`. The outcome holds only if this change is written.
+  [[nodiscard]] append_outcome append(envelope_ptr batch, bool is_from_node = false, std::int64_t owner = 0);
   // A marker gets `date` as its timestamp. The reply holds only if this change is written.
   [[nodiscard]] step_reply take(const step_request& request, std::int64_t date);
 
@@ -63,7 +63,8 @@ private:
   [[nodiscard]] const producer_state* find_producer(std::int64_t id) const;
   [[nodiscard]] const participant_entry* find_transaction(std::int64_t producer) const;
   // Returns the answer to a producer's batch that must not be appended.
-  [[nodiscard]] std::optional<append_outcome> check_producer(const batch_header& header) const;
+  [[nodiscard]] std::optional<append_outcome> check_producer(const batch_header& header,
+                                                             std::int64_t owner) const;
   void note_producer(const batch_header& header);
   // Appends the batch, and returns its offset.
   std::int64_t place(envelope_ptr batch, bool is_from_node);

@@ -8,7 +8,7 @@ namespace posthorn::kafka {
 namespace {
 
 constexpr char participant_format = 1;
-constexpr std::size_t closed_entry_numbers = 5, open_entry_numbers = 12;
+constexpr std::size_t closed_entry_numbers = 5, open_entry_numbers = 13;
 constexpr std::size_t entries_forgotten_at_once_max = 4096;
 
 step_reply check_participant(const participant_entry& entry, std::int64_t serial) {
@@ -68,10 +68,11 @@ bool participant_entry::opens(const step_request& request) const noexcept {
   return request.step == transaction_step::open && !open && request.serial > ended;
 }
 
-error_code participant_entry::admit(std::int16_t epoch) const noexcept {
+error_code participant_entry::admit(std::int16_t epoch, std::int64_t owner) const noexcept {
   if (epoch < producer.epoch) return error_code::invalid_producer_epoch;
   // The end of a suspect transaction may have been lost, and the data may belong to a later one.
   if (!open || open->is_suspect) return error_code::invalid_txn_state;
+  if (owner != open->opened.owner) return error_code::invalid_producer_id_mapping;
   return open->opened.producer.epoch == epoch ? error_code::none : error_code::invalid_txn_state;
 }
 
@@ -80,7 +81,7 @@ std::string participant_entry::stored() const {
   if (open) {
     const auto& opened = open->opened;
     numbers.insert(numbers.end(), {opened.producer.epoch, opened.serial, opened.deadline, opened.coordinator,
-                                   open->first_offset, open->count, open->is_suspect ? 1 : 0});
+                                   open->first_offset, open->count, open->is_suspect ? 1 : 0, opened.owner});
   }
   return participant_format + stored_numbers(numbers);
 }
@@ -97,7 +98,8 @@ std::optional<participant_entry> participant_entry::read(std::string_view stored
                             .producer = {numbers[0], static_cast<std::int16_t>(numbers[5])},
                             .serial = numbers[6],
                             .deadline = numbers[7],
-                            .coordinator = static_cast<std::int32_t>(numbers[8])};
+                            .coordinator = static_cast<std::int32_t>(numbers[8]),
+                            .owner = numbers[12]};
   out.open = part{opened, numbers[9], numbers[10], numbers[11] != 0};
   return out;
 }

@@ -53,8 +53,8 @@ struct participant_entry {
   // The reply is never `full`: the caller checks its limits if the request `opens`.
   outcome on(const step_request& request, std::int64_t now, std::int64_t gap_at);
   [[nodiscard]] bool opens(const step_request& request) const noexcept;
-  // Returns the error for transactional data of this epoch.
-  [[nodiscard]] error_code admit(std::int16_t epoch) const noexcept;
+  // Returns the error for transactional data of this epoch and `transaction_owner`.
+  [[nodiscard]] error_code admit(std::int16_t epoch, std::int64_t owner) const noexcept;
 
   [[nodiscard]] std::string stored() const;
   [[nodiscard]] static std::optional<participant_entry> read(std::string_view stored);

@@ -32,7 +32,7 @@ public:
   // Returns the step that the reply completes, or nullopt if it was replaced or has to be repeated.
   [[nodiscard]] std::optional<outgoing_step> on_reply(std::uint64_t ticket, step_result result,
                                                       std::int64_t now);
-  // Returns when `take_due` has a step, or INT64_MAX.
+  // Returns when `take_due` may have a step, or INT64_MAX.
   [[nodiscard]] std::int64_t next_deadline() const noexcept;
 
 private:
@@ -41,12 +41,21 @@ private:
     std::int64_t due = 0, delay = transaction_limits::retry_delay_min;
   };
 
+  struct destination {
+    std::size_t in_flight = 0;
+    std::set<std::uint64_t> blocked{};  // These tickets are due, and wait for a reply to another step.
+  };
+
+  // Frees the slot of one step in flight.
+  void release(const participant_name& to);
+
   std::uint64_t last_ticket_;
   std::map<std::uint64_t, entry> entries_;
   std::map<std::pair<std::int64_t, participant_name>, std::uint64_t>
       tickets_;                                              // By producer and participant.
   std::set<std::pair<std::int64_t, std::uint64_t>> unsent_;  // Due times and tickets.
-  std::set<std::uint64_t> in_flight_;                        // It includes replaced steps.
+  std::map<std::uint64_t, participant_name> in_flight_;      // It includes replaced steps.
+  std::map<participant_name, destination> destinations_;
 };
 
 }  // namespace posthorn::kafka

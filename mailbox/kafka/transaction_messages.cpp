@@ -6,17 +6,30 @@ namespace posthorn::kafka {
 
 namespace {
 
+void write_participant_names(group_bytes_writer& out, const std::vector<participant_name>& names) {
+  out.number(static_cast<std::uint32_t>(names.size()));
+  for (const auto& name : names) write_participant_name(out, name);
+}
+
+std::vector<participant_name> read_participant_names(group_bytes_reader& in) {
+  std::vector<participant_name> out;
+  for (auto left = in.number<std::uint32_t>(); left > 0 && in.is_good(); --left)
+    out.push_back(read_participant_name(in));
+  return out;
+}
+
 struct transaction_request_writer {
   void operator()(const step_request& request) const {
     out.number(request.step);
     write_producer_identity(out, request.producer);
-    for (const auto one : {request.serial, request.deadline, request.count, request.began_at})
+    for (const auto one : {request.serial, request.deadline, request.count, request.began_at, request.owner})
       out.number(one);
     out.number(request.coordinator);
   }
   void operator()(const transaction_abort& request) const {
     out.number(request.producer.has_value());
     if (request.producer) write_producer_identity(out, *request.producer);
+    write_participant_names(out, request.participants);
   }
   void operator()(const transaction_describe&) const {}
   void operator()(const transaction_list& request) const { out.number(request.only_unfinished); }
@@ -26,14 +39,17 @@ struct transaction_request_writer {
 
 step_request read_step_request(group_bytes_reader& in) {
   step_request out{in.number<transaction_step>(), read_producer_identity(in)};
-  for (auto* one : {&out.serial, &out.deadline, &out.count, &out.began_at}) *one = in.number<std::int64_t>();
+  for (auto* one : {&out.serial, &out.deadline, &out.count, &out.began_at, &out.owner})
+    *one = in.number<std::int64_t>();
   out.coordinator = in.number<std::int32_t>();
   return out;
 }
 
 transaction_abort read_abort_request(group_bytes_reader& in) {
-  if (!in.number<bool>()) return {};
-  return {read_producer_identity(in)};
+  transaction_abort out;
+  if (in.number<bool>()) out.producer = read_producer_identity(in);
+  out.participants = read_participant_names(in);
+  return out;
 }
 
 }  // namespace
@@ -90,8 +106,7 @@ std::string encode_transaction_answer(const transaction_answer& answer) {
     out.number(one.state);
     out.number(one.timeout);
     out.number(one.began_at);
-    out.number(static_cast<std::uint32_t>(one.participants.size()));
-    for (const auto& name : one.participants) write_participant_name(out, name);
+    write_participant_names(out, one.participants);
   }
   return std::move(out.bytes);
 }
@@ -104,8 +119,7 @@ std::optional<transaction_answer> decode_transaction_answer(std::string_view byt
                                 in.number<transaction_state>(), in.number<std::int32_t>(),
                                 in.number<std::int64_t>()};
     if (one.state > transaction_state::complete_abort) return std::nullopt;
-    for (auto names = in.number<std::uint32_t>(); names > 0 && in.is_good(); --names)
-      one.participants.push_back(read_participant_name(in));
+    one.participants = read_participant_names(in);
     out.transactions.push_back(std::move(one));
   }
   if (!in.is_good()) return std::nullopt;

@@ -16,6 +16,7 @@ namespace posthorn::kafka {
 struct transaction_sender {
   producer_identity producer{};
   std::uint64_t connection = 0;  // It differs between the connections of a client.
+  std::int64_t owner = 0;        // From `transaction_owner`.
 };
 
 // Fences earlier producers of this id. Answers with `producer` when their transactions have ended.
@@ -37,9 +38,10 @@ struct transaction_end {
 };
 
 // An operator aborts the oldest unfinished transaction. Error 105: the id is unknown. Error 48: there is no such
-// transaction, or it is committed.
+// transaction, or it is committed. Error 51: its decision may have been lost, and a participant has yet to report.
 struct transaction_abort {
-  std::optional<producer_identity> producer{};  // If this is set, the id is ignored.
+  std::optional<producer_identity> producer{};   // If this is set, the id is ignored.
+  std::vector<participant_name> participants{};  // The transaction must include each of these.
 };
 
 // Answers with one element of `transactions`, or with error 105.

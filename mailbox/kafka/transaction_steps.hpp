@@ -9,6 +9,7 @@
 #include <compare>
 #include <cstdint>
 #include <string>
+#include <string_view>
 
 namespace posthorn::kafka {
 
@@ -18,6 +19,10 @@ struct producer_identity {
 
   friend auto operator<=>(const producer_identity&, const producer_identity&) = default;
 };
+
+// Returns a hash that ties a producer id to its transactional id. Permissions name only the transactional id, so
+// a participant compares the hash of each write with that of the open transaction.
+[[nodiscard]] std::int64_t transaction_owner(std::string_view transactional_id, std::int64_t producer);
 
 // The topic of a group coordinator is `groups_topic`.
 struct participant_name {
@@ -42,6 +47,7 @@ struct step_request {
   // never been acknowledged, because the producer has then written nothing that could be lost.
   std::int64_t began_at = 0;
   std::int32_t coordinator = 0;
+  std::int64_t owner = 0;  // From `transaction_owner`.
 
   friend bool operator==(const step_request&, const step_request&) = default;
 };

@@ -188,6 +188,10 @@ std::int64_t transaction_table::next_deadline() const noexcept {
                    deadlines_.empty() ? INT64_MAX : deadlines_.begin()->first});
 }
 
+std::optional<std::int64_t> transaction_table::oldest_date() const noexcept {
+  return unfinished_.empty() ? std::nullopt : std::optional{unfinished_.begin()->first};
+}
+
 std::optional<transaction_description> transaction_table::unfinished_since(std::int64_t date) const {
   if (unfinished_.empty() || unfinished_.begin()->first > date) return std::nullopt;
   return entries_.at(unfinished_.begin()->second).state.describe();

@@ -45,6 +45,8 @@ public:
   // Estimates the memory that all ids take.
   [[nodiscard]] std::size_t size() const noexcept { return size_; }
   [[nodiscard]] std::size_t unfinished_count() const noexcept { return unfinished_.size(); }
+  // Returns the date at which the oldest unfinished transaction began.
+  [[nodiscard]] std::optional<std::int64_t> oldest_date() const noexcept;
   // Returns the oldest unfinished transaction, if it began up to this date.
   [[nodiscard]] std::optional<transaction_description> unfinished_since(std::int64_t date) const;
 

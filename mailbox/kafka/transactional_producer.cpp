@@ -111,6 +111,11 @@ void transactional_producer::on(const transaction_abort& request, const transact
     return reply_with_code(at, error_code::invalid_txn_state);
   if (request.producer && request.producer->epoch != oldest()->epoch)
     return reply_with_code(at, error_code::producer_fenced);
+  const auto is_included = [this](const auto& name) { return oldest()->participants.contains(name); };
+  if (has_committed_part_ || !std::ranges::all_of(request.participants, is_included))
+    return reply_with_code(at, error_code::invalid_txn_state);
+  // A participant that has not replied to the check may have committed its part.
+  if (stored_.is_retired && !stored_.ending) return reply_with_code(at, error_code::concurrent_transactions);
   if (!stored_.ending) force_abort("an operator has requested that", at);
   advance(at);
   reply_with_code(at, error_code::none);
@@ -155,8 +160,7 @@ void transactional_producer::raise_epoch(const transaction_context& at) {
 
 void transactional_producer::force_abort(const std::string& reason, const transaction_context& at) {
   at.out.warnings.push_back("transaction " + in_quotes(stored_.id) + " is aborted: " + reason);
-  // A successor of a retired producer does not raise the epoch, so it may exist already.
-  if (!stored_.is_retired) stored_.previous = stored_.producer;
+  stored_.previous = stored_.producer;
   raise_epoch(at);
 }
 
@@ -304,6 +308,7 @@ void transactional_producer::send(const participant_name& to, step_request reque
   request.serial = oldest()->serial;
   request.deadline = oldest()->began_at + stored_.timeout;
   request.coordinator = at.coordinator;
+  request.owner = transaction_owner(stored_.id, stored_.producer.id);
   at.steps.push(to, request, at.now);
 }
 

@@ -97,7 +97,8 @@ private:
     awaited_ = to ? std::make_shared<std::optional<response>>() : nullptr;
     if (!to) return;
     const kafka::transaction_sender from{
-        identity, connections_.try_emplace(to->node, all_.time.chance.next() | 1U).first->second};
+        identity, connections_.try_emplace(to->node, all_.time.chance.next() | 1U).first->second,
+        kafka::transaction_owner(id_, identity.id)};
     switch (phase_) {
       case phase::init: return ask_transactions(*to, kafka::transaction_init{from, transaction_timeout});
       case phase::read_offset: return ask_group(*to, kafka::group_read_offsets{offset_list(-1), true});
@@ -150,7 +151,8 @@ private:
                                      .base_sequence = sequence_,
                                      .count = 1};
     kafka::call_partition(
-        *to.definition, kafka::append_batch{kafka::make_batch(header, records)},
+        *to.definition,
+        kafka::append_batch{kafka::make_batch(header, records), kafka::transaction_owner(id_, identity.id)},
         [slot = awaited_](const kafka::partition_answer& got) { *slot = response{got.error}; });
   }
 

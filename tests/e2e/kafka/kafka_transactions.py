@@ -3,6 +3,7 @@ from cluster_harness import write_secret
 from harness import equal, poll
 from kafka_batches import TRANSACTIONAL, build_batch
 from kafka_codec import errors_in
+from kafka_gateway import metric
 from kafka_log import crash
 from kafka_login import PASSWORD, add_user, permit
 from kafka_members import GROUP, TOPIC, stable_pair
@@ -173,11 +174,25 @@ def test_an_operator_aborts_a_transaction_that_holds_readers_back(t):
     def problems():
         return [each for each in s.api("GET", "problems") if each["code"] == "transaction"]
     poll("the problem is listed", problems, DEADLINE, 0.1)
+    poll("the metric shows the age", lambda: 1 <= metric(s.node, "kafka_oldest_transaction_seconds") < 3600, DEADLINE)
     s.api("DELETE", "transactions/%2F/first", status=204)
     marker = {**second.identity, "topics": partitions(topic)}
-    equal([first_error(client.call("WriteTxnMarkers", markers=[{**marker, "committed": each}])) for each in (True, False)], [42, 0])
+    for change, code in (({"committed": True}, 42), ({"topics": partitions(topic, 2)}, UNKNOWN_TOPIC), ({"topics": partitions("amq.groups")}, UNKNOWN_TOPIC),
+                         ({"topics": partitions(s.topic())}, INVALID_STATE), ({"topics": []}, 0), ({"producer_epoch": 7}, OLD_EPOCH), ({}, 0)):
+        equal((second.describe().state, first_error(client.call("WriteTxnMarkers", markers=[marker | change]))), ("Ongoing", code), str(change))
     equal([settled(s, topic, 0), settled(s, topic, 1), first.end(True), second.end(True)], [[], [], FENCED, FENCED])
-    poll("the problem ends", lambda: not problems(), DEADLINE, 0.1)
+    poll("the problem ends", lambda: not problems() and metric(s.node, "kafka_oldest_transaction_seconds") == 0, DEADLINE, 0.1)
+
+
+def test_a_producer_id_works_only_with_its_own_transactional_id(t):
+    s = one_node(t)
+    topic, p, other = s.topic(), producer(s), producer(s, "other")
+    p.write(topic, [b"own"]).write_offset("g", topic, 1)
+    other.identity, other.sequences = p.identity, p.sequences
+    equal([other.produce(topic, [b"foreign"]), other.send_offset("g", topic, 9)], [UNKNOWN_PRODUCER] * 2)
+    p.commit()
+    equal(s.connect().produce(topic, build_batch([b"plain"], base_sequence=1, **p.identity)).error, INVALID_STATE)
+    equal((settled(s, topic), settled_offset(s, "g", topic)), ([b"own"], 1))
 
 
 def test_each_request_needs_its_permissions(t):

@@ -57,6 +57,7 @@ struct rig {
   void init(producer_identity known = {}) {
     REQUIRE(ask(transaction_init{{known}, timeout}) == code::none);
     from.producer = answers.at(last).producer;
+    from.owner = transaction_owner("id", from.producer.id);
   }
   std::optional<code> add() {
     return ask(transaction_add{from, {{"t", {}, 0}, {"t", {}, 1}, {std::string{groups_topic}}}});
@@ -119,7 +120,7 @@ TEST_CASE_METHOD(rig, "a commit that has not passed its check can still be abort
   }
   CHECK(answers.at(ticket).error == code::producer_fenced);
   CHECK(outcomes() == "aa");
-  CHECK(partitions[0].admit(0) == code::invalid_producer_epoch);
+  CHECK(partitions[0].admit(0, from.owner) == code::invalid_producer_epoch);
   CHECK(state.transactions.on_inquiry({transaction_step::inquire, from.producer, 1}, at()).result ==
         step_result::aborted);
 }
@@ -156,6 +157,42 @@ TEST_CASE_METHOD(rig, "a coordinator that has lost records learns the outcome fr
   CHECK(from.producer.id != old.id);
   fail_over({stream_gap_min});
   CHECK(add() == code::none);
+}
+
+TEST_CASE_METHOD(rig, "an operator cannot abort a transaction whose commit may have been lost", "[kafka]") {
+  add();
+  const auto backup = stored;
+  const auto undecided = partitions[0];
+  end(true);
+  auto refusal = code::invalid_txn_state;
+  SECTION("a participant has reported the commit") {}
+  SECTION("only the silent participant has committed") {
+    partitions[0] = undecided;
+    refusal = code::concurrent_transactions;
+  }
+  stored = backup;
+  failing = transaction_step::check;
+  fail_over({stream_gap_min});
+  CHECK(ask(transaction_abort{}) == refusal);
+  failing.reset();
+  pass(transaction_limits::retry_delay_max);
+  CHECK(outcomes() == "cc");
+}
+
+TEST_CASE("a silent participant delays only its own steps", "[kafka]") {
+  constexpr std::int64_t limit = transaction_limits::steps_in_flight_max;
+  step_queue steps{0};
+  for (std::int64_t id = 0; id <= limit; ++id) steps.push({"silent"}, {.producer = {id}}, 0);
+  const auto sent = steps.take_due(0);
+  REQUIRE(std::ssize(sent) == limit);
+  steps.push({"silent"}, {transaction_step::abort, {limit}}, 0);
+  steps.push({"healthy"}, {}, 0);
+  CHECK(steps.take_due(0).at(0).to.topic == "healthy");
+  CHECK(steps.next_deadline() == INT64_MAX);
+  for (const auto& one : sent) REQUIRE(steps.on_reply(one.ticket, step_result::done, 0).has_value());
+  const auto rest = steps.take_due(0);
+  REQUIRE(rest.size() == 1);
+  CHECK(rest[0].request.step == transaction_step::abort);
 }
 
 TEST_CASE_METHOD(rig, "a producer gets a new id after its last epoch", "[kafka]") {
@@ -199,7 +236,7 @@ TEST_CASE_METHOD(rig, "a full coordinator refuses new transactional ids until ot
 }
 
 TEST_CASE("a step survives its encoding, and a truncated one is refused", "[kafka]") {
-  const step_request step{transaction_step::commit, {1, 2}, 3, 4, 5, 6, 7};
+  const step_request step{transaction_step::commit, {1, 2}, 3, 4, 5, 6, 7, 9};
   const auto bytes = encode_transaction_message({"/", "t-0", {8}, step});
   CHECK(std::get<step_request>(decode_transaction_message(bytes).value().request) == step);
   for (std::size_t size = 0; size < bytes.size(); ++size)
