@@ -455,6 +455,7 @@ void broker::abandon() {
   runtime_->context.stopping = true;
   if (runtime_->load) runtime_->load->stop();
   if (runtime_->transactions) runtime_->transactions->stop();
+  runtime_->context.calls->stop();  // A dropped call would reply to a port that is being closed.
   drop_unfinished_effects();
   const auto* const registry = runtime_->context.durable;
   std::vector<std::shared_ptr<queue_port>> ports;

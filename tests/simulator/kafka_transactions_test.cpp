@@ -1,6 +1,7 @@
 // Kafka's transactions on three simulated nodes. docs/testing.md says how to run more histories, or one again.
 #include "cluster/groups/group_frames.hpp"
 #include "tests/simulator/kafka_workload.hpp"
+#include "tests/simulator/seeded_runs.hpp"
 
 #include <catch2/catch_test_macros.hpp>
 #include <catch2/matchers/catch_matchers_string.hpp>
@@ -12,37 +13,24 @@ namespace {
 constexpr std::size_t node_count = 3;
 using scenario = std::function<void(trial&, workload&)>;
 
-std::uint64_t from_environment(const char* variable, std::uint64_t otherwise) {
-  const char* text = std::getenv(variable);
-  return text != nullptr ? std::stoull(text) : otherwise;
-}
-
-// Returns the check that failed, or an empty string.
-std::string failure_in(const scenario& play, std::uint64_t seed = 1, const std::string& defect = {}) {
-  trial run{seed, node_count};
-  run.all.time.is_traced = std::getenv("SIMULATOR_TRACE") != nullptr;
-  run.all.defect = defect;
-  workload load{run};
-  return run.outcome_of([&](trial&) {
-    load.begin();
-    play(run, load);
-    load.finish();
-  });
-}
-
-void check_seeds(std::uint64_t usual_count, const scenario& play) {
-  const auto first = from_environment("SIMULATOR_SEED", 1);
-  const auto count =
-      from_environment("SIMULATOR_COUNT", std::getenv("SIMULATOR_SEED") != nullptr ? 1 : usual_count);
-  for (auto seed = first; seed < first + count; ++seed) {
-    INFO("SIMULATOR_SEED=" << seed);
-    CHECK(failure_in(play, seed) == std::string{});
-  }
+seeded::history history_of(const scenario& play, const std::string& defect = {}) {
+  return [play, defect](std::uint64_t seed) {
+    trial run{seed, node_count};
+    run.all.time.is_traced = std::getenv("SIMULATOR_TRACE") != nullptr;
+    run.all.defect = defect;
+    workload load{run};
+    run.outcome_of([&](trial&) {
+      load.begin();
+      play(run, load);
+      load.finish();
+    });
+    return run.all.time;
+  };
 }
 
 void check_defect(const std::string& defect, const scenario& play) {
-  CHECK(failure_in(play) == std::string{});
-  CHECK_THAT(failure_in(play, 1, defect), Catch::Matchers::StartsWith(workload::atomicity));
+  CHECK(history_of(play)(1).failure == std::string{});
+  CHECK_THAT(history_of(play, defect)(1).failure, Catch::Matchers::StartsWith(workload::atomicity));
 }
 
 std::size_t run_to_step(world& all, const std::string& step) {
@@ -51,18 +39,33 @@ std::size_t run_to_step(world& all, const std::string& step) {
   return *place;
 }
 
-// The victims are the node that took the step, each of the others, and then all three.
-void crash_after(const std::string& step, bool kills_producer, world& all, workload& load) {
-  for (std::size_t victim = 0; victim <= node_count; ++victim) {
-    const auto place = run_to_step(all, step);
-    if (kills_producer) load.restart_producers();
-    for (std::size_t each = 0; each < node_count; ++each) {
-      if (each == victim || victim == node_count) all.crash((place + each) % node_count);
+// `run_to_crash` returns a node. The victims are that node, each of the others, and then all three.
+scenario crashes(const std::function<std::size_t(world&, workload&)>& run_to_crash) {
+  return [run_to_crash](trial& run, workload& load) {
+    load.may_abort = false;
+    load.start_producer("a");
+    for (std::size_t round = 0; round < 2 * (node_count + 1); ++round) {
+      const auto victim = round / 2;
+      const auto place = run_to_crash(run.all, load);
+      if (round % 2 == 1) load.restart_producers();
+      for (std::size_t each = 0; each < node_count; ++each) {
+        if (each == victim || victim == node_count) run.all.crash((place + each) % node_count);
+      }
+      run.all.run_for(run.all.time.chance.up_to(300));
+      load.mend();
+      load.await_commits();
     }
-    all.run_for(all.time.chance.up_to(300));
-    load.mend();
-    load.await_commits();
-  }
+  };
+}
+
+// An undisturbed commit measures the length of the next one. Its markers take about as long again.
+std::size_t run_into_commit(world& all, workload& load) {
+  run_to_step(all, "offsets");
+  const auto before = load.transaction_count();
+  const auto count = seeded::count_steps(all, [&] { return load.transaction_count() != before; });
+  const auto place = run_to_step(all, "offsets");
+  seeded::run_fewer_steps_than(all, 2 * count);
+  return place;
 }
 
 void storm_with_zombies(trial& run, workload& load) {
@@ -118,20 +121,31 @@ void repeat_a_marker(trial& run, workload& load) {
 
 }  // namespace
 
-TEST_CASE("a Kafka transaction is atomic with a crash after any of its steps", "[kafka]") {
-  for (const auto* step :
-       {"added", "opened", "offsets", "checked", "decided", "marked", "notified", "finished"}) {
-    INFO(step);
-    check_seeds(1, [step](trial& run, workload& load) {
-      load.may_abort = false;
-      load.start_producer("a");
-      for (const bool kills_producer : {false, true}) crash_after(step, kills_producer, run.all, load);
-    });
-  }
+TEST_CASE("a Kafka transaction is atomic with a crash after any of its steps", "[kafka][kafka_crashes]") {
+  const std::array steps{"added",   "opened", "offsets",  "checked",
+                         "decided", "marked", "notified", "finished"};
+  seeded::check_seeds(steps.size(), [&](std::uint64_t seed) {
+    const auto* const step = steps.at(seed % steps.size());
+    UNSCOPED_INFO(step);
+    return history_of(crashes([step](world& all, workload&) {
+      // A transaction takes some steps once for each participant.
+      for (auto skipped = all.time.chance.below(4); skipped != 0; --skipped) run_to_step(all, step);
+      return run_to_step(all, step);
+    }))(seed);
+  });
 }
 
-TEST_CASE("Kafka transactions are atomic through random faults, with zombie producers", "[kafka]") {
-  check_seeds(1 + POSTHORN_SIMULATOR_COUNT / 30, storm_with_zombies);
+TEST_CASE("a Kafka commit is atomic with a crash between any two scheduler steps", "[kafka][kafka_steps]") {
+  seeded::check_seeds(4, history_of(crashes(run_into_commit)));
+}
+
+TEST_CASE("Kafka transactions are atomic through random faults, with zombie producers",
+          "[kafka][kafka_storm]") {
+  seeded::check_seeds(10, history_of(storm_with_zombies));
+}
+
+TEST_CASE("a seed repeats its history of Kafka transactions", "[kafka][repeatable]") {
+  seeded::check_repeatable(history_of(storm_with_zombies));
 }
 
 TEST_CASE("a Kafka marker is sent only after the decision is durable", "[kafka][defects]") {

@@ -46,6 +46,8 @@ public:
   // Only their timeout ends the transactions that are open.
   void kill_producers() { is_running_ = false; }
 
+  [[nodiscard]] std::size_t transaction_count() const { return sent_.size(); }
+
   void mend() {
     all_.mend();
     run_.await("the cluster recovers", 30s, [this] {

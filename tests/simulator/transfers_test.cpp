@@ -2,11 +2,13 @@
 //
 // The journal with the most answers coordinates. The fixed scenarios have it on the first node, the other participant on
 // the second, and the client on the third.
+#include "tests/simulator/seeded_runs.hpp"
 #include "tests/simulator/transfer_trial.hpp"
 
 #include <catch2/catch_test_macros.hpp>
 
 #include <cstdlib>
+#include <numeric>
 
 namespace posthorn::cluster::simulated::transfers {
 
@@ -16,20 +18,17 @@ using scenario = std::function<void(transfer_trial&)>;
 constexpr auto every_node = transfer_trial::node_count;
 constexpr const char* as_planned = "the scenario goes as planned";
 
-std::uint64_t setting(const char* variable, std::uint64_t otherwise) {
-  const char* text = std::getenv(variable);
-  return text != nullptr ? std::stoull(text) : otherwise;
-}
-
-// Returns the broken rule with its details, or an empty string.
-std::string failure_in(const scenario& play, std::uint64_t seed, const std::string& defect = {}) {
-  transfer_trial bank{seed};
-  bank.all.time.is_traced = std::getenv("SIMULATOR_TRACE") != nullptr;
-  bank.all.defect = defect;
-  return bank.run.outcome_of([&](trial&) {
-    play(bank);
-    bank.finish();
-  });
+seeded::history history_of(const scenario& play, const std::string& defect = {}) {
+  return [play, defect](std::uint64_t seed) {
+    transfer_trial bank{seed};
+    bank.all.time.is_traced = std::getenv("SIMULATOR_TRACE") != nullptr;
+    bank.all.defect = defect;
+    bank.run.outcome_of([&](trial&) {
+      play(bank);
+      bank.finish();
+    });
+    return bank.all.time;
+  };
 }
 
 void reach(transfer_trial& bank, const std::string& point) {
@@ -73,6 +72,43 @@ std::vector<shape> shapes() {
            {{"in0", "in0", "in0", "in2", "in1", "in1"}, {"out1", "stream", audited_queue}, true},
            true},
           {"two nodes' journals", {{"plain-in0", "plain-in0", "plain-in1"}, {"plain-out1", "out2"}}, true}};
+}
+
+struct crash_case {
+  shape of;
+  std::string point;
+  std::size_t victim = 0;
+};
+
+std::vector<crash_case> crash_cases() {
+  std::vector<crash_case> out;
+  for (auto& one : shapes()) {
+    std::vector<std::string> points{"tx.held", "tx.deciding", "tx.decided"};
+    if (one.has_prepared_part) points.insert(points.end(), {"tx.prepared", "tx.finishing", "tx.applied"});
+    one.plan.disconnects = true;
+    for (const auto& point : points) {
+      for (std::size_t victim = 0; victim <= every_node; ++victim) out.push_back({one, point, victim});
+    }
+  }
+  return out;
+}
+
+// An undisturbed transfer measures the length of the next one.
+void crash_at_random_steps(transfer_trial& bank) {
+  auto& chance = bank.all.time.chance;
+  const auto all_shapes = shapes();
+  bank.begin(40);
+  for (int round = 0; round < 4; ++round) {
+    auto plan = all_shapes.at(chance.below(all_shapes.size())).plan;
+    plan.disconnects = true;
+    auto& client = *bank.client(chance.below(every_node));
+    const auto& measured = client.start(plan);
+    const auto count = seeded::count_steps(bank.all, [&] { return measured.reported.has_value(); });
+    client.start(plan);
+    seeded::run_fewer_steps_than(bank.all, count);
+    crash_and_repeat(bank, chance.below(every_node + 1), plan);
+    bank.mend();
+  }
 }
 
 transfer_plan random_plan(dice& chance) {
@@ -162,14 +198,11 @@ void the_request_to_decide_is_late(transfer_trial& bank) {
 
 void expect_caught(const std::string& defect, const std::string& rule, const scenario& play) {
   CAPTURE(defect);
-  CHECK(failure_in(play, 1) == std::string{});
-  const auto failure = failure_in(play, 1, defect);
+  CHECK(history_of(play)(1).failure == std::string{});
+  const auto failure = history_of(play, defect)(1).failure;
   CAPTURE(failure);
   CHECK(failure.starts_with(rule));
 }
-
-// A build that is not optimized runs a share of the crashes.
-bool is_sampled(std::uint64_t seed) { return POSTHORN_SIMULATOR_COUNT >= 100 || seed % 13 == 0; }
 
 }  // namespace
 
@@ -186,31 +219,31 @@ TEST_CASE("a transfer commits through any node, unless a queue refuses it", "[tr
       }
     }
   };
-  CHECK(failure_in(play, setting("SIMULATOR_SEED", 1)) == std::string{});
+  seeded::check_seeds(1, history_of(play));
 }
 
 TEST_CASE("a transfer is whole after a crash at each step of its commit", "[transfers][transfer_crashes]") {
-  auto seed = setting("SIMULATOR_SEED", 0);
-  for (auto& one : shapes()) {
-    std::vector<std::string> points{"tx.held", "tx.deciding", "tx.decided"};
-    if (one.has_prepared_part) points.insert(points.end(), {"tx.prepared", "tx.finishing", "tx.applied"});
-    one.plan.disconnects = true;
-    for (const auto& point : points) {
-      for (std::size_t victim = 0; victim <= every_node; ++victim) {
-        const auto play = [&](transfer_trial& bank) {
-          bank.begin(8);
-          commit_up_to(bank, one.plan, point);
-          crash_and_repeat(bank, victim, one.plan);
-        };
-        if (!is_sampled(++seed)) continue;
-        CAPTURE(one.name, point, victim, seed);
-        CHECK(failure_in(play, seed) == std::string{});
-      }
-    }
-  }
+  const auto cases = crash_cases();
+  // The stride spreads a short run over the shapes.
+  constexpr std::size_t stride = 25;
+  REQUIRE(std::gcd(stride, cases.size()) == 1);
+  seeded::check_seeds(cases.size(), [&](std::uint64_t seed) {
+    const auto& one = cases.at(seed * stride % cases.size());
+    UNSCOPED_INFO(one.of.name << ", " << one.point << ", victim " << one.victim);
+    return history_of([&](transfer_trial& bank) {
+      bank.begin(8);
+      commit_up_to(bank, one.of.plan, one.point);
+      crash_and_repeat(bank, one.victim, one.of.plan);
+    })(seed);
+  });
 }
 
-TEST_CASE("an aborted transfer stays aborted after a crash", "[transfers][transfer_crashes]") {
+TEST_CASE("a transfer is whole after a crash between any two scheduler steps",
+          "[transfers][transfer_steps]") {
+  seeded::check_seeds(10, history_of(crash_at_random_steps));
+}
+
+TEST_CASE("an aborted transfer stays aborted after a crash", "[transfers]") {
   for (std::size_t victim = 0; victim <= every_node; ++victim) {
     const auto play = [victim](transfer_trial& bank) {
       abort_before_the_decision(bank);
@@ -218,28 +251,25 @@ TEST_CASE("an aborted transfer stays aborted after a crash", "[transfers][transf
       crash_and_repeat(bank, victim, {{"in0", "in1"}, {"out0"}});
     };
     CAPTURE(victim);
-    CHECK(failure_in(play, setting("SIMULATOR_SEED", 1)) == std::string{});
+    seeded::check_seeds(1, history_of(play));
   }
 }
 
 TEST_CASE("transfers keep the sum through random faults", "[transfers][transfer_storm]") {
-  const auto first = setting("SIMULATOR_SEED", 1);
-  const auto count = setting(
-      "SIMULATOR_COUNT", std::getenv("SIMULATOR_SEED") != nullptr ? 1 : 1 + POSTHORN_SIMULATOR_COUNT / 15);
   std::map<std::optional<transaction_outcome>, std::size_t> totals;
   const auto play = [&](transfer_trial& bank) {
     transfer_storm(bank);
     for (const auto& one : bank.book.records) ++totals[one.reported];
   };
-  for (auto seed = first; seed < first + count; ++seed) {
-    INFO("again: SIMULATOR_TRACE=1 SIMULATOR_SEED=" << seed
-                                                    << " build/tests/simulator_test '[transfer_storm]'");
-    CHECK(failure_in(play, seed) == std::string{});
-  }
+  const auto count = seeded::check_seeds(20, history_of(play));
   if (count < 20) return;
   CHECK(totals[transaction_outcome::committed] > 10 * count);
   CHECK(totals[transaction_outcome::aborted] != 0);
   CHECK(totals[transaction_outcome::unknown] != 0);
+}
+
+TEST_CASE("a seed repeats its history of transfers", "[transfers][repeatable]") {
+  seeded::check_repeatable(history_of(transfer_storm));
 }
 
 TEST_CASE("the ledger of transfers catches each planted defect", "[transfers][defects]") {
