@@ -2,6 +2,7 @@
 
 #include "base/readable_text.hpp"
 #include "broker/interfaces/other_nodes.hpp"
+#include "broker/interfaces/transactions.hpp"
 #include "broker/queues/working_port.hpp"
 #include "broker/telemetry/node_events.hpp"
 #include "cluster/discovery/discovery.hpp"
@@ -280,13 +281,27 @@ void node_membership::leave(bool is_forced, outcome answer) {
                 "leave with --force (?force=true)"));
   }
   asked_ = std::move(answer);
-  part_->network().post([this, has_heir] {
-    if (!has_heir || is_standby() || part_->groups().figures().empty()) return remove_self();
-    part_->vacate([this](const result<void>& done) {
-      if (done) return remove_self();
-      later_([this, why = done.error()] { refuse(why); });
+  part_->network().post([this, has_heir, is_forced] {
+    if (!has_heir || is_standby() || part_->groups().figures().empty()) return finish_transactions(is_forced);
+    part_->vacate([this, is_forced](const result<void>& done) {
+      if (done) return finish_transactions(is_forced);
+      refuse_to_leave(done.error());
     });
   });
+}
+
+void node_membership::finish_transactions(bool is_forced) {
+  broker_->context().transaction_manager->begin_leaving([this, is_forced](bool are_finished) {
+    if (are_finished || is_forced) return part_->network().post([this] { remove_self(); });
+    refuse_to_leave(
+        refused("this node coordinates unfinished transactions, which would be split: see `posthorn "
+                "transactions list`, or leave with --force (?force=true)"));
+  });
+}
+
+void node_membership::refuse_to_leave(const error& why) {
+  broker_->context().transaction_manager->cancel_leaving();
+  later_([this, why] { refuse(why); });
 }
 
 // Runs on the cluster's thread.
@@ -296,7 +311,7 @@ void node_membership::remove_self() {
   if (all->members.size() == 1) return on_removed();
   part_->group().remove(all->self, [this](const result<void>& done) {
     if (done) return on_removed();
-    later_([this, why = done.error()] { refuse(why); });
+    refuse_to_leave(done.error());
   });
 }
 

@@ -84,6 +84,8 @@ private:
   [[nodiscard]] bool is_joining() const;
   [[nodiscard]] result<void> may_join() const;
   void on_probed(const std::string& address, const result<cluster::node_identity>& found);
+  void finish_transactions(bool is_forced);
+  void refuse_to_leave(const error& why);
   void remove_self();
   [[nodiscard]] cluster_choice choice_after_removal() const;
   void on_removed();

@@ -31,6 +31,8 @@ struct transaction_work {
   std::string vhost;
   std::vector<target> targets;
   std::vector<source> sources;
+  // Returns true once no client waits for the outcome. A blocked commit then ends. It may be null.
+  std::function<bool()> is_abandoned{};
 };
 
 struct commit_result {
@@ -61,6 +63,11 @@ public:
   // Asks the coordinator of an unfinished transaction, which aborts it unless it is committed. The outcome is
   // `unknown` if this node has no record of it, or if the coordinator does not reply.
   virtual void resolve(transaction_id id, std::function<void(transaction_outcome)> then) = 0;
+
+  // The node's own journal stops coordinating new transactions, because its decisions leave the cluster with it.
+  // `then` gets false if the earlier ones are still unfinished after a few seconds.
+  virtual void begin_leaving(std::function<void(bool)> then) = 0;
+  virtual void cancel_leaving() = 0;
 };
 
 }  // namespace posthorn

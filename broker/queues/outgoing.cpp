@@ -3,6 +3,7 @@
 #include "broker/interfaces/internal_actors.hpp"
 #include "broker/interfaces/replication.hpp"
 #include "broker/queues/batch_encryption.hpp"
+#include "broker/queues/stream.hpp"
 #include "broker/queues/subscribed_actor.hpp"
 #include "broker/queues/vhost.hpp"
 #include "mailbox/message/addressed_message.hpp"
@@ -37,6 +38,10 @@ bool skips_mailbox(const outgoing::parcel& p) {
 }
 
 std::shared_ptr<void> fence_stream(queue_port& stream) {
+  // The port may have started before the node had read its metadata.
+  if (stream.last_given() == sequence{} &&
+      stream.rules()->stream.value_or(stream_rules{}).role == stream_role::plain)
+    skip_lost_offsets(stream);
   const sequence at{stream.last_given().value + 1};
   stream.stream->fences.add(at);
   return {&stream, [weak = stream.weak_from_this(), at](void*) {

@@ -18,6 +18,7 @@
 #include "broker/queues/unhandled_letters.hpp"
 #include "broker/queues/vhost.hpp"
 #include "mailbox/queue/browser.hpp"
+#include "mailbox/queue/rejected_mark.hpp"
 #include "mailbox/queue/reserved_parcels.hpp"
 #include "persist/replicas/replicas.hpp"
 
@@ -356,11 +357,19 @@ private:
 
   queue_holds& transactions() {
     if (!transactions_) {
-      transactions_ = std::make_unique<queue_holds>(queue_holds::parts{
-          port_, box_, reader(), [this](consumer_id holder, const held_answer& a) { apply(holder, a); },
-          [this](std::function<void()> then) { when_erased(std::move(then)); }});
+      transactions_ = std::make_unique<queue_holds>(
+          queue_holds::parts{port_, box_, reader(),
+                             [this](consumer_id holder, const held_answer& a) { apply_committed(holder, a); },
+                             [this](std::function<void()> then) { when_erased(std::move(then)); }});
     }
     return *transactions_;
+  }
+
+  void apply_committed(consumer_id holder, const held_answer& a) {
+    if (a.how == outcome::acknowledged || !rules_->at_least_once) return apply(holder, a);
+    if (a.change) modify(holder, a);
+    box_.modify(holder, a.which, {.due = rejected_mark});
+    apply(holder, {holder, a.how, a.which});
   }
 
   // A damaged queue only seems to be empty, so it cannot apply a transaction.

@@ -31,8 +31,10 @@ bool is_small(const queue_message& message, const queue_port& to) noexcept {
     return answered_count(held->answers) <= few && held->grants.empty();
   if (const auto* changed = std::get_if<hold_changed>(&message))
     return answered_count(changed->hold->answers) <= few && changed->hold->incoming.size() <= few;
-  if (const auto* sent = std::get_if<arrived>(&message))
-    return to.is_proxy() || (sent->stored.empty() && !sent->unstored.empty() && sent->unstored.size() <= few);
+  if (const auto* sent = std::get_if<arrived>(&message)) {
+    const auto count = sent->stored.size() + sent->unstored.size();
+    return to.is_proxy() || ((sent->stored.empty() || sent->is_admitted) && count != 0 && count <= few);
+  }
   return std::holds_alternative<journal_written>(message);
 }
 

@@ -2,6 +2,7 @@
 #include "actors/supervisor.hpp"
 #include "broker/interfaces/actor_directory.hpp"
 #include "broker/interfaces/catalog_port.hpp"
+#include "broker/interfaces/transactions.hpp"
 #include "broker/limits/quota_registry.hpp"
 #include "broker/queues/alternate_exchanges.hpp"
 #include "broker/queues/queue.hpp"
@@ -30,11 +31,13 @@ queue_ptr bound_actor(node_context& node, const binding_definition& binding) {
 }
 
 // Messages under the id of another node's queue that a group has adopted since are an outbox, which is still to be delivered.
+// The owner node first finishes the queue's prepared transactions, because the group does not get their records.
 std::shared_ptr<queue_port> add_recovered_queue(node_context& node, const std::shared_ptr<vhost_port>& vhost,
                                                 const queue_definition& queue,
                                                 const recovered_mailbox& recovered) {
   auto port = add_queue(node, vhost, queue, recovered);
-  if (port->is_replicated() && !node.is_home(queue.id) && recovered.count != 0) {
+  if (port->is_replicated() && recovered.count != 0 &&
+      (!node.is_home(queue.id) || !node.transaction_manager->holds_of(*node.journal, queue.id).empty())) {
     auto before = queue;
     before.group = {};
     succeed(*add_queue(node, vhost, before, recovered), port);

@@ -28,8 +28,10 @@ void client_commits::commit(transaction_work work, std::function<void(commit_res
   }
   waiting_commit made{std::get<commit_plan>(std::move(planned)), std::move(then), began_at};
   jobs_.post([this, made = std::move(made)]() mutable {
-    waiting_.push_back(std::move(made));
+    auto& line = made.plan.publishes() ? waiting_publishes_ : waiting_acks_;
+    line.push_back(std::move(made));
     start_next();
+    drop_abandoned_later();
   });
 }
 
@@ -38,15 +40,20 @@ void client_commits::skip_past(const transaction_id& stored) {
 }
 
 void client_commits::start_next() {
-  if (waiting_.empty()) return;
+  const bool publishes = waiting_acks_.empty();
+  auto& line = publishes ? waiting_publishes_ : waiting_acks_;
+  if (line.empty() || (publishes && publishing_count_ == publishing_count_max)) return;
   const auto slot =
       static_cast<std::uint32_t>(std::find(slots_.begin(), slots_.end(), nullptr) - slots_.begin());
   if (slot == slot_count_max) return;
   if (slot == slots_.size()) slots_.emplace_back();
-  auto next = std::move(waiting_.front());
-  waiting_.pop_front();
-  auto on_end = [this, slot, then = std::move(next.then), began_at = next.began_at](commit_result end) {
+  auto next = std::move(line.front());
+  line.pop_front();
+  if (publishes) ++publishing_count_;
+  auto on_end = [this, slot, publishes, then = std::move(next.then),
+                 began_at = next.began_at](commit_result end) {
     slots_[slot] = nullptr;
+    if (publishes) --publishing_count_;
     count(end.is, began_at);
     then(std::move(end));
     start_next();
@@ -54,6 +61,23 @@ void client_commits::start_next() {
   const auto made = std::make_shared<running_commit>(node_, jobs_, std::move(next.plan), std::move(on_end));
   slots_[slot] = made;
   made->start({node_.number, slot, node_.incarnation, ++last_number_});
+}
+
+void client_commits::drop_abandoned_later() {
+  if ((waiting_acks_.empty() && waiting_publishes_.empty()) || std::exchange(is_drop_due_, true)) return;
+  jobs_.post_after(std::chrono::seconds{5}, [this] {
+    is_drop_due_ = false;
+    const auto drop = [this](const waiting_commit& one) {
+      if (one.plan.has_client()) return false;
+      count(transaction_outcome::aborted, one.began_at);
+      one.then({transaction_outcome::aborted,
+                refusal{refusal::kind::resource_error, "its client has disconnected"}});
+      return true;
+    };
+    std::erase_if(waiting_acks_, drop);
+    std::erase_if(waiting_publishes_, drop);
+    drop_abandoned_later();
+  });
 }
 
 void client_commits::count(transaction_outcome outcome, std::chrono::steady_clock::time_point began_at) {

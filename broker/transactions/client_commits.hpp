@@ -19,6 +19,8 @@ namespace posthorn::two_phase_commit {
 class client_commits {
 public:
   static constexpr std::size_t slot_count_max = 4096;
+  // On a full disk, the other slots serve the commits that only free space.
+  static constexpr std::size_t publishing_count_max = 3584;
 
   client_commits(node_context& node, serial_executor& jobs);
 
@@ -34,12 +36,16 @@ private:
   };
 
   void start_next();
+  void drop_abandoned_later();
   void count(transaction_outcome outcome, std::chrono::steady_clock::time_point began_at);
 
   node_context& node_;
   serial_executor& jobs_;
   std::vector<std::shared_ptr<running_commit>> slots_;  // A free slot is null.
-  std::deque<waiting_commit> waiting_;                  // Each channel has at most one commit.
+  // Each channel has at most one commit. Those that do not publish go first.
+  std::deque<waiting_commit> waiting_acks_, waiting_publishes_;
+  std::size_t publishing_count_ = 0;
+  bool is_drop_due_ = false;
   std::uint64_t last_number_ = 0;
   std::array<caf::telemetry::int_counter*, 3> outcome_counts_{};  // The index is a `transaction_outcome`.
   caf::telemetry::dbl_histogram* durations_ = nullptr;

@@ -18,6 +18,7 @@ namespace {
 struct journal_share {
   request_ptr request = std::make_shared<commit_request>();
   std::size_t answer_count = 0, range_count = 0, size = 0;
+  bool has_durable_source = false, has_durable_target = false;
 };
 using journal_shares = std::map<journal_key, journal_share>;
 
@@ -25,6 +26,7 @@ void add_source_share(journal_shares& shares, transaction_work::source& source) 
   if (source.answers.empty()) return;
   const auto& port = port_of(*source.queue);
   auto& share = shares[journal_key_of(port)];
+  share.has_durable_source = share.has_durable_source || port.durable;
   for (const auto& answer : source.answers) {
     share.range_count += answer.which.size();
     for (const auto range : answer.which) share.answer_count += range.last.value - range.first.value + 1;
@@ -47,6 +49,7 @@ bool add_target_share(node_context& node, journal_shares& shares, transaction_wo
   if (port->is_forwarding_port()) return false;
   if (auto successor = port->successor.load().lock()) port = std::move(successor);
   auto& share = shares[journal_key_of(*port)];
+  share.has_durable_target = share.has_durable_target || port->durable;
   const auto& name = port->origin->name;
   commit_target made{port->path.empty() ? port->id : id_of_actor(name), name, {}, std::move(target.messages)};
   made.sizes.reserve(made.messages.size());
@@ -77,11 +80,13 @@ std::optional<refusal> check_commit_limits(const journal_shares& shares) {
   return std::nullopt;
 }
 
-// The coordinator's answers need no prepare, and a Raft group outlives a node.
+// The coordinator's answers need no prepare, and a Raft group outlives a node. A node without durable queues
+// can be forgotten without --force, so it comes last.
 journal_key choose_coordinator(const journal_shares& shares) {
   const auto rank = [](const journal_shares::value_type& one) {
-    return std::tuple{one.second.answer_count != 0, one.first.group != group_id{}, one.second.answer_count,
-                      one.second.size};
+    const auto& its = one.second;
+    return std::tuple{its.has_durable_source, one.first.group != group_id{},
+                      its.has_durable_source || its.has_durable_target, its.answer_count, its.size};
   };
   return std::ranges::max_element(shares, {}, rank)->first;
 }
@@ -100,6 +105,7 @@ std::variant<commit_plan, refusal> plan_commit(node_context& node, transaction_w
   if (shares.empty()) shares.try_emplace(journal_key{{}, node.number});
   commit_plan out{choose_coordinator(shares)};
   out.decide = shares.at(out.coordinator).request;
+  out.is_abandoned = std::move(work.is_abandoned);
   out.decide->step = commit_step::decide;
   for (auto& [key, share] : shares) {
     auto& request = *share.request;

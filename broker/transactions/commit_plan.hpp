@@ -7,6 +7,7 @@
 #include "broker/transactions/journal_calls.hpp"
 
 #include <cstddef>
+#include <functional>
 #include <map>
 #include <variant>
 
@@ -21,6 +22,10 @@ struct commit_plan {
   journal_key coordinator{};
   request_ptr decide{};
   std::map<journal_key, request_ptr> prepares{};
+  std::function<bool()> is_abandoned{};  // It may be null.
+
+  [[nodiscard]] bool publishes() const noexcept { return !decide->targets.empty(); }
+  [[nodiscard]] bool has_client() const { return !is_abandoned || !is_abandoned(); }
 };
 
 [[nodiscard]] std::variant<commit_plan, refusal> plan_commit(node_context& node, transaction_work work);

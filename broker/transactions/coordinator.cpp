@@ -1,6 +1,8 @@
 #include "broker/transactions/coordinator.hpp"
 
+#include "broker/interfaces/other_nodes.hpp"
 #include "broker/queues/delivery_watch.hpp"
+#include "broker/queues/salvaged_state.hpp"
 #include "broker/queues/target_capacity.hpp"
 
 #include <algorithm>
@@ -34,6 +36,15 @@ bool needs_disk(const outgoing& batch) {
                      [](const outgoing::foreign_erasure& one) { return !one.batch.empty(); });
 }
 
+// A mailbox may wait for its reserved sequences, so each one is woken.
+void withdraw_publishes(outgoing& batch) {
+  cancel_reservations(batch);
+  for (auto& one : batch.parcels) {
+    one.messages = {};
+    one.to->post(arrived{});
+  }
+}
+
 // This is the defect `tx_split_batch`, by which tests prove that they notice half a transaction.
 void postpone_erasures(journal_context& in, outgoing& batch) {
   auto later = std::make_shared<outgoing>();
@@ -54,6 +65,30 @@ bool coordinator::stores_slot_of(const transaction_id& id) const {
 
 void coordinator::restore(const slot_record& stored) {
   if (stores_slot_of(stored.id)) slots_[slot_of(stored.id)] = stored;
+}
+
+// A request of a removed node may be late, and the outcome of its slot may be erased already.
+bool coordinator::is_from_former_member(const transaction_id& id) const {
+  return !slots_.contains(slot_of(id)) && in_.node.others != nullptr &&
+         in_.node.others->name_of(id.node).empty();
+}
+
+void coordinator::sweep_slots() {
+  const auto missed_before = std::exchange(missing_nodes_, {});
+  auto batch = std::make_shared<outgoing>();
+  for (auto next = slots_.begin(); next != slots_.end();) {
+    const auto at = next++;
+    const auto node = at->first.first;
+    if (!is_journal_lost(in_.node, {{}, node})) {
+      next = slots_.upper_bound({node, UINT32_MAX});
+      continue;
+    }
+    missing_nodes_.insert(node);
+    if (!missed_before.contains(node) || attempts_.contains(at->first)) continue;
+    in_.add_erasure(*batch, at->second);
+    slots_.erase(at);
+  }
+  if (!batch->empty()) in_.write(std::move(batch), [] {});
 }
 
 transaction_outcome coordinator::outcome_of(const transaction_id& id) const {
@@ -87,6 +122,7 @@ void coordinator::decide(const request_ptr& request, const reply_handler& reply)
   const auto known = outcome_of(id);
   if (known == transaction_outcome::committed) return reply_when_visible(id, outboxes_of(*request), reply);
   if (known == transaction_outcome::aborted) return reply(aborted_reply());
+  if (is_leaving_ || is_from_former_member(id)) return reply({reply_status::unavailable});
   if (parts_.has_part(id) || !vacate_slot(id, /*cancels_same=*/false)) return reply({reply_status::busy});
   if (!request->participants.empty() && decisions_.count() >= unfinished_count_max)
     return reply(too_many_unfinished(in_));
@@ -106,20 +142,17 @@ void coordinator::on_held(slot_key slot, const commit_reply& held) {
   in_.callback(resume, /*is_slow=*/true)();
 }
 
-// Nothing may fail after the first sequence is reserved.
 void coordinator::write_decision(slot_key slot) {
   auto& one = attempts_.at(slot);
-  port_list targets;
-  for (const auto& target : one.request->targets) {
-    auto found = in_.find(one.request->part.vhost, target.id, target.name);
-    if (const auto failed = obstacle_of(found, target.name)) return cancel(slot, *failed);
-    targets.push_back(std::move(found.port));
-  }
   auto batch = std::make_shared<outgoing>();
-  if (!one.queues->seal(batch.get())) return cancel(slot, {reply_status::unavailable});
+  auto failed = add_publishes(one, *batch);
+  if (!failed && !one.queues->seal(batch.get())) failed = commit_reply{reply_status::unavailable};
+  if (failed) {
+    withdraw_publishes(*batch);
+    return cancel(slot, *failed);
+  }
   one.is_writing = true;
   in_.node.reached("tx.deciding");
-  add_publishes(one, targets, *batch);
   add_records(one, *batch);
   if (in_.has_defect("tx_split_batch")) postpone_erasures(in_, *batch);
   if (needs_disk(*batch)) return in_.write(std::move(batch), [this, slot] { on_decided(slot); });
@@ -127,22 +160,22 @@ void coordinator::write_decision(slot_key slot) {
   on_decided(slot);
 }
 
-void coordinator::add_publishes(attempt& of, const port_list& targets, outgoing& batch) const {
+std::optional<commit_reply> coordinator::add_publishes(attempt& of, outgoing& batch) const {
   auto reservations = of.queues->take_reservations();
   const auto now = in_.node.now();
-  for (std::size_t i = 0; i < targets.size(); ++i) {
-    const auto& target = of.request->targets[i];
-    auto port = targets[i];
-    // An actor that has just fallen asleep wakes with another port. A deleted queue counts as done [amqp 26].
-    while (port && !batch.add_in_order(in_.writes, *port, target.messages, {}, now, reservations[port->id])) {
-      auto next = in_.find(of.request->part.vhost, target.id, target.name).port;
-      port = next != port ? std::move(next) : nullptr;
-    }
+  for (const auto& target : of.request->targets) {
+    const auto found = in_.find(of.request->part.vhost, target.id, target.name);
+    if (auto failed = obstacle_of(found, target.name)) return failed;
+    const auto& port = found.port;
+    // A closed port may be asleep, deleted or replaced. The next attempt finds out which.
+    if (port && !batch.add_in_order(in_.writes, *port, target.messages, {}, now, reservations[port->id]))
+      return commit_reply{reply_status::unavailable};
   }
   // No disk slows down a publisher of transient messages, so it waits for their mailbox.
   for (const auto& one : batch.parcels) {
     if (one.to->is_proxy() || one.messages.stored.empty()) of.awaited.push_back(one.to);
   }
+  return std::nullopt;
 }
 
 void coordinator::add_records(const attempt& of, outgoing& batch) const {

@@ -14,6 +14,7 @@
 #include <map>
 #include <memory>
 #include <optional>
+#include <set>
 #include <utility>
 #include <vector>
 
@@ -29,6 +30,12 @@ public:
   void decide(const request_ptr& request, const reply_handler& reply);
   void inquire(const request_ptr& request, const reply_handler& reply);
   [[nodiscard]] bool has_decision(const transaction_id& id) const { return decisions_.contains(id); }
+
+  // The coordinator begins no transaction while its node leaves the cluster.
+  void set_leaving(bool is_leaving) noexcept { is_leaving_ = is_leaving; }
+  // Erases the slots of nodes that were not members at this call and at the previous one.
+  void sweep_slots();
+  [[nodiscard]] bool has_slots() const noexcept { return !slots_.empty(); }
 
   void on_tick();
   [[nodiscard]] bool is_idle() const noexcept {
@@ -55,11 +62,13 @@ private:
   [[nodiscard]] static slot_key slot_of(const transaction_id& id) noexcept { return {id.node, id.slot}; }
   [[nodiscard]] transaction_outcome outcome_of(const transaction_id& id) const;
   [[nodiscard]] bool stores_slot_of(const transaction_id& id) const;
+  [[nodiscard]] bool is_from_former_member(const transaction_id& id) const;
   [[nodiscard]] bool vacate_slot(const transaction_id& id, bool cancels_same);
   void cancel(slot_key slot, const commit_reply& why);
   void on_held(slot_key slot, const commit_reply& held);
   void write_decision(slot_key slot);
-  void add_publishes(attempt& of, const port_list& targets, outgoing& batch) const;
+  // Returns the reply that ends the attempt, or nullopt if the batch has all publishes.
+  [[nodiscard]] std::optional<commit_reply> add_publishes(attempt& of, outgoing& batch) const;
   void add_records(const attempt& of, outgoing& batch) const;
   void on_decided(slot_key slot);
   void on_aborted(slot_key slot);
@@ -74,6 +83,8 @@ private:
   std::map<slot_key, attempt> attempts_;
   std::map<std::uint64_t, delayed_reply> replies_;  // The oldest has the lowest number.
   std::uint64_t last_reply_ = 0;
+  std::set<node_number> missing_nodes_;
+  bool is_leaving_ = false;
 };
 
 }  // namespace posthorn::two_phase_commit

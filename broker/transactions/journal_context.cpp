@@ -80,6 +80,10 @@ void journal_context::add_record(outgoing& to, transaction_record record) const 
   to.writes.records.push_back({receipts_of(key.group), key_of(record), value_of(record)});
 }
 
+void journal_context::add_erasure(outgoing& to, const transaction_record& record) const {
+  to.writes.records.push_back({receipts_of(key.group), key_of(record), {}});
+}
+
 void journal_context::write(std::shared_ptr<outgoing> batch, std::function<void()> then, bool may_linger) {
   writes.write(
       {nullptr, receipts_of(key.group), {}, std::move(batch), callback(std::move(then)), may_linger});
@@ -93,7 +97,7 @@ void journal_context::store(transaction_record record, std::function<void()> the
 
 void journal_context::erase(const transaction_record& record, std::function<void()> then, bool may_linger) {
   auto batch = std::make_shared<outgoing>();
-  batch->writes.records.push_back({receipts_of(key.group), key_of(record), {}});
+  add_erasure(*batch, record);
   write(std::move(batch), std::move(then), may_linger);
 }
 

@@ -50,6 +50,7 @@ public:
   [[nodiscard]] bool has_defect(std::string_view name) const { return node.faults.in_cluster == name; }
 
   void add_record(outgoing& to, transaction_record record) const;
+  void add_erasure(outgoing& to, const transaction_record& record) const;
   // `then` runs as a job, when the write is durable. An erasure that no client waits for may linger.
   void write(std::shared_ptr<outgoing> batch, std::function<void()> then, bool may_linger = false);
   void store(transaction_record record, std::function<void()> then);

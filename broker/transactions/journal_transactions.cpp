@@ -55,10 +55,27 @@ bool journal_transactions::resolve(const transaction_id& id, const participant::
   return true;
 }
 
+void journal_transactions::begin_leaving(std::chrono::milliseconds time_left,
+                                         const std::function<void(bool)>& then) {
+  constexpr std::chrono::milliseconds pause{20};
+  coordinator_.set_leaving(true);
+  if (coordinator_.is_idle() || time_left < pause) return then(coordinator_.is_idle());
+  in_.jobs->post_after(pause,
+                       in_.callback([this, rest = time_left - pause, then] { begin_leaving(rest, then); }));
+}
+
 void journal_transactions::resume() {
-  constexpr std::chrono::milliseconds tick_interval{100};
+  constexpr std::chrono::milliseconds tick_interval{100}, sweep_interval{lost_journal_wait};
+  if (in_.node.others != nullptr && coordinator_.has_slots() && !std::exchange(is_sweep_due_, true))
+    in_.jobs->post_after(sweep_interval, in_.callback([this] { on_sweep(); }));
   if ((participant_.is_idle() && coordinator_.is_idle()) || std::exchange(is_ticking_, true)) return;
   in_.jobs->post_after(tick_interval, in_.callback([this] { on_tick(); }));
+}
+
+void journal_transactions::on_sweep() {
+  is_sweep_due_ = false;
+  if (is_open()) coordinator_.sweep_slots();
+  resume();
 }
 
 void journal_transactions::on_tick() {

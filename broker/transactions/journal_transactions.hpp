@@ -5,6 +5,8 @@
 
 #include "broker/transactions/coordinator.hpp"
 
+#include <chrono>
+#include <functional>
 #include <memory>
 #include <utility>
 #include <vector>
@@ -25,16 +27,20 @@ public:
   void handle(const request_ptr& request, const reply_handler& reply);
   // Returns false, and does not call `then`, if the transaction is not unfinished here.
   [[nodiscard]] bool resolve(const transaction_id& id, const participant::outcome_handler& then);
+  // These implement `transaction_service::begin_leaving` and `cancel_leaving`.
+  void begin_leaving(std::chrono::milliseconds time_left, const std::function<void(bool)>& then);
+  void cancel_leaving() noexcept { coordinator_.set_leaving(false); }
   [[nodiscard]] const journal_context& context() const noexcept { return in_; }
 
 private:
   [[nodiscard]] bool is_open();
   void on_tick();
+  void on_sweep();
 
   journal_context in_;
   participant participant_{in_};
   coordinator coordinator_{in_, participant_};
-  bool was_open_ = false, is_ticking_ = false;
+  bool was_open_ = false, is_ticking_ = false, is_sweep_due_ = false;
 };
 
 }  // namespace posthorn::two_phase_commit

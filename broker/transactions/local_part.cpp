@@ -1,6 +1,5 @@
 #include "broker/transactions/local_part.hpp"
 
-#include "broker/queues/stream.hpp"
 #include "broker/queues/target_capacity.hpp"
 
 #include <algorithm>
@@ -25,6 +24,9 @@ commit_reply refusal_reply(std::string text) {
 
 std::optional<commit_reply> obstacle_of(const found_mailbox& found, const std::string& name) {
   if (found.is == found_mailbox::state::not_ready) return commit_reply{reply_status::unavailable};
+  if (found.is == found_mailbox::state::here &&
+      (found.port->is_stopped || found.port->content == queue_port::content_state::damaged))
+    return refusal_reply(found.port->described + " has stopped: see 'posthorn status'");
   if (found.is != found_mailbox::state::replaced) return std::nullopt;
   return refusal_reply("'" + name + "' was recovered or replaced during the transaction");
 }
@@ -97,7 +99,7 @@ std::optional<commit_reply> local_part::add_source(const queue_answers& source) 
 
 std::optional<commit_reply> local_part::add_target(const commit_target& target) {
   const auto found = in_.find(identity_.vhost, target.id, target.name);
-  if (!found.port) return obstacle_of(found, target.name);
+  if (auto failed = obstacle_of(found, target.name); failed || !found.port) return failed;
   auto& port = *found.port;
   if ((port.durable || port.is_proxy()) && (in_.node.disk_low || in_.writes.is_full()))
     return commit_reply{reply_status::busy};
@@ -107,10 +109,6 @@ std::optional<commit_reply> local_part::add_target(const commit_target& target) 
     return outbox == capacity::outbox_busy ? commit_reply{reply_status::busy}
                                            : refusal_reply("the outbox for " + port.described + " is full");
   }
-  if (port.is_stopped || port.content == queue_port::content_state::damaged)
-    return refusal_reply(port.described + " has stopped: see 'posthorn status'");
-  // The port may have started before the node had read its metadata.
-  if (port.stream && port.last_given() == sequence{}) skip_lost_offsets(port);
   if (port.stream || port.exchange || !rejects_overflow(port)) return std::nullopt;
   auto& incoming = share_of(found.port).hold->incoming;
   incoming.insert(incoming.end(), target.sizes.begin(), target.sizes.end());
@@ -192,10 +190,11 @@ void local_part::notify(mailbox_id id, const queue_share& queue) {
   if (found.is == state::here) {
     found.port->post(hold_changed{queue.hold});
   } else if (found.is != state::not_ready) {
-    if (found.is != state::deleted && queue.hold->is == hold_stage::applying) {
+    // A group adopts a queue only after the queue has applied its holds.
+    if (found.is == state::replaced && queue.hold->is == hold_stage::applying) {
       in_.node.log(node_context::severity::error, "a committed transaction in vhost '" + identity_.vhost +
                                                       "' may have lost its acks in queue '" + queue.name +
-                                                      "', which was replicated or recovered meanwhile");
+                                                      "', which was recovered meanwhile");
     }
     queue.hold->on_applied();
   }

@@ -93,7 +93,8 @@ bool running_commit::retry(journal_key to, const result<commit_reply>& failed) {
   const auto now = node_.now();
   const bool is_busy =
       failed ? failed->status == reply_status::busy : failed.error().code == errc::overloaded;
-  const auto failing_for = duration_of_condition(one.failing_since, !is_busy, now);
+  // Backpressure blocks a commit for as long as its client waits.
+  const auto failing_for = duration_of_condition(one.failing_since, !is_busy || !plan_.has_client(), now);
   const auto down_for = duration_of_condition(one.down_since, !failed && is_journal_down(node_, to), now);
   if (down_for >= down_wait_max ||
       failing_for >= (is_journal_splitting(node_, to) ? split_wait_max : leader_wait_max))

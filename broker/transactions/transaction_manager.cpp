@@ -121,6 +121,15 @@ public:
     });
   }
 
+  void begin_leaving(std::function<void(bool)> then) override {
+    jobs_->post([this, then = std::move(then)] {
+      find({{}, node_.number})->begin_leaving(std::chrono::seconds{3}, then);
+    });
+  }
+  void cancel_leaving() override {
+    jobs_->post([this] { find({{}, node_.number})->cancel_leaving(); });
+  }
+
 private:
   [[nodiscard]] std::shared_ptr<journal_transactions> find(journal_key which) const {
     const std::lock_guard guard{mutex_};

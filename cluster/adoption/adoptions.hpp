@@ -7,7 +7,7 @@
 //   retiring   until the old actors have written everything (broker/queues/succession.hpp)
 //
 // Then the store adopts the queues, or the actors of the group's kinds, and the group starts. After a restart
-// the owner node has no old ports, so it adopts them at once. Other nodes only retire their outboxes.
+// the owner node has old ports only for queues with prepared transactions. Other nodes only retire their outboxes.
 //
 // Threads   the cluster's.
 #pragma once

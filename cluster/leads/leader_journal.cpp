@@ -13,7 +13,6 @@
 #include "persist/replicas/replica_writer.hpp"
 
 #include <algorithm>
-#include <array>
 #include <utility>
 
 namespace posthorn::cluster {
@@ -83,14 +82,19 @@ std::string leader_journal::change_of(std::span<const mailbox_write> writes,
 void leader_journal::write(write_batch batch) {
   encrypt_batch(with_.node, batch);
   const auto size = work_of(batch);
-  const bool has_bodies = !batch.batch.appends.empty() || segment_growth_of(batch) != 0;
+  const bool has_bodies =
+      !batch.batch.appends.empty() || segment_growth_of(batch) != 0 ||
+      (batch.mailbox == receipts_of(group_) && batch.with && !batch.with->writes.transfers.empty());
   const auto is_alone = [this] {
     const std::lock_guard guard{mutex_};
     return waiting_.empty();
   };
-  auto change = size > copied_size_max || (size >= encoded_early_min && has_bodies && is_alone())
-                    ? change_of(std::array{write_of(batch)}, {})
-                    : std::string{};
+  std::string change;
+  if (size > copied_size_max || (size >= encoded_early_min && has_bodies && is_alone())) {
+    std::vector writes{write_of(batch)};
+    add_foreign_erasures(batch, writes);
+    change = change_of(writes, {});
+  }
   std::unique_lock held{mutex_};
   if (is_over_) return;
   // A stream has to get a parcel before it shows later sequences of its own, or its readers would pass the parcel by. The courier
@@ -241,8 +245,8 @@ void leader_journal::submit(std::vector<waiting_batch> batches, std::vector<mail
   }
   // Damage may have ended the journal meanwhile. Its ports close then, although their queues were not removed.
   if (is_over_ || (writes.empty() && dropped.empty())) return;
-  const bool is_encoded = !is_full && dropped.empty() && batches.size() == 1 && writes.size() == 1 &&
-                          !batches.front().change.empty();
+  const bool is_encoded =
+      !is_full && dropped.empty() && batches.size() == 1 && !batches.front().change.empty();
   // The stamp is the last write of its change. It precedes a change that is already encoded.
   const auto stamp = next_stamp();
   if (!stamp.records.empty()) {

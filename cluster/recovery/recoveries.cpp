@@ -393,6 +393,7 @@ void recoveries::end_if_hopeless(group_id group) {
   auto end = with_.groups.end_of(group);
   if (end.has == replica_end::content::whole) {
     if (!emptied_.contains(group)) return empty_outboxes(group, std::move(end));
+    if (!last_decisions_.try_emplace(group, with_.node, group, end).first->second.deliver()) return;
   } else if (const auto now = figures_of(group); !now || voter_count(*now) != 0) {
     return;
   }

@@ -15,6 +15,7 @@
 
 #include "cluster/leads/node_leaderships.hpp"
 #include "cluster/recovery/group_filler.hpp"
+#include "cluster/recovery/last_decisions.hpp"
 #include "cluster/recovery/recovery_commands.hpp"
 #include "cluster/schema/schema.hpp"
 #include "cluster/schema/shared_schema.hpp"
@@ -93,6 +94,7 @@ private:
   // Since when a report has been waiting for its group to become calm, or to get its copies.
   std::map<group_id, time> waited_from_;
   std::set<group_id> emptied_;  // groups whose outboxes have been forwarded
+  std::map<group_id, last_decisions> last_decisions_;
   time next_complaint_{0};
 };
 

@@ -133,7 +133,7 @@ void broker_session::remove_commit(running_commit& run) {
   }
 }
 
-// The transaction manager completes a commit that it has begun.
+// The transaction manager completes a commit that it has begun, unless that stays blocked.
 void broker_session::abandon_commits(const session_channel& c, const transaction* only) {
   if (c.commit_count == 0) return;
   const auto is_meant = [&](const transaction_share& one) {
@@ -185,6 +185,7 @@ void broker_session::collect_commit(running_commit& run) {
   }
   run.at = commit_phase::deciding;
   run.work.vhost = vhost_->name();
+  run.work.is_abandoned = [weak = run.weak_from_this()] { return weak.expired(); };
   const auto memory = std::make_shared<abandoned_memory>(node_.transactions);
   run.memory = memory;
   auto on_decided = [this, to = connection_.handle(), weak = run.weak_from_this(),

@@ -3,6 +3,7 @@
 #include "base/backoff.hpp"
 #include "base/random.hpp"
 #include "mailbox/queue/mailbox.hpp"
+#include "mailbox/queue/rejected_mark.hpp"
 
 #include <algorithm>
 
@@ -57,6 +58,11 @@ void mailbox::stand_aside(entry e, std::int64_t now) {
 // Its body counts as in memory, if it has one.
 void mailbox::park(parked_entry p) {
   const auto at = p.e.at;
+  if (is_rejected_mark(p.due)) {
+    p.dead = true;
+    p.why = death_reason::rejected;
+    p.due = 1;
+  }
   book_->parked_size += p.e.size;
   if (p.dead) {
     ++book_->dead_count;

@@ -2,6 +2,7 @@
 //
 // The journal with the most answers coordinates. The fixed scenarios have it on the first node, the other participant on
 // the second, and the client on the third.
+#include "persist/store/stored_transactions.hpp"
 #include "tests/simulator/seeded_runs.hpp"
 #include "tests/simulator/transfer_trial.hpp"
 
@@ -253,6 +254,25 @@ TEST_CASE("an aborted transfer stays aborted after a crash", "[transfers]") {
     CAPTURE(victim);
     seeded::check_seeds(1, history_of(play));
   }
+}
+
+TEST_CASE("a journal erases the slots of a forgotten node, and keeps those of members", "[transfers]") {
+  transfer_trial bank{1};
+  const auto play = [&bank](trial& run) {
+    bank.begin();
+    const auto& node = bank.all.at(0);
+    const auto slot_count = [&] {
+      return read_transaction_records(node.node->context().store, {}).value().size();
+    };
+    for (const std::size_t client : {1U, 2U}) commit_through(bank, client, {{}, {"plain-out0"}});
+    const auto gone = bank.all.at(2).node->context().number;
+    bank.all.crash(2);
+    bank.all.run_for(25s);
+    CHECK(slot_count() == 2);
+    node.part->network().post([&] { node.part->group().remove(gone, [](const result<void>&) {}); });
+    run.await("a slot is erased", 30s, [&] { return slot_count() == 1; });
+  };
+  CHECK(bank.run.outcome_of(play) == std::string{});
 }
 
 TEST_CASE("transfers keep the sum through random faults", "[transfers][transfer_storm]") {
