@@ -59,6 +59,13 @@ constexpr std::size_t direct_append_max = std::size_t{48} << 10U,
 // A deleted partition may still send a batch. It is remembered for this many checks of the disk.
 constexpr unsigned removed_checks_max = 600;
 
+// A transaction counts as a batch of its first queue, so that it does not wait for that queue's own batches.
+mailbox_id main_mailbox_of(const write_batch& batch) noexcept {
+  if (batch.mailbox != receipts_of({}) || !batch.with) return batch.mailbox;
+  if (!batch.with->writes.transfers.empty()) return batch.with->writes.transfers.front().to;
+  return batch.with->erasures.empty() ? batch.mailbox : batch.with->erasures.front().mailbox;
+}
+
 }  // namespace
 
 class committer_logic {
@@ -331,7 +338,8 @@ private:
     last_work_ = 0;
     for (const auto& w : writing_) {
       last_work_ += w.work;
-      if (std::exchange(last_mailbox_, w.batch.mailbox) != w.batch.mailbox) several_at_ = begin;
+      const auto mailbox = main_mailbox_of(w.batch);
+      if (std::exchange(last_mailbox_, mailbox) != mailbox) several_at_ = begin;
     }
     note_sharing(begin);
     node_.reached("commit.begun");

@@ -18,9 +18,9 @@ namespace posthorn {
 namespace {
 
 // Returns how many of these messages fit into a page, if that is the same small number for all; otherwise 0.
-std::size_t common_count_per_page(std::span<const journal_append> appends) noexcept {
+std::size_t common_count_per_page(const auto& appends) noexcept {
   constexpr std::size_t page_space = 4080, lmdb_entry_size = 10, count_max = 6;
-  const auto count_of = [](const journal_append& one) -> std::size_t {
+  const auto count_of = [](const auto& one) -> std::size_t {
     if (one.message->is_fanned_out()) return 0;
     return page_space / (lmdb_entry_size + message_key::size + record::header_size +
                          (one.expires_at != 0 ? sizeof one.expires_at : 0) + one.message->bytes().size());
@@ -32,15 +32,16 @@ std::size_t common_count_per_page(std::span<const journal_append> appends) noexc
 
 // With ascending keys, LMDB leaves space for one more record in each page. So one message per page is written in a
 // second pass. A page then holds three messages of 1 KiB instead of two. MDB_APPEND would help only the last mailbox.
-result<void> put_appends(cursor& messages, const mailbox_write& write) {
-  const auto& appends = write.batch->appends;
+result<void> put_densely(cursor& messages, const mailbox_write& write, const auto& appends) {
   const auto stride = common_count_per_page(appends);
   for (const bool is_second_pass : {false, true}) {
     if (is_second_pass && stride == 0) break;
     for (std::size_t index = 0; index < appends.size(); ++index) {
       if (stride != 0 && (index % stride == 1) != is_second_pass) continue;
       const auto& a = appends[index];
-      if (auto r = put_message(messages, write.mailbox, a.at, {a.transient, a.expires_at, a.message},
+      auto mailbox = write.mailbox;
+      if constexpr (requires { a.to; }) mailbox = a.to;
+      if (auto r = put_message(messages, mailbox, a.at, {a.transient, a.expires_at, a.message},
                                write.parts_are_there);
           !r)
         return r;
@@ -195,14 +196,10 @@ result<void> commit_writer::write_messages(mailbox_writes mailboxes) {
         if (auto r = tables_.deliveries.write(txn_, m.mailbox, *m.batch->deliveries); !r) return r;
       }
       if (auto r = tables_.deliveries.note(txn_, m.mailbox, m.batch->counts); !r) return r;
-      if (auto r = m.without_appends ? result<void>{} : put_appends(*c, m); !r) return r;
+      if (auto r = m.without_appends ? result<void>{} : put_densely(*c, m, m.batch->appends); !r) return r;
     }
     if (m.with != nullptr) {
-      for (const auto& t : m.with->transfers) {
-        const auto written =
-            put_message(*c, t.to, t.at, {t.transient, t.expires_at, t.message}, m.parts_are_there);
-        if (!written) return written;
-      }
+      if (auto r = put_densely(*c, m, m.with->transfers); !r) return r;
     }
     if (auto r = put_spans_of({txn_, tables_, erasures_}, m); !r) return r;
   }
