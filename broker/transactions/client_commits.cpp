@@ -1,6 +1,6 @@
 #include "broker/transactions/client_commits.hpp"
 
-#include <caf/telemetry/metric_registry.hpp>
+#include "broker/transactions/outcome_counters.hpp"
 
 #include <algorithm>
 #include <utility>
@@ -9,11 +9,7 @@ namespace posthorn::two_phase_commit {
 
 client_commits::client_commits(node_context& node, serial_executor& jobs) : node_{node}, jobs_{jobs} {
   auto& registry = node.system.metrics();
-  auto* const family = registry.counter_family("posthorn", "transactions", {"outcome"},
-                                               "Atomic commits of AMQP and STOMP clients.", "1", true);
-  outcome_counts_ = {family->get_or_add({{"outcome", "unknown"}}),
-                     family->get_or_add({{"outcome", "committed"}}),
-                     family->get_or_add({{"outcome", "aborted"}})};
+  outcome_counts_ = outcome_counters(registry);
   constexpr double bounds[] = {0.0005, 0.001, 0.002, 0.005, 0.01, 0.02, 0.05, 0.1, 0.5, 1.0, 5.0, 30.0};
   durations_ = registry.histogram_singleton<double>("posthorn", "transaction-commit", bounds,
                                                     "Duration of an atomic commit.", "seconds");

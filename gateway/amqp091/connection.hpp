@@ -58,6 +58,9 @@ public:
 
   // The core calls these only while the session is open.
   void describe(client_report& report) const override { std::get<session>(phase_).describe(report); }
+  [[nodiscard]] std::vector<gateway::transaction*> open_transactions() override {
+    return opened().open_transactions();
+  }
   void on_delivery(session_channel& c, const channel_holder& consumer, const delivery& what,
                    std::uint64_t tag) override {
     opened().send_delivery(c, consumer, what, tag);

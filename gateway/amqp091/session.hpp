@@ -79,6 +79,7 @@ public:
   // sent to their queues yet are dropped, because they may be incomplete.
   void abandon(std::string_view why);
   void describe(client_report& to) const;
+  [[nodiscard]] std::vector<gateway::transaction*> open_transactions();
 
 private:
   using bytes = std::span<const std::byte>;

@@ -149,8 +149,9 @@ bool session::on(channel& c, const method::basic_get& m) {
 // --- answers of the client ----------------------------------------------------------------------------------------
 
 bool session::answer_deliveries(channel& c, std::uint64_t tag, bool multiple, outcome how, method_id about) {
-  const bool is_known =
-      c.tx == nullptr ? core_.answer(c, tag, multiple, how) : core_.hold_answer(*c.tx, c, tag, multiple, how);
+  if (c.tx != nullptr) core_.note_work(*c.tx);
+  const bool is_known = c.tx == nullptr ? core_.answer(c, tag, multiple, how)
+                                        : gateway::broker_session::hold_answer(*c.tx, c, tag, multiple, how);
   if (is_known) [[likely]]
     return true;
   // In a transaction, too, the tag is refused at once [amqp 41].

@@ -41,6 +41,14 @@ bool session::on(channel& c, const method::tx_commit&) {
   return true;
 }
 
+std::vector<gateway::transaction*> session::open_transactions() {
+  std::vector<gateway::transaction*> all;
+  for (auto& [number, c] : channels_) {
+    if (c->tx != nullptr) all.push_back(c->tx.get());
+  }
+  return all;
+}
+
 bool session::is_committing(std::uint16_t number) {
   const auto* const c = find_channel(number);
   return c != nullptr && c->commit_count != 0;

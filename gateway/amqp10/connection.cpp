@@ -19,10 +19,10 @@ constexpr std::size_t blocked_size_max = std::size_t{8} << 20;
 constexpr std::size_t unreserved_size_max = std::size_t{1} << 20;
 constexpr std::size_t upload_count_max = 4;
 
-bool is_transactional_work(const performative& body) noexcept {
-  if (const auto* transfer = std::get_if<transfer_frame>(&body)) return transfer->state.txn_id.has_value();
-  const auto* disposition = std::get_if<disposition_frame>(&body);
-  return disposition != nullptr && disposition->state.txn_id.has_value();
+std::optional<std::string_view> txn_id_in(const performative& body) noexcept {
+  if (const auto* transfer = std::get_if<transfer_frame>(&body)) return transfer->state.txn_id;
+  if (const auto* disposition = std::get_if<disposition_frame>(&body)) return disposition->state.txn_id;
+  return std::nullopt;
 }
 
 }  // namespace
@@ -71,9 +71,11 @@ std::size_t connection::take_frame(std::string_view input) {
   const auto given = read_frame(input, receive_size_max_);
   if (!given) fail({condition::framing_error, given.error().text});
   if (!given || given->size == 0) return 0;
-  const bool is_taken = is_committing(given->channel)
-                            ? on_frame_during_commit(*given, input.substr(0, given->size))
-                            : on_frame(*given);
+  const bool has_to_wait =
+      is_committing(given->channel) ||
+      (!parked_.empty() && (parked_.contains(given->channel) || overtakes_parked_work(*given)));
+  const bool is_taken =
+      has_to_wait ? on_frame_during_commit(*given, input.substr(0, given->size)) : on_frame(*given);
   return is_taken ? given->size : 0;
 }
 
@@ -88,16 +90,35 @@ bool connection::on_frame_during_commit(const frame& given, std::string_view enc
   if (given.body.empty()) return true;
   const auto decoded = decode_performative(given.body);
   if (!decoded || std::holds_alternative<close_frame>(*decoded)) return on_frame(given);
-  if (!is_transactional_work(*decoded)) return parked_.park(given.channel, encoded);
-  // A discharge on another session must not overtake this work.
-  transport_.stall();
-  return false;
+  // The session joins the transaction now, so that a discharge on another session waits for this work.
+  if (const auto id = txn_id_in(*decoded)) {
+    const auto found = sessions_.find(given.channel);
+    if (found == sessions_.end() || found->second.has_ended() ||
+        transactions_.enlist(coordinator::number_of(*id), found->second) == nullptr) {
+      transport_.stall();
+      return false;
+    }
+  }
+  return parked_.park(given.channel, encoded);
+}
+
+// A discharge waits only for frames that arrived before it, so two sessions never wait for each other.
+bool connection::overtakes_parked_work(const frame& given) {
+  const auto found = sessions_.find(given.channel);
+  if (found == sessions_.end() || given.body.empty()) return false;
+  const auto decoded = decode_performative(given.body);
+  const auto* const transfer = decoded ? std::get_if<transfer_frame>(&*decoded) : nullptr;
+  if (transfer == nullptr) return false;
+  return std::ranges::any_of(
+      transactions_.sessions_of(found->second.discharged_by(*transfer)),
+      [&](const session* member) { return parked_.is_ahead(member->wire_channel(), given.channel); });
 }
 
 bool connection::replay_parked() {
   return parked_.replay([this](std::uint16_t channel, std::string_view encoded) {
-    return awaited_count_ == 0 && !is_committing(channel) &&
-           on_frame(read_frame(encoded, receive_size_max_).value());
+    if (awaited_count_ != 0 || is_committing(channel)) return false;
+    const auto given = read_frame(encoded, receive_size_max_).value();
+    return !overtakes_parked_work(given) && on_frame(given);
   });
 }
 

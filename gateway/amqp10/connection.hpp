@@ -34,6 +34,9 @@ public:
   void on_end(gateway::end_cause cause, const std::string& reason) override;
   void after_callbacks() override;
   void describe(client_report& report) const override;
+  [[nodiscard]] std::vector<gateway::transaction*> open_transactions() override {
+    return transactions_.open_parts();
+  }
   void on_delivery(gateway::session_channel& channel, const gateway::channel_holder& consumer,
                    const delivery& what, std::uint64_t tag) override;
   void on_settled(gateway::session_channel& channel, std::uint64_t last,
@@ -96,6 +99,7 @@ private:
   [[nodiscard]] bool on_frame(const frame& given);
   [[nodiscard]] bool on_frame_during_commit(const frame& given, std::string_view encoded);
   [[nodiscard]] bool is_committing(std::uint16_t channel);
+  [[nodiscard]] bool overtakes_parked_work(const frame& given);
   [[nodiscard]] bool replay_parked();
   void on_begin(std::uint16_t channel, const begin_frame& begin);
   // Runs `then` when the queues have the prefetched messages of these sessions back, which may be at once.

@@ -35,7 +35,7 @@ std::variant<std::string, terminus_error> coordinator::declare(const link_endpoi
   return std::to_string(last_number_);
 }
 
-void coordinator::discharge(session& in, const txn_discharge& request, const done_handler& then) {
+void coordinator::discharge(const txn_discharge& request, const done_handler& then, session* in) {
   const auto number = number_of(request.txn_id);
   const auto found = open_.find(number);
   if (found == open_.end()) return then(unknown_id());
@@ -46,13 +46,14 @@ void coordinator::discharge(session& in, const txn_discharge& request, const don
   if (!request.fail && failure.empty()) return commit(number, in, then);
   roll_back(number);
   if (request.fail) return then(std::nullopt);
+  broker_.count_commit(gateway::commit_report::status::aborted);
   then(terminus_error{condition::transaction_rollback, "the transaction was rolled back: " + failure});
 }
 
-void coordinator::commit(std::uint64_t number, session& in, const done_handler& then) {
+void coordinator::commit(std::uint64_t number, session* in, const done_handler& then) {
   auto& parts = committing_.insert(open_.extract(number)).position->second.parts;
   // The discharging session takes part too, so that its link is not detached before the reply.
-  parts.try_emplace(&in);
+  if (in != nullptr) parts.try_emplace(in);
   std::vector<gateway::transaction_share> shares;
   shares.reserve(parts.size());
   for (auto& [member, work] : parts) shares.push_back({&work.held, &member->channel()});
@@ -118,6 +119,22 @@ void coordinator::on_ended(session& ended) {
     roll_back(ended, removed.mapped());
     set_rollback_only(number, "a session that took part in it has ended");
   }
+}
+
+std::vector<session*> coordinator::sessions_of(std::uint64_t number) const {
+  std::vector<session*> all;
+  if (const auto found = open_.find(number); found != open_.end()) {
+    for (const auto& [in, work] : found->second.parts) all.push_back(in);
+  }
+  return all;
+}
+
+std::vector<gateway::transaction*> coordinator::open_parts() {
+  std::vector<gateway::transaction*> all;
+  for (auto& numbered : open_) {
+    for (auto& [in, work] : numbered.second.parts) all.push_back(&work.held);
+  }
+  return all;
 }
 
 void coordinator::describe(channel_report& report) const {

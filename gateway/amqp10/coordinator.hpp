@@ -31,8 +31,8 @@ public:
   [[nodiscard]] std::variant<std::string, terminus_error> declare(const link_endpoint& controller,
                                                                   const txn_declare& request);
   // `then` may run before this returns. Until it has run, the frames of `in` and of the transaction's sessions
-  // must be parked.
-  void discharge(session& in, const txn_discharge& request, const done_handler& then);
+  // must be parked. If `in` is null, the connection's input must be stalled.
+  void discharge(const txn_discharge& request, const done_handler& then, session* in = nullptr);
 
   // Returns null unless the transaction is open.
   [[nodiscard]] part* enlist(std::uint64_t number, session& in);
@@ -42,6 +42,8 @@ public:
   void on_detached(const link_endpoint& controller);
   void on_ended(session& ended);
 
+  [[nodiscard]] std::vector<session*> sessions_of(std::uint64_t number) const;
+  [[nodiscard]] std::vector<gateway::transaction*> open_parts();
   void describe(channel_report& report) const;
 
 private:
@@ -51,7 +53,7 @@ private:
     std::string failure{};  // If not empty, it can only be rolled back.
   };
 
-  void commit(std::uint64_t number, session& in, const done_handler& then);
+  void commit(std::uint64_t number, session* in, const done_handler& then);
   void on_commit_ended(std::uint64_t number, const gateway::commit_report& report, const done_handler& then);
   void roll_back(std::uint64_t number);
   void roll_back(session& in, part& work);

@@ -53,6 +53,10 @@ public:
   void renew_credit();
   void revoke_credit();
   [[nodiscard]] bool has_partial_message(std::uint64_t transaction) const;
+  // Returns the transaction whose discharge this frame completes, or 0.
+  [[nodiscard]] std::uint64_t discharged_by(const transfer_frame& transfer) const;
+  [[nodiscard]] std::uint16_t wire_channel() const noexcept { return number_; }
+  [[nodiscard]] bool has_ended() const noexcept { return has_ended_; }
 
   // --- session_outgoing.cpp ---
 

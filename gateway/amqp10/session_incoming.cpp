@@ -95,6 +95,19 @@ bool session::has_partial_message(std::uint64_t transaction) const {
   });
 }
 
+std::uint64_t session::discharged_by(const transfer_frame& transfer) const {
+  const auto found = links_.find(transfer.handle);
+  if (found == links_.end() || transfer.more) return 0;
+  const auto& link = found->second;
+  if (!link.is_incoming() || !link.in().is_coordinator) return 0;
+  const auto payload = std::string{link.in().payload}.append(transfer.payload);
+  const auto message = parse_message(payload);
+  if (!message) return 0;
+  const auto request = decode_txn_request(message->body_value());
+  const auto* const wanted = request ? std::get_if<txn_discharge>(&*request) : nullptr;
+  return wanted != nullptr ? coordinator::number_of(wanted->txn_id) : 0;
+}
+
 std::string session::take_partial(incoming_link& in) {
   in.partial.reset();
   connection_.remove_partial(in.payload.size());
@@ -184,7 +197,7 @@ void session::control_transaction(link_endpoint& link, const incoming_delivery& 
     if (why) return reject(link, which, std::move(*why));
     settle(which, {state_kind::accepted});
   };
-  transactions.discharge(*this, std::get<txn_discharge>(*request), on_discharged);
+  transactions.discharge(std::get<txn_discharge>(*request), on_discharged, this);
 }
 
 void session::manage(link_endpoint& link, const incoming_delivery& which, const message_sections& request) {

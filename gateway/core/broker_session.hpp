@@ -271,9 +271,11 @@ public:
   // Adds the message that was routed last, in place of `forward`. Refuses it if transactions hold too much memory.
   [[nodiscard]] std::optional<refusal> hold(transaction& tx, session_channel& c, envelope_ptr message,
                                             bool mandatory = false);
+  // Starts the transaction's age, unless it has one. The functions here do that, except for the static one.
+  void note_work(transaction& tx) const;
   // In place of `answer`. Use `multiple` only if the channel has no other transaction.
-  [[nodiscard]] bool hold_answer(transaction& tx, session_channel& c, std::uint64_t tag, bool multiple,
-                                 outcome how);
+  [[nodiscard]] static bool hold_answer(transaction& tx, session_channel& c, std::uint64_t tag, bool multiple,
+                                        outcome how);
   // Refuses an unknown tag, and a modification for which transactions have no memory left.
   [[nodiscard]] std::optional<refusal> hold_answer(transaction& tx, session_channel& c, std::uint64_t tag,
                                                    outcome how, modification_ptr change);
@@ -283,6 +285,10 @@ public:
   // channels until `then`, which finds the shares empty and may destroy them. The publishes take numbers on their
   // channels. Closing one of the channels abandons the commit.
   void commit(std::vector<transaction_share> shares, commit_handler then);
+  // The same for one channel. `then` gets `done` or a refusal, and may be null.
+  void commit(transaction& tx, session_channel& c, reply_handler then);
+  // The protocol calls this for a commit that it ends without calling `commit`.
+  void count_commit(commit_report::status how);
   [[nodiscard]] bool has_commits() const noexcept { return has_commits_; }
 
   // --- for the connection, and for features that only one protocol has ---
@@ -374,6 +380,8 @@ private:
   [[nodiscard]] std::optional<refusal> reserve_held(std::size_t size);
   void count_held(std::int64_t change);
   void discard(transaction& tx, session_channel& c);
+  [[nodiscard]] bool is_too_old(const transaction& tx) const;
+  void watch_transaction_ages();
 
   void continue_commits();
   void continue_commit(running_commit& run, bool may_reply = true);

@@ -1,6 +1,7 @@
 // The commit of a transaction [amqp 27]. running_commit.hpp draws its phases.
 #include "broker/queues/subscribed_actor.hpp"
 #include "broker/queues/target_capacity.hpp"
+#include "broker/transactions/outcome_counters.hpp"
 #include "gateway/core/running_commit.hpp"
 #include "gateway/core/session_activity.hpp"
 
@@ -91,6 +92,24 @@ void broker_session::commit(std::vector<transaction_share> shares, commit_handle
   continue_commit(*run, /*may_reply=*/false);
 }
 
+void broker_session::commit(transaction& tx, session_channel& c, reply_handler then) {
+  commit({transaction_share{&tx, &c}}, [then = std::move(then)](const commit_report& report) {
+    reply response{0, done{}};
+    if (report.is != commit_status::committed)
+      response.what = refusal{refusal::kind::precondition_failed, report.text()};
+    if (then) then(response);
+  });
+}
+
+void broker_session::count_commit(commit_status how) {
+  auto& counts = active().outcome_counts;
+  if (counts.front() == nullptr) counts = two_phase_commit::outcome_counters(node_.system.metrics());
+  auto counted = transaction_outcome::unknown;
+  if (how == commit_status::committed) counted = transaction_outcome::committed;
+  if (how == commit_status::aborted) counted = transaction_outcome::aborted;
+  counts.at(static_cast<std::size_t>(counted))->inc();
+}
+
 void broker_session::continue_commits() {
   const auto all = active_->commits;
   for (const auto& run : all) continue_commit(*run);
@@ -106,6 +125,7 @@ void broker_session::continue_commit(running_commit& run, bool may_reply) {
   if (!may_reply) return schedule_commit(run);
   remove_commit(run);
   for (const auto& one : run.shares) discard(*one.tx, *one.channel);
+  if (!run.is_submitted) count_commit(run.report.is);
   run.then(run.report);
 }
 
@@ -154,7 +174,7 @@ void broker_session::start_commit(running_commit& run) {
     return;
   const auto timeout = node_.transaction_times.timeout.count();
   for (const auto& one : run.shares) {
-    if (timeout != 0 && one.tx->age(node_.now()) > timeout) {
+    if (is_too_old(*one.tx)) {
       run.report.is_over_limit = true;
       return run.fail(commit_status::aborted, "it was open for longer than transactions.timeout (" +
                                                   std::to_string(timeout) + " ms)");
@@ -184,6 +204,7 @@ void broker_session::collect_commit(running_commit& run) {
     return;
   }
   run.at = commit_phase::deciding;
+  run.is_submitted = true;
   run.work.vhost = vhost_->name();
   run.work.is_abandoned = [weak = run.weak_from_this()] { return weak.expired(); };
   const auto memory = std::make_shared<abandoned_memory>(node_.transactions);

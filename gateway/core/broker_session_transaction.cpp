@@ -20,12 +20,13 @@ constexpr std::size_t transactions_share = std::size_t{1} << 20;
 
 std::optional<refusal> broker_session::hold(transaction& tx, session_channel& c, envelope_ptr message,
                                             bool mandatory) {
+  if (tx.is_expired()) return std::nullopt;  // Its commit reports the error.
   node_.mark_fan_out(message, c.route.queues.size());
   transaction::publish next{std::move(message), c.route.queues, c.route.replies,
                             c.route.figures,    mandatory,      lease_ == lease_state::held};
   if (auto no = reserve_held(next.size())) return no;
   connection_.worker().turn.spend(next.queues.size());
-  if (!tx.has_begun()) tx.begin(node_.now());
+  note_work(tx);
   tx.add(std::move(next));
   return std::nullopt;
 }
@@ -46,7 +47,40 @@ std::optional<refusal> broker_session::reserve_held(std::size_t size) {
                        ": commit more often, or set memory.publishes_max higher"};
   }
   count_held(static_cast<std::int64_t>(size));
+  watch_transaction_ages();
   return std::nullopt;
+}
+
+void broker_session::note_work(transaction& tx) const {
+  if (!tx.has_begun()) tx.begin(node_.now());
+}
+
+bool broker_session::is_too_old(const transaction& tx) const {
+  const auto timeout = node_.transaction_times.timeout.count();
+  return tx.is_expired() || (timeout != 0 && tx.age(node_.now()) > timeout);
+}
+
+// A timer outlives its connection, so it is short and repeats while transactions hold memory.
+void broker_session::watch_transaction_ages() {
+  using std::chrono::milliseconds;
+  const milliseconds timeout = node_.transaction_times.timeout;
+  if (timeout.count() == 0 || std::exchange(active_->is_age_check_due, true)) return;
+  connection_.call_after(std::clamp(timeout, milliseconds{100}, milliseconds{5000}), [this] {
+    active_->is_age_check_due = false;
+    if (!is_open_ || active_->transactions_size == 0) return;
+    for (auto* const tx : connection_.state_machine().open_transactions()) {
+      if (tx->at() != transaction::step::gathering || tx->size() == 0 || !is_too_old(*tx)) continue;
+      if (!tx->is_expired()) {
+        connection_.log(node_context::severity::warning,
+                        "connection " + connection_.peer() + ": a transaction with " +
+                            std::to_string(tx->size()) +
+                            " bytes has exceeded transactions.timeout, and can only roll back");
+      }
+      count_held(-static_cast<std::int64_t>(tx->size()));
+      tx->expire();
+    }
+    watch_transaction_ages();
+  });
 }
 
 void broker_session::count_held(std::int64_t change) {
@@ -58,10 +92,8 @@ void broker_session::count_held(std::int64_t change) {
 bool broker_session::hold_answer(transaction& tx, session_channel& c, std::uint64_t tag, bool multiple,
                                  outcome how) {
   const auto which = c.delivered.set_aside(tag, multiple);
-  if (!which) return false;
-  if (!tx.has_begun()) tx.begin(node_.now());
-  tx.add(transaction::answer{*which, how});
-  return true;
+  if (which) tx.add(transaction::answer{*which, how});
+  return which.has_value();
 }
 
 std::optional<refusal> broker_session::hold_answer(transaction& tx, session_channel& c, std::uint64_t tag,
@@ -75,7 +107,7 @@ std::optional<refusal> broker_session::hold_answer(transaction& tx, session_chan
     c.delivered.reopen_aside(*which);
     return no;
   }
-  if (!tx.has_begun()) tx.begin(node_.now());
+  note_work(tx);
   tx.add(std::move(next));
   return std::nullopt;
 }

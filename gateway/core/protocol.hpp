@@ -19,6 +19,7 @@
 namespace posthorn::gateway {
 
 class connection;
+class transaction;
 struct channel_holder;
 struct io_worker;
 struct server_context;
@@ -72,6 +73,8 @@ public:
 
   // --- called by the broker session ---
 
+  // The session frees the memory of those that exceed `transactions.timeout`.
+  [[nodiscard]] virtual std::vector<transaction*> open_transactions() { return {}; }
   // Encodes a delivery, which is already counted and traced. Unless the consumer has `no_ack`, the protocol passes `tag` to
   // `broker_session::answer`, now or later. It must not add consumers or close the channel here.
   virtual void on_delivery(session_channel& channel, const channel_holder& consumer, const delivery& what,

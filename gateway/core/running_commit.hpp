@@ -49,6 +49,7 @@ struct running_commit : std::enable_shared_from_this<running_commit> {
   phase at = phase::queued;
   bool is_scheduled = false;  // It continues after the other connections had their turn.
   bool is_single = false;     // It is one message for one queue, which is atomic without the manager.
+  bool is_submitted = false;  // The manager has got its atomic work, and counts the outcome.
   bool is_decided = false;    // The manager has committed its atomic work.
   commit_report report;
 

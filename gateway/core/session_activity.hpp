@@ -4,6 +4,7 @@
 #include "gateway/core/connection.hpp"
 #include "gateway/core/withheld_deliveries.hpp"
 
+#include <array>
 #include <memory>
 #include <optional>
 #include <string>
@@ -58,6 +59,9 @@ struct broker_session::activity {
 
   std::size_t transactions_size = 0;  // bytes that all transactions hold
   std::vector<std::shared_ptr<running_commit>> commits;
+  bool is_age_check_due = false;
+  std::array<caf::telemetry::int_counter*, 3>
+      outcome_counts{};  // The first commit that needs them sets them.
 };
 
 }  // namespace posthorn::gateway

@@ -35,6 +35,14 @@ void transaction::add(answer next) {
   answers_.push_back(std::move(next));
 }
 
+void transaction::expire() {
+  expects(step_ == step::gathering, "a commit that has begun does not expire");
+  is_expired_ = true;
+  publishes_ = std::deque<publish>{};
+  for (auto& one : answers_) one.change = nullptr;
+  size_ = 0;
+}
+
 void transaction::rollback() { *this = {}; }
 
 void transaction::begin_commit(std::uint64_t last_before) {

@@ -78,6 +78,9 @@ public:
   [[nodiscard]] bool has_begun() const noexcept { return began_at_.has_value(); }
   void begin(std::int64_t now) noexcept { began_at_ = began_at_.value_or(now); }
   [[nodiscard]] std::int64_t age(std::int64_t now) const noexcept { return now - began_at_.value_or(now); }
+  // Drops the publishes and modifications. The deliveries stay aside, and a commit must fail.
+  void expire();
+  [[nodiscard]] bool is_expired() const noexcept { return is_expired_; }
   // Forgets everything.
   void rollback();
   // The channel's publishes before this commit have numbers up to `last_before`.
@@ -136,6 +139,7 @@ private:
   std::vector<answer> answers_;
   std::size_t size_ = 0;
   std::optional<std::int64_t> began_at_;
+  bool is_expired_ = false;
 
   // of the commit
   std::uint64_t before_ = 0, last_ = 0;

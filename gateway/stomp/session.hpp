@@ -30,6 +30,7 @@ public:
   void on_timer() override;
   void on_close_request(gateway::end_cause cause, const std::string& reason) override;
   void describe(client_report& report) const override;
+  [[nodiscard]] std::vector<gateway::transaction*> open_transactions() override;
   void on_delivery(gateway::session_channel& channel, const gateway::channel_holder& consumer,
                    const delivery& what, std::uint64_t tag) override;
   void on_settled(gateway::session_channel& channel, std::uint64_t last,

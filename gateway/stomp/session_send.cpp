@@ -79,6 +79,13 @@ session::open_transaction* session::named_transaction() {
   return nullptr;
 }
 
+std::vector<gateway::transaction*> session::open_transactions() {
+  std::vector<gateway::transaction*> all;
+  all.reserve(transactions_.size());
+  for (auto& named : transactions_) all.push_back(&named.second.work);
+  return all;
+}
+
 void session::on_begin() {
   const auto name = frame_.headers.find("transaction");
   if (!name || name->size() > id_size_max)

@@ -220,7 +220,8 @@ void session::on_ack(outcome how) {
   }
   const bool is_outstanding = unacked_.take(*id, [&](delivery_id one, bool is_cumulative) {
     if (within == nullptr) return answer(one, how);
-    expects(broker_.hold_answer(within->work, broker_.channel(), one.tag, false, how),
+    broker_.note_work(within->work);
+    expects(gateway::broker_session::hold_answer(within->work, broker_.channel(), one.tag, false, how),
             "the channel knows every unacknowledged delivery");
     within->answered.add(one, is_cumulative);
   });
