@@ -39,7 +39,7 @@ std::size_t count_before_waiting(group_id group, const received_log& one, const 
 
 // The store reports a change that cannot be decoded.
 std::optional<log_stamp> stamp_in(group_id group, const change_ptr& change) {
-  const auto decoded = decode_change(change, 0);
+  const auto decoded = posthorn::decode_change(change, 0);
   if (!decoded || decoded->batches.empty()) return std::nullopt;
   for (const auto& one : decoded->batches.back().with.records) {
     if (one.of == receipts_of(group) && one.key == stamp_record_key) return log_stamp::read(one.value);
