@@ -299,6 +299,10 @@ private:
   }
 
   void make_calls(const node_context& node) {
+    const auto stamp = [&node] {
+      node.stamps->enable();
+      return node.stamps->stamp();
+    };
     calls_ = std::make_unique<member_calls>(
         member_calls::parts{.network = *links_,
                             .incarnation = links_->self().incarnation,
@@ -307,7 +311,7 @@ private:
                             .self = [&node] { return node.number; },
                             .leader_of = [this](group_id group) { return groups_->leader_of(group); },
                             .is_in_backup = [this] { return queues_->outboxes().is_held.load(); },
-                            .stamp = [&node] { return node.stamps->stamp(); },
+                            .stamp = stamp,
                             .hear = [&node](std::string_view stamp) { node.stamps->hear(stamp); }});
     schema_->on_followed([this] { calls_->release_early_requests(); });
   }

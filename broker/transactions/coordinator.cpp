@@ -1,5 +1,6 @@
 #include "broker/transactions/coordinator.hpp"
 
+#include "broker/interfaces/causal_stamps.hpp"
 #include "broker/interfaces/other_nodes.hpp"
 #include "broker/queues/delivery_watch.hpp"
 #include "broker/queues/salvaged_state.hpp"
@@ -166,6 +167,7 @@ std::optional<commit_reply> coordinator::add_publishes(attempt& of, outgoing& ba
   for (const auto& target : of.request->targets) {
     const auto found = in_.find(of.request->part.vhost, target.id, target.name);
     if (auto failed = obstacle_of(found, target.name)) return failed;
+    if (found.is == found_mailbox::state::elsewhere && in_.node.stamps != nullptr) in_.node.stamps->enable();
     const auto& port = found.port;
     // A closed port may be asleep, deleted or replaced. The next attempt finds out which.
     if (port && !batch.add_in_order(in_.writes, *port, target.messages, {}, now, reservations[port->id]))

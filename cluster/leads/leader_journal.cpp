@@ -265,14 +265,13 @@ void leader_journal::submit(std::vector<waiting_batch> batches, std::vector<mail
   with_.groups.submit(group_, std::move(change));
 }
 
-// Has no record unless the node has heard a stamp since the last change.
+// Has no record unless the node has enabled stamps or heard one since the last change.
 atomic_writes leader_journal::next_stamp() {
   atomic_writes out;
   const auto& stamps = *with_.node.stamps;
   const auto count = stamps.heard_count();
   if (std::exchange(stamped_count_, count) == count) return out;
-  if (auto value = stamps.stamp(); !value.empty())
-    out.records.push_back({receipts_of(group_), std::string{stamp_record_key}, std::move(value)});
+  out.records.push_back({receipts_of(group_), std::string{stamp_record_key}, stamps.stamp_to_store()});
   return out;
 }
 

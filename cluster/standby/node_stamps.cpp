@@ -29,8 +29,15 @@ node_stamps::node_stamps(parts with) : with_{with} {
   });
 }
 
+void node_stamps::enable() noexcept {
+  if (heard_count_ == 0 && with_.node.faults.in_cluster != "standby_ignores_after") ++heard_count_;
+}
+
 std::string node_stamps::stamp() const {
-  if (!is_needed_) return {};
+  return has_standby_ && heard_count_ != 0 ? stamp_to_store() : std::string{};
+}
+
+std::string node_stamps::stamp_to_store() const {
   const std::lock_guard guard{mutex_};
   return clock_.encoded();
 }
@@ -53,19 +60,19 @@ void node_stamps::merge(const log_stamp& other) {
 void node_stamps::follow_metadata() {
   const auto all = with_.group.members();
   if (!all) return;
-  const bool has_standby = std::ranges::any_of(all->members, &member::is_standby);
-  const bool is_possible =
-      with_.node.members_support_transactions() && with_.node.faults.in_cluster != "standby_ignores_after";
   const std::lock_guard guard{mutex_};
   clock_.cluster = all->cluster.value;
   clock_.metadata_index = std::max(clock_.metadata_index, with_.schema.known_index());
-  is_needed_ = has_standby && is_possible;
+  has_standby_ = std::ranges::any_of(all->members, &member::is_standby);
 }
 
 // A stamp that names an entry of the group must also cover what earlier leaders have heard.
 void node_stamps::on_lead_begun(group_id group) {
   follow_metadata();
-  if (const auto earlier = applied_stamp(with_.node, group)) merge(*earlier);
+  if (const auto earlier = applied_stamp(with_.node, group)) {
+    merge(*earlier);
+    enable();
+  }
   on_committed(group);
 }
 

@@ -31,7 +31,9 @@ public:
   // Construct it before any other listener of the groups, so that a stamp covers a commit before a message reports it.
   explicit node_stamps(parts with);
 
+  void enable() noexcept override;
   [[nodiscard]] std::string stamp() const override;
+  [[nodiscard]] std::string stamp_to_store() const override;
   void hear(std::string_view stamp) override;
   [[nodiscard]] std::uint64_t heard_count() const noexcept override { return heard_count_; }
 
@@ -42,7 +44,7 @@ private:
   void merge(const log_stamp& other);
 
   const parts with_;
-  std::atomic<bool> is_needed_{false};
+  std::atomic<bool> has_standby_{false};
   std::atomic<std::uint64_t> heard_count_{0};
 
   mutable std::mutex mutex_;  // guards the following

@@ -224,7 +224,8 @@ standby_watch::report standby_watch::measure() {
 }
 
 bool standby_watch::awaits_causes(group_id group, const change_ptr& change) {
-  return broker_ == nullptr || lacks_causes(stamp_in(group, change), with_.schema.followed_index());
+  const auto stamp = stamp_in(group, change);
+  return stamp && (broker_ == nullptr || lacks_causes(stamp, with_.schema.followed_index()));
 }
 
 bool standby_watch::lacks_causes(const std::optional<log_stamp>& stamp, std::uint64_t metadata_index) {
@@ -302,8 +303,8 @@ void standby_watch::judge(bool is_forced, time ordered_at, const verdict_taker& 
                 "(?force=true) makes it a new cluster with what it has"));
   if (!is_forced && !point)
     return done(
-        refused("this standby has no complete copy, so some replicated queues would be empty: promote "
-                "another one, or this one with --force (?force=true)"));
+        refused("this standby has no complete copy, so some replicated queues would be empty or have "
+                "half a transaction: promote another one, or this one with --force (?force=true)"));
   for (const auto& one : with_.groups.positions()) {
     if (one.is_empty) verdict.empty_groups.push_back(one.id);
   }

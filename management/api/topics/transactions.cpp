@@ -156,7 +156,7 @@ response abort_response(const call& asked, std::optional<abort_outcome> outcome)
   if (outcome == abort_outcome::too_late)
     return error_response(409, which + " cannot be aborted: it is committed, or has just ended");
   return error_response(
-      503, "the coordinator of " + which +
+      503, "the coordinator or a participant of " + which +
                " is unavailable, and the abort may still take effect: see `posthorn cluster status`");
 }
 
