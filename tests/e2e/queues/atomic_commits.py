@@ -1,7 +1,7 @@
 """A transaction takes effect whole or not at all: docs/transactions.md. cluster_transactions.py has the cases of several nodes."""
 from behaviours_stage import open_channel, wait_for
 from disk import metric
-from harness import equal, require
+from harness import equal, poll, require
 from stomp_clients import ready
 from transacted_clients import COMMITTED, PROTOCOLS, REFUSED, UNKNOWN, begin_move, move
 from transfers import AMOUNT, content, declare, transfers, violations
@@ -93,3 +93,21 @@ def test_a_move_costs_one_commit_of_the_store(t):
         costs.append(metric(node, "posthorn_store_commits_total") - before)
     # The node also commits for reasons of its own.
     require(costs.count(1) > count / 2, f"commits for each move: {costs}")
+
+
+def test_an_expired_transaction_frees_its_memory_and_counts_as_aborted(t):
+    node = ready(t.node(options=["--transactions-timeout", "1ms"]))
+    watcher = open_channel(t, node)
+    source, target = declare([node], "classic-0-in", b"x"), declare([node], "classic-0-out")
+    for protocol in PROTOCOLS:
+        session = protocol(node)
+        session.begin()
+        session.publish(target, b"early")
+        session.take(source)
+        poll("the memory is free", lambda: metric(node, "posthorn_transactions_bytes") == 0)
+        session.publish(target, b"late")
+        session.send_commit()
+        equal(session.outcome(), REFUSED, protocol.__name__)
+        session.close()
+        wait_for(watcher, source, 1, 0)
+    equal((watcher.count(target)[0], metric(node, 'posthorn_transactions_total{outcome="aborted"}')), (0, len(PROTOCOLS)))

@@ -2,6 +2,7 @@
 import json
 
 from amqp10_transactions import transaction
+from amqp10_wire import make, message
 from atomic_commits import refuse_five_commits_in_each_protocol
 from behaviours_stage import get_soon, open_channel
 from cluster_backup import alone_with, back_up
@@ -75,9 +76,13 @@ def test_a_waiting_commit_does_not_stall_other_sessions(t):
     second.sender(f"/queues/{far}").await_credit()
     channel, session = first.channel.owner.channel(2), second.session.connection.session()
     sender = session.sender(f"/queues/{near}")
+    later, later_sender = transaction(session.connection.session()), second.sender(f"/queues/{near}").await_credit()
     nodes[1].freeze()
     for each in (first, second):
         begin_move(each, [], [far, far])
+    # The committing session works for another transaction, whose discharge must wait for that work.
+    later_sender.transfer(message(b"later"), state=later.state())
+    later_discharge = later.controller.await_credit().transfer(message(make("discharge", txn_id=later.id)))
     channel.call("tx.select")
     channel.publish("", near, b"0-9-1", delivery_mode=2)
     channel.call("tx.commit")
@@ -85,7 +90,8 @@ def test_a_waiting_commit_does_not_stall_other_sessions(t):
     require(not first.channel.owner.inbox[1] and second.discharge not in second.session.outcomes, "a commit has ended without its queue")
     nodes[1].thaw()
     equal([first.outcome(), second.outcome()], [COMMITTED] * 2)
-    equal((content(front, near), len(content(front, far))), ([b"0-9-1", b"1.0"], 4))
+    equal(later.controller.outcome(later_discharge).kind, "accepted")
+    equal((content(front, near), len(content(front, far))), ([b"0-9-1", b"1.0", b"later"], 4))
 
 
 def lose_the_coordinator_at(t, point):
