@@ -2,6 +2,10 @@
 
 #include "mailbox/message/outbox_ids.hpp"
 #include "mailbox/queue/transaction_records.hpp"
+#include "persist/replicas/replica_writer.hpp"
+#include "persist/replicas/replicas.hpp"
+#include "persist/store/stored_transactions.hpp"
+#include "tests/persist/scratch.hpp"
 
 #include <catch2/catch_test_macros.hpp>
 
@@ -37,6 +41,29 @@ TEST_CASE("a restore joins the parts of a decided transaction, and drops the oth
   CHECK(part.is_committed);
   CHECK(part.queues.size() == 2);
   CHECK(committed_parts(kept).value().at(0).value == kept[0].value);
+}
+
+TEST_CASE("the committed acks of a restored store follow their queue to its new id", "[backup]") {
+  constexpr mailbox_id foreign{mailbox_count_max + 2}, renumbered{3};
+  const scratch_directory directory;
+  const auto restored = store_with_messages(directory);
+  REQUIRE(write(*restored, {a_queue(foreign, "q")}));
+  REQUIRE(write(*restored, foreign, journal_batch{{append(1, "acked")}, {}}));
+  atomic_writes with;
+  with.records = {prepared_in(foreign.value, decided), prepared_in(foreign.value, undecided),
+                  stored_in(0, decision_record{decided})};
+  for (auto& one : with.records) one.of = receipts_of({});
+  REQUIRE(write(*restored, with, receipts_of({})));
+
+  REQUIRE(restored->replicas().writer().dissolve());
+  REQUIRE(restored->replicas().writer().renumber(mailbox_id{2}));
+  const auto records = read_transaction_records(*restored, {}).value();
+  REQUIRE(records.size() == 1);
+  const auto& part = std::get<part_record>(records[0]);
+  CHECK(part.id == decided);
+  CHECK(part.is_committed);
+  CHECK(part.queues.at(0).queue == renumbered);
+  CHECK(bodies(*restored, renumbered) == std::vector<std::string>{"acked"});
 }
 
 }  // namespace

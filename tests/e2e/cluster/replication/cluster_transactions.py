@@ -5,7 +5,7 @@ from amqp10_transactions import transaction
 from amqp10_wire import make, message
 from atomic_commits import refuse_five_commits_in_each_protocol
 from behaviours_stage import get_soon, open_channel
-from cluster_backup import alone_with, back_up
+from cluster_backup import alone_with, back_up, found_with
 from cluster_harness import cluster
 from cluster_standby import add_standbys, start_following, wait_followed
 from cluster_turns import ledger_nodes, runner_of
@@ -108,7 +108,8 @@ def lose_the_coordinator_at(t, point):
     participant.restart()
     group.wait_formed()
     poll("the transaction is a problem", lambda: "transaction" in [each["code"] for each in participant.api("GET", "problems")], WITHIN, 0.1)
-    equal(len(front.api("GET", "transactions")), 1, "transactions in doubt")
+    in_doubt, = front.api("GET", "transactions")
+    front.api("DELETE", f"transactions/%2F/{in_doubt['name']}", status=503)
     equal(open_channel(t, participant).get(queues[1]).name, "basic.get-empty")
     coordinator.binary, coordinator.environment = t.suite.posthornd, {}
     group.start()
@@ -134,8 +135,13 @@ def test_a_backup_under_load_has_only_whole_transfers(t):
     load.audit(group[0])
     group.stop()
     for number, (outcomes, path) in enumerate(backups):
-        restored = alone_with(t, path, f"restored-{number}")
-        load.audit(restored, outcomes)
+        if number % 2 == 0:
+            restored = node = alone_with(t, path, f"restored-{number}")
+        else:  # A new cluster gives the queues new ids.
+            restored = cluster(t, start=False, label=f"restored-{number}")
+            found_with(t, path, restored)
+            node = restored[0]
+        load.audit(node, outcomes)
         restored.stop()
 
 

@@ -6,7 +6,7 @@ from cluster_recover import five_with, recover, wait_in_step, wait_online
 from harness import equal, poll, require, skip
 from replicas import WITHIN
 from stomp_clients import ready
-from transacted_clients import amqp091_session, begin_move
+from transacted_clients import REFUSED, amqp091_session, begin_move
 from transfers import OPTIONS, content, declare
 
 
@@ -62,6 +62,9 @@ def test_a_node_leaves_only_after_its_decisions_are_delivered(t):
     group.wait_formed()
     open_channel(t, coordinator).call("queue.delete", queue=queues[0], timeout=WITHIN)
     poll("the outbox is empty", lambda: not any(each["outbox"] for each in coordinator.api("GET", "cluster")["nodes"] if each["running"]), WITHIN)
+    decided, = front.api("GET", "transactions")
+    equal(decided["state"], "committing")
+    front.api("DELETE", f"transactions/%2F/{decided['name']}", status=409)
     refusal = coordinator.posthorn("cluster", "leave")
     require("unfinished transactions" in refusal.stderr, refusal.stdout + refusal.stderr)
     group.start()
@@ -69,6 +72,29 @@ def test_a_node_leaves_only_after_its_decisions_are_delivered(t):
     left = coordinator.posthorn("cluster", "leave")
     equal(left.returncode, 0, left.stderr)
     equal([content(front, queue) for queue in queues[1:]], [[], [b"abc"]])
+
+
+def test_an_administrator_aborts_a_prepared_transaction(t):
+    group = cluster(t, options=OPTIONS, relayed=True, down_after=60)
+    participant = group.leader()
+    coordinator, unheard = (each for each in group if each is not participant)
+    nodes = coordinator, participant, unheard
+    queues = declare(nodes, "classic-0-in", b"a", b"b"), declare(nodes, "classic-1-in", b"c"), declare(nodes, "classic-2-out")
+    participant.api("PUT", "users/anna", {"password": "anna", "tags": "monitoring"}, 201)
+    participant.api("PUT", "permissions/%2F/anna", dict.fromkeys(("configure", "write", "read"), ".*"), 201)
+    session = amqp091_session(ready(coordinator))
+    group.relays.cut(coordinator, unheard)
+    begin_move(session, [queues[0], queues[0], queues[1]], [queues[2]])
+    prepared, = poll("the transaction is listed", lambda: participant.api("GET", "transactions", user="anna:anna"), WITHIN)
+    equal([prepared[key] for key in ("protocol", "state", "participants", "coordinator")],
+          ["queues", "prepared", [queues[1]], f"node '{coordinator.name}'"])
+    participant.api("DELETE", f"transactions/%2F/{prepared['name']}", status=401, user="anna:anna")
+    participant.api("DELETE", f"transactions/%2F/{prepared['name']}", status=204)
+    group.relays.mend()
+    equal(session.outcome(), REFUSED)
+    session.close()
+    wait_resolved(participant)
+    equal([content(coordinator, queue) for queue in queues], [[b"a", b"b"], [b"c"], []])
 
 
 def test_a_decision_outlives_its_group(t):
