@@ -17,7 +17,7 @@ result<std::vector<transaction_record>> transactions_in_replica(const node_conte
   auto out = read_transaction_records(node.store, group);
   if (!out) return out;
   for (const auto& bytes : end.changes) {
-    const auto change = decode_change(bytes, node.clock.cluster_ahead());
+    const auto change = posthorn::decode_change(bytes, node.clock.cluster_ahead());
     if (!change) return change.error();
     for (const auto& batch : change->batches) {
       for (const auto& one : batch.with.records) {
