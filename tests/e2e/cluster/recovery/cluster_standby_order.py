@@ -1,7 +1,7 @@
 """The groups of a standby wait for each other only if the cluster uses transactions: docs/transactions.md."""
 from behaviours_stage import get_soon, open_channel
 from cluster_harness import cluster
-from cluster_standby import add_standbys, content, promote, send, shown, start_following, wait_followed
+from cluster_standby import add_standbys, content, metric, promote, send, shown, start_following, wait_followed
 from harness import equal, poll
 from replicas import QUORUM, WITHIN, declare, lead_from
 from transacted_clients import COMMITTED, amqp091_session, move
@@ -21,22 +21,17 @@ def add_standby_without(group, unheard):
     far, = add_standbys(group)
     start_following(far)
     group.relays.cut(unheard, far)
-    far.wait_down(unheard)
     return far
 
 
 def dead_letter_and_flood(t, group):
     channel = open_channel(t, group[1])
     channel.send("basic.reject", delivery_tag=get_soon(channel, "source", timeout=WITHIN, no_ack=False).delivery_tag, requeue=False)
-    get_soon(channel, "target", timeout=WITHIN, no_ack=True)
+    get_soon(channel, "target", timeout=WITHIN, no_ack=False)
     send(group[1], "target", MORE_THAN_MAY_WAIT)
 
 
-def promote_when_level_with(group, heard, far):
-    def lags():
-        return [one["lag"] for each in heard.api("GET", "cluster")["groups"] if each["leader"] == heard.name
-                for one in each["replicas"] if one["node"] == far.name]
-    poll(f"the standby has the groups of {heard}", lambda: set(lags()) == {0}, WITHIN, 0.1)
+def lose_main_site_and_promote(group, far):
     main = [each for each in group if each is not far]
     for each in main:
         each.freeze()
@@ -51,16 +46,19 @@ def test_no_group_waits_without_transactions(t):
     group = two_groups(t)
     far = add_standby_without(group, group[0])
     dead_letter_and_flood(t, group)
-    promote_when_level_with(group, group[1], far)
-    equal(len(content(far, "target")), len(MORE_THAN_MAY_WAIT))
+    count = 1 + len(MORE_THAN_MAY_WAIT)
+    poll("the standby has stored both queues", lambda: metric(far, "posthorn_store_replicas_written_total") == 2 + count, WITHIN, 0.1)
+    lose_main_site_and_promote(group, far)
+    equal(len(content(far, "target")), count)
 
 
 def test_the_first_transaction_stays_whole(t):
     group = two_groups(t)
-    far = add_standby_without(group, group[0])
     send(group[1], "target", [b"plain"])
+    far = add_standby_without(group, group[0])
     equal(move(amqp091_session(group[2]), ["source"], ["target"]), COMMITTED)
-    promote_when_level_with(group, group[1], far)
+    far.wait_down(group[0])  # Meanwhile, the standby receives the target's changes.
+    lose_main_site_and_promote(group, far)
     equal([content(far, queue) for queue in ("source", "target")], [[b"a", b"b"], [b"plain"]])
 
 
