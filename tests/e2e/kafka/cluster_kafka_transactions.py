@@ -5,10 +5,11 @@ import itertools
 import threading
 import time
 
-from cluster_backup import backup_command
+from cluster_backup import backup_command, wait_replicated
 from cluster_harness import cluster
 from cluster_kafka_faults import kill, pause
 from cluster_kafka_gateway import SINGLE
+from cluster_recover import recoveries, wait_in_step
 from cluster_standby import add_standbys, numbers, promote, start_following, wait_followed
 from harness import equal, poll, require, skip
 from kafka_codec import errors_in
@@ -170,6 +171,34 @@ def test_a_transaction_aborts_when_a_partition_has_lost_its_records(t):
     forgotten = s.running()[0].posthorn("cluster", "forget", lost.name, "--force")
     equal(forgotten.returncode, 0, forgotten.stderr)
     equal([p.end(True), settled(s, kept), settled(s, single)], [FENCED, [], []])
+
+
+def test_a_recovered_coordinator_learns_its_lost_decision_from_the_partitions(t):
+    settings = {"POSTHORN_CLUSTER_GROUPS_PER_NODE": "1", "POSTHORN_CLUSTER_SPREAD": "false"}
+    s, indexes = stage(t, cluster(t, 5, ["--password-hash", "sha256"], settings, down_after=2, listeners=["kafka"])), range(5)
+    topic, p = s.topic(partitions=len(indexes)), producer(s)
+    wait_replicated(s.cluster)
+    p.write(topic, [b"first"], *indexes).write_offset("g", topic, 1)
+    named = poll("the transaction is listed", lambda: s.api("GET", "transactions"), DEADLINE)[0]["coordinator"]
+    members = [one["node"] for each in s.api("GET", "cluster")["groups"] if named == f"Raft group {each['id']}" for one in each["replicas"]]
+    survivor = s.coordinator(p.name)
+    wait_in_step(survivor)
+    survivor.terminate(DEADLINE)
+    p.commit()
+    for each in s.running():
+        if each.name in members:
+            each.kill()
+    survivor.start(DEADLINE)
+
+    def recover():
+        standing = [each for each in recoveries(survivor)["standing"] if len(each["survivors"]) == 1]
+        for name, node in {(each["topic"], *each["survivors"]) for each in standing}:
+            survivor.posthorn("cluster", "recover", name, "--from", node)
+        return (now := recoveries(survivor))["recovered"] and not now["standing"]
+    poll("all groups have leaders", recover, DEADLINE, 0.5)
+    equal(p.add(topic), FENCED)
+    producer(s).write(topic, [b"second"], *indexes).commit()
+    equal(([settled(s, topic, each) for each in indexes], settled_offset(s, "g", topic)), ([[b"first", b"second"]] * len(indexes), 1))
 
 
 def test_transactions_wait_for_the_last_upgrade(t, older):
