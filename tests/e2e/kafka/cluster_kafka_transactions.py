@@ -162,8 +162,9 @@ def test_a_promotion_without_the_order_between_groups_splits_transactions(t):
 
 def test_a_transaction_aborts_when_a_partition_has_lost_its_records(t):
     s = three_nodes(t, down_after=2)
-    kept, single, p = s.topic(), s.topic(factor=1), producer(s)
+    kept, p = s.topic(), producer(s)
     wait_whole(s.cluster)
+    single = s.topic(factor=1)
     p.write(kept, [b"half"]).write(single, [b"other half"])
     lost = s.leader(single)
     lost.kill()

@@ -9,7 +9,7 @@ from kafka_login import PASSWORD, add_user, permit
 from kafka_members import GROUP, TOPIC, stable_pair
 from kafka_raw import DEADLINE, one_partition, only_partition
 from kafka_stage import one_node
-from kafka_storage import restored
+from kafka_storage import LARGE, restored
 from kafka_transactional import (CONCURRENT, FENCED, INVALID_STATE, OLD_EPOCH, TIMEOUT_MAX, UNAUTHORIZED, UNKNOWN_PRODUCER, UNKNOWN_TOPIC, UNSTABLE,
                                  fetch_stable_offset, first_error, partitions, producer, read_committed, settled, settled_offset)
 from markers import marker_set
@@ -239,6 +239,7 @@ def test_a_restore_aborts_what_was_open_in_the_backup(t):
     """[kafka 30]"""
     s = one_node(t)
     topic, p, backup = s.topic(partitions=2), producer(s), f"{t.directory}/backup"
+    s.produce(s.topic(), [bytes(LARGE)])  # `restored` expects a segment, and small writes are only in the store's log.
     p.write(topic, [b"whole"], 0, 1).write_offset("g", topic, 1).commit().write(topic, [b"half"]).write_offset("g", topic, 2)
     equal(t.posthorn("backup", s.node.data_dir, backup).returncode, 0, "the exit code of backup")
     p.write(topic, [b"other half"], 1)
