@@ -131,6 +131,8 @@ void mailbox_actor::handle(arrived& message) {
   fault_site("mailbox.arrived", port_.described);
   node_.faults.delay_count();
   const auto now = node_.now();
+  // Acks cannot join the batch of a transaction, so they gather instead of taking a round after each one.
+  if (records_ && message.is_admitted) records_->linger().on_append(now);
   if (!message.unstored.empty()) publish(message.unstored, now, message.is_admitted);
   note_arrivals(now);
   if (message.claim) {
