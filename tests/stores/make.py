@@ -12,6 +12,7 @@ encrypted-N.tar.gz is like format-N.tar.gz, but encrypted, and both kinds of key
 runs-N.tar.gz has the workflows of runs.cpp, whose program must be beside ACTORS. workers_content.py describes workers-N.tar.gz,
 and controls_content.py controls-N.tar.gz. capnp_content.py describes capnp-N.tar.gz, which needs ledger_node in the build of ACTORS.
 transactions_content.py describes transactions-N.tar.gz, which needs faulty_node in that build.
+kafka_transactions_content.py describes kafka_transactions-N.tar.gz.
 """
 import json
 import os
@@ -25,6 +26,7 @@ import amqp10_content
 import capnp_content
 import content
 import controls_content
+import kafka_transactions_content
 import links_content
 import protocols_content
 import sample_keys
@@ -104,7 +106,8 @@ def main():
     directory = tempfile.mkdtemp(prefix="posthorn-store-")
     try:
         make_whole(prefix, actors, directory, target)
-        for kind, fill in (("killed", content.leave_in_log), ("topics", topics_content.fill)):
+        for kind, fill in (("killed", content.leave_in_log), ("topics", topics_content.fill),
+                           ("kafka_transactions", kafka_transactions_content.fill)):
             make_killed(prefix, os.path.join(directory, kind), target.replace("format-", f"{kind}-"), fill)
         subprocess.run([actors, "die", os.path.join(directory, "turns")], check=True)
         pack_with_log(prefix, os.path.join(directory, "turns"), target.replace("format-", "turns-"))

@@ -58,7 +58,7 @@ def take_all(node, queue):
         return taken
 
 
-def rounds_of(t, node, rounds, book):
+def rounds_of(t, node, rounds, book, kill_after=None):
     """Each round: orders, a worker, a kill, and a look at what is there. Returns what is wrong, as sentences."""
     next_order = 0
     for number in range(1, rounds + 1):
@@ -71,8 +71,8 @@ def rounds_of(t, node, rounds, book):
                 channel.publish("", "orders", b"%d" % order, delivery_mode=2)
             channel.confirm()
         first, next_order = next_order, next_order + ORDERS
-        due, commits, sharp = threading.Event(), [], t.random.random() < 0.5
-        after = t.random.randint(1, 40)
+        due, commits, sharp = threading.Event(), [], kill_after or t.random.random() < 0.5
+        after = kill_after or t.random.randint(1, 40)
 
         # Each round has a list of its own.
         def on_commit(commits=commits, sharp=sharp, after=after, due=due):  # pylint: disable=dangerous-default-value
@@ -102,11 +102,11 @@ def rounds_of(t, node, rounds, book):
             strangers = [body for body in each if not body.startswith(b"part ") or int(body.split()[1]) not in running.begun]
             if strangers:
                 return [f"round {number}: {queue} has {strangers[0]}, which was rolled back or never published"]
-        # An order that is gone was done: its acknowledgement never goes before its parts.
-        for order in set(range(first, next_order)) - left:
+        for order in range(first, next_order):
             parts = sum(b"part %d %d" % (order, part) in there[queue] for queue in QUEUES for part in range(PARTS))
-            if parts != len(QUEUES) * PARTS:
-                return [f"round {number}: order {order} is gone, and {parts} of its {len(QUEUES) * PARTS} parts are there"]
+            if parts != (0 if order in left else len(QUEUES) * PARTS):
+                state = "back" if order in left else "gone"
+                return [f"round {number}: order {order} is {state}, and {parts} of its {len(QUEUES) * PARTS} parts are there"]
         book["committed"] += len(running.committed)
         book["begun"] += len(running.begun)
     return []
@@ -125,10 +125,9 @@ def test_kill_9_in_the_midst_of_commits_27(t):
 
 
 def test_the_checker_sees_a_commit_that_is_answered_too_early_27(t):
-    # An answer takes longer through a link than a commit does.
-    fault = "confirm_long_before" if t.suite.options.across else "confirm_before_commit"
-    node = t.node(faulty=True, environment={"POSTHORN_FAULT": fault})
-    problems = rounds_of(t, node, t.rounds(20), {"committed": 0, "begun": 0})
+    # A kill would come too late for a commit of ordinary speed.
+    node = t.node(faulty=True, environment={"POSTHORN_FAULT": "confirm_long_before"})
+    problems = rounds_of(t, node, t.rounds(3), {"committed": 0, "begun": 0}, kill_after=1)
     require(problems, "the checker found nothing in a node that answers before it commits")
     t.note("found: " + problems[0])
 

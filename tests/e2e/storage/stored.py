@@ -19,6 +19,7 @@ import amqp10_content  # noqa: E402
 import capnp_content  # noqa: E402
 import content  # noqa: E402
 import controls_content  # noqa: E402
+import kafka_transactions_content  # noqa: E402
 import links_content  # noqa: E402
 import protocols_content  # noqa: E402
 import sample_keys  # noqa: E402
@@ -99,6 +100,13 @@ def test_a_stored_transaction_is_finished(t):
         verified = t.posthorn("verify", directory)
         equal(verified.returncode, 0, verified.stdout + verified.stderr)
         transactions_content.check(t.node(name))
+
+
+def test_stored_kafka_transactions_keep_their_outcomes(t):
+    for name, directory in each_store(t, "kafka_transactions"):
+        verified = t.posthorn("verify", directory)
+        equal(verified.returncode, 0, verified.stdout + verified.stderr)
+        kafka_transactions_content.check(t, t.node(name, listeners=["kafka"]))
 
 
 def test_stored_topics_go_on(t):
