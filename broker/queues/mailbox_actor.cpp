@@ -13,6 +13,7 @@
 #include <algorithm>
 #include <chrono>
 #include <cstddef>
+#include <span>
 #include <utility>
 
 namespace posthorn {
@@ -21,6 +22,13 @@ namespace {
 
 // In a replicated queue, up to so many erasures wait for an append.
 constexpr std::uint64_t lingering_max = 256;
+
+// The wait for the commit must not expire a message that a waiting consumer would have got [amqp 29].
+void postpone_past_expiries(std::span<loaded_message> messages, std::int64_t now) noexcept {
+  for (auto& one : messages) {
+    if (one.expires_at != 0) one.expires_at = std::max(one.expires_at, now);
+  }
+}
 
 }  // namespace
 
@@ -124,13 +132,23 @@ void mailbox_actor::handle(arrived& message) {
   node_.counters.published->inc(static_cast<std::int64_t>(message.stored.size() + message.unstored.size()));
   port_.figures().add(queue_event::published, message.stored.size() + message.unstored.size());
   port_.take_reserved(message.stored);
-  box_.arrive(message.stored);
+  node_.faults.delay_count();
+  const auto now = node_.now();
+  std::span rest{message.stored};
+  if (message.is_admitted && port_.path.empty() && !records_) {
+    postpone_past_expiries(rest, now);
+    // As after a plain publish, a waiting consumer gets a message before a later one of a higher priority.
+    const bool has_levels = (rules_->quorum || rules_->priority_max) && !recalls_ && !box_.has_selectors();
+    for (; has_levels && rest.size() > 1 && box_.ready_count() == 0; rest = rest.subspan(1)) {
+      box_.arrive(rest.first(1));
+      dispatch(now);
+    }
+  }
+  box_.arrive(rest);
   if (recalls_ && !message.stored.empty()) [[unlikely]]
     recalls_->rewind_to(message.stored.front().at);
   node_.reached("arrived");
   fault_site("mailbox.arrived", port_.described);
-  node_.faults.delay_count();
-  const auto now = node_.now();
   // Acks cannot join the batch of a transaction, so they gather instead of taking a round after each one.
   if (records_ && message.is_admitted) records_->linger().on_append(now);
   if (!message.unstored.empty()) publish(message.unstored, now, message.is_admitted);

@@ -73,6 +73,18 @@ def test_persistent_and_transient_messages_keep_their_order(t):
     equal([content(node, queue) for queue in queues], [sent] * 3)
 
 
+def test_a_waiting_consumer_gets_messages_that_expire_at_once(t):
+    channel = open_channel(t, ready(t.node()))
+    channel.queue("q", durable=True, arguments={"x-message-ttl": 0, "x-max-priority": 5})
+    channel.consume("q")
+    channel.call("tx.select")
+    for _ in range(10):
+        for priority in range(3):
+            channel.publish("", "q", b"%d" % priority, delivery_mode=2, priority=priority)
+        channel.call("tx.commit")
+        equal([channel.wait("basic.deliver").body for _ in range(3)], [b"0", b"1", b"2"])
+
+
 def test_a_limit_counts_all_messages_of_a_commit(t):
     node = ready(t.node())
     channel = open_channel(t, node)
