@@ -59,7 +59,9 @@ def run(producer, consumer):
 
 
 def main():
-    producer = Producer({**SETTINGS, "transactional.id": "teller", "transaction.timeout.ms": 900_000, "linger.ms": 0, "request.timeout.ms": 2000})
+    # Closing an idle connection ends the hang of https://github.com/confluentinc/librdkafka/issues/5511.
+    producer = Producer({**SETTINGS, "transactional.id": "teller", "transaction.timeout.ms": 900_000, "linger.ms": 0, "request.timeout.ms": 2000,
+                         "connections.max.idle.ms": 2000})
     consumer = Consumer({**SETTINGS, "group.id": "tellers", "enable.auto.commit": False, "auto.offset.reset": "earliest"})
     try:
         run(producer, consumer)
