@@ -1,6 +1,6 @@
 """A transaction in doubt stays whole while the cluster changes: docs/transactions.md."""
 from behaviours_stage import open_channel, publish
-from cluster_groups import QUORUM
+from cluster_groups import QUORUM, shown
 from cluster_harness import cluster
 from cluster_recover import five_with, recover, wait_in_step, wait_online
 from harness import equal, poll, require, skip
@@ -23,8 +23,9 @@ def restart_with_fault(t, group, node, point):
 
 def move_until_crash(client, victim, coordinating, prepared, targets):
     """The journal with the most acknowledgements coordinates."""
-    begin_move(amqp091_session(ready(client)), [coordinating, coordinating, prepared], targets)
+    session = begin_move(amqp091_session(ready(client)), [coordinating, coordinating, prepared], targets)
     equal(victim.process.wait(WITHIN), 86, "the exit code of a fault point")
+    session.close()
 
 
 def wait_resolved(node):
@@ -38,7 +39,7 @@ def replicate_a_queue_in_doubt(t, point):
     move_until_crash(front, coordinator, queues[0], queues[1], [queues[2]])
     group.wait_formed()
     participant.api("PUT", "policies/%2F/mirror", {"pattern": queues[1], "definition": {"ha-mode": "all"}}, 201)
-    poll("a group adopts the queue", lambda: any(each["queues"] for each in participant.api("GET", "cluster")["groups"]), WITHIN, 0.1)
+    poll("a group adopts the queue", lambda: shown(participant, queues[1]).get("group"), WITHIN, 0.1)
     participant.restart()
     group.start()
     wait_resolved(participant)
