@@ -3,16 +3,18 @@ from behaviours_stage import get_soon, open_channel
 from cluster_harness import cluster
 from cluster_standby import add_standbys, content, metric, promote, send, shown, start_following, wait_followed
 from harness import equal, poll
-from replicas import QUORUM, WITHIN, declare, lead_from
+from replicas import QUORUM, WITHIN
 from transacted_clients import COMMITTED, amqp091_session, move
 
 MORE_THAN_MAY_WAIT = [bytes(2**20)] * 18
+ONE_VOTER = {**QUORUM, "x-quorum-initial-group-size": 1}  # The leaders then stay where they are.
+TO_TARGET = {"x-dead-letter-exchange": "", "x-dead-letter-routing-key": "target"}
 
 
 def two_groups(t):
-    group = cluster(t, options=["--cluster-spread", "false"], relayed=True, down_after=2)
-    declare(group, "source", group[0], {**QUORUM, "x-dead-letter-exchange": "", "x-dead-letter-routing-key": "target"})
-    declare(group, "target", group[1])
+    group = cluster(t, 2, options=["--cluster-spread", "false"], relayed=True)
+    for node, queue, arguments in zip(group, ("source", "target"), (TO_TARGET, {})):
+        open_channel(t, node).queue(queue, durable=True, arguments={**ONE_VOTER, **arguments}, timeout=WITHIN)
     send(group[0], "source", [b"a", b"b"])
     return group
 
@@ -32,13 +34,8 @@ def dead_letter_and_flood(t, group):
 
 
 def lose_main_site_and_promote(group, far):
-    main = [each for each in group if each is not far]
-    for each in main:
-        each.freeze()
-    for each in main:
+    for each in group.nodes[:2]:
         each.kill()
-    for each in main:
-        far.wait_down(each)
     promote(far)
 
 
@@ -56,8 +53,8 @@ def test_the_first_transaction_stays_whole(t):
     group = two_groups(t)
     send(group[1], "target", [b"plain"])
     far = add_standby_without(group, group[0])
-    equal(move(amqp091_session(group[2]), ["source"], ["target"]), COMMITTED)
-    far.wait_down(group[0])  # Meanwhile, the standby receives the target's changes.
+    equal(move(amqp091_session(group[1]), ["source"], ["target"]), COMMITTED)
+    poll("the standby has had a second to receive the target's changes", lambda: shown(far, far)["lag_seconds"] > 1, WITHIN, 0.1)
     lose_main_site_and_promote(group, far)
     equal([content(far, queue) for queue in ("source", "target")], [[b"a", b"b"], [b"plain"]])
 
@@ -69,8 +66,6 @@ def test_a_standby_is_incomplete_while_a_group_is_too_far_ahead(t):
     group[1].api("DELETE", "queues/%2F/target/contents", status=204)
     group.stop()
     group.start()
-    for queue, node in zip(("source", "target"), group):
-        lead_from(group, queue, node)
     far = add_standby_without(group, group[0])
     dead_letter_and_flood(t, group)
     poll("the standby has no complete copy", lambda: shown(far, far)["complete_until"] is None, WITHIN, 0.1)
