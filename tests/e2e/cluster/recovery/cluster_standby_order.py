@@ -15,13 +15,14 @@ def two_groups(t):
     group = cluster(t, 2, options=["--cluster-spread", "false"], relayed=True)
     for node, queue, arguments in zip(group, ("source", "target"), (TO_TARGET, {})):
         open_channel(t, node).queue(queue, durable=True, arguments={**ONE_VOTER, **arguments}, timeout=WITHIN)
-    send(group[0], "source", [b"a", b"b"])
     return group
 
 
 def add_standby_without(group, unheard):
     far, = add_standbys(group)
     start_following(far)
+    send(group[0], "source", [b"a", b"b"])
+    wait_followed(far, far)
     group.relays.cut(unheard, far)
     return far
 
@@ -62,7 +63,7 @@ def test_the_first_transaction_stays_whole(t):
 def test_a_standby_is_incomplete_while_a_group_is_too_far_ahead(t):
     """The only transaction precedes both the standby and a restart of all nodes."""
     group = two_groups(t)
-    equal(move(amqp091_session(group[0]), ["source"], ["target"]), COMMITTED)
+    equal(move(amqp091_session(group[0]), [], ["source", "target"]), COMMITTED)
     group[1].api("DELETE", "queues/%2F/target/contents", status=204)
     group.stop()
     group.start()
