@@ -385,6 +385,9 @@ private:
     if (message.hold->answers.empty()) return mailbox_actor::handle(message);
     transactions().on_changed(message.hold, fx());
     is_write_awaited_ = transactions_->awaits_write();
+    // Locking stored messages changes no count and frees no consumer.
+    if (message.hold->is == transaction_hold::stage::open && !is_write_awaited_)
+      return transactions_->notify();
     run();
   }
 

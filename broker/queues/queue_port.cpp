@@ -26,14 +26,17 @@ std::size_t answered_count(const std::vector<held_answer>& answers) noexcept {
 // served better by a thread of its own. The outbox of a proxy port limits its own work.
 bool is_small(const queue_message& message, const queue_port& to) noexcept {
   constexpr std::size_t few = 8;
+  // The client of a transaction waits for it, so no work would overlap with that of another thread.
+  constexpr std::size_t few_locked = 64;
   if (const auto* publishes = std::get_if<publish_batch>(&message)) return publishes->messages.size() <= few;
   if (const auto* held = std::get_if<answer_held>(&message))
     return answered_count(held->answers) <= few && held->grants.empty();
   if (const auto* changed = std::get_if<hold_changed>(&message))
-    return answered_count(changed->hold->answers) <= few && changed->hold->incoming.size() <= few;
+    return answered_count(changed->hold->answers) + changed->hold->incoming.size() <= few_locked;
   if (const auto* sent = std::get_if<arrived>(&message)) {
     const auto count = sent->stored.size() + sent->unstored.size();
-    return to.is_proxy() || ((sent->stored.empty() || sent->is_admitted) && count != 0 && count <= few);
+    if (to.is_proxy()) return true;
+    return sent->is_admitted ? count <= 2 * few : sent->stored.empty() && count != 0 && count <= few;
   }
   return std::holds_alternative<journal_written>(message);
 }
