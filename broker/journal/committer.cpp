@@ -16,6 +16,7 @@
 #include "broker/telemetry/failure_streak.hpp"
 #include "mailbox/message/outbox_ids.hpp"
 #include "mailbox/queue/batch_annotations.hpp"
+#include "mailbox/queue/transaction_records.hpp"
 #include "persist/replicas/replica_writer.hpp"
 #include "persist/segments/topic_mailboxes.hpp"
 
@@ -64,6 +65,13 @@ mailbox_id main_mailbox_of(const write_batch& batch) noexcept {
   if (batch.mailbox != receipts_of({}) || !batch.with) return batch.mailbox;
   if (!batch.with->writes.transfers.empty()) return batch.with->writes.transfers.front().to;
   return batch.with->erasures.empty() ? batch.mailbox : batch.with->erasures.front().mailbox;
+}
+
+// No later batch depends on such a batch before it is written.
+bool is_from_transaction_manager(const write_batch& batch) {
+  return batch.mailbox == receipts_of({}) && batch.with &&
+         std::ranges::all_of(batch.with->writes.records,
+                             [](const auto& one) { return is_transaction_key(one.key); });
 }
 
 }  // namespace
@@ -120,6 +128,7 @@ public:
     if (!finishing_) return commit();
     segments_.finish();
     take_from_segments();
+    retry_transactions();
     do {
       commit(true);
     } while (!batches_.empty() && !no_room_);
@@ -256,8 +265,12 @@ private:
     for (; !batches_.empty() && (large_count > 0 || share.has_room_for_small()); batches_.pop_front()) {
       auto& w = batches_.front();
       large_count -= w.is_large() ? 1 : 0;
-      const bool ordered = w.batch.with || !w.batch.from;
-      switch (share.offer(w.batch.mailbox, w.work, ordered, w.parts_done < w.parts)) {
+      // A transaction's acks free space, so they overtake the batches that wait for space.
+      const bool overtakes = node_.disk_low && !w.is_large() && is_from_transaction_manager(w.batch) &&
+                             w.batch.with->writes.transfers.empty();
+      const bool ordered = !overtakes && (w.batch.with || !w.batch.from);
+      switch (
+          share.offer(overtakes ? mailbox_id{} : w.batch.mailbox, w.work, ordered, w.parts_done < w.parts)) {
         case commit_share::answer::whole: writing_.push_back(std::move(w)); break;
         case commit_share::answer::part: divide(w); [[fallthrough]];
         case commit_share::answer::wait: left.push_back(std::move(w)); break;
@@ -569,11 +582,17 @@ private:
   void give_back(write_batch&& b) {
     if (b.with) node_.store.take_back(b.with->writes.logs);
     if (b.with && b.with->creation) again_.push_back(waiting{b.from->take_creation(*b.with)});
-    if (!b.from) {
+    if (is_from_transaction_manager(b) && !b.with->writes.transfers.empty()) {
+      blocked_transactions_.emplace_back(std::move(b));
+    } else if (!b.from) {
       again_.push_back(waiting{std::move(b)});
     } else {
       b.from->post(journal_unwritten{std::move(b.batch)});
     }
+  }
+
+  void retry_transactions() {
+    for (auto& one : std::exchange(blocked_transactions_, {})) batches_.push_back(std::move(one));
   }
 
   template <class T>
@@ -628,6 +647,7 @@ private:
     node_.ciphertexts.sweep();
     node_.publishes.look_around();
     node_.uploads.look_around(upload_looks_max);
+    retry_transactions();
     commit();  // what found no room before
     if (node_.has_unreported_timers.exchange(false) && node_.on_reminders) node_.on_reminders();
     const bool is_busy = std::exchange(had_turn_, false) && !node_.disk_low && node_.simulated == nullptr;
@@ -666,6 +686,8 @@ private:
   std::vector<waiting> writing_;   // in the commit of now
   std::vector<waiting> again_;     // found no room, and nobody waits for an answer
   std::vector<part_write> parts_;  // in the commit of now; their batches go on waiting
+  // These have found no space. They wait apart until the next check of the disk, so that they hold up no other batch.
+  std::vector<waiting> blocked_transactions_;
   std::vector<write_topology> topologies_;
   std::vector<write_access> accesses_;
   std::vector<access_record> access_records_;  // the records of `accesses_` in the commit of now

@@ -1,6 +1,8 @@
 """A transaction takes effect whole or not at all: docs/transactions.md. cluster_transactions.py has the cases of several nodes."""
+import os
+
 from behaviours_stage import open_channel, wait_for
-from disk import metric
+from disk import metric, mount, take_all_space
 from harness import equal, poll, require
 from stomp_clients import ready
 from transacted_clients import COMMITTED, PROTOCOLS, REFUSED, UNKNOWN, begin_move, move
@@ -123,3 +125,29 @@ def test_an_expired_transaction_frees_its_memory_and_counts_as_aborted(t):
         session.close()
         wait_for(watcher, source, 1, 0)
     equal((watcher.count(target)[0], metric(node, 'posthorn_transactions_total{outcome="aborted"}')), (0, len(PROTOCOLS)))
+
+
+def test_on_a_full_disk_a_move_waits_whole_and_acks_commit(t):
+    node = t.node(options=["--store-disk-free-min", "0"], start=False)
+    mount(t, node, "tmpfs", 96)
+    node.start()
+    source, target, ballast = declare([node], "classic-0-in", b"x"), declare([node], "classic-0-out"), os.path.join(node.data_dir, "ballast")
+    for is_killed in (True, False):
+        others = [declare([node], f"classic-0-{protocol.__name__}", b"y") for protocol in PROTOCOLS]
+        mover = PROTOCOLS[0](ready(node))
+        mover.publish(target, os.urandom(12 << 20))
+        mover.take(source)
+        take_all_space(ballast)
+        mover.send_commit()
+        poll("the commit finds no space", lambda: metric(node, "posthorn_disk_alarm"), 60)
+        for protocol, queue in zip(PROTOCOLS, others):
+            equal(move(protocol(node), [queue], []), COMMITTED, protocol.__name__)
+        if is_killed:
+            node.kill()
+        os.unlink(ballast)
+        if is_killed:
+            node.start()
+        else:
+            equal(mover.outcome(), COMMITTED)
+        watcher = open_channel(t, node)
+        equal([watcher.count(queue)[0] for queue in (source, target, *others)], [int(is_killed), int(not is_killed), 0, 0, 0])
