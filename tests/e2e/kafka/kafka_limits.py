@@ -34,7 +34,7 @@ def test_a_malformed_request_closes_only_its_connection(t):
     s = one_node(t)
     topic, bystander = s.topic(), s.at_coordinator("g")
     cases = [(struct.pack(">i", -1), "max_request_size"), (struct.pack(">i", (100 << 20) + 1), "max_request_size"),
-             (framed(b""), "ends within a field"), (framed(header(24, 0)), "API is not supported"),
+             (framed(b""), "ends within a field"), (framed(header(4, 0)), "API is not supported"),
              (framed(header(1, 3)), "version is not supported"), (framed(header(3, 13)), "version is not supported"),
              (framed(header(3, 1) + struct.pack(">i", 2**31 - 1)), "remaining bytes"), (framed(header(3, 1) + struct.pack(">i", -2)), "negative"),
              (framed(header(3, 9) + b"\xff" * 6), "varint"), (framed(header(3, 9) + unsigned_varint(2**31)), "tagged fields"),
