@@ -96,9 +96,12 @@ test('an open transaction is listed, and aborted from its page', async () => {
   });
   const { page } = await look(node, '/transactions', { provokes: /status of 404/ });
   await page.getByRole('link', { name: group }).click();
-  await page.getByText('Its participants are payments-0').waitFor();
+  await page.getByText('Readers of committed records wait').waitFor();
+  await page.getByText('payments-0', { exact: true }).waitFor();
   await checkFitness(page);
   await press(page, 'Abort…');
   await press(page, 'Abort it');
   await page.getByText('No unfinished transaction', { exact: true }).waitFor();
+  await page.goBack();
+  await page.getByText('This transaction has ended').waitFor();
 });
