@@ -59,7 +59,11 @@ void add_transactions(CLI::App& app, command_context& context) {
   list.first->add_option("--vhost", list.second->vhost, "Only this virtual host")->option_text("NAME");
   const auto add = [&](const char* name, const char* help, decltype(&print_transaction) run) {
     const auto verb = add_verb(*group, context, name, help, run);
-    verb.first->add_option("NAME", verb.second->name, "Its name in the list")->required()->option_text(" ");
+    verb.first->add_option("NAME", verb.second->name, "Its name in the list")
+        ->required()
+        ->check(
+            [](const std::string& value) { return std::string{value.empty() ? "it must not be empty" : ""}; })
+        ->option_text(" ");
     verb.first->add_option("--vhost", verb.second->vhost, "The virtual host (/)")->option_text("NAME");
   };
   add("show", "Show the participants of a transaction", print_transaction);

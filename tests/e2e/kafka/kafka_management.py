@@ -233,7 +233,7 @@ def test_the_command_line(t):
     s = fill(one_node(t))
 
     def run(line, shows="", code=0):
-        done = t.posthorn("--url", f"http://127.0.0.1:{s.node.http_port}", *line.split())
+        done = t.posthorn("--url", f"http://127.0.0.1:{s.node.http_port}", *line.split(" "))
         equal(done.returncode, code, f"{line}: {done.stderr}")
         require(shows in " ".join((done.stdout + done.stderr).split()), f"{line}: {done.stdout}{done.stderr}")
 
@@ -266,6 +266,7 @@ def test_the_command_line(t):
     run("consumer-groups delete billing")
     run("consumer-groups list", "there are no consumer groups")
     run("transactions list", "there are no unfinished transactions")
+    run("transactions show ", "must not be empty", 2)
     run("transactions abort tx", "no unfinished transaction 'tx'", 1)
     p = producer(s).write("orders", [b"x"], 1)
     run("transactions list", "/ tx kafka open")
