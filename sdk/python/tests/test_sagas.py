@@ -1,4 +1,4 @@
-"""The model test of sagas, through a worker: docs/testing.md."""
+"""The model test of sagas, through a worker: tests/README.md."""
 
 import logging
 import os

@@ -1,4 +1,4 @@
-// The model test of sagas, through a worker: docs/testing.md.
+// The model test of sagas, through a worker: tests/README.md.
 
 import assert from 'node:assert/strict';
 import { type TestContext, test } from 'node:test';

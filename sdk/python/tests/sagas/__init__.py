@@ -1,1 +1,1 @@
-"""The model of sagas, which docs/testing.md describes. Its times are milliseconds."""
+"""The model of sagas, which tests/README.md describes. Its times are milliseconds."""

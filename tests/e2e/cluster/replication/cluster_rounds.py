@@ -1,4 +1,4 @@
-"""Rounds of failures on three machines under load. docs/testing.md says how to run them for a night."""
+"""Rounds of failures on three machines under load. tests/README.md says how to run them for a night."""
 import collections
 import contextlib
 import functools
