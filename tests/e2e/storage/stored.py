@@ -47,9 +47,13 @@ def each_store_for_a_cluster(t):
 
 
 def test_each_release_has_a_store_and_is_in_the_manual(_t):
+    with open(os.path.join(ROOT, "CONTRIBUTING.md"), encoding="utf-8") as page:
+        releases = re.findall(r"^\| ([\d.]+) \| `(\w+)` \| (\d+) \|$", page.read(), re.MULTILINE)
+    equal({commit: number for _, commit, number in releases}, RELEASED_FORMATS)
     with open(os.path.join(ROOT, "docs", "upgrading.md"), encoding="utf-8") as page:
-        listed = re.findall(r"^\| [\d.]+ \| `(\w+)` \|.*\| (\d+) \|$", page.read(), re.MULTILINE)
-    equal(dict(listed), RELEASED_FORMATS)
+        listed = dict(re.findall(r"^\| ([\d.]+) \| (\d+) \|$", page.read(), re.MULTILINE))
+    for version, _, number in releases:
+        equal(listed.get(version), number, version)
     for number in RELEASED_FORMATS.values():
         require(os.path.exists(os.path.join(STORES, f"format-{number}.tar.gz")), f"format {number} has no store")
 
