@@ -24,8 +24,8 @@ GROUPS = {
                                         r"^gateway/amqp|tls|client_languages|several_addresses|interop/programs/|^examples/failover/"
                                         r"|^tests/suites/node/package"),
     "Celery and amqplib's examples": group(2, ("celery_workers", "amqplib_programs"), r"^gateway/amqp091/|^tests/suites/"),
-    "C++ guides": group(3, ("manual.the_first_workflow", "manual.the_quick_start_for_cpp"),
-                        r"^docs/(quickstart-cpp|workflows)\.md|^posthorn/|new_service|/manual\.py|^deploy/"),
+    "C++ guides": group(3, ("manual.the_shop_of_the_guides", "manual.the_quick_start_for_cpp"),
+                        r"^docs/(quickstart-cpp|actors|workflows|testing)\.md|^posthorn/|new_service|/manual\.py|^deploy/"),
     "a new C++ service": group(2, ("cluster_new_service.cpp_",),
                                r"^docs/deploying\.md|^posthorn/|^node/|^cli/templates/|new_service|/manual\.py|^deploy/posthorn\."),
     "TypeScript guide": group(0, ("dev_loop.the_quick_start",),

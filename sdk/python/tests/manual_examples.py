@@ -8,18 +8,20 @@ ROOT = Path(__file__).resolve().parents[3]
 
 
 def source_of(*pages: str) -> str:
-    """Joins the blocks, with the definitions first. They then share one namespace, so no block imports `app`."""
+    """Joins the blocks, with the definitions first. They then share one namespace, so no block imports another."""
     text = "".join((ROOT / page).read_text("utf-8") for page in pages)
     blocks = re.findall(r"(?ms)^```python\b.*?\n(.*?)^```", text)
     assert blocks, f"{pages} have no examples"
     source = "\n".join(sorted(blocks, key=lambda block: "@posthorn." not in block))
-    source = re.sub(r"(?m)^from app import .*", "", source)
+    source = re.sub(r"(?m)^from (app|auction|order|stock) import .*", "", source)
     typed = source.replace("(posthorn_node):", "(posthorn_node: NodeFactory) -> None:")
     return f"from posthorn.testing.pytest_plugin import NodeFactory\n{typed}"
 
 
 MODULES = {
-    "manual": source_of("docs/python.md", "docs/python-workflows.md", "docs/python-testing.md"),
+    "manual": source_of(
+        "docs/actors.md", "docs/workflows.md", "docs/testing.md", "docs/python.md", "docs/python-workflows.md"
+    ),
     "quickstart": source_of("docs/quickstart-python.md"),
     "readme": source_of("sdk/python/README.md"),
 }

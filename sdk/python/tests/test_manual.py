@@ -38,9 +38,10 @@ def test_the_quick_start(run_examples, posthorn_node):
     page.test_an_order_without_an_approval_returns_its_lamp(posthorn_node)
 
 
-def test_the_order_its_client_and_its_test(run_examples, posthorn_node):
+def test_the_order_its_client_and_its_test(run_examples, posthorn_node, capsys):
     page = run_examples("manual", "Stock", "order")
-    assert page.payments == {page.run.result(): 995}
+    assert capsys.readouterr().out == "3\npaid 995\n"
+    assert list(page.payments.values()) == [995]
     page.client.schedules.run_now("refill")
     assert page.client.query(page.Stock.left, "lamp") == 9
     assert page.client.limits.get("charge").at_once == 5
@@ -59,11 +60,20 @@ def test_the_cart(run_examples):
     assert node.query(page.Cart.contents, "anna") == {}
 
 
-def test_the_auction(run_examples, capsys):
-    page = run_examples("manual", "Stock", "order", "auction", "mail")
-    run = page.client.start(page.auction, "1", seller="ben")
-    assert run.update(page.bid, 5) == "accepted"
-    with pytest.raises(posthorn.RejectedError, match="more than 5"):
-        run.update(page.bid, 5)
-    run.cancel()
+def test_the_auction(run_examples, posthorn_node):
+    page = run_examples("manual", "Stock", "order", "auction")
+    page.test_a_bid_must_beat_the_best(posthorn_node)
+    cancellations = page.client.listen("amq.topic", "auction.cancelled")
+    page.client.start(page.auction, "1", minimum=100).cancel()
+    assert len(page.client.take(cancellations)) == 1
+
+
+def test_the_activity(run_examples, posthorn_node, capsys):
+    page = run_examples("manual", "Stock", "order")
+
+    @posthorn.workflow("letter")
+    async def letter(w: posthorn.WorkflowContext) -> None:
+        await w.activity(page.mail, to="ben")
+
+    posthorn_node([letter, page.mail]).call(letter, "1")
     assert "a letter for ben" in capsys.readouterr().out

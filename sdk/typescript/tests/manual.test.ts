@@ -2,13 +2,14 @@ import assert from 'node:assert/strict';
 import { spawnSync } from 'node:child_process';
 import { mkdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { test } from 'node:test';
+import { findBinary } from '#internal/binaries.js';
 import { RealNode } from './real-node.js';
 
 const folder = new URL('./manual/', import.meta.url);
 
-function examplesOf(page: string): string[] {
+function examplesOf(page: string): { file: string | undefined; code: string }[] {
   const text = readFileSync(new URL(page, import.meta.url), 'utf8');
-  return [...text.matchAll(/^```ts\n(.*?)^```/gms)].map(match => match[1]!).filter(code => !code.includes('testNode'));
+  return [...text.matchAll(/^```ts(?: (\S+))?\n(.*?)^```/gms)].map(match => ({ file: match[1], code: match[2]! }));
 }
 
 function run(args: string[], env = {}): string {
@@ -23,27 +24,36 @@ function run(args: string[], env = {}): string {
 }
 
 test('the examples of the README and the manual compile and run', async t => {
-  const setup = `
+  const main = `
     import { serve } from 'posthorn';
-    const cards = { charge: async (cents: number, _: string) => ({ id: cents }), refundIfCharged(..._: string[]) {} };
-    const app = await serve('shop', [stock, cart, order, auction]);
+    import { cart } from './cart.ts';
+    import { order } from './order.ts';
+    import { stock } from './stock.ts';
+    const app = await serve('shop', [stock, cart, order]);
+    await import('./client.ts');
+    await import('./buy.ts');
     await app.call(cart, 'anna').put({ sku: 'lamp', count: 2 });
-    console.log(await app.query(cart, 'anna').lines());`;
-  const workflows = examplesOf('../../../docs/typescript-workflows.md').toSpliced(-1, 0, setup);
-  const pages = {
-    readme: examplesOf('../README.md'),
-    manual: examplesOf('../../../docs/typescript.md').toSpliced(-1, 0, ...workflows),
-  };
+    console.log(await app.query(cart, 'anna').lines());
+    await app.close();`;
+  const readme = examplesOf('../README.md').flatMap(({ code }) => (code.includes('testNode') ? [] : code));
+  const files: Record<string, string> = { 'manual.ts': main, 'readme.ts': `${readme.join('\n')}await app.close();` };
+  for (const page of ['actors', 'workflows', 'testing', 'typescript', 'typescript-workflows']) {
+    for (const { file, code } of examplesOf(`../../../docs/${page}.md`)) {
+      assert.ok(file && !files[file], `an example in ${page}.md needs a file name of its own`);
+      files[file] = code;
+    }
+  }
   mkdirSync(folder, { recursive: true });
-  for (const [name, parts] of Object.entries(pages))
-    writeFileSync(new URL(`${name}.ts`, folder), [...parts, 'await app.close();'].join('\n'));
-  const options = '--ignoreConfig --strict --skipLibCheck --module nodenext --lib es2022 --types node';
-  run(['../../node_modules/typescript/bin/tsc', ...options.split(' '), 'readme.ts', 'manual.ts']);
+  for (const [file, code] of Object.entries(files)) writeFileSync(new URL(file, folder), code);
+  const options =
+    '--ignoreConfig --strict --skipLibCheck --module nodenext --lib es2022 --types node --rewriteRelativeImportExtensions';
+  run(['../../node_modules/typescript/bin/tsc', ...options.split(' '), ...Object.keys(files)]);
+  assert.match(run(['--test-reporter=tap', 'shop.test.js'], { POSTHORND: findBinary('posthornd') }), /^# pass 2$/m);
 
   const node = new RealNode();
   t.after(() => node.remove());
   await node.start();
   const env = { POSTHORN_URL: node.url, POSTHORN_DEV: '1' };
   assert.equal(run(['readme.js'], env), 'approved by ben\n');
-  assert.equal(run(['manual.js'], env), "[ [ 'lamp', 2 ] ]\n{ best: 600 }\n{ receipt: 995, by: 'anna' } 4\n");
+  assert.equal(run(['manual.js'], env), "3\npaid 995\n[ [ 'lamp', 2 ] ]\n");
 });

@@ -65,9 +65,12 @@ def test_the_quick_start_for_cpp_developers(t):
     follow(t, "docs/quickstart-cpp.md", **library_variables(t))
 
 
-def test_the_first_workflow(t):
-    needed("curl")
-    follow(t, "docs/workflows.md", "Your first workflow", **library_variables(t))
+def test_the_shop_of_the_guides(t):
+    """Each page uses the files of those before it. The tests of the SDKs run the other languages."""
+    guides = pathlib.Path(t.directory, "guides.md")
+    pages = [(ROOT / f"docs/{name}.md").read_text(encoding="utf-8") for name in ("actors", "workflows", "testing")]
+    guides.write_text("".join(pages), encoding="utf-8")
+    follow(t, guides, **library_variables(t))
 
 
 def test_gcc_12_gets_a_note_and_a_new_service_gets_clang(t):
