@@ -27,6 +27,7 @@ usage: ./bootstrap.sh run [OPTION...]   install what is missing, build, and run 
                                         `system` stands for dashboard, e2e, cluster and suites
        ./bootstrap.sh package [SUITE]   Debian packages and an RPM, in packages/: for bookworm or trixie (this system's), built in
                                         a small system of their own; or on this very one: here
+       ./bootstrap.sh docs              the manual as a site with search, in build-docs/; this compiles nothing
        ./bootstrap.sh --help            this text
 
 Environment: BUILD_DIR (build)   FUZZ_SECONDS (20, for each fuzzer)   JOBS (by CPU cores and memory)
@@ -54,6 +55,7 @@ list_packages() {
   [[ $purpose != demo ]] || packages+=(python3 python3-websockets)
   # Where the caches of another system are brought along.
   [[ -z ${CCACHE_DIR:-} ]] || packages+=(ccache)
+  [[ $purpose != docs ]] || packages=(mkdocs mkdocs-material)
   [[ $purpose != test ]] || list_test_packages
 }
 
@@ -65,7 +67,7 @@ list_test_packages() {
     bookworm) backports+=("catch2>=3") ;;
     *) packages+=("catch2>=3") ;;
   esac
-  if wants checks; then packages+=(clang-format shellcheck pylint mypy doxygen); fi
+  if wants checks; then packages+=(clang-format shellcheck pylint mypy doxygen mkdocs mkdocs-material); fi
   if wants tidy; then packages+=(clang-tidy); fi
   if wants fuzz asan_system asan tsan; then packages+=(libclang-rt-dev); fi
   if wants package; then packages+=(debootstrap iproute2 lintian); fi
@@ -139,7 +141,7 @@ check_foreign_system() {
   fi
   if [[ $purpose == test ]]; then
     local -a tools=(git python3) modules=()
-    if wants checks; then tools+=(clang-format shellcheck pylint mypy doxygen); fi
+    if wants checks; then tools+=(clang-format shellcheck pylint mypy doxygen mkdocs); fi
     if wants tidy fuzz; then tools+=(clang++); fi
     if wants tidy; then tools+=(clang-tidy); fi
     if wants smoke dashboard suites || wants_clients; then tools+=(amqp-publish) modules+=(pika); fi
@@ -407,7 +409,7 @@ clean_up() {
   rm -rf "$scratch" 2>/dev/null || as_root rm -rf "$scratch"
 }
 
-# Installs for `run`, `demo` or `test` what is missing.
+# Installs for `run`, `demo`, `docs` or `test` what is missing.
 prepare() {
   purpose=$1
   system_name=$(os_release PRETTY_NAME)
@@ -424,12 +426,16 @@ prepare() {
     install_packages
   elif [[ $purpose == package || $purpose == roots ]]; then
     fail "this is $system_name; packages are made on Debian 12 and 13 only. deploy/Containerfile makes them anywhere."
+  elif [[ $purpose == docs ]]; then
+    command -v mkdocs >/dev/null || fail "this is $system_name; install MkDocs 1.4 or later and its theme mkdocs-material, and call again."
   else
     check_foreign_system
   fi
-  fetch_caf
-  fetch_raft
-  fetch_dashboard
+  if [[ $purpose != docs ]]; then
+    fetch_caf
+    fetch_raft
+    fetch_dashboard
+  fi
   if [[ $purpose == test ]] && wants suites; then fetch_pika; fi
   if [[ $purpose == test ]] && { wants sdk || wants_clients; }; then install_current_python; fi
   if [[ $purpose == test ]] && wants_clients; then
@@ -543,6 +549,11 @@ case ${1:-} in
     # shellcheck source=deploy/package.sh
     . deploy/package.sh
     make_packages "$@"
+    ;;
+  docs)
+    prepare docs
+    quietly mkdocs build --config-file docs/site/mkdocs.yml
+    say "To read and search the manual, run: python3 -m http.server --bind 127.0.0.1 --directory build-docs"
     ;;
   -h | --help | help)
     usage

@@ -46,6 +46,8 @@ stage_checks() {
   check 'the check of cited behaviours can fail' python3 tests/checks/cited_behaviours.py --self-test
   check 'all of the API has a comment, and Doxygen reads it' tests/checks/documentation.sh
   check 'the check of comments can fail' tests/checks/documentation.sh --self-test
+  check 'the manual builds as a site' tests/checks/site.sh
+  check 'the check of the site can fail' tests/checks/site.sh --self-test
 }
 
 stage_tidy() {
