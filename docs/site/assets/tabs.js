@@ -21,3 +21,5 @@ for (const label of tabLabels) {
   });
 }
 showLanguage(localStorage.getItem(languageKey));
+// The theme listens only after the page has loaded.
+addEventListener('load', () => setTimeout(showLanguage, 100, localStorage.getItem(languageKey)));
