@@ -18,7 +18,8 @@ constexpr std::int64_t reservation_time = 60'000;
 void report_lost_coordinator(node_context& node, const part_record& of) {
   const auto text = "a prepared transaction in vhost '" + of.vhost +
                     "' is aborted, because its coordinator, " + describe_journal(node, of.coordinator) +
-                    ", is no longer in the cluster: its acknowledged messages are delivered again";
+                    ", is no longer in the cluster: its acknowledged messages are delivered again. If it had "
+                    "committed, they may be processed twice";
   node.log(node_context::severity::error, text);
   keep_event(node, "transaction_aborted", "node", text);
 }

@@ -93,8 +93,10 @@ bool running_commit::retry(journal_key to, const result<commit_reply>& failed) {
   const auto now = node_.now();
   const bool is_busy =
       failed ? failed->status == reply_status::busy : failed.error().code == errc::overloaded;
-  // Backpressure blocks a commit for as long as its client waits.
-  const auto failing_for = duration_of_condition(one.failing_since, !is_busy || !plan_.has_client(), now);
+  // Backpressure blocks a commit for as long as its client waits. A decision that may be in a waiting write
+  // keeps its slot, because it would block the slot's next commit.
+  const bool keeps_waiting = is_busy && (plan_.has_client() || is_in_doubt_);
+  const auto failing_for = duration_of_condition(one.failing_since, !keeps_waiting, now);
   const auto down_for = duration_of_condition(one.down_since, !failed && is_journal_down(node_, to), now);
   if (down_for >= down_wait_max ||
       failing_for >= (is_journal_splitting(node_, to) ? split_wait_max : leader_wait_max))
