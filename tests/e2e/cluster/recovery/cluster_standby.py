@@ -49,6 +49,15 @@ def promote(node, *flags):
     return json.loads(done.stdout)
 
 
+def promote_when_alone(node):
+    """The standby needs a moment to notice that the main site is down."""
+    def is_promoted():
+        done = node.posthorn("cluster", "promote")
+        require(done.returncode == 0 or "the main site is running" in done.stderr, done.stderr)
+        return done.returncode == 0
+    poll("the standby is promoted", is_promoted, WITHIN, 0.5)
+
+
 def refusal(node, *flags):
     done = node.posthorn("cluster", "promote", *flags)
     require(done.returncode != 0, f"{node} was promoted: {done.stdout}")

@@ -1,7 +1,7 @@
 """The groups of a standby wait for each other only if the cluster uses transactions: docs/transactions.md."""
 from behaviours_stage import get_soon, open_channel
 from cluster_harness import cluster
-from cluster_standby import add_standbys, content, metric, promote, send, shown, start_following, wait_followed
+from cluster_standby import add_standbys, content, metric, promote_when_alone, send, shown, start_following, wait_followed
 from harness import equal, poll
 from replicas import QUORUM, WITHIN
 from transacted_clients import COMMITTED, amqp091_session, move
@@ -37,7 +37,7 @@ def dead_letter_and_flood(t, group):
 def lose_main_site_and_promote(group, far):
     for each in group.nodes[:2]:
         each.kill()
-    promote(far)
+    promote_when_alone(far)
 
 
 def test_no_group_waits_without_transactions(t):

@@ -7,7 +7,7 @@ from atomic_commits import refuse_five_commits_in_each_protocol
 from behaviours_stage import get_soon, open_channel
 from cluster_backup import alone_with, back_up, found_with
 from cluster_harness import cluster
-from cluster_standby import add_standbys, start_following, wait_followed
+from cluster_standby import add_standbys, promote_when_alone, start_following, wait_followed
 from cluster_turns import ledger_nodes, runner_of
 from harness import equal, poll, require, skip
 from older_release import upgrade
@@ -162,12 +162,7 @@ def test_a_promoted_standby_has_only_whole_transfers(t):
     for each in main:
         each.kill()
     load.stop()
-
-    def is_promoted():
-        done = far.posthorn("cluster", "promote")
-        require(done.returncode == 0 or "the main site is running" in done.stderr, done.stderr)
-        return done.returncode == 0
-    poll("the standby is promoted", is_promoted, WITHIN, 0.5)
+    promote_when_alone(far)
     load.audit(far, outcomes)
 
 
