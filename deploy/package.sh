@@ -21,19 +21,19 @@ training_profile() {
 # Builds them on this very system, into packages/ and the name of its release.
 package_here() {
   prepare package
-  local version release suite directory profile='' build_dir=$build_dir
+  local version release suite directory profile='' dir=$build_dir
   suite=$(os_release VERSION_CODENAME)
   directory=$PWD/packages/$suite
   if [[ " ${DEB_BUILD_OPTIONS:-} " == *' nopgo '* || ${CXX:-clang++} != *clang* ]]; then
     say 'Building without profile-guided optimization'
   else
     profile=$(training_profile) || fail 'The training for profile-guided optimization failed. DEB_BUILD_OPTIONS=nopgo skips it.'
-    build_dir+=-optimized
+    dir+=-optimized
   fi
-  configure "$build_dir" -Dtests=false --prefix=/usr --sysconfdir=/etc -Dservice_user=posthorn
-  [[ -z $profile ]] || quietly meson configure "$build_dir" "-Dprofile=$profile"
-  build "$build_dir" >&2
-  version=${PACKAGE_VERSION:-$(meson introspect "$build_dir" --projectinfo |
+  configure "$dir" -Dtests=false --prefix=/usr --sysconfdir=/etc -Dservice_user=posthorn
+  [[ -z $profile ]] || quietly meson configure "$dir" "-Dprofile=$profile"
+  build "$dir" >&2
+  version=${PACKAGE_VERSION:-$(meson introspect "$dir" --projectinfo |
     python3 -c 'import json, sys; print(json.load(sys.stdin)["version"])')}
   # Those of a later Debian replace those of an earlier one.
   release=1~deb$(os_release VERSION_ID)
@@ -47,7 +47,7 @@ posthorn ($version-$release) $suite; urgency=medium
 TEXT
   mkdir -p "$directory"
   rm -f "$directory"/*.deb "$directory"/*.rpm
-  export BUILD_DIR=$build_dir PACKAGES=$directory
+  export BUILD_DIR=$dir PACKAGES=$directory
   quietly debian/rules clean
   quietly debian/rules binary
   quietly rpmbuild -bb --define "_topdir $PWD/debian/rpm" --define "_rpmdir $directory" --define "packed $PWD/debian" \
