@@ -73,17 +73,17 @@ struct broker_settings {
   simulation* simulated = nullptr;
   // Set by cluster_node::prepare. Null on a standalone node.
   std::shared_ptr<other_nodes> others{};
-  // If the store contains more bytes of messages than this, its queues are read after startup, beginning with
-  // those that clients wait for.
+  // If the store has more bytes of messages than this, its queues are read after startup, starting with those
+  // that clients wait for.
   std::uint64_t read_at_start_max = std::uint64_t{64} << 20;
-  otlp_settings otlp{};  // the export of spans; off by default
-  // Logins by OAuth 2 and LDAP (broker/auth/auth_settings.hpp). If null, the node has only its own users.
+  otlp_settings otlp{};  // export of spans; off by default
+  // Logins by OAuth 2 and LDAP (broker/auth/auth_settings.hpp). If null, only local users exist.
   std::shared_ptr<const auth_settings> auth{};
   key_sources keys{};  // With a master key, the node encrypts what it stores: docs/encryption.md.
   // If set, a client needs write permission on the name of an actor or topic to send to it by the default
   // exchange: docs/access.md.
   bool strict_sends = false;
-  transaction_settings transactions{};
+  transaction_settings transactions{};  // their timeouts
 };
 
 }  // namespace posthorn
