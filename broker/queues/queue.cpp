@@ -512,6 +512,7 @@ private:
   void forget_consumer(consumer_id id) {
     std::erase_if(browsers_, [id](const queue_browser& one) { return one.spec.id == id; });
     if (parcels_) parcels_->detach(id, node_.now());
+    if (transactions_) transactions_->on_consumer_ended(id);
     if (watched_.by == id) watched_ = {};
     last_used_ = node_.now();
     if (exclusive_consumer_ == id) exclusive_consumer_.reset();
@@ -765,7 +766,10 @@ private:
   }
 
   void take_on(const held_answer& answer) {
-    if (comes_back(answer.how) && !answer.change) return;
+    if (comes_back(answer.how) && !answer.change) {
+      if (box_.known(answer.holder)) transactions().on_deliveries_lost(answer.holder, answer.which);
+      return;
+    }
     if (parcels_) acknowledge_parcels(answer);
     constexpr consumer_id nobody{};
     claim(nobody, answer.which);
@@ -815,7 +819,7 @@ private:
   std::unique_ptr<leader_requests> requests_;     // null: the queue is not replicated
   // A replicated queue with a delivery limit keeps this until its claims come.
   std::unique_ptr<recovered_mailbox> recovered_;
-  std::unique_ptr<queue_holds> transactions_;  // null until a transaction answers a message
+  std::unique_ptr<queue_holds> transactions_;  // null until it is needed
   bool has_restored_transactions_ = false;
   std::optional<consumer_id> exclusive_consumer_;
   std::vector<consumer_id> late_;        // whose time for an answer is over, in this run

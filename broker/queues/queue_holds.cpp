@@ -1,7 +1,5 @@
 #include "broker/queues/queue_holds.hpp"
 
-#include "mailbox/queue/sequence_set.hpp"
-
 #include <algorithm>
 
 namespace posthorn {
@@ -79,10 +77,27 @@ void queue_holds::on_changed(const hold_ptr& hold, effects& out) {
   active_.erase(found);
 }
 
+void queue_holds::on_deliveries_lost(consumer_id by, const std::vector<sequence_range>& which) {
+  for (const auto& range : which) lost_[by].add(range);
+}
+
+// Returns true if the hold answers a lost delivery. Each consumer is refused only once.
+bool queue_holds::take_lost(const transaction_hold& hold) {
+  const auto count_before = lost_.size();
+  for (const auto& answer : hold.answers) {
+    const auto found = lost_.find(answer.holder);
+    if (found == lost_.end()) continue;
+    auto unanswered = found->second;
+    for (const auto& range : answer.which) unanswered.remove(range);
+    if (unanswered != found->second) lost_.erase(found);
+  }
+  return lost_.size() != count_before;
+}
+
 void queue_holds::open(const hold_ptr& hold) {
   auto grant = admit_publishes(with_.port, with_.box, *hold);
   if (!grant) return;
-  auto locked = with_.box.lock(hold->answers);
+  auto locked = take_lost(*hold) ? std::nullopt : with_.box.lock(hold->answers);
   if (!locked) {
     grant.reset();
     return hold->reject({refusal::kind::precondition_failed,

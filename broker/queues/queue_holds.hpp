@@ -7,9 +7,11 @@
 #include "broker/queues/queue_port.hpp"
 #include "broker/queues/transaction_hold.hpp"
 #include "mailbox/queue/mailbox.hpp"
+#include "mailbox/queue/sequence_set.hpp"
 
 #include <cstdint>
 #include <functional>
+#include <map>
 #include <memory>
 #include <optional>
 #include <utility>
@@ -39,6 +41,10 @@ public:
   void on_changed(const hold_ptr& hold, effects& out);
   // Calls the holds that are granted or applied by now. The queue must have published its counts.
   void notify();
+  // The queue has requeued these messages without telling their consumer, which may get them again. The next
+  // transaction that answers one is refused. Otherwise the redelivery could reach the client after its commit.
+  void on_deliveries_lost(consumer_id by, const std::vector<sequence_range>& which);
+  void on_consumer_ended(consumer_id id) { lost_.erase(id); }
   // The queue is deleted, or has failed.
   void reject_all(const refusal& why);
 
@@ -59,6 +65,7 @@ private:
   };
 
   [[nodiscard]] std::vector<active_hold>::iterator find(const hold_ptr& hold);
+  [[nodiscard]] bool take_lost(const transaction_hold& hold);
   void open(const hold_ptr& hold);
   void lock_again(const hold_ptr& hold);
   void apply(active_hold& one);
@@ -67,6 +74,7 @@ private:
 
   parts with_;
   std::vector<active_hold> active_;
+  std::map<consumer_id, sequence_set> lost_;
 };
 
 }  // namespace posthorn

@@ -222,9 +222,19 @@ private:
     }
     std::move(remains.waiting.begin(), remains.waiting.end(), std::back_inserter(again));
     std::move(again.rbegin(), again.rend(), std::front_inserter(state.waiting));
-    if (remains.is_open)
-      state.waiting.emplace_front(
-          take_over{std::make_shared<claims>(claims{std::move(remains.consumers), {}})});
+    if (remains.is_open) state.waiting.emplace_front(take_over{take_claims(remains)});
+  }
+
+  // A consumer in doubt may have lost any of its deliveries.
+  static std::shared_ptr<claims> take_claims(salvaged_state& remains) {
+    auto out = std::make_shared<claims>(claims{std::move(remains.consumers), {}});
+    const std::set<caf::actor_id> in_doubt{remains.in_doubt.begin(), remains.in_doubt.end()};
+    const sequence_range all{{1}, {sequence_end.value - 1}};
+    for (const auto& one : out->holders) {
+      if (in_doubt.contains(one.as.from.id()))
+        out->answers.push_back({one.as.consumer.id, outcome::released, {all}});
+    }
+    return out;
   }
 
   // Says whether the message at which the handler has failed is still to be handled, and brings the saved consumers in line

@@ -43,10 +43,14 @@ void leader_session::note_time(std::int64_t shown) {
   own_time_ = way_.network.now();
 }
 
-claims::holder leader_session::receive(mailbox_claims::holder claimed, bool keeps_messages) {
+claims::holder leader_session::receive(mailbox_claims::holder claimed, bool keeps_messages,
+                                       claims& of_queue) {
   receive_call(claimed.as, stand_in_, id_, limits_, way_.node.clock);
-  if (!keeps_messages) claimed.held.clear();
-  return {std::move(std::get<consume>(claimed.as.what)), claimed.consumes, std::move(claimed.held)};
+  auto& request = std::get<consume>(claimed.as.what);
+  // This answer tells the queue which deliveries the consumer has lost.
+  if (!keeps_messages && !claimed.held.empty())
+    of_queue.answers.push_back({request.consumer.id, outcome::released, std::exchange(claimed.held, {})});
+  return {std::move(request), claimed.consumes, std::move(claimed.held)};
 }
 
 std::shared_ptr<queue_port> leader_session::enter(const mailbox_claims& claimed) {
@@ -65,7 +69,7 @@ void leader_session::take_late(const std::vector<mailbox_claims>& claimed) {
     if (!queue) continue;
     auto late = std::make_shared<claims>(claims{{}, one.answers});
     for (const auto& holder : one.holders) {
-      if (holder.consumes) late->holders.push_back(receive(holder, false));
+      if (holder.consumes) late->holders.push_back(receive(holder, false, *late));
     }
     queue->post(take_over{std::move(late)});
   }

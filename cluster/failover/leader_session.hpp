@@ -34,7 +34,7 @@ public:
   // --- to the mailboxes ---
   // Records the node's clock time, which each of its frames contains.
   void note_time(std::int64_t shown);
-  [[nodiscard]] claims::holder receive(mailbox_claims::holder claimed, bool keeps_messages);
+  [[nodiscard]] claims::holder receive(mailbox_claims::holder claimed, bool keeps_messages, claims& of_queue);
   // Records the mailbox of the claimed holders, and returns its port. If there is no such port, cancels them.
   std::shared_ptr<queue_port> enter(const mailbox_claims& claimed);
   // Forwards claims that arrived after the mailboxes were opened. Such claims restore no unacked messages.

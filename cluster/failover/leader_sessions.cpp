@@ -155,7 +155,7 @@ void leader_sessions::open(const gathering& all) {
       its->answers.insert(its->answers.end(), one.answers.begin(), one.answers.end());
       for (const auto& holder : one.holders) {
         in_order.emplace(std::tuple{one.to.id, std::max(since, holder.rank), holder.rank},
-                         guests_.at(node).receive(holder, is_kept));
+                         guests_.at(node).receive(holder, is_kept, *its));
       }
     }
   }

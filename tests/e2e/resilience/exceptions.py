@@ -141,6 +141,20 @@ def test_an_exception_after_the_decision_does_not_undo_a_commit(t):
     equal(channel.get("work").body, b"second")
 
 
+def test_a_redelivery_does_not_make_a_lost_acknowledgement_valid(t):
+    node, inject = faulty(t)
+    channel, worker = confirming(node), node.connect().channel()
+    equal(answer_to(channel, b"only"), "basic.ack")
+    worker.call("tx.select")
+    worker.consume("work")
+    worker.send("basic.ack", delivery_tag=worker.wait("basic.deliver").delivery_tag)
+    inject.throw("mailbox.accepted", WORK)
+    answer_to(channel, b"fails")
+    equal(worker.wait("basic.deliver").body, b"only")
+    with closes(406, "PRECONDITION_FAILED - partial tx completion"):
+        worker.call("tx.commit")
+
+
 def test_a_transaction_does_not_commit_an_acknowledgement_that_was_lost(t):
     node, inject = faulty(t)
     channel, worker = confirming(node), node.connect().channel()

@@ -9,9 +9,9 @@ from cluster_backup import alone_with, back_up, found_with
 from cluster_harness import cluster
 from cluster_standby import add_standbys, promote_when_alone, start_following, wait_followed
 from cluster_turns import ledger_nodes, runner_of
-from harness import equal, poll, require, skip
+from harness import closes, equal, poll, require, skip
 from older_release import upgrade
-from replicas import WITHIN, leader_of, wait_whole
+from replicas import WITHIN, lead_from, leader_of, wait_whole
 from stomp_clients import ready
 from transacted_clients import COMMITTED, REFUSED, UNKNOWN, amqp091_session, amqp10_session, begin_move, move
 from transfers import OPTIONS, REPLICATED, ROUTES, content, declare, transfers
@@ -49,6 +49,25 @@ def test_money_keeps_its_sum_through_kills_freezes_and_orderly_restarts(t):
 
 def test_a_refused_commit_leaves_nothing_in_any_group(t):
     refuse_five_commits_in_each_protocol(t, cluster(t, options=OPTIONS))
+
+
+def test_the_ack_of_a_delivery_that_a_frozen_node_has_lost_does_not_commit(t):
+    front, witness, _ = group = cluster(t, options=OPTIONS, down_after=2)
+    source = declare(group, "quorum-0-in", b"only")
+    lead_from(group, source, front)
+    worker = open_channel(t, front)
+    worker.call("tx.select")
+    worker.consume(source, timeout=WITHIN)
+    worker.send("basic.ack", delivery_tag=worker.wait("basic.deliver", timeout=WITHIN).delivery_tag)
+    front.freeze()
+    witness.wait_down(front)
+    other = open_channel(t, witness)
+    other.send("basic.reject", delivery_tag=get_soon(other, source, timeout=WITHIN, no_ack=False).delivery_tag, requeue=True)
+    front.thaw()
+    equal(worker.wait("basic.deliver", timeout=WITHIN).body, b"only")
+    with closes(406, "PRECONDITION_FAILED - partial tx completion"):
+        worker.call("tx.commit", timeout=WITHIN)
+    equal(get_soon(other, source, timeout=WITHIN).body, b"only")
 
 
 def test_an_actor_runs_only_on_committed_messages(t):
