@@ -142,9 +142,6 @@ class _accepted(_end):
 
     def connection_made(self, transport):
         super().connection_made(transport)
-        others = [each for each in self.owner.nodes if each is not self.target]
-        self.node = others[0] if len(others) == 1 else owner_of(transport.get_extra_info("peername")[1],
-                                                                transport.get_extra_info("sockname")[1], others)
         self.task = self.owner.loop.create_task(self.connect())
 
     async def connect(self):
@@ -154,6 +151,10 @@ class _accepted(_end):
         except OSError:
             self.transport.abort()
             return
+        # The search holds up all relays, so it is skipped for the many attempts to reach a node that is down.
+        others = [each for each in self.owner.nodes if each is not self.target]
+        self.node = others[0] if len(others) == 1 else owner_of(self.transport.get_extra_info("peername")[1],
+                                                                self.transport.get_extra_info("sockname")[1], others)
         self.other, other.other = other, self
         self.owner.ends |= {self, other}
         self.owner.connections += 1
