@@ -36,7 +36,7 @@ LEFT_OUT = {
     "they are about the settings, the start or the output of one process": [
         "settings.", "commands.", "operating.", "rabbitmq_tools.", "start.", "transport.mistakes_of_tls_settings", "problems.a_certificate_becomes"],
     "they are about the metrics, the traces or the tree of actors of one process, which are each node's own": [
-        "monitoring.", "exported_metrics.", "opentelemetry_export.",
+        "monitoring.", "exported_metrics.", "opentelemetry_export.", "discards.",
         "following.a_trace_has_every_station", "following.a_trace_follows", "live.a_failure_is_seen"],
     "they are about the directory or the disk of one process": ["faults.", "disk.", "powercut.", "backup.", "stored.", "unread.", "saved_history.",
                                                               "many_queues.a_body", "keys.", "encrypted_messages.", "actor_encryption.", "full_disk_"],
