@@ -141,7 +141,7 @@ public:
   [[nodiscard]] bool has_room_for(std::uint64_t growth);
   // On a full disk: all of these but their new messages, each whole or not at all, in as many transactions as it takes. True
   // for those that are on disk now. Turns and dead letters are refused when they take more room than is left for them.
-  // Of joined writes, only the first has a result.
+  // Only the first of several joined writes has a result.
   result<std::vector<bool>> relieve(std::span<const mailbox_write> mailboxes);
   // The definitions of a request on a full disk: its `topologies` and `access`, and nothing else. `overloaded`: they take
   // more room than is left for them.

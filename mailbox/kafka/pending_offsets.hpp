@@ -1,7 +1,7 @@
 // The offsets that wait for the outcome of their transactions, in all groups of one coordinator. Every change also
 // goes into `changes`, for the store.
 //
-// Of two offsets for one partition of a group, the later request wins, whichever of them takes effect first.
+// The later request sets the offset of a group in a partition, even if it takes effect first.
 #pragma once
 
 #include "mailbox/kafka/transaction_records.hpp"
