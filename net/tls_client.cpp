@@ -1,5 +1,6 @@
 #include "net/tls_client.hpp"
 #include "base/pem_file.hpp"
+#include "net/system_ca_bundle.hpp"
 
 #include <openssl/err.h>
 #include <openssl/ssl.h>
@@ -9,6 +10,18 @@
 #include <utility>
 
 namespace posthorn::net {
+namespace {
+
+// The portable archive contains Debian's OpenSSL, whose default folder does not exist on other distributions.
+void trust_system_cas(SSL_CTX* context) {
+  SSL_CTX_set_default_verify_paths(context);
+  const bool is_chosen = std::getenv("SSL_CERT_FILE") != nullptr || std::getenv("SSL_CERT_DIR") != nullptr;
+  if (is_chosen || ::access(X509_get_default_cert_dir(), F_OK) == 0) return;
+  // Without a bundle no peer is trusted, and each handshake reports that.
+  if (SSL_CTX_load_verify_file(context, system_ca_bundle().c_str()) != 1) ERR_clear_error();
+}
+
+}  // namespace
 
 boost::system::result<tls_client_context, tls_file_failure> load_tls_client(
     const tls_client_settings& settings) {
@@ -31,7 +44,7 @@ boost::system::result<tls_client_context, tls_file_failure> load_tls_client(
   if (!settings.ca.empty()) {
     if (SSL_CTX_load_verify_file(context, pem_file{settings.ca}.c_str()) != 1) return unusable(tls_file::ca);
   } else if (settings.verifies_peer) {
-    SSL_CTX_set_default_verify_paths(context);
+    trust_system_cas(context);
   }
   if (!settings.certificate.empty() || !settings.key.empty()) {
     if (SSL_CTX_use_certificate_chain_file(context, pem_file{settings.certificate}.c_str()) != 1)

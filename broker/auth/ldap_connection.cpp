@@ -1,5 +1,6 @@
 #include "broker/auth/ldap_connection.hpp"
 #include "base/pem_file.hpp"
+#include "net/system_ca_bundle.hpp"
 
 #include <fcntl.h>
 #include <ldap.h>
@@ -44,13 +45,6 @@ result<void> check_ldap_tls_version(LDAP* handle) {
   const auto version = take_ldap_string(name);
   if (version.ends_with("1.2") || version.ends_with("1.3")) return {};
   return error{errc::unreachable, "the server uses " + version + ": enable TLS 1.2 or 1.3 there"};
-}
-
-// A TLS context of libldap trusts no CA by default.
-std::string system_ca_bundle() {
-  if (const char* const named = std::getenv("SSL_CERT_FILE")) return named;
-  constexpr auto debian = "/etc/ssl/certs/ca-certificates.crt";
-  return ::access(debian, R_OK) == 0 ? debian : "/etc/pki/tls/certs/ca-bundle.crt";
 }
 
 bool set_ldap_number(LDAP* handle, int option, int value) {
@@ -98,7 +92,8 @@ result<void> start_ldap_tls(LDAP* handle, const ldap_settings& given, const ldap
 
 // libldap's global context is not used, so ldap.conf and LDAPTLS_REQCERT cannot weaken the checks.
 bool ldap_tls_cache::apply(::ldap* handle, const ldap_settings& given) {
-  const auto ca_file = given.ca_file.empty() ? system_ca_bundle() : given.ca_file;
+  // A TLS context of libldap trusts no CA by default.
+  const auto ca_file = given.ca_file.empty() ? net::system_ca_bundle() : given.ca_file;
   auto versions =
       pem_file_version(ca_file) + pem_file_version(given.certificate) + pem_file_version(given.key);
   static std::mutex loading;  // It is static because libldap initializes its TLS library without a lock.
