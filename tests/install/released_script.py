@@ -10,6 +10,7 @@ user without rights. Of an answer, the exit code or status is kept, and the name
 or the options in its help. A later release may add to them.
 """
 import base64
+import contextlib
 import http.client
 import json
 import os
@@ -117,16 +118,34 @@ def request(port, method, path, body=None, login="guest:guest"):
         client.close()
 
 
-def wait_healthy(port, node):
+def wait_until(node, what, holds):
     deadline = time.monotonic() + 30
     while node.poll() is None and time.monotonic() < deadline:
         try:
-            if request(port, "GET", "/healthz")[0] == 200:
+            if holds():
                 return
         except OSError:
             pass
         time.sleep(0.02)  # between two polls
-    sys.exit("the node does not get ready")
+    sys.exit(f"timed out waiting until {what}")
+
+
+def running_since(port, path):
+    """Returns when the actor has started, or None if it is not running."""
+    status, text = request(port, "GET", f"/api/actors/show?path={path}")
+    actor = json.loads(text) if status == 200 else {}
+    return actor["since"] if actor.get("state") == "running" else None
+
+
+@contextlib.contextmanager
+def taking_effect(step, port, node):
+    """A restart or kill is answered before it happens. A kill that meets a stopping actor would not count as a failure."""
+    wait_until(node, "the node is healthy", lambda: request(port, "GET", "/healthz")[0] == 200)
+    ending = re.fullmatch(r"(?:actors |/api/actors/)(?:restart|kill)(?: |\?path=)(/\S+)", step if isinstance(step, str) else step[1])
+    before = ending and running_since(port, ending[1])
+    yield
+    if before:
+        wait_until(node, f"{ending[1]} runs again", lambda: running_since(port, ending[1]) not in (None, before))
 
 
 def free_ports():
@@ -152,8 +171,8 @@ def answers_of(prefix, folder, further):
                           stdout=subprocess.DEVNULL, stderr=subprocess.DEVNULL) as node:
         try:
             for step in WHILE_IT_RUNS + further:
-                wait_healthy(port, node)  # Some steps end an actor.
-                answers.update([answer_to(step)])
+                with taking_effect(step, port, node):
+                    answers.update([answer_to(step)])
         finally:
             node.terminate()
     if further:
