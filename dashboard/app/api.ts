@@ -66,12 +66,21 @@ export async function askForText(
   return text;
 }
 
+let sessionNumber = 0;
+
+export async function startSession<T>(username: string, password: string): Promise<T> {
+  const user = await ask<T>('POST', '/api/session', { username, password });
+  sessionNumber++;
+  return user;
+}
+
 // 401 also says that this user may not do this one thing.
 export async function checkSession(): Promise<void> {
+  const checked = sessionNumber;
   try {
     await ask('GET', '/api/session');
   } catch (error) {
-    if (error instanceof ApiError && error.status === 401) signedOut(error.answer);
+    if (error instanceof ApiError && error.status === 401 && checked === sessionNumber) signedOut(error.answer);
   }
 }
 

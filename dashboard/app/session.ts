@@ -1,7 +1,7 @@
 // Who is signed in, and what this user may do. What one may not do is not shown.
 
 import { computed, type Signal, signal } from '@preact/signals';
-import { apiPath, ask, onSignedOut } from './api';
+import { apiPath, ask, onSignedOut, startSession } from './api';
 
 export type Tag = 'administrator' | 'monitoring' | 'policymaker' | 'management';
 
@@ -71,9 +71,11 @@ function leave(nobody: Nobody): void {
   me.value = null;
 }
 
+const askSession = () => ask<Known | Nobody>('GET', '/api/session?optional');
+const adopt = (known: Known | Nobody) => ('name' in known ? enter(known) : leave(known));
+
 export async function loadSession(): Promise<void> {
-  const known = await ask<Known | Nobody>('GET', '/api/session?optional');
-  return 'name' in known ? enter(known) : leave(known);
+  await adopt(await askSession());
 }
 
 /** After a sign-out or a failure, the provider asks for a login even if it has a session, so one can change users. */
@@ -83,7 +85,7 @@ export function goToProvider(): void {
 }
 
 export async function signIn(username: string, password: string): Promise<void> {
-  const known = await ask<Known>('POST', '/api/session', { username, password });
+  const known = await startSession<Known>(username, password);
   signOutReason.value = '';
   await enter(known);
 }
@@ -92,7 +94,9 @@ export async function signOut(): Promise<void> {
   await ask('DELETE', '/api/session');
   me.value = null;
   hasSignedOut = true;
-  await loadSession();
+  const known = await askSession();
+  // Somebody may have signed in meanwhile.
+  if (!me.value) await adopt(known);
 }
 
 onSignedOut(answer => {

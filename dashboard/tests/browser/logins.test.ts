@@ -99,6 +99,26 @@ longTest(
   },
 );
 
+test('1: late responses about a session that has ended do not end the next one', async t => {
+  const node = await TestNode.start();
+  t.after(() => node.end());
+  const { page } = await look(node, '/queues', { provokes: /status of 401|WebSocket connection/ });
+  const held: (() => Promise<unknown>)[] = [];
+  await page.route(/api\/session/, async route => {
+    if (route.request().method() !== 'GET') return route.continue();
+    const response = await route.fetch();
+    held.push(() => route.fulfill({ response }));
+  });
+  await signOut(page);
+  await until(async () => held.length > 0);
+  await signIn(page);
+  for (const release of held) await release();
+  await visit(page, '/access?see=vhosts');
+  await page.getByText('Max queues').waitFor();
+  await page.unrouteAll({ behavior: 'wait' });
+  await page.close();
+});
+
 const slapdScript = `
 import atexit, json, sys, types, subjects, slapd
 directory = slapd.Slapd(types.SimpleNamespace(directory=sys.argv[1], on_exit=atexit.register))

@@ -321,14 +321,13 @@ export const pagesInMenu = (page: Page): Promise<string[]> =>
   page.locator('.menu a').evaluateAll(all => all.map(one => one.getAttribute('href')!));
 
 export async function signIn(page: Page, user = 'guest', password = 'guest'): Promise<void> {
-  await page
-    .getByLabel('Name')
-    .waitFor()
-    .catch(async error => {
-      throw new Error(`There is no form to sign in with, but: ${await page.innerText('body')}`, { cause: error });
-    });
-  await page.getByLabel('Name').fill(user);
-  await page.getByLabel('Password').fill(password);
+  // The page before a sign-out may have a field "Filter by name".
+  const form = page.locator('.sign-in');
+  await form.waitFor().catch(async error => {
+    throw new Error(`There is no form to sign in with, but: ${await page.innerText('body')}`, { cause: error });
+  });
+  await form.getByLabel('Name').fill(user);
+  await form.getByLabel('Password').fill(password);
   await page.getByRole('button', { name: 'Sign in' }).click();
   await page.getByRole('main').waitFor();
   await page.locator('.shell').waitFor();
