@@ -2,9 +2,10 @@
 
 import assert from 'node:assert/strict';
 import { type ChildProcess, spawn } from 'node:child_process';
+import { randomInt } from 'node:crypto';
 import { once } from 'node:events';
 import { mkdtempSync, rmSync } from 'node:fs';
-import { type AddressInfo, createServer } from 'node:net';
+import { createServer, type Server } from 'node:net';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import type { TestContext } from 'node:test';
@@ -94,10 +95,20 @@ export class RealNode {
   }
 }
 
+const listens = (server: Server): Promise<boolean> =>
+  once(server, 'listening').then(
+    () => true,
+    () => false,
+  );
+
+/** The kernel gives no outgoing connection a port of this range, and a lock keeps other tests from taking it. */
 async function freePort(): Promise<number> {
-  const server = createServer().listen(0, '127.0.0.1');
-  await once(server, 'listening');
-  const { port } = server.address() as AddressInfo;
-  await once(server.close(), 'close');
-  return port;
+  for (;;) {
+    const port = randomInt(10_000, 15_000);
+    if (!(await listens(createServer().listen(`\0posthorn-sdk-port-${port}`).unref()))) continue;
+    const probe = createServer().listen(port, '127.0.0.1');
+    if (!(await listens(probe))) continue;
+    await once(probe.close(), 'close');
+    return port;
+  }
 }
