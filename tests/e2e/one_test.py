@@ -123,7 +123,7 @@ def _sanitized_outcome(t, function):
 
 
 def run(options, name, function):
-    """Returns 'pass', 'FAIL' or 'skip', the reason of a skip, and the CPU seconds that were used in namespaces."""
+    """Returns 'pass', 'FAIL' or 'skip', the reason of a skip or failure, and the CPU seconds that were used in namespaces."""
     t = harness.context(suite(options), name.rpartition(":")[2])
     module = MODULES[t.name.partition(".")[0]]
     if options.short and WITH_DEFAULT_HASH.isdisjoint((module.stem, module.parent.name)):
@@ -141,7 +141,7 @@ def run(options, name, function):
                 if tail := each.log_tail():
                     print(f"--- last lines of {each.log_path}\n{tail.rstrip()}\n---")
             print(f"      replay: tests/run.py {name} --seed {options.seed}, with the other options of this run")
-        return outcome, problem if outcome == "skip" else "", t.unreaped_cpu
+        return outcome, problem, t.unreaped_cpu
     finally:
         t.close()  # The test's own cleanups still talk to the shared node.
         t.suite.close()

@@ -11,7 +11,7 @@ import tempfile
 import ports
 from one_test import suite
 from runner import TESTS, long_forms
-from runner.job import report
+from runner.job import REASON_LENGTH, report
 from runner.options import changed_paths
 
 DASHBOARD = TESTS.parent / "dashboard"
@@ -66,6 +66,8 @@ def run_file(options: argparse.Namespace, file: str) -> report:
         outcomes[test] = each["outcome"]
         if each["outcome"] == "skip":
             outcomes[test], reasons[test] = ("deferred", long_forms.REASON) if each["detail"] == LONG_FORM else ("skip", each["detail"])
+        elif each["outcome"] == "FAIL":
+            reasons[test] = each["detail"][:REASON_LENGTH]
         print(f"{outcomes[test]}  {test}  {each['seconds']:.2f} s")
     if done.returncode or not tests:
         if "FAIL" not in outcomes.values():

@@ -2,6 +2,8 @@
 import dataclasses
 from collections.abc import Callable
 
+REASON_LENGTH = 400  # The summary of a run shows this many characters from the end of a failure's reason.
+
 
 @dataclasses.dataclass
 class report:
@@ -9,7 +11,7 @@ class report:
 
     outcomes: dict[str, str]
     unreaped_cpu: float = 0.0  # CPU seconds of processes that the job cannot wait for.
-    reasons: dict[str, str] = dataclasses.field(default_factory=dict)  # Why each test was skipped or deferred.
+    reasons: dict[str, str] = dataclasses.field(default_factory=dict)  # Why each test failed, or was skipped or deferred.
 
 
 @dataclasses.dataclass(frozen=True, eq=False)

@@ -14,6 +14,7 @@ from collections.abc import Sequence
 import pairs
 import trios
 from runner import budget, catalog, needs, options as command_line, pool, times
+from runner.job import REASON_LENGTH
 
 DEBIAN_PYTHON = "/usr/bin/python3"
 
@@ -63,8 +64,9 @@ def omissions(results: Sequence[pool.result], deferred: dict[str, str]) -> colle
 def _summarize(options: argparse.Namespace, results: Sequence[pool.result], deferred: dict[str, str], wall: float) -> int:
     counts = collections.Counter(outcome for each in results for outcome in each.outcomes.values())
     print(f"{len(results)} jobs in {wall:.0f} s, with {sum(each.cpu for each in results):.0f} s of CPU time")
-    for name in (name for each in results for name, outcome in each.outcomes.items() if outcome == "FAIL"):
-        print(f"failed: {name}")
+    for each in results:
+        for name in (name for name, outcome in each.outcomes.items() if outcome == "FAIL"):
+            print(f"failed: {name}", *each.reasons.get(name, "")[-REASON_LENGTH:].split())
     if failed := [each.name for each in results if each.outcome == "FAIL"]:
         print(f"to run them again: {command_line.rerun_command(options, failed)}")
     for (kind, reason), count in sorted(omissions(results, deferred).items()):
