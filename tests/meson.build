@@ -14,7 +14,7 @@ bank_schema = static_library('bank_schema', bank_capnp, dependencies: capnp_dep,
   cpp_args: '-w')
 bank_dep = declare_dependency(link_with: bank_schema, sources: bank_capnp[1],
   include_directories: include_directories('.', is_system: true), dependencies: [posthorn_api_dep])
-simulator_dep = declare_dependency(dependencies: cluster_simulator_dep, sources: files(  # whole nodes: docs/testing.md
+simulator_dep = declare_dependency(dependencies: cluster_simulator_dep, sources: files(  # whole nodes: tests/README.md
   'simulator/client.cpp', 'simulator/fake_file_system.cpp', 'simulator/ledger.cpp', 'simulator/storm.cpp', 'simulator/trial.cpp'))
 simulated_worker_dep = declare_dependency(link_whole: static_library('simulated_worker', 'simulated_worker/simulated_worker.cpp',
   include_directories: root_inc, dependencies: durable_dep, override_options: ['optimization=0']))

@@ -1,4 +1,4 @@
-// Runs the kinds of test nodes and test clusters in C++ workers, in virtual time: docs/testing.md.
+// Runs the kinds of test nodes and test clusters in C++ workers, in virtual time: tests/README.md.
 //
 //   simulated_worker::mode workers;
 //   posthorn::test_node node;

@@ -1,4 +1,4 @@
-// Kafka's transactions on three simulated nodes. docs/testing.md says how to run more histories, or one again.
+// Kafka's transactions on three simulated nodes. tests/README.md says how to run more histories, or one again.
 #include "cluster/groups/group_frames.hpp"
 #include "tests/simulator/kafka_workload.hpp"
 #include "tests/simulator/seeded_runs.hpp"

@@ -1,4 +1,4 @@
-// Generated workflows go through generated histories, and a ledger checks their effects: docs/testing.md.
+// Generated workflows go through generated histories, and a ledger checks their effects: tests/README.md.
 #include "posthorn/slim/test_cluster.hpp"
 #include "posthorn/slim/workflow_kind.hpp"
 #include "tests/simulated_worker/simulated_worker.hpp"

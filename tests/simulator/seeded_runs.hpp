@@ -1,4 +1,4 @@
-// Runs simulated histories for a fixed range of seeds. docs/testing.md describes the variables that change the range.
+// Runs simulated histories for a fixed range of seeds. tests/README.md describes the variables that change the range.
 #pragma once
 
 #include "cluster/simulator/world.hpp"

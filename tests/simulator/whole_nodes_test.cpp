@@ -1,4 +1,4 @@
-// Histories of whole nodes by chance: docs/testing.md says how to run many, or one again.
+// Histories of whole nodes by chance: tests/README.md says how to run many, or one again.
 #include "tests/simulator/trial.hpp"
 
 #include <catch2/catch_test_macros.hpp>

@@ -1,4 +1,4 @@
-// A ledger in workers stays exact while workers and nodes fail: docs/testing.md.
+// A ledger in workers stays exact while workers and nodes fail: tests/README.md.
 #include "actors/supervisor.hpp"
 #include "mailbox/message/properties.hpp"
 #include "tests/simulator/fake_worker.hpp"
