@@ -65,10 +65,10 @@ def libraries() -> list[Library]:
     ]
 
 
-def fetch(registry: str) -> None:
+def fetch(registry: str, wanted: list[Library]) -> None:
     """Brings the missing archives from a registry of npm, and says which ones did not come."""
     size_max = 16 << 20
-    for library in libraries():
+    for library in wanted:
         if library.is_there():
             continue
         address = f"{registry.rstrip('/')}/{library.name}/-/{library.name.rpartition('/')[2]}-{library.version}.tgz"
@@ -83,9 +83,9 @@ def fetch(registry: str) -> None:
             print(f"{library.name} came with another checksum than package-lock.json has", file=sys.stderr)
 
 
-def unpack(target: pathlib.Path) -> None:
+def unpack(target: pathlib.Path, wanted: list[Library]) -> None:
     """Unpacks the libraries as a node_modules folder."""
-    for library in libraries():
+    for library in wanted:
         if not library.is_there():
             sys.exit(f"{library.archive} is missing, or is not what it should be. ./bootstrap.sh fetches it.")
         folder = target / library.name
@@ -255,7 +255,7 @@ def main() -> None:
     parser.add_argument("--fetch", metavar="REGISTRY", help="bring the missing libraries from there, without npm")
     options = parser.parse_args()
     if options.fetch:
-        fetch(options.fetch)
+        fetch(options.fetch, libraries())
         return
     if options.missing:
         print(*(f"{library.name}@{library.version}" for library in libraries() if not library.is_there()))
@@ -264,7 +264,7 @@ def main() -> None:
         parser.error("--folder is missing")
     folder = options.folder.resolve()
     modules = folder.with_name("node_modules")
-    unpack(modules)
+    unpack(modules, libraries())
     if options.watch:
         watch(options.esbuild, modules, folder)
     bundle(options.esbuild, modules, folder)
