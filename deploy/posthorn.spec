@@ -25,6 +25,7 @@ What a program in C++20 is built with that has Posthorn's actors.
 
 %install
 for part in posthorn libposthorn0 libposthorn-dev; do cp -a %{packed}/$part/. %{buildroot}/; done
+for name in posthorn posthorn-libs; do install -D -m 644 %{packed}/copyright %{buildroot}/usr/share/licenses/$name/copyright; done
 rm -rf %{buildroot}/DEBIAN %{buildroot}/usr/share/doc
 # Debian 12 has units in /lib.
 if [ -d %{buildroot}/lib ]; then cp -a %{buildroot}/lib/. %{buildroot}/usr/lib/; rm -r %{buildroot}/lib; fi
@@ -42,6 +43,7 @@ if [ "$1" = 0 ] && [ -d /run/systemd/system ]; then systemctl disable --now post
 if [ "$1" != 0 ] && [ -d /run/systemd/system ]; then systemctl try-restart posthorn; fi
 
 %files
+%license /usr/share/licenses/posthorn
 %config(noreplace) /etc/posthorn/posthorn.toml
 /usr/bin/*
 /usr/lib/posthorn
@@ -53,6 +55,7 @@ if [ "$1" != 0 ] && [ -d /run/systemd/system ]; then systemctl try-restart posth
 /usr/share/zsh/vendor-completions/*
 
 %files libs
+%license /usr/share/licenses/posthorn-libs
 /usr/lib/*/libposthorn.so.*
 
 %files devel
