@@ -1,5 +1,6 @@
 // Finds the native programs, which this package does not contain.
 
+import { spawnSync } from 'node:child_process';
 import { accessSync, closeSync, constants, openSync, readSync, statSync } from 'node:fs';
 import { createRequire } from 'node:module';
 import { delimiter, dirname, join, resolve } from 'node:path';
@@ -29,25 +30,37 @@ function startsNodeJs(path: string): boolean {
   }
 }
 
-function platformFolders(): string[] {
+type PlatformBuild = { folder?: string; failure?: string };
+let platformBuild: PlatformBuild | undefined;
+
+/** npm also installs the platform package where glibc is too old, so this starts a program once. */
+function tryPlatformPackage(): PlatformBuild {
+  let folder: string;
   try {
-    return [join(dirname(createRequire(import.meta.url).resolve(`${platformPackage}/package.json`)), 'bin')];
+    folder = join(dirname(createRequire(import.meta.url).resolve(`${platformPackage}/package.json`)), 'bin');
   } catch {
-    return [];
+    return {};
   }
+  const { status, signal, error, stderr } = spawnSync(join(folder, 'posthornd'), ['--version'], { encoding: 'utf8' });
+  if (status === 0) return { folder };
+  return { failure: error?.message || stderr.split('\n')[0] || signal || `exit code ${status}` };
 }
 
-function notFound(name: Binary): Error {
-  const advice =
-    process.platform === 'linux'
-      ? 'install Posthorn, or set POSTHORND to the path of posthornd'
-      : 'it runs only on Linux, so start a node in a container or on another host, and set POSTHORN_URL';
-  return new Error(`cannot find the native program ${name}: ${advice}`);
+function notFound(name: Binary, { failure }: PlatformBuild): Error {
+  const onLinux = failure
+    ? `${platformPackage} does not run on this system (${failure}), so`
+    : `install the package ${platformPackage}, or set POSTHORND to the path of posthornd. If this system has no build,`;
+  const advice = process.platform === 'linux' ? onLinux : 'it runs only on Linux, so';
+  return new Error(
+    `cannot find the native program ${name}: ${advice} start a node in a container or on another host, ` +
+      "and run your program with POSTHORN_URL=ws://HOST:5672. See Posthorn's docs/installing.md",
+  );
 }
 
 /** Returns the path of a program: by POSTHORND, from the platform package, or from the PATH. Throws if there is none. */
 export function findBinary(name: Binary, { POSTHORND, PATH = '' }: NodeJS.ProcessEnv = process.env): string {
-  const folders = [...platformFolders(), ...PATH.split(delimiter).filter(Boolean)];
+  platformBuild ??= tryPlatformPackage();
+  const folders = [platformBuild.folder ?? '', ...PATH.split(delimiter)].filter(Boolean);
   if (POSTHORND) {
     if (!isProgram(POSTHORND)) throw new Error(`POSTHORND is '${POSTHORND}', which is not an executable file`);
     if (name === 'posthornd') return resolve(POSTHORND);
@@ -55,6 +68,6 @@ export function findBinary(name: Binary, { POSTHORND, PATH = '' }: NodeJS.Proces
     folders.unshift(dirname(POSTHORND), join(dirname(POSTHORND), '..', 'cli'));
   }
   const found = folders.map(folder => resolve(folder, name)).find(path => isProgram(path) && !startsNodeJs(path));
-  if (!found) throw notFound(name);
+  if (!found) throw notFound(name, platformBuild);
   return found;
 }

@@ -3,6 +3,7 @@
 import os
 import re
 import sys
+from importlib.util import find_spec
 from pathlib import Path
 from typing import Literal
 
@@ -11,8 +12,13 @@ _SDK_COMMAND = re.compile(rb"#!.*\b(python[\d.]*|pyenv|node)\b", re.DOTALL)
 
 
 def find_binary(name: Literal["posthornd", "posthorn"]) -> str:
-    """Returns the path of a program, by POSTHORND or from the PATH. Raises `FileNotFoundError` if there is none."""
+    """Returns the path of a program, by POSTHORND, from posthorn-server or from the PATH.
+
+    Raises `FileNotFoundError` if there is none.
+    """
     folders = [Path(folder) for folder in os.get_exec_path() if folder]
+    if (wheel := find_spec("posthorn_server")) and wheel.origin:
+        folders.insert(0, Path(wheel.origin).with_name("bin"))
     if given := os.environ.get("POSTHORND"):
         server = Path(given).absolute()
         if not _is_program(server):
@@ -25,11 +31,14 @@ def find_binary(name: Literal["posthornd", "posthorn"]) -> str:
         if _is_program(path) and (name == "posthornd" or not _is_sdk_command(path)):
             return str(path.absolute())
     advice = (
-        "install Posthorn, or set POSTHORND to the path of posthornd"
+        "install the wheel posthorn-server, or set POSTHORND to the path of posthornd. If this system has no build,"
         if sys.platform == "linux"
-        else "it runs only on Linux, so start a node in a container or on another host, and set POSTHORN_URL"
+        else "it runs only on Linux, so"
     )
-    raise FileNotFoundError(f"cannot find the native program {name}: {advice}")
+    raise FileNotFoundError(
+        f"cannot find the native program {name}: {advice} start a node in a container or on another host, "
+        "and run your program with POSTHORN_URL=ws://HOST:5672. See Posthorn's docs/installing.md"
+    )
 
 
 def _is_program(path: Path) -> bool:
