@@ -25,8 +25,9 @@ usage: ./bootstrap.sh run [OPTION...]   install what is missing, build, and run 
                                         --changed, a stage runs its short form as in CI, and leaves out the parts whose
                                         inputs are the same as when it last passed.
                                         `system` stands for dashboard, e2e, cluster and suites
-       ./bootstrap.sh package [SUITE]   Debian packages and an RPM, in packages/: for bookworm or trixie (this system's), built in
-                                        a small system of their own; or on this very one: here
+       ./bootstrap.sh package [SUITE]   Debian packages, RPMs, a portable archive, npm packages, wheels and Compose files, in
+                                        packages/. SUITE is bookworm or trixie (this system's), for a build in a chroot; or
+                                        `here`, for a build on this system. See docs/installing.md
        ./bootstrap.sh docs              the manual as a site with search, in build-docs/; this compiles nothing
        ./bootstrap.sh --help            this text
 
@@ -50,8 +51,9 @@ list_packages() {
     bookworm) packages+=(libboost1.81-dev libboost-url1.81-dev) ;;
     *) packages+=(libboost-dev libboost-url-dev) ;;
   esac
-  [[ $purpose != roots ]] || packages=(debootstrap)
+  [[ $purpose != roots ]] || packages=(debootstrap python3)
   [[ $purpose != package ]] || packages+=(debhelper libclang-rt-dev llvm lowdown rpm)
+  if [[ $purpose == package ]] && wants_portable; then packages+=(patchelf python3-build python3-setuptools python3-wheel); fi
   [[ $purpose != demo ]] || packages+=(python3 python3-websockets)
   # Where the caches of another system are brought along.
   [[ -z ${CCACHE_DIR:-} ]] || packages+=(ccache)
@@ -70,9 +72,9 @@ list_test_packages() {
   if wants checks; then packages+=(clang-format shellcheck pylint mypy doxygen mkdocs mkdocs-material); fi
   if wants tidy; then packages+=(clang-tidy); fi
   if wants fuzz asan_system asan tsan; then packages+=(libclang-rt-dev); fi
-  if wants package; then packages+=(debootstrap iproute2 lintian); fi
+  if wants package; then packages+=(debootstrap iproute2 lintian procps python3-pytest python3-websockets python3-yaml); fi
   # pylint, too, reads pika.
-  if wants checks smoke install dashboard suites || wants_clients; then packages+=(amqp-tools python3-pika); fi
+  if wants checks smoke install package dashboard suites || wants_clients; then packages+=(amqp-tools python3-pika); fi
   if wants checks || wants_clients; then packages+=(python3-paho-mqtt python3-stomp python3-websocket python3-kafka python3-confluent-kafka); fi
   if wants checks dashboard || wants_clients; then packages+=(python3-qpid-proton python3-zmq); fi
   if wants dashboard || wants_clients; then packages+=(kcat python3-crc32c python3-lz4 python3-snappy python3-zstandard slapd ldap-utils); fi
@@ -89,7 +91,7 @@ list_test_packages() {
     command -v go >/dev/null || packages+=(golang-go)
   fi
   if wants dashboard; then command -v chromium >/dev/null || packages+=(chromium); fi
-  if wants sdk dashboard suites install || wants_clients; then
+  if wants sdk dashboard suites install package || wants_clients; then
     command -v node >/dev/null || packages+=(nodejs)
     command -v npm >/dev/null || packages+=(npm)
   fi
@@ -318,22 +320,23 @@ npm_registry() {
     sed -n "/('registry', {/ { n; s/^ *default: '\(https:.*\)',$/\1/p }" | grep .
 }
 
-# The libraries of the dashboard are three small archives. dashboard/package-lock.json says which ones are accepted.
-fetch_dashboard() {
+# fetch_from_npm WHAT SCRIPT...: fetches the archives that the script lists. A lock file says which ones it accepts.
+fetch_from_npm() {
+  local what=$1 registry
   local -a missing
-  read -r -a missing < <(dashboard/bundle.py --missing)
+  shift
+  read -r -a missing < <("$@" --missing)
   ((${#missing[@]} > 0)) || return 0
-  say "Fetching the libraries of the dashboard"
+  say "Fetching the libraries of $what"
   mkdir -p subprojects/packagecache
-  local registry
   if command -v npm >/dev/null; then
     (cd subprojects/packagecache && npm pack --silent "${missing[@]}") </dev/null >/dev/null || true
   elif registry=$(npm_registry); then
-    dashboard/bundle.py --fetch "$registry"
+    "$@" --fetch "$registry"
   fi
-  read -r -a missing < <(dashboard/bundle.py --missing)
+  read -r -a missing < <("$@" --missing)
   ((${#missing[@]} > 0)) || return 0
-  say "The dashboard is left out: subprojects/packagecache lacks what \`npm pack\` makes of ${missing[*]}"
+  say "The build leaves out $what: subprojects/packagecache lacks what \`npm pack\` makes of ${missing[*]}"
 }
 
 # The sources of pika, for its acceptance tests: one version for all, that of Debian 13.
@@ -434,8 +437,9 @@ prepare() {
   if [[ $purpose != docs ]]; then
     fetch_caf
     fetch_raft
-    fetch_dashboard
+    fetch_from_npm 'the dashboard' dashboard/bundle.py
   fi
+  if [[ $purpose == package || $purpose == roots ]] && wants_portable; then fetch_from_npm 'the portable packages' sdk_compiler; fi
   if [[ $purpose == test ]] && wants suites; then fetch_pika; fi
   if [[ $purpose == test ]] && { wants sdk || wants_clients; }; then install_current_python; fi
   if [[ $purpose == test ]] && wants_clients; then

@@ -1,6 +1,6 @@
 # shellcheck shell=bash
-# `./bootstrap.sh package`: Debian packages of this tree, and an RPM of the same contents. Read by bootstrap.sh, which brings
-# prepare, configure, build, as_root, mirror, os_release, say and fail.
+# `./bootstrap.sh package`: Debian packages of this tree, and the other packages of docs/installing.md, which are made from them.
+# Read by bootstrap.sh, which brings prepare, configure, build, as_root, mirror, os_release, say and fail.
 
 : "${build_dir:?}"  # from bootstrap.sh
 # shellcheck source=deploy/roots.sh
@@ -16,6 +16,20 @@ training_profile() {
     quietly python3 -B bench/train.py "$dir" "$profile.new" && mv "$profile.new" "$profile" || return
   fi
   echo "$profile"
+}
+
+wants_portable() { [[ " ${DEB_BUILD_OPTIONS:-} " != *' noportable '* && $(uname -m) =~ ^(x86_64|aarch64)$ ]]; }
+
+# sdk_compiler --missing|--fetch REGISTRY
+sdk_compiler() { /usr/bin/python3 -B -m deploy.portable.typescript "$@"; }
+
+# package_portable VERSION DIR
+package_portable() {
+  if wants_portable && [[ -z $(sdk_compiler --missing)$(dashboard/bundle.py --missing) ]]; then
+    quietly /usr/bin/python3 -B -m deploy.portable debian/posthorn "$@"
+  else
+    say 'The archives, npm packages and wheels are left out; docs/building.md says what they need'
+  fi
 }
 
 # Builds them on this very system, into packages/ and the name of its release.
@@ -46,12 +60,14 @@ posthorn ($version-$release) $suite; urgency=medium
  -- $(sed -n 's/^Maintainer: //p' debian/control)  $(date -R)
 TEXT
   mkdir -p "$directory"
-  rm -f "$directory"/*.deb "$directory"/*.rpm
+  rm -f "$directory"/{*.deb,*.rpm,*.tar.gz,*.tgz,*.whl,SHA256SUMS}
   export BUILD_DIR=$dir PACKAGES=$directory
   quietly debian/rules clean
   quietly debian/rules binary
   quietly rpmbuild -bb --define "_topdir $PWD/debian/rpm" --define "_rpmdir $directory" --define "packed $PWD/debian" \
     --define '_rpmfilename %%{NAME}-%%{VERSION}.%%{ARCH}.rpm' --define "posthorn_version $version" deploy/posthorn.spec
+  package_portable "$version" "$directory"
+  (cd "$directory" && find -- *posthorn* -maxdepth 0 -type f -exec sha256sum {} + >SHA256SUMS)
   ls -sh "$directory"
 }
 
@@ -70,6 +86,8 @@ package_for() {
   fi
   # The tree has the same path there as here, and so ccache knows its files again.
   as_root mkdir -p "$root$PWD"
+  # These folders are packed whole, so they must not keep a file that the tree has lost since the last build.
+  as_root rm -rf "$root$PWD"/{sdk,deploy/compose}
   { git ls-files --cached --others --exclude-standard 2>/dev/null || find . -path './build*' -prune -o -type f -print; } |
     while read -r name; do [[ ! -f $name ]] || echo "$name"; done >"$roots/files"
   find subprojects/packagecache -type f >>"$roots/files"

@@ -52,7 +52,8 @@ class dev(script):
 def test_the_quick_start(t):
     needed("curl", "npm")
     page = (ROOT / PAGE).read_text(encoding="utf-8")
-    commands = "".join(re.findall(r"(?s)```sh\n(.*?)```", re.sub(r"(?s)<!--.*?-->", "", page))).splitlines()
+    shown = re.sub(r"(?s)<!--.*?-->", "", page).partition("\n## ")[2]
+    commands = "".join(re.findall(r"(?s)```sh\n(.*?)```", shown)).splitlines()
     require(any(each.startswith("curl") for each in commands[:5]), "curl is not among the first five commands")
     require(re.search(r"(?s)```ts app.ts\n(.*?)```", page)[1].count("\n") <= 25, "the saga has more than 25 lines")
     port = free_port()

@@ -20,11 +20,11 @@ MODULES = {"websockets": ("websockets",), "pytest": ("pytest", "_pytest", "py.py
 
 
 def build_wheel(t):
-    """Runs the page's command on a copy, because setuptools writes beside the sources."""
+    """Runs the manual's command on a copy, because setuptools writes beside the sources."""
     needed(*(str(DEBIAN_LIBRARIES / name) for name in ("build", "setuptools", "wheel")))
     checkout = pathlib.Path(t.directory, "checkout")
     shutil.copytree(SDK, checkout / "sdk/python", ignore=shutil.ignore_patterns(".*", "build", "*.egg-info"))
-    command = re.search(r"(?m)^python3 -m build .*", PAGE.read_text(encoding="utf-8"))[0]
+    command = re.search(r"(?m)^python3 -m build .*", (ROOT / "docs/installing.md").read_text(encoding="utf-8"))[0]
     run_program("sh", "-c", command, cwd=checkout, env={"HOME": t.directory, "PATH": "/usr/bin:/bin"})
     return next(pathlib.Path(t.directory).glob("*.whl"))
 
@@ -52,7 +52,9 @@ def test_the_wheel_is_complete_and_has_our_version(t):
     equal(files, {"posthorn/py.typed", *(str(file.relative_to(SDK / "src")) for file in SDK.glob("src/**/*.py"))})
     equal(records["LICENSE"], (ROOT / "LICENSE").read_text(encoding="utf-8"))
     metadata = email.message_from_string(records["METADATA"])
-    equal([re.match(r"\w+", each)[0] for each in metadata.get_all("Requires-Dist")], ["websockets"])
+    required, optional = metadata.get_all("Requires-Dist")
+    require(required.startswith("websockets"), required)
+    require(re.fullmatch(rf"posthorn-server\W+{version}\W.*extra == .server.", optional), optional)
     require(metadata.get_payload().startswith("# posthorn"), "the README is missing")
     require("scripts]" not in records["entry_points.txt"], "a script could hide the native program")
 
