@@ -40,6 +40,52 @@ stage_source() {
   check 'a project that includes this tree builds and runs' tests/install/from_source.sh "${ways[@]}"
 }
 
+isolated() { as_root unshare --mount --net --pid --fork --kill-child /usr/bin/python3 -B "$@"; }
+
+# fresh_root SUITE DIR: replaces DIR with a copy of the minimal system.
+fresh_root() {
+  new_root "$1" "$build_dir-roots/$1"
+  as_root rm -rf "$2"
+  as_root cp -a --reflink=auto "$build_dir-roots/$1" "$2"
+}
+
+# install_in_root DIR PACKAGE...
+install_in_root() {
+  quietly in_root "$1" sh -c "apt-get update && DEBIAN_FRONTEND=noninteractive apt-get install -y --no-install-recommends ${*:2}"
+}
+
+# add_node_js DIR: copies this system's Node.js if it is new enough and self-contained. Otherwise DIR becomes a Debian 13 with its own.
+add_node_js() {
+  local prefix
+  prefix=$(node -p 'path.resolve(process.execPath, "../..")')
+  if has_node_20 && [[ -d $prefix/lib/node_modules/npm ]]; then
+    tar -c -C "$prefix" bin/{node,npm,npx} lib/node_modules/npm | as_root tar -x -C "$1/usr/local"
+    if in_root "$1" env PATH=/usr/local/bin npm --version &>/dev/null; then return; fi
+  fi
+  fresh_root trixie "$1"
+  install_in_root "$1" curl nodejs npm python3
+}
+
+# try_portable_packages SUITE DIR: DIR is the place for the systems in which they are tried.
+try_portable_packages() {
+  local suite=$1 root=$2 built=$PWD/packages/$1 system
+  check 'the packages have checksums and licences, and no install script' python3 tests/install/portable_files.py "$built"
+  for system in $(printf '%s\n' "$suite" trixie | uniq); do
+    fresh_root "$system" "$root"
+    check "the archive serves AMQP and the dashboard on $system" isolated tests/install/portable_archive.py "$root" "$built"
+  done
+  fresh_root "$suite" "$root"
+  install_in_root "$root" curl python3 python3-venv python3-websockets
+  check 'the archive starts as the manual says' isolated tests/install/portable_manual.py "$root" "$built" archive
+  check 'the wheels run their quick start within a minute' isolated tests/install/portable_manual.py "$root" "$built" wheels
+  npm_tools sdk/typescript
+  as_root rm -rf "$root-npm"
+  as_root cp -a --reflink=auto "$root" "$root-npm"
+  add_node_js "$root-npm"
+  check 'the npm packages run their quick start within a minute' isolated tests/install/portable_manual.py "$root-npm" "$built" npm
+  check 'the services of the Compose files work' as_root /usr/bin/python3 -B tests/install/compose.py "$root" "$built"
+}
+
 # Builds the packages twice, the first time with a lower version, and tries them on a system without compilers.
 stage_package() {
   # shellcheck source=deploy/package.sh
@@ -48,17 +94,17 @@ stage_package() {
   if only_changed; then options=nopgo; fi
   suite=$(os_release VERSION_CODENAME)
   older=$build_dir-roots/older
-  DEB_BUILD_OPTIONS="noautodbgsym $options" PACKAGE_VERSION=0.0.1 package_for "$suite" with_own_headers
+  DEB_BUILD_OPTIONS="noautodbgsym noportable $options" PACKAGE_VERSION=0.0.1 package_for "$suite" with_own_headers
   rm -rf "$older"
   cp -r "packages/$suite" "$older"
   DEB_BUILD_OPTIONS=$options package_for "$suite" with_own_headers
   check 'lintian finds nothing in the packages' lintian --allow-root --fail-on error,warning "packages/$suite"/*.deb
-  root=$build_dir-roots/tried
-  as_root rm -rf "$root"
-  as_root cp -a --reflink=auto "$build_dir-roots/$suite" "$root"
+  root=$(realpath -m "$build_dir-roots/tried")
+  fresh_root "$suite" "$root"
   as_root cp "$older"/posthorn_*.deb "$root/tmp/"
-  quietly in_root "$root" sh -c 'apt-get update && DEBIAN_FRONTEND=noninteractive apt-get install -y --no-install-recommends \
-    amqp-tools /tmp/*.deb && rm /tmp/*.deb'
+  install_in_root "$root" amqp-tools '/tmp/*.deb'
+  as_root rm "$root"/tmp/*.deb
   check 'they are installed, upgraded, removed and purged, and no message is lost' \
-    as_root unshare --mount --net --pid --fork --kill-child python3 tests/install/packages.py "$root" "packages/$suite"
+    isolated tests/install/packages.py "$root" "packages/$suite"
+  try_portable_packages "$suite" "$root"
 }
