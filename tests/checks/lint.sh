@@ -21,7 +21,9 @@ list() {
 
 lint_shell() { shellcheck --external-sources --source-path=. "$@"; }
 lint_python() { python3 tests/checks/cached_pylint.py "$@"; }
-lint_types() { mypy --strict --follow-imports=silent --cache-dir="${XDG_CACHE_HOME:-$HOME/.cache}/posthorn/mypy" --no-error-summary "$@"; }
+lint_types() {
+  MYPYPATH=sdk/python/src mypy --strict --follow-imports=silent --cache-dir="${XDG_CACHE_HOME:-$HOME/.cache}/posthorn/mypy" --no-error-summary "$@"
+}
 
 # must_find TEXT COMMAND...
 must_find() {
