@@ -9,49 +9,23 @@ PACKAGES_DIR contains the archive and the wheel.
 The test moves into namespaces of its own, so no process, mount or network outlives it. Each service runs as PID 1,
 with its own network, host name and read-only root. An unknown key in a service is an error.
 """
-import base64
 import contextlib
-import http.client
-import json
 import os
 import re
-import secrets
-import shlex
 import shutil
 import signal
 import subprocess
 import sys
 import tempfile
-import time
 from pathlib import Path
 
-import yaml
+from compose_container import PATH, Image, equal, run, wait_until
+from compose_project import DEPLOY, SECRETS, SUBNET, Project, interpolate, new_secret, read_compose
 
-DEPLOY = Path(__file__).resolve().parents[2] / "deploy"
-PATH = "/usr/sbin:/usr/bin:/sbin:/bin"
-SUBNET = "10.89.0"
-SECRETS = {"compose.yaml": ("ADMIN_PASSWORD", "WORKER_PASSWORD"), "cluster.yaml": ("ADMIN_PASSWORD", "CLUSTER_SECRET")}
 # Every service must have these values, and Container applies them.
 CONFINEMENT = {"read_only": True, "tmpfs": ["/tmp"], "cap_drop": ["ALL"], "security_opt": ["no-new-privileges:true"]}
 KEYS = {*CONFINEMENT, "image", "build", "pull_policy", "hostname", "entrypoint", "command", "environment", "ports",
         "volumes", "depends_on", "healthcheck", "restart", "stop_grace_period"}
-
-
-def run(*command):
-    words = list(map(str, command))
-    done = subprocess.run(words, capture_output=True, text=True, stdin=subprocess.DEVNULL, check=False, timeout=300)
-    assert done.returncode == 0, f"{shlex.join(words)} exited with {done.returncode}:\n{done.stdout}{done.stderr}"
-
-
-def wait_until(condition, what, limit=60):
-    deadline = time.monotonic() + limit
-    while not condition():
-        assert time.monotonic() < deadline, f"waited {limit} s until {what}"
-        time.sleep(0.2)
-
-
-def equal(actual, expected, what):
-    assert actual == expected, f"{what}: expected {expected!r}, got {actual!r}"
 
 
 @contextlib.contextmanager
@@ -62,35 +36,6 @@ def fails_with(text):
         assert text in str(error), f"expected a failure with {text!r}, got: {error}"
     else:
         raise AssertionError(f"expected a failure with {text!r}")
-
-
-def seconds(duration):
-    return int(duration.removesuffix("s"))
-
-
-def new_secret():
-    """Returns a value that a shell or a URL would change unless it is quoted."""
-    return f"-{secrets.token_hex(16)} $x'\"\\n@/%s*"
-
-
-def interpolate(value, variables):
-    """Replaces $$ and ${NAME:?message} as Compose does. Other forms are errors, because they allow a missing secret."""
-    def replace(found):
-        if found[0] == "$$":
-            return "$"
-        assert found[1], f"{value!r} contains a variable that is not required"
-        assert variables.get(found[1]), f"{found[1]} is missing: {found[2]}"
-        return variables[found[1]]
-
-    if isinstance(value, dict):
-        return {key: interpolate(each, variables) for key, each in value.items()}
-    if isinstance(value, list):
-        return [interpolate(each, variables) for each in value]
-    return re.sub(r"\$\$|\$\{(\w+):\?([^}]+)\}|\$", replace, value) if isinstance(value, str) else value
-
-
-def read_compose(file):
-    return yaml.safe_load((DEPLOY / "compose" / file).read_text(encoding="utf-8"))
 
 
 def check_service(service, volumes):
@@ -105,210 +50,6 @@ def check_service(service, volumes):
         assert volume.partition(":")[0] in volumes, f"{volume} is not declared"
     for name, value in service["environment"].items():
         assert not name.endswith(("PASSWORD", "SECRET")) or re.fullmatch(r"\$\{\w+:\?.+\}", value), f"{name} is built in"
-
-
-class Image:
-    """An overlay on ROOT, with the settings of the last stage of a container file."""
-
-    def __init__(self, base, folder, file):
-        self.root, self.context, self.variables = folder / "root", file.parent, {"PATH": PATH}
-        self.steps = re.findall(r"^([A-Z]+) (.*)$", file.read_text(encoding="utf-8").rpartition("\nFROM ")[2], re.MULTILINE)
-        self.settings = dict(self.steps)
-        self.owner = tuple(map(int, self.settings["USER"].split(":")))
-        # The temporary directory may itself be on an overlay, which cannot hold an upper layer.
-        run("mount", "--mkdir", "-t", "tmpfs", "tmpfs", folder)
-        for name in ("root", "upper", "work"):
-            (folder / name).mkdir()
-        run("mount", "-t", "overlay", "-o", f"lowerdir={base},upperdir={folder}/upper,workdir={folder}/work", "overlay", self.root)
-        run("mount", "--rbind", "/dev", self.root / "dev")
-        (self.root / "etc/hosts").touch()
-        (self.root / "etc/nsswitch.conf").write_text("hosts: files\n", encoding="ascii")
-
-    def unpack(self, archive):
-        """Installs the archive in place of the Debian package, whose steps tests/install/packages.py runs."""
-        target = Path(tempfile.mkdtemp(dir=self.root / "opt"))
-        target.chmod(0o755)
-        run("tar", "-xf", archive, "--strip-components=1", "-C", target)
-        self.variables["PATH"] = f"/opt/{target.name}/bin:{PATH}"
-        os.makedirs(f"{self.root}{self.settings['VOLUME']}", exist_ok=True)
-
-    def build(self):
-        directory = "/"
-        for word, rest in self.steps:
-            if word == "RUN":
-                # ROOT already contains the Debian packages, and there is no network.
-                run("unshare", f"--root={self.root}", f"--wd={directory}", "env", "-i", *map("=".join, self.variables.items()),
-                    "sh", "-c", rest.replace("apt-get update && apt-get install", "apt-get install --no-upgrade"))
-            elif word == "ENV":
-                self.variables.update([rest.split("=", 1)])
-            elif word == "WORKDIR":
-                directory = rest
-                os.makedirs(f"{self.root}{directory}", exist_ok=True)
-            elif word == "COPY":
-                pattern, target = rest.split()
-                sources = list(self.context.glob(pattern))
-                assert sources, f"the container file copies {pattern}, but its folder contains {os.listdir(self.context)}"
-                run("cp", *sources, f"{self.root}{os.path.join(directory, target)}")
-            else:
-                assert word in ("USER", "ENTRYPOINT"), f"the test cannot run {word}"
-
-
-class Container:
-    """One run of a service. Only its volumes outlive it."""
-
-    def __init__(self, project, name, address):
-        self.name, self.address, self.service = name, address, project.services[name]
-        self.image = project.images[self.service.get("image") or self.service["build"]["context"]]
-        self.id = secrets.token_hex(6)
-        self.folder = project.folder / self.id
-        self.root = self.folder / "root"
-        self.mount(project)
-        self.connect()
-        command = self.service.get("entrypoint", json.loads(self.image.settings["ENTRYPOINT"])) + self.service.get("command", [])
-        with open(self.folder / "log", "wb") as log:
-            self.process = subprocess.Popen(self.confined(command), stdin=subprocess.DEVNULL, stdout=log, stderr=log)
-
-    def mount(self, project):
-        run("mount", "--mkdir", "--rbind", self.image.root, self.root)
-        run("mount", "-o", "remount,bind,ro", self.root)
-        run("mount", "-t", "tmpfs", "-o", "noexec", "tmpfs", self.root / "tmp")
-        run("mount", "--bind", project.folder / "hosts", self.root / "etc/hosts")
-        for volume in self.service.get("volumes", ()):
-            name, target = volume.split(":")
-            equal(target, self.image.settings["VOLUME"], "the path at which a new volume belongs to the image's user")
-            source = project.folder / f"volume-{name}"
-            source.mkdir(mode=0o700, exist_ok=True)
-            os.chown(source, *self.image.owner)
-            run("mount", "--bind", source, f"{self.root}{target}")
-
-    def namespaces(self):
-        return [f"--net={self.folder}/net", f"--uts={self.folder}/uts"]
-
-    def connect(self):
-        run("touch", self.folder / "net", self.folder / "uts")
-        run("unshare", *self.namespaces(), "hostname", self.service.get("hostname", self.id))
-        # The hardware address follows the IP address, so no ARP cache becomes stale.
-        hardware = "02:42:" + ":".join(f"{int(part):02x}" for part in self.address.split("."))
-        run("ip", "link", "add", "name", self.id, "up", "master", "br0", "type", "veth",
-            "peer", "name", "eth0", "address", hardware, "netns", self.folder / "net")
-        run("nsenter", *self.namespaces(), "sh", "-ec",
-            f"ip link set lo up; ip address add {self.address}/24 dev eth0; ip link set eth0 up")
-
-    def confined(self, command):
-        user, group = self.image.owner
-        return ["nsenter", *self.namespaces(), "unshare", "--pid", "--fork", "--mount-proc", f"--root={self.root}",
-                f"--wd={self.image.settings.get('WORKDIR', '/')}",
-                "setpriv", f"--reuid={user}", f"--regid={group}", "--clear-groups", "--no-new-privs", "--bounding-set=-all",
-                "env", "-i", *map("=".join, (self.image.variables | self.service["environment"]).items()), *command]
-
-    def execute(self, *command, timeout=60):
-        return subprocess.run(self.confined(command), capture_output=True, text=True, stdin=subprocess.DEVNULL, check=False,
-                              timeout=timeout)
-
-    def log(self):
-        return (self.folder / "log").read_text(encoding="utf-8", errors="replace")
-
-    def is_healthy(self):
-        check = self.service["healthcheck"]
-        equal(check["test"][0], "CMD", "the form of the health check")
-        try:
-            return self.execute(*check["test"][1:], timeout=seconds(check["timeout"])).returncode == 0
-        except subprocess.TimeoutExpired:
-            return False
-
-    def wait_for(self, condition):
-        if condition == "service_completed_successfully":
-            assert self.process.wait(60) == 0, f"{self.name} has failed:\n{self.log()}"
-            return
-        equal(condition, "service_healthy", "the condition")
-        wait_until(lambda: self.process.poll() is not None or self.is_healthy(), f"{self.name} is healthy",
-                   seconds(self.service["healthcheck"]["start_period"]))
-        assert self.process.poll() is None, f"{self.name} has exited:\n{self.log()}"
-
-    def stop(self, number=signal.SIGTERM):
-        """Sends the signal only to the container's PID 1, as an engine does."""
-        if self.process.poll() is not None:
-            return
-        os.kill(int(subprocess.check_output(["ps", "-o", "pid=", "--ppid", str(self.process.pid)])), number)
-        code = self.process.wait(seconds(self.service["stop_grace_period"]))
-        assert code == 0 or number == signal.SIGKILL, f"{self.name} exited with {code}"
-
-
-class Project:
-    """The services of one Compose file. Leaving its block removes them, or prints their logs after a failure."""
-
-    def __init__(self, file, scratch, images):
-        self.file, self.images, self.folder = file, images, Path(tempfile.mkdtemp(dir=scratch))
-        self.variables, self.services, self.containers = {}, {}, {}
-        self.configure(**{name: new_secret() for name in SECRETS[file]})
-
-    def __enter__(self):
-        return self
-
-    def __exit__(self, failure, *_):
-        if failure:
-            for name, container in self.containers.items():
-                print(f"--- log of {name}\n{container.log()}", file=sys.stderr)
-        else:
-            self.down()
-
-    def __getitem__(self, name):
-        return self.containers[name]
-
-    def configure(self, **variables):
-        self.variables.update(variables)
-        self.services = interpolate(read_compose(self.file), self.variables)["services"]
-
-    def write_hosts(self):
-        """A service's name resolves only while it has a container, as in an engine's DNS."""
-        lines = "".join(f"{each.address} {name}\n" for name, each in self.containers.items())
-        # The file is overwritten at a fixed size, so that a reader never finds it empty.
-        with open(os.open(self.folder / "hosts", os.O_WRONLY | os.O_CREAT, 0o644), "w", encoding="ascii") as hosts:
-            hosts.write(f"127.0.0.1 localhost\n{lines}".ljust(512, "\n"))
-
-    def start(self, name, host):
-        for other, wanted in self.services[name].get("depends_on", {}).items():
-            self[other].wait_for(wanted["condition"])
-        self.write_hosts()
-        self.containers[name] = Container(self, name, f"{SUBNET}.{host}")
-        self.write_hosts()
-
-    def remove(self, name, number=signal.SIGTERM):
-        self[name].stop(number)
-        run("ip", "link", "delete", "dev", self.containers.pop(name).id)
-        self.write_hosts()
-
-    def up(self, *hosts):
-        """Starts the services in the file's order. `hosts` are the last bytes of their addresses."""
-        for name, host in zip(self.services, hosts, strict=True):
-            self.start(name, host)
-        for container in self.containers.values():
-            if not container.service["healthcheck"].get("disable"):
-                container.wait_for("service_healthy")
-
-    def down(self):
-        for name in reversed(list(self.containers)):
-            self.remove(name)
-
-    def connection(self, port):
-        """Returns a connection to the target of a published port."""
-        (target,) = [(each.address, int(mapping.split(":")[2])) for each in self.containers.values()
-                     for mapping in each.service.get("ports", ()) if mapping.startswith(f"127.0.0.1:{port}:")]
-        return contextlib.closing(http.client.HTTPConnection(*target, timeout=60))
-
-    def request(self, port, method, path, body=None, login=None):
-        token = base64.b64encode((login or f"admin:{self.variables['ADMIN_PASSWORD']}").encode()).decode()
-        with self.connection(port) as client:
-            client.request(method, path, body and json.dumps(body),
-                           {"Authorization": f"Basic {token}", "Content-Type": "application/json"})
-            response = client.getresponse()
-            return response.status, json.loads(response.read() or "null")
-
-    def check_amqp(self, port):
-        with self.connection(port) as client:
-            client.send(b"AMQP\0\0\x09\x01")
-            with client.sock.makefile("rb") as stream:
-                equal(stream.read(11)[7:], b"\0\x0a\0\x0a", f"connection.start on port {port}")
 
 
 def test_files():
@@ -459,7 +200,7 @@ def main():
     only_file(root, "usr/bin/python3")
     files = [only_file(packages, pattern) for pattern in ("posthorn-*-linux-*.tar.gz", "posthorn-*-py3-none-any.whl")]
     with tempfile.TemporaryDirectory(prefix="posthorn-compose.") as scratch:
-        return subprocess.run(["unshare", "--mount", "--net", "--pid", "--fork", "--kill-child", "--mount-proc", sys.executable, "-u",
+        return subprocess.run(["unshare", "--mount", "--net", "--pid", "--fork", "--kill-child", "--mount-proc", sys.executable, "-uB",
                                __file__, "--inside", root, *files, scratch], env={"PATH": PATH}, check=False).returncode
 
 
