@@ -115,7 +115,7 @@ test('1: late responses about a session that has ended do not end the next one',
   for (const release of held) await release();
   await visit(page, '/access?see=vhosts');
   await page.getByText('Max queues').waitFor();
-  await page.unrouteAll({ behavior: 'wait' });
+  await page.unrouteAll({ behavior: 'ignoreErrors' });
   await page.close();
 });
 
