@@ -122,7 +122,16 @@ struct broker::runtime {
     context.actors.reset();
     context.committer.reset();
     if (context.simulated != nullptr) context.simulated->detach();
+    release_unwritten_batches();
     system.reset();
+  }
+  // An actor that was killed keeps its unwritten batch. That batch holds the ports of its receivers, which may include its own.
+  void release_unwritten_batches() {
+    for (const auto& stopped : stopped_ports) {
+      if (stopped.expired()) continue;
+      system->await_all_actors_done();
+      if (const auto port = stopped.lock()) port->state.reset();
+    }
   }
 
   std::unique_ptr<span_exporter> exporter;  // ends last, so that it sends the spans of the last turns
@@ -142,6 +151,7 @@ struct broker::runtime {
   std::shared_ptr<supervisor> root;
   std::shared_ptr<supervisor> vhosts;
   std::promise<failure> finished;  // the root
+  std::vector<std::weak_ptr<queue_port>> stopped_ports;
 };
 
 namespace {
@@ -415,6 +425,29 @@ result<void> broker::start_tree(recovered_store recovered) {
   return started;
 }
 
+namespace {
+
+std::vector<std::shared_ptr<queue_port>> ports_of_node(const broker& node) {
+  const auto* const registry = node.context().durable;
+  std::vector<std::shared_ptr<queue_port>> ports;
+  if (registry != nullptr) {
+    std::vector<std::string> names;
+    registry->each_awake([&](const std::string& name, const queue_port&) { names.push_back(name); });
+    for (const auto& name : names) ports.push_back(registry->find_awake(name));
+  }
+  for (const auto& vhost : node.vhosts()) {
+    vhost->snapshot()->for_each_queue([&](const queue_ptr& queue) {
+      if (queue->port && !queue->of_actor) ports.push_back(port_of(*queue).shared_from_this());
+    });
+    vhost->snapshot()->for_each_exchange([&](const exchange_state& exchange) {
+      if (exchange.own_mailbox) ports.push_back(port_of(*exchange.own_mailbox).shared_from_this());
+    });
+  }
+  return ports;
+}
+
+}  // namespace
+
 void broker::stop(std::string_view how) {
   if (!runtime_) return;
   if (runtime_->load) runtime_->load->stop();
@@ -443,6 +476,9 @@ void broker::stop(std::string_view how) {
         "cannot save the node's clock, so the next start will use the wall clock: " + kept.error().text);
   }
   runtime_->bus.close();  // what subscribers do may still need the rest
+  if (settings_.simulated == nullptr) {
+    for (const auto& port : ports_of_node(*this)) runtime_->stopped_ports.emplace_back(port);
+  }
   if (settings_.others) settings_.others->let_go();
   vhosts_ = std::make_shared<const vhost_map>();
   logins_.reset();
@@ -457,21 +493,7 @@ void broker::abandon() {
   if (runtime_->transactions) runtime_->transactions->stop();
   runtime_->context.calls->stop();  // A dropped call would reply to a port that is being closed.
   drop_unfinished_effects();
-  const auto* const registry = runtime_->context.durable;
-  std::vector<std::shared_ptr<queue_port>> ports;
-  if (registry != nullptr) {
-    std::vector<std::string> names;
-    registry->each_awake([&](const std::string& name, const queue_port&) { names.push_back(name); });
-    for (const auto& name : names) ports.push_back(registry->find_awake(name));
-  }
-  for (const auto& vhost : vhosts()) {
-    vhost->snapshot()->for_each_queue([&](const queue_ptr& queue) {
-      if (queue->port && !queue->of_actor) ports.push_back(port_of(*queue).shared_from_this());
-    });
-    vhost->snapshot()->for_each_exchange([&](const exchange_state& exchange) {
-      if (exchange.own_mailbox) ports.push_back(port_of(*exchange.own_mailbox).shared_from_this());
-    });
-  }
+  auto ports = ports_of_node(*this);
   if (auth_chain_) auth_chain_->stop();
   for (const auto& port : ports) port->abandon();
   ports.clear();
