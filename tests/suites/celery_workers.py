@@ -328,6 +328,9 @@ def test_worker_survives_cuts(bench):
             taken = between.taken
             between.cut()
             poll("it connects again", lambda: between.taken > taken, 40)
+            # Celery 5.2 exits if it is cut again while it reconnects. A task that is sent now runs only after that phase.
+            bench.tasks.timed.delay(f"after-cut-{n}")
+            poll("it consumes again", lambda: lines(bench, "ran", f"after-cut-{n}"), 40)
     poll("all are done", lambda: tasks_run(bench, name) == 30, 40)
     require(cut.process.poll() is None, cut.text())
 
