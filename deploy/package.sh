@@ -32,12 +32,22 @@ package_portable() {
   fi
 }
 
+# deliver_packages FROM TO: replaces the packages in TO. If the disk fills up, TO keeps its old packages and gets no truncated file.
+deliver_packages() {
+  local staged=$2/.new
+  rm -rf "$staged"
+  mkdir -p "$2"
+  cp -r "$1" "$staged" || { rm -rf "$staged"; fail "The packages could not be copied to $2."; }
+  rm -f "$2"/{*.deb,*.rpm,*.tar.gz,*.tgz,*.whl,SHA256SUMS}
+  mv "$staged"/* "$2/"
+  rmdir "$staged"
+}
+
 # Builds them on this very system, into packages/ and the name of its release.
 package_here() {
   prepare package
   local version release suite directory profile='' dir=$build_dir
   suite=$(os_release VERSION_CODENAME)
-  directory=$PWD/packages/$suite
   if [[ " ${DEB_BUILD_OPTIONS:-} " == *' nopgo '* || ${CXX:-clang++} != *clang* ]]; then
     say 'Building without profile-guided optimization'
   else
@@ -59,8 +69,9 @@ posthorn ($version-$release) $suite; urgency=medium
 
  -- $(sed -n 's/^Maintainer: //p' debian/control)  $(date -R)
 TEXT
-  mkdir -p "$directory"
-  rm -f "$directory"/{*.deb,*.rpm,*.tar.gz,*.tgz,*.whl,SHA256SUMS}
+  directory=$(realpath "$dir")/packages
+  rm -rf "$directory"
+  mkdir "$directory"
   export BUILD_DIR=$dir PACKAGES=$directory
   quietly debian/rules clean
   quietly debian/rules binary
@@ -68,7 +79,9 @@ TEXT
     --define '_rpmfilename %%{NAME}-%%{VERSION}.%%{ARCH}.rpm' --define "posthorn_version $version" deploy/posthorn.spec
   package_portable "$version" "$directory"
   (cd "$directory" && find -- *posthorn* -maxdepth 0 -type f -exec sha256sum {} + >SHA256SUMS)
-  ls -sh "$directory"
+  deliver_packages "$directory" "packages/$suite"
+  rm -r "$directory"
+  ls -sh "packages/$suite"
 }
 
 # package_for SUITE [with_own_headers]: builds them in a root of its own, which is kept below the build directory, so that the next
@@ -96,9 +109,7 @@ package_for() {
   # shellcheck disable=SC2016  # the inner shell's
   in_root "$root" env "PACKAGE_VERSION=${PACKAGE_VERSION:-}" "DEB_BUILD_OPTIONS=${DEB_BUILD_OPTIONS:-}" \
     bash -c 'cd "$1" && ./bootstrap.sh package here' package "$PWD" </dev/null || fail 'The packages were not made.'
-  mkdir -p packages
-  rm -rf "packages/$suite"
-  cp -r "$root$PWD/packages/$suite" packages/
+  deliver_packages "$root$PWD/packages/$suite" "packages/$suite"
   say "The packages are in packages/$suite"
 }
 

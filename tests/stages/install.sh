@@ -86,6 +86,14 @@ try_portable_packages() {
   check 'the services of the Compose files work' as_root /usr/bin/python3 -B tests/install/compose.py "$root" "$built"
 }
 
+# keeps_packages_after_failed_write NEW OLD
+keeps_packages_after_failed_write() {
+  local before
+  before=$(ls -lA "$2")
+  if (ulimit -f 1024; trap '' XFSZ; deliver_packages "$1" "$2") 2>/dev/null; then return 1; fi
+  [[ $(ls -lA "$2") == "$before" ]]
+}
+
 # Builds the packages twice, the first time with a lower version, and tries them on a system without compilers.
 stage_package() {
   # shellcheck source=deploy/package.sh
@@ -98,6 +106,7 @@ stage_package() {
   rm -rf "$older"
   cp -r "packages/$suite" "$older"
   DEB_BUILD_OPTIONS=$options package_for "$suite" with_own_headers
+  check 'a failed write keeps the earlier packages' keeps_packages_after_failed_write "packages/$suite" "$older"
   check 'lintian finds nothing in the packages' lintian --allow-root --fail-on error,warning "packages/$suite"/*.deb
   root=$(realpath -m "$build_dir-roots/tried")
   fresh_root "$suite" "$root"
