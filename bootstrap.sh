@@ -467,7 +467,13 @@ job_count() {
   echo $((memory < 1 ? 1 : memory < processors ? memory : processors))
 }
 
-# configure DIR [MESON OPTION...]: does nothing when it was done before, unless there are new test files.
+# new_inputs DIR: prints what Meson finds only by configuring again: folders with new tests, and libraries of the dashboard.
+new_inputs() {
+  find tests/*/ -maxdepth 1 -type d ! -path 'tests/e2e/*' ! -name __pycache__ -newer "$1/build.ninja"
+  [[ ! -d subprojects/packagecache ]] || find subprojects/packagecache/ -name '*.tgz' -newer "$1/build.ninja"
+}
+
+# configure DIR [MESON OPTION...]: does nothing when it was done before, unless there are new inputs.
 #
 # clang++ needs half the time of g++ for this code. CXX chooses another compiler.
 configure() {
@@ -482,7 +488,7 @@ configure() {
       if command -v ld.lld >/dev/null; then with+=(CC_LD=lld CXX_LD=lld); fi
     fi
     quietly "${with[@]}" meson setup "$dir" "$@"
-  elif [[ -n $(find tests/*/ -maxdepth 1 -type d ! -path 'tests/e2e/*' ! -name __pycache__ -newer "$dir/build.ninja" -print -quit) ]]; then
+  elif [[ -n $(new_inputs "$dir") ]]; then
     quietly meson setup --reconfigure "$dir" "$@"
   fi
 }
