@@ -94,7 +94,7 @@ TEST_CASE("who writes alone hands over much at a time, and little beside others"
   probed::node n;
   probed::client c{*n};
   auto& context = n.running->context();
-  const auto busy = c.declare("busy"), other = c.declare("other");
+  const auto busy = c.declare("busy"), other = c.declare("other"), third = c.declare("third");
   const auto commits_of = [&](std::size_t count) {
     const auto before = context.counters.commits->value();
     c.publish(busy, count);
@@ -104,10 +104,10 @@ TEST_CASE("who writes alone hands over much at a time, and little beside others"
   // The declares are forgotten after a while. On a slow machine, so is the other's message: then it comes again.
   CHECK(probed::eventually([&] { return commits_of(4096) == 1 && !context.is_store_shared; }));
   CHECK(probed::eventually([&] {
-    c.publish(busy, 1000);
-    c.publish(other, 1);
+    for (const auto& queue : {busy, other, third}) c.publish(queue, 1);
     REQUIRE(c.all_settled());
-    return context.is_store_shared && commits_of(4096) >= 4;
+    // Only the first batch is certain to have the limit of 1,024: sharing ends at the first commit after 100 ms.
+    return context.is_store_shared && commits_of(1025) >= 2;
   }));
 }
 
