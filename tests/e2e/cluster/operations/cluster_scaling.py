@@ -100,13 +100,10 @@ def restart_in_turn(t, group, binary):
         poll(f"{node} may stop", lambda node=node: is_not_critical(node), WITHIN)
         with away(load, node, lambda node=node: equal(node.terminate(WITHIN)[0], 0, f"the exit code of {node}")):
             load.go_on([each for each in group if each is not node])
-            if node.binary != binary:
-                node.binary = binary
-                node.options += [] if SOON[0] in node.options else SOON
+            node.binary = binary
             node.start(WITHIN)
             poll(f"{node} is ready", lambda node=node: node.http_get(READY)[0] == 200, WITHIN)
             wait_whole(group)
-        yield node
     wait_for("all lead again", lambda: sorted(map(str, leads_at(group[0]))), ["mq1", "mq2", "mq3"])
     t.note(f"{sum(each.log().count('leadership is transferred to') for each in group)} leads "
            f"of {len(groups_at(group[0]))} groups were spread")
@@ -114,17 +111,12 @@ def restart_in_turn(t, group, binary):
 
 
 def test_a_rolling_restart_or_upgrade(t, older=None):
-    # Replicas are spread, and can be chosen by hand, since 0.3.0.
-    is_too_old = older and older.is_before("0.3.0")
-    group = formed(t, options=[] if is_too_old else SOON, start=False)
+    group = formed(t, options=SOON, start=False)
     for node in group if older else ():
         node.binary = older.program
     group.start()
     declare_all(group)
-    for node in restart_in_turn(t, group, t.suite.posthornd):
-        if is_too_old and node is group[0]:
-            answer = node.api("DELETE", "queues/quorum/%2F/kept/replicas/delete", {"node": "mq1"}, 409)
-            require("upgrade node 'mq" in answer["reason"], answer["reason"])
+    restart_in_turn(t, group, t.suite.posthornd)
 
 
 def digest_at(group, node, queue, count):

@@ -315,9 +315,11 @@ def require_no_shards_beside(t, group, older):
     group.start()
     mq1.terminate()
     mq1.binary = ledger_node(t)
+    starts = mq1.log().count("the node is ready")
     mq1.spawn()
-    require(mq1.process.wait(WITHIN) != 0, "shards were created beside an older node")
-    require("upgrade all members of the cluster" in mq1.log(), "no reason")
+    poll("the service says why it waits", lambda: "upgrade all members of the cluster" in mq1.log(), WITHIN)
+    require(mq1.is_running(), "the service has ended, and does not wait for the upgrade")
+    equal(mq1.log().count("the node is ready"), starts, "starts beside an older node")
 
 
 def test_shards_through_an_upgrade(t, older):
