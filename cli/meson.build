@@ -38,7 +38,8 @@ cli_cold = static_library('cli_cold',
   'types/typescript_stubs.cpp',
   'commands/support_bundle.cpp', 'support/allow_lists.cpp', 'support/bundle_collector.cpp', 'support/machine_report.cpp',
   'support/tar_archive.cpp', 'commands/transactions.cpp',
-  override_options: cold_code, cpp_pch: small_pch['command'], kwargs: cli_settings)
+  override_options: cold_code + ('unity_size=50' in cold_code ? ['unity_size=55'] : []),  # two units by default
+  cpp_pch: small_pch['command'], kwargs: cli_settings)
 cli_dep = declare_dependency(link_with: [cli, cli_cold], include_directories: root_inc, dependencies: [node_base_dep, amqp_client_dep])
 
 posthorn_program = executable('posthorn', 'posthorn.cpp', include_directories: root_inc, dependencies: cli_dep,

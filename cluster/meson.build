@@ -33,7 +33,8 @@ cluster_core = static_library('cluster_core',
   'consensus/cluster_directory.cpp', 'groups/replica_plan.cpp', 'groups/spreading.cpp', 'schema/absent_members.cpp',
   'standby/causal_cut.cpp',
   cluster_schema_headers,
-  override_options: hot_code, cpp_pch: small_pch['json'], kwargs: cluster_core_settings)
+  override_options: hot_code + ('unity_size=35' in hot_code ? ['unity_size=45'] : []),  # one unit by default
+  cpp_pch: small_pch['json'], kwargs: cluster_core_settings)
 cluster_core_cold = static_library('cluster_core_cold',
   'consensus/formation.cpp', 'consensus/leader_admission.cpp', 'discovery/absences.cpp',
   'discovery/discovery.cpp', 'discovery/dns_source.cpp', 'discovery/etcd_source.cpp', 'discovery/kubernetes_source.cpp',

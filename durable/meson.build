@@ -7,6 +7,7 @@ lease_schema = static_library('lease_schema', lease_capnp, workflow_capnp, inclu
   override_options: warnings_off, cpp_args: '-w')
 cctz_dep = cpp.find_library('cctz', has_headers: 'cctz/time_zone.h')
 durable_settings = {'include_directories': root_inc, 'dependencies': [broker_dep, cctz_dep]}
+# The larger default size avoids a fourth unit, which would spend 6 s on headers.
 durable = static_library('durable',
   'actor_directory.cpp', 'actor_registry.cpp', 'actor_registry_leadership.cpp', 'activities/activity_calls.cpp',
   'activities/worker_calls.cpp', 'client/blocked_publishes.cpp', 'client/client.cpp', 'client/queue_consumer.cpp',
@@ -29,15 +30,21 @@ durable = static_library('durable',
   'workflows/run_attempts.cpp', 'workflows/waits.cpp', 'workflows/workflow_handlers.cpp', 'turns/typed_kind.cpp', 'workflows/step.cpp', 'turns/translation.cpp',
   'turns/result_offers.cpp', 'encoding/direct_json.cpp', 'client/reply_mailbox.cpp', 'handler/durable_actor_records.cpp',
   'workflows/run_senders.cpp', 'kinds/workflow_kinds.cpp',
-  workflow_capnp[1],
-  override_options: hot_code, cpp_pch: small_pch['broker'], kwargs: durable_settings)
-durable_served = static_library('durable_served',
   'served/actor_items.cpp', 'served/function_attempts.cpp', 'served/remote_execution.cpp', 'served/run_items.cpp',
   'served/run_questions.cpp', 'served/served_actor.cpp', 'served/served_handlers.cpp', 'served/served_queries.cpp',
   'served/served_run.cpp', 'served/state_loader.cpp', 'served/task_channel.cpp',
   'served/call_attempts.cpp', 'served/call_items.cpp', 'served/served_activity.cpp',
   'limits/limit_messages.cpp', 'limits/permits.cpp', 'workflows/start_request.cpp',
-  override_options: hot_code, cpp_pch: small_pch['broker'], kwargs: durable_settings)
+  'workers/admission.cpp', 'workers/dispatcher.cpp', 'workers/dispatcher_choice.cpp', 'workers/hub_message.cpp', 'workers/hub_reports.cpp',
+  'workers/hub_state.cpp', 'workers/release_table.cpp', 'workers/worker_hub.cpp', 'workers/worker_pool.cpp',
+  'workers/turn_player.cpp', 'workers/turn_recorder.cpp',
+  'workers/calls.cpp', 'workers/frame.cpp', 'workers/item.cpp', 'workers/run_fields.cpp',
+  'runners/call_tasks.cpp',
+  'runners/actor_tasks.cpp', 'runners/task_reads.cpp', 'runners/task_runner.cpp',
+  'runners/run_entries.cpp', 'runners/run_tasks.cpp',
+  workflow_capnp[1],
+  override_options: hot_code + ('unity_size=35' in hot_code ? ['unity_size=38'] : []),
+  cpp_pch: small_pch['broker'], kwargs: durable_settings)
 durable_cold = static_library('durable_cold',
   'workflows/export_format.cpp', 'workflows/replay_check.cpp', 'workflows/run_export.cpp',
   'actor_registry_services.cpp', 'served/stored_kinds.cpp', 'workers/service_commands.cpp',
@@ -46,12 +53,6 @@ durable_cold = static_library('durable_cold',
   'workflows/run_report.cpp', 'runners/schema_description.cpp', 'runners/service_description.cpp', 'workflows/run_links.cpp',
   workflow_capnp[1],
   override_options: cold_code, cpp_pch: small_pch['broker'], kwargs: durable_settings)
-durable_workers = static_library('durable_workers',
-  'workers/admission.cpp', 'workers/dispatcher.cpp', 'workers/dispatcher_choice.cpp', 'workers/hub_message.cpp', 'workers/hub_reports.cpp',
-  'workers/hub_state.cpp', 'workers/release_table.cpp', 'workers/worker_hub.cpp', 'workers/worker_pool.cpp',
-  'workers/turn_player.cpp', 'workers/turn_recorder.cpp',
-  'workers/calls.cpp', 'workers/frame.cpp', 'workers/item.cpp', 'workers/run_fields.cpp',
-  override_options: hot_code, cpp_pch: small_pch['broker'], kwargs: durable_settings)
 durable_controls = static_library('durable_controls',
   'limits/held_leases.cpp', 'limits/limit_actor.cpp', 'limits/limit_feature.cpp', 'limits/limit_queue.cpp', 'limits/limit_reports.cpp',
   'limits/limit_rule.cpp', 'limits/limit_state.cpp', 'limits/permit_keeper.cpp',
@@ -63,10 +64,4 @@ durable_controls = static_library('durable_controls',
   'control/definition_follower.cpp', 'control/open_requests.cpp', 'kinds/kind_metrics.cpp', 'search/run_gauges.cpp',
   workflow_capnp[1],
   override_options: cold_code, cpp_pch: small_pch['broker'], kwargs: durable_settings)
-durable_runners = static_library('durable_runners',
-  'runners/call_tasks.cpp',
-  'runners/actor_tasks.cpp', 'runners/task_reads.cpp', 'runners/task_runner.cpp',
-  'runners/run_entries.cpp', 'runners/run_tasks.cpp',
-  workflow_capnp[1],
-  override_options: hot_code, cpp_pch: small_pch['broker'], kwargs: durable_settings)
-durable_dep = declare_dependency(link_with: [durable_runners, durable, durable_controls, durable_served, durable_workers, durable_cold, lease_schema], sources: lease_capnp[1], dependencies: broker_dep)
+durable_dep = declare_dependency(link_with: [durable, durable_controls, durable_cold, lease_schema], sources: lease_capnp[1], dependencies: broker_dep)

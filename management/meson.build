@@ -67,7 +67,7 @@ management_dep = declare_dependency(link_with: [management, management_cold, man
 
 # The linker keeps the first copy that it sees of an inline function or a template. In a quick build, that must not be an
 # unoptimized one, so programs link these libraries before all others.
-hot_libraries = [gateway, gateway_codecs, cluster, cluster_core, durable, durable_served, durable_workers, broker, net, actors, persist, access, mailbox, base, management,
-  management_api, durable_runners]
+hot_libraries = [gateway, gateway_codecs, cluster, cluster_core, durable, broker, net, actors, persist, access, mailbox, base, management,
+  management_api]
 hot_libraries += caf_bundled ? [caf_core] : []
 hot_first_dep = declare_dependency(link_whole: is_quick ? hot_libraries : [])
