@@ -1,6 +1,7 @@
 #include "cluster/standby/standby_watch.hpp"
 
 #include "broker/broker.hpp"
+#include "broker/queues/ack_linger.hpp"
 #include "cluster/links/periodic_work.hpp"
 #include "cluster/standby/node_stamps.hpp"
 #include "cluster/standby/standby.capnp.h"
@@ -18,6 +19,9 @@ using namespace std::chrono_literals;
 constexpr auto question_interval = 100ms, keep_interval = 1000ms, judge_interval = 20ms;
 // A site that has just failed is still heard for a second. One that runs has so long to bring a standby up to the order.
 constexpr auto silence_wait_max = 1500ms, catch_up_wait_max = 10'000ms;
+// Acks are not confirmed, so a queue may still hold some after its consumers have stopped. A planned switch gives
+// the queue this much time to end its wait and commit them.
+constexpr auto last_acks_time = std::chrono::milliseconds{ack_linger::long_time} + 800ms;
 // A group that holds the recovery point back for so long may be one that has lost its majority, and has no queues any more.
 constexpr auto unused_after = 2s;
 // The file has the date of the recovery point. It is never synced: an older date, or none, only shows more lag.
@@ -283,7 +287,8 @@ void standby_watch::judge_promotion(bool is_forced, verdict_taker done) {
 void standby_watch::judge(bool is_forced, time ordered_at, const verdict_taker& done) {
   const bool follows = is_standby(), is_planned = follows && is_forced;
   const auto point = follows ? measure().point : std::nullopt;
-  promotion_verdict verdict{lag_of(with_.group.members()->self), point && *point > ordered_at};
+  promotion_verdict verdict{lag_of(with_.group.members()->self),
+                            point && *point > ordered_at + last_acks_time};
   if (hears_majority() && !(is_planned && verdict.has_caught_up)) {
     if (with_.network.now() - ordered_at < (is_planned ? catch_up_wait_max : silence_wait_max))
       return with_.network.after(judge_interval,

@@ -208,6 +208,28 @@ def test_a_planned_switch_and_the_way_back_lose_nothing(t):
     equal(content(home, "orders"), numbers(300, 20))
 
 
+def test_a_planned_switch_keeps_the_acks_that_wait_for_a_publish(t):
+    """After a second of steady publishes, a queue delays its acks for up to 0.2 s."""
+    group = cluster(t, 1)
+    home = group[0]
+    home.api("PUT", "queues/%2F/orders", {"durable": True, "arguments": QUORUM}, 201)
+    far, = add_standbys(group)
+    start_following(far)
+    with home.connect() as connection:
+        channel = connection.channel()
+        channel.call("confirm.select")
+        count, until = 0, time.monotonic() + 1.2
+        while count < 20 or time.monotonic() < until:
+            channel.publish("", "orders", b"%d" % count, delivery_mode=2)
+            channel.confirm(timeout=WITHIN)
+            count += 1
+        channel.send("basic.ack", delivery_tag=[channel.get("orders") for _ in range(20)][-1].delivery_tag, multiple=True)
+    equal(far.api("POST", "cluster/promote?force=true", status=202)["caught_up"], True)
+    home.kill()
+    far.wait_ready(WITHIN)
+    equal(content(far, "orders"), numbers(count - 20, 20))
+
+
 def test_durable_actors_go_on_where_they_were(t):
     """The standby runs the same program, whose kinds must not give it a vote."""
     group = cluster(t, 1, start=False)
