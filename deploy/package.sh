@@ -10,7 +10,8 @@
 training_profile() {
   local dir=$build_dir-training programs=(bench/actors/counter_node bench/actors/bench_actors cli/posthorn) profile
   configure "$dir" -Dtests=false -Ddashboard=disabled -Doptimization=0 -Ddebug=false -Dprofile=record || return
-  build "$dir" "${programs[@]}" >&2 || return
+  # Without debug information, ccache would return the precompiled header of another checkout.
+  CCACHE_NAMESPACE=$PWD build "$dir" "${programs[@]}" >&2 || return
   profile=$(cd "$dir" && echo "$PWD/$(cat "${programs[@]}" | sha256sum | cut -c 1-16).profdata")
   if [[ ! -f $profile ]]; then
     quietly python3 -B bench/train.py "$dir" "$profile.new" && mv "$profile.new" "$profile" || return

@@ -13,7 +13,8 @@ build_release() {
   git archive "$commit" | tar -x -C "$tree"
   cp -r subprojects/packagecache "$tree/subprojects/"
   (cd "$tree" && configure build -Dunity=on -Dunity_size=30 -Doptimization=0 -Ddebug=false -Dwerror=false -Ddashboard=disabled)
-  build "$tree/build" "${release_programs[@]}"
+  # Without debug information, ccache would return the precompiled header of another release, whose tree is gone.
+  CCACHE_DISABLE=1 build "$tree/build" "${release_programs[@]}"
   # The rename makes sure that an interrupted run leaves no half-copied release.
   rm -rf "$target" "$target.new"
   mkdir -p "$target.new"
