@@ -52,6 +52,15 @@ class history:
                 require(self.values.setdefault(response.base_offset, value) == value, "an offset was given out twice")
         return self
 
+    def offer(self, size):
+        """Produces once to a disk that may be full, and returns the error code."""
+        with self.s.at_leader(self.topic, self.partition) as client:
+            response = client.produce(self.topic, [value := os.urandom(size)], self.partition, timeout_ms=2000)
+        require(response.error in (0, DISK_FULL, *RETRIABLE), f"error {response.error}")
+        if not response.error:
+            require(self.values.setdefault(response.base_offset, value) == value, "an offset was given out twice")
+        return response.error
+
     def check(self, s=None, start=0, end=None):
         found = {each.offset: each.value for each in (s or self.s).read(self.topic, self.partition)}
         wanted = range(start, end or max(self.values, default=0) + 1)
@@ -179,13 +188,8 @@ def test_a_start_reads_no_segment(t):
 def fill(log):
     """Produces until the partition's leader rejects a batch."""
     for _ in range(200):
-        with log.s.at_leader(log.topic) as client:
-            response = client.produce(log.topic, [value := os.urandom(500_000)], timeout_ms=2000)
-        if response.error == DISK_FULL:
+        if log.offer(500_000) == DISK_FULL:
             return
-        require(response.error in (0, *RETRIABLE), f"error {response.error}")
-        if not response.error:
-            log.values[response.base_offset] = value
     raise AssertionError("the disk does not fill up")
 
 

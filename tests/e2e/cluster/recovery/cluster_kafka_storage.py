@@ -108,4 +108,6 @@ def test_replicas_with_full_disks_reject_producers_and_recover(t):
     fill(log)
     log.check()
     delete_before(s.at_leader(log.topic), log.topic, start := max(log.values))
-    log.produce(SIZES).check(start=start)
+    for size in SIZES:  # Each replica frees its space after the commit, and until then the error is retriable.
+        poll("the replicas have space again", lambda size=size: log.offer(size) == 0, DEADLINE)
+    log.check(start=start)
