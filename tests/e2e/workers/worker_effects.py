@@ -1,5 +1,5 @@
 """The effects in a worker's result (docs/worker-protocol.md). The worker is on a bare socket, so it can send what no SDK would."""
-from harness import equal, require
+from harness import equal, poll, require
 from worker_client import actor, body, caller, manifest, worker
 
 NOTE = {"type": "note", "body": b"1"}
@@ -63,8 +63,10 @@ def test_a_bad_effect_fails_its_turn_with_a_reason_and_leaves_no_trace(t):
     s.fails("only reply", s.begin(message_type="peek"), state=b"{}")
     task = s.begin()
     require("state" not in task, task)
-    equal(s.end(task, send), ("posthorn.done", b"{}"))
-    equal(s.channel.count("out")[0], 1)
+    equal(s.end(task, {**send, "body": b"2"}), ("posthorn.done", b"{}"))
+    # An outbox takes the message to a queue on another node, so the reply may come first.
+    equal(poll("the message arrives", lambda: s.channel.get("out").body), b"2")
+    equal(s.channel.count("out")[0], 0)
 
 
 def test_an_ask_ends_with_a_reply_an_error_or_its_deadline(t):
