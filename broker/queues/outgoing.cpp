@@ -21,9 +21,10 @@ bool add_subscribed(outgoing& write, const journal& from, const subscribed_actor
                     const envelope& published, std::int64_t now) {
   const auto message = to.convert(published);
   // An actor that falls asleep just now wakes with another port.
-  for (std::shared_ptr<queue_port> tried; const auto port = to.find_port(); tried = port) {
+  for (std::shared_ptr<queue_port> tried; const auto port = to.find_port();) {
     if (port == tried) break;
     if (write.add(from, *port, message, now)) return true;
+    tried = port;  // g++ 12 would destroy `port` before the loop's increment.
   }
   return false;
 }

@@ -142,12 +142,12 @@ void add_rabbitmq_plugins(CLI::App& app, command_context& context) {
       add_verb(*plugins, context, "list", "List the built-in plugins", list_plugins);
   listing->add_option("PATTERN", listed->pattern, "Only plugins whose name matches")->option_text(" ");
   listing->add_flag("-E,--enabled", listed->is_explicit_only, "Only explicitly enabled plugins");
-  listing->add_flag("-e,--implicitly-enabled", "Include implicitly enabled plugins");
+  listing->add_flag("-e,--implicitly-enabled")->description("Include implicitly enabled plugins");
   listing->add_flag("-m,--minimal", listed->is_minimal, "Print only the names");
   const auto add = [&](const char* name, const char* help, decltype(&require_plugins) run) {
     const auto [command, given] = add_verb(*plugins, context, name, help, run);
     command->add_option("PLUGIN", given->names, "Plugin names")->delimiter(',')->required()->option_text(" ");
-    command->add_flag("--online,--offline", "Accepted and ignored");
+    command->add_flag("--online,--offline")->description("Accepted and ignored");
   };
   add("enable", "Succeed only if the plugins are built in", require_plugins);
   add("set", "Like enable; other plugins stay enabled", require_plugins);

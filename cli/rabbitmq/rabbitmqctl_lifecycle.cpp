@@ -115,7 +115,7 @@ void add_rabbitmqctl_lifecycle(CLI::App& app, command_context& context) {
       ->required()
       ->option_text(" ");
   join->add_flag("--ram", joining->is_ram, "Ignored, with a warning")
-      ->excludes(join->add_flag("--disc,--disk", "The default: every node is a disk node"));
+      ->excludes(join->add_flag("--disc,--disk")->description("The default: every node is a disk node"));
 }
 
 }  // namespace posthorn

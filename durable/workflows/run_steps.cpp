@@ -177,7 +177,7 @@ void run_steps::ask_for_attempt(std::uint32_t step, std::chrono::milliseconds af
 }
 
 void run_steps::resend() {
-  for (std::uint32_t sent = 0; const auto next = history_.unsent.first_after(sent); sent = next->step) {
+  for (std::uint32_t sent = 0; const auto next = history_.unsent.first_after(sent);) {
     const bool is_retry = next->at == history_.record.retried_at;
     if (sent == 0) {
       post(*next, is_retry);
@@ -185,6 +185,7 @@ void run_steps::resend() {
       return ask_for_resend();
     }
     history_.unsent.erase(next->step);
+    sent = next->step;  // g++ 12 would destroy `next` before the loop's increment.
   }
 }
 
