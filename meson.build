@@ -53,12 +53,9 @@ else
   # CI compiles only changed files alone, so it misses a name in an unchanged file that a changed header now shadows.
   add_project_arguments('-Wno-error=shadow', language: 'cpp')
 endif
-newer_gcc = cpp.get_id() == 'gcc' and cpp.version().version_compare('>= 13')
-if newer_gcc
-  # These follow values through what was inlined, and from gcc 13 on find faults in libstdc++'s own strings that are
-  # none. They stay warnings.
-  add_project_arguments('-Wno-error=array-bounds', '-Wno-error=stringop-overflow', '-Wno-error=stringop-overread',
-    '-Wno-error=restrict', '-Wno-error=maybe-uninitialized', '-Wno-error=dangling-reference', language: 'cpp')
+if cpp.get_id() == 'gcc'
+  # CI enforces only the warnings of clang 14, so those of gcc must not stop a user's build.
+  add_project_arguments('-Wno-error', language: 'cpp')
 endif
 root_inc = include_directories('.')
 # For what includes base/version.hpp.
@@ -203,7 +200,7 @@ if caf_bundled
   # In a third of the time. Other numbers than 7, 14 and 28 bring two files together that name the same thing.
   caf_options.set_override_option('unity', 'on')
   caf_options.set_override_option('unity_size', '28')
-  if newer_gcc
+  if cpp.get_id() == 'gcc' and cpp.version().version_compare('>= 13')
     # CAF relied on other headers for it; those of gcc 13 no longer bring it.
     caf_options.append_compile_args('cpp', '-include', 'cstdint')
   endif
