@@ -1,6 +1,7 @@
 """Requests, sends, publishes and searches over the worker protocol (docs/worker-protocol.md)."""
 import base64
 import json
+import socket
 import threading
 import urllib.request
 
@@ -124,16 +125,18 @@ def test_open_requests_are_limited_and_sends_pass_them(t):
 def test_a_client_that_reads_late_gets_every_reply(t):
     node = t.node(options=["--workers-debug", "true"])
     served, client, large = worker(t, node, SHOP), caller(t, node), "x" * (8 << 20)
+    # Linux may grow the buffer to 32 MiB, and the node would then have room for all other replies.
+    client.socket.setsockopt(socket.SOL_SOCKET, socket.SO_RCVBUF, 128 << 10)
     may_read, put = threading.Event(), client.items.put
     client.items.put = lambda item: may_read.wait() and put(item)
-    calls = [client.start("request", to=f"stock/{each}", type="left", body=b"{}") for each in range(12)]
+    calls = [client.start("request", to=f"stock/{each}", type="left", body=b"{}") for each in range(14)]
     for task in [served.expect("task") for _ in calls]:
         served.result(task, reply=body(large))
     poll("the replies wait", lambda: counted(node, "protocol_deliveries_total", "workers") >= 8, 60)
     repeated = []
     served.serve(lambda name, _, message: {"reply": repeated.append(name) or large} if message["type"] == "left" else {})
     other = caller(t, node)
-    for each in range(12):
+    for each in range(14):
         other.request(f"stock/{each}", "add")
     may_read.set()
     require(all(client.reply(each)["body"] == body(large) for each in calls), "a reply has changed")
