@@ -29,15 +29,8 @@ stage_install() {
   check 'projects with their own schemas build with CMake and Meson, and run' tests/install/outside.sh "$installed"
 }
 
-# Each of the two ways compiles the whole library, so with --changed they take turns.
 stage_source() {
-  local turn ways=(meson cmake)
-  turn=$(plan turn source)
-  if only_changed; then
-    omit deferred 1 "the project with ${ways[(turn + 1) % 2]}; ./bootstrap.sh test source builds both"
-    ways=("${ways[turn % 2]}")
-  fi
-  check 'a project that includes this tree builds and runs' tests/install/from_source.sh "${ways[@]}"
+  check 'a project that includes this tree builds and runs' tests/install/from_source.sh meson cmake
 }
 
 isolated() { as_root unshare --mount --net --pid --fork --kill-child /usr/bin/python3 -B "$@"; }
@@ -98,14 +91,13 @@ keeps_packages_after_failed_write() {
 stage_package() {
   # shellcheck source=deploy/package.sh
   . deploy/package.sh
-  local suite older root options=''
-  if only_changed; then options=nopgo; fi
+  local suite older root
   suite=$(os_release VERSION_CODENAME)
   older=$build_dir-roots/older
-  DEB_BUILD_OPTIONS="noautodbgsym noportable $options" PACKAGE_VERSION=0.0.1 package_for "$suite" with_own_headers
+  DEB_BUILD_OPTIONS='noautodbgsym noportable' PACKAGE_VERSION=0.0.1 package_for "$suite" with_own_headers
   rm -rf "$older"
   cp -r "packages/$suite" "$older"
-  DEB_BUILD_OPTIONS=$options package_for "$suite" with_own_headers
+  DEB_BUILD_OPTIONS='' package_for "$suite" with_own_headers
   check 'a failed write keeps the earlier packages' keeps_packages_after_failed_write "packages/$suite" "$older"
   check 'lintian finds nothing in the packages' lintian --allow-root --fail-on error,warning "packages/$suite"/*.deb
   root=$(realpath -m "$build_dir-roots/tried")

@@ -26,13 +26,9 @@ build_release() {
 stage_upgrades() {
   local commit cached status=0
   install_tree
-  has_run sdk || build_sdk
+  build_sdk
   for commit in "${cluster_releases[@]}"; do
     cached=${XDG_CACHE_HOME:-$HOME/.cache}/posthorn/releases/$commit
-    if only_changed && [[ $commit != "${cluster_releases[0]}" ]]; then
-      omit deferred "$(scheduler upgrades --list | wc -l)" "upgrades from $commit; ./bootstrap.sh test upgrades runs them"
-      continue
-    fi
     # This also rebuilds a release whose libraries are gone after an upgrade of the system.
     "$cached/node/posthornd" --version &>/dev/null || build_release "$commit" "$cached"
     say "Upgrades from $commit"
