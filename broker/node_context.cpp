@@ -7,39 +7,9 @@
 
 namespace posthorn {
 
-bool node_context::members_support_transactions() const noexcept {
-  constexpr std::uint16_t transactions_protocol = 18;
-  return schema == nullptr || schema->protocol() >= transactions_protocol;
-}
-
-bool node_context::members_support_packed_runs() const noexcept {
-  constexpr std::uint16_t packed_runs_protocol = 17;
-  return schema == nullptr || schema->protocol() >= packed_runs_protocol;
-}
-
-bool node_context::members_support_capnp_kinds() const noexcept {
-  constexpr std::uint16_t capnp_kinds_protocol = 16;
-  return schema == nullptr || schema->protocol() >= capnp_kinds_protocol;
-}
-
-bool node_context::members_support_controls() const noexcept {
-  constexpr std::uint16_t controls_protocol = 15;
-  return schema == nullptr || schema->protocol() >= controls_protocol;
-}
-
-bool node_context::members_support_workers() const noexcept {
-  constexpr std::uint16_t workers_protocol = 14;
-  return schema == nullptr || schema->protocol() >= workers_protocol;
-}
-
-bool node_context::members_support_identities() const noexcept {
-  constexpr std::uint16_t identities_protocol = 13;
-  return schema == nullptr || schema->protocol() >= identities_protocol;
-}
-
-bool node_context::members_support_sagas() const noexcept {
-  constexpr std::uint16_t sagas_protocol = 12;
-  return schema == nullptr || schema->protocol() >= sagas_protocol;
+bool node_context::members_support_0_4() const noexcept {
+  constexpr std::uint16_t protocol_of_0_4 = 18;
+  return schema == nullptr || schema->protocol() >= protocol_of_0_4;
 }
 
 bool node_context::members_support_amqp10() const noexcept {

@@ -189,20 +189,16 @@ struct node_context {
   [[nodiscard]] bool members_support_topics() const noexcept;
   // The same for AMQP 1.0 and ZMTP.
   [[nodiscard]] bool members_support_amqp10() const noexcept;
-  // The same for confirmed cancellations, unique idempotency keys, and the history entries of store format 18.
-  [[nodiscard]] bool members_support_sagas() const noexcept;
-  // The same for the identities of virtual hosts and link sources, private HTTP keys, and patches of segments.
-  [[nodiscard]] bool members_support_identities() const noexcept;
-  // The same for workers and their services.
-  [[nodiscard]] bool members_support_workers() const noexcept;
-  // The same for updates, clean-up code, schedules, call limits and the other controls of workflows.
-  [[nodiscard]] bool members_support_controls() const noexcept;
-  // The same for activities and kinds in Cap'n Proto whose code runs in workers.
-  [[nodiscard]] bool members_support_capnp_kinds() const noexcept;
-  // The same for the packed histories of runs.
-  [[nodiscard]] bool members_support_packed_runs() const noexcept;
-  // The same for atomic transactions over queues, and for Kafka's transactions.
-  [[nodiscard]] bool members_support_transactions() const noexcept;
+  // The same for all that the release 0.4.0 added. Each later release has at most one such gate.
+  [[nodiscard]] bool members_support_0_4() const noexcept;
+  // Aliases of that gate, named after the features that wait for it.
+  [[nodiscard]] bool members_support_sagas() const noexcept { return members_support_0_4(); }
+  [[nodiscard]] bool members_support_identities() const noexcept { return members_support_0_4(); }
+  [[nodiscard]] bool members_support_workers() const noexcept { return members_support_0_4(); }
+  [[nodiscard]] bool members_support_controls() const noexcept { return members_support_0_4(); }
+  [[nodiscard]] bool members_support_capnp_kinds() const noexcept { return members_support_0_4(); }
+  [[nodiscard]] bool members_support_packed_runs() const noexcept { return members_support_0_4(); }
+  [[nodiscard]] bool members_support_transactions() const noexcept { return members_support_0_4(); }
   // The reason to give a client that asks for one of these, such as "MQTT", too early.
   [[nodiscard]] static refusal needs_upgrade(std::string_view feature);
 

@@ -7,9 +7,9 @@
 
 namespace posthorn::cluster {
 
-// Incremented with each new kind of entry or frame. A new kind is used only once the roster shows that all
+// Incremented once for each release. A new kind of entry or frame is used only once the roster shows that all
 // members support it.
-inline constexpr std::uint16_t member_protocol = 18;
+inline constexpr std::uint16_t member_protocol = 19;
 // Members know standbys from this version on.
 inline constexpr std::uint16_t standby_protocol = 3;
 

@@ -26,7 +26,7 @@
 namespace posthorn::cluster {
 
 // The newest member protocol that a `protocol_change` of this version may name.
-inline constexpr std::uint16_t schema_protocol_max = 18;
+inline constexpr std::uint16_t schema_protocol_max = 19;
 // From this protocol on, a non-durable exchange lives until all nodes have stopped, and nodes hold leases.
 inline constexpr std::uint16_t leasing_protocol = 4;
 

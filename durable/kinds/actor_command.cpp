@@ -50,9 +50,6 @@ bool supports_orders(const node_context& node) {
   return node.schema == nullptr || node.schema->protocol() >= succession_protocol;
 }
 
-bool supports_receipts(const node_context& node) {
-  constexpr unsigned receipts_protocol = 17;
-  return node.schema == nullptr || node.schema->protocol() >= receipts_protocol;
-}
+bool supports_receipts(const node_context& node) { return node.members_support_0_4(); }
 
 }  // namespace posthorn
