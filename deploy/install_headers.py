@@ -5,7 +5,10 @@ usage: install_headers.py INCLUDEDIR ROOT FOLDER...            as Meson's instal
        install_headers.py --subproject OUTPUT ROOT FOLDER...   for a project that includes Posthorn's headers from ROOT
 
 Each FOLDER below ROOT is copied under its own name: "actors" gives posthorn/actors/. Written as ROOT:FOLDER, it comes from
-another root, and it may be a single file. All headers are installed, because those of the API include the others.
+another root, and it may be a single file.
+
+An installed path must stay in all later releases. So only these files are installed: the API in posthorn/, CAF, the paths in
+ROOT/deploy/released_headers.txt, and the files that any of them includes or imports.
 
 ROOT/deploy/moved_headers.txt lists the moves, as `OLD NEW` on each line. OLD has several lines if it stands for several
 headers, and NEW may be the OLD of another line. A schema cannot forward, so it is copied to its old path.
@@ -13,6 +16,7 @@ headers, and NEW may be the OLD of another line. A schema cannot forward, so it 
 With --subproject, OUTPUT gets the forwarding headers, and links to the schemas under their old and their current paths.
 """
 import os
+import re
 import shutil
 import sys
 from collections.abc import Iterator
@@ -20,6 +24,9 @@ from pathlib import Path
 
 SUFFIXES = (".hpp", ".capnp.h", ".capnp")
 MOVES = "deploy/moved_headers.txt"
+RELEASED = "deploy/released_headers.txt"
+PUBLIC = ("posthorn/", "caf/")
+REFERENCE = re.compile(r'(?:^\s*#\s*include|\bimport)\s*["<]/?([^">\n]+)[">]', re.MULTILINE)
 
 
 def read_moves(root: Path) -> dict[str, list[str]]:
@@ -75,8 +82,24 @@ def files_in(root: Path, folders: list[str]) -> Iterator[tuple[str, Path]]:
                 yield str(path.relative_to(top)), path
 
 
+def needed(root: Path, files: dict[str, Path]) -> dict[str, Path]:
+    """Returns the public and the released files, with all that they include or import."""
+    waiting = [name for name in files if name.startswith(PUBLIC)] + (root / RELEASED).read_text(encoding="utf-8").split()
+    # The suffix gives the generated header of a moved schema.
+    waiting += [new + suffix for targets in read_moves(root).values() for new in targets for suffix in ("", ".h")]
+    found = {}
+    while waiting:
+        name = waiting.pop()
+        if name in files and name not in found:
+            found[name] = files[name]
+            for other in REFERENCE.findall(files[name].read_text(encoding="utf-8")):
+                beside = os.path.normpath(Path(name).parent / other)
+                waiting.append(beside if beside in files else other)
+    return found
+
+
 def install(target: Path, root: Path, folders: list[str]) -> int:
-    files = dict(files_in(root, folders))
+    files = needed(root, dict(files_in(root, folders)))
     if not files:
         sys.exit(f"no headers in {root}")
     schemas = write_forwarding_headers(root, target)

@@ -3,13 +3,17 @@
 
 usage: released_headers.py INCLUDEDIR/posthorn | --self-test
 
-released_headers.txt lists the paths of 5f52802, 113004a and 45b50b7f. To fix a missing one, add a line to deploy/moved_headers.txt.
+deploy/released_headers.txt lists the paths of all releases. To fix a missing one, add a line to deploy/moved_headers.txt.
+The self-test also checks that deploy/install_headers.py omits a new internal header.
 """
+import os
 import re
+import subprocess
 import sys
 import tempfile
 from pathlib import Path
 
+DEPLOY = Path(__file__).resolve().parents[2] / "deploy"
 INCLUDE = re.compile(r'^#include "([^"]+)"', re.MULTILINE)
 
 
@@ -43,10 +47,28 @@ def self_test():
         sys.exit(f"expected {expected}, found {found}")
 
 
+def test_installer() -> None:
+    wanted = {"posthorn/api.hpp": '#include "base/direct.hpp"', "base/direct.hpp": "#include <base/indirect.hpp>",
+              "base/indirect.hpp": "", "base/moved.hpp": "", "base/released.capnp": 'using B = import "beside.capnp";',
+              "base/beside.capnp": ""}
+    others = {"base/internal.hpp": '#include "base/direct.hpp"', "base/internal.capnp": "",
+              "deploy/released_headers.txt": "base/old.hpp base/released.capnp", "deploy/moved_headers.txt": "base/old.hpp base/moved.hpp"}
+    with tempfile.TemporaryDirectory() as root:
+        for name, text in (wanted | others).items():
+            Path(root, name).parent.mkdir(exist_ok=True)
+            Path(root, name).write_text(text, encoding="utf-8")
+        subprocess.run([DEPLOY / "install_headers.py", "include", root, "base", "posthorn"], check=True,
+                       env={**os.environ, "MESON_INSTALL_DESTDIR_PREFIX": root, "MESON_INSTALL_QUIET": "1"})
+        installed = {f"{path.parent.name}/{path.name}" for path in Path(root, "include/posthorn").glob("*/*")}
+    if wrong := installed ^ {*wanted, "base/old.hpp"}:
+        sys.exit(f"wrongly installed or omitted: {sorted(wrong)}")
+
+
 def main():
     if sys.argv[1] == "--self-test":
         self_test()
-    elif found := missing(Path(sys.argv[1]), Path(__file__).with_suffix(".txt").read_text(encoding="utf-8").split()):
+        test_installer()
+    elif found := missing(Path(sys.argv[1]), (DEPLOY / "released_headers.txt").read_text(encoding="utf-8").split()):
         sys.exit("\n".join(found))
 
 
