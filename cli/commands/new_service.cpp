@@ -59,7 +59,7 @@ std::string first_steps(const std::string& language) {
            "Posthorn's docs/installing.md describes these packages.\n";
   }
   if (language == "python") {
-    return "  pip install /path/to/packages/posthorn*.whl\n  python -m posthorn dev app.py\n\n"
+    return "  pip install /path/to/packages/posthorn_*.whl\n  python -m posthorn dev app.py\n\n"
            "Use a virtual environment. Posthorn's docs/installing.md describes these packages.\n";
   }
   std::string steps = "  @MESON_SETUP@ && ninja -C build all test\n  ./build/@NAME@\n\n";
