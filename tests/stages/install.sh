@@ -17,7 +17,7 @@ install_tree() {
 stage_released() {
   local release
   install_tree
-  for release in 5f52802 45b50b7f; do
+  for release in 5f52802 45b50b7f 33774bc7; do
     check "commands and routes answer as at the release $release" tests/install/released_script.py "$release" "$installed"
   done
   check 'the check of these answers can fail' tests/install/released_script.py --self-test

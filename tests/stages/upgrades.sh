@@ -2,7 +2,7 @@
 # The stage that runs nodes of earlier releases beside this tree's. Read by tests/stages.sh.
 
 # The releases that can form a cluster, the latest first.
-readonly cluster_releases=(45b50b7f 113004a)
+readonly cluster_releases=(33774bc7 45b50b7f 113004a)
 readonly release_programs=(node/posthornd tests/ledger_node/ledger_node)
 
 # build_release COMMIT DIR: leaves the programs of that commit in DIR. They are built without optimization, in half the time.
