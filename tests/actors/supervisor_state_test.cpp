@@ -1,5 +1,6 @@
 #include "actors/supervisor_state.hpp"
 
+#include <catch2/catch_get_random_seed.hpp>
 #include <catch2/catch_message.hpp>
 #include <catch2/catch_test_macros.hpp>
 #include <catch2/generators/catch_generators.hpp>
@@ -1890,7 +1891,7 @@ TEST_CASE(
     "whatever happens: one start at a time, stops in reverse order, no more restarts than allowed, nobody "
     "left",
     "[supervision]") {
-  const auto base = static_cast<std::uint64_t>(std::random_device{}());
+  const std::uint64_t base = Catch::getSeed();
   for (std::uint64_t n = 0; n < 2000; ++n) {
     const auto seed = base + n;
     INFO("seed " << seed);

@@ -1,6 +1,7 @@
 // Each deliberate defect has a scenario in which it breaks an invariant that holds without it. Random faults follow.
 #include "tests/cluster/simulated_groups.hpp"
 
+#include <catch2/catch_get_random_seed.hpp>
 #include <catch2/catch_test_macros.hpp>
 
 #include <cstdlib>
@@ -168,7 +169,7 @@ TEST_CASE("a group's leader that changes the voters too early is noticed", "[gro
 TEST_CASE("journal groups keep their invariants under random faults", "[groups][group-faults]") {
   const char* const given_seed = std::getenv("SIMULATOR_SEED");
   const char* const given_count = std::getenv("SIMULATOR_COUNT");
-  const auto first = given_seed != nullptr ? std::stoull(given_seed) : draw_id() >> 1U;
+  const auto first = given_seed != nullptr ? std::stoull(given_seed) : Catch::getSeed();
   const auto count = given_count != nullptr  ? std::stoull(given_count)
                      : given_seed != nullptr ? 1
                                              : 2 + POSTHORN_SIMULATOR_COUNT / 20;

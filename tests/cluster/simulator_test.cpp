@@ -2,6 +2,7 @@
 // docs/building.md says how to run more of them, or one again.
 #include "tests/cluster/simulated_cluster.hpp"
 
+#include <catch2/catch_get_random_seed.hpp>
 #include <catch2/catch_test_macros.hpp>
 
 #include <cstdio>
@@ -254,7 +255,7 @@ bool is_found(defect lie, std::string_view invariant) {
 }  // namespace
 
 TEST_CASE("a cluster keeps its invariants in every history", "[simulator]") {
-  const auto first = number_in("SIMULATOR_SEED", draw_id() >> 16U);
+  const auto first = number_in("SIMULATOR_SEED", Catch::getSeed());
   const auto count =
       number_in("SIMULATOR_COUNT", std::getenv("SIMULATOR_SEED") != nullptr ? 1 : POSTHORN_SIMULATOR_COUNT);
   // Catch2 keeps what goes to std::cout for its report.

@@ -8,6 +8,7 @@
 #include "mailbox/message/properties.hpp"
 #include "tests/simulator/trial.hpp"
 
+#include <catch2/catch_get_random_seed.hpp>
 #include <catch2/catch_test_macros.hpp>
 
 #include <sstream>
@@ -261,7 +262,7 @@ std::uint64_t seed_setting(const char* variable, std::uint64_t otherwise) {
 }  // namespace
 
 TEST_CASE("a split loses, repeats and reorders nothing in any history", "[splits]") {
-  const auto first = seed_setting("SIMULATOR_SEED", draw_id() >> 16U);
+  const auto first = seed_setting("SIMULATOR_SEED", Catch::getSeed());
   const auto count = seed_setting("SIMULATOR_COUNT", 2 + POSTHORN_SIMULATOR_COUNT / 15);
   for (auto seed = first; seed < first + count; ++seed) {
     INFO("again: SIMULATOR_TRACE=1 SIMULATOR_COUNT=1 SIMULATOR_SEED="

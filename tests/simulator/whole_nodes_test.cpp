@@ -1,6 +1,7 @@
 // Histories of whole nodes by chance: tests/README.md says how to run many, or one again.
 #include "tests/simulator/trial.hpp"
 
+#include <catch2/catch_get_random_seed.hpp>
 #include <catch2/catch_test_macros.hpp>
 
 namespace posthorn::cluster::simulated {
@@ -23,7 +24,7 @@ timeline storm_of(std::uint64_t seed, bool is_traced = false) {
 }  // namespace
 
 TEST_CASE("whole nodes keep their promises in every history", "[storm]") {
-  const auto first = number_in("SIMULATOR_SEED", draw_id() >> 16U);
+  const auto first = number_in("SIMULATOR_SEED", Catch::getSeed());
   const auto count =
       number_in("SIMULATOR_COUNT", std::getenv("SIMULATOR_SEED") != nullptr ? 1 : POSTHORN_SIMULATOR_COUNT);
   // Catch2 keeps what goes to std::cout for its report.
@@ -64,7 +65,7 @@ TEST_CASE("a wiped node whose disk is full does not start, and joins when it has
 }
 
 TEST_CASE("a seed stands for one history of whole nodes", "[repeatable]") {
-  const auto first = number_in("SIMULATOR_SEED", draw_id() >> 16U);
+  const auto first = number_in("SIMULATOR_SEED", Catch::getSeed());
   std::uint64_t before = 0;
   for (auto seed = first; seed < first + 2 + POSTHORN_SIMULATOR_COUNT / 30; ++seed) {
     INFO("SIMULATOR_SEED=" << seed);
