@@ -8,4 +8,4 @@ sys.path.append(os.path.dirname(os.path.dirname(os.path.abspath(__file__))))
 from runner.main import main  # noqa: E402
 
 if __name__ == "__main__":
-    sys.exit(main(["e2e", "cluster"], jobs=1, with_shares=False))
+    sys.exit(main(["e2e", "cluster"], jobs=1, with_repeats=False))

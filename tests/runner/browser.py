@@ -12,7 +12,6 @@ import ports
 from one_test import suite
 from runner import TESTS, long_forms
 from runner.job import REASON_LENGTH, report
-from runner.options import changed_paths
 
 DASHBOARD = TESTS.parent / "dashboard"
 PR_SET_CHILD_SUBREAPER = 36
@@ -24,12 +23,11 @@ def files() -> list[str]:
 
 
 def _environment(options: argparse.Namespace) -> dict[str, str]:
-    is_short = options.short and not long_forms.has_dashboard_changed(changed_paths(options))
     shop = {"POSTHORN_SHOP": os.path.abspath(options.shop)} if options.shop else {}
     demo = {"POSTHORN_DEMO": os.path.abspath(os.path.join(options.examples, "demo", "demo_node"))} if options.examples else {}
     modules = {"SUITE_NODE_MODULES": os.path.abspath(options.node_modules)} if options.node_modules else {}
     return {**os.environ, **shop, **demo, **modules, "POSTHORN_PREFIX": os.path.abspath(options.prefix),
-            "POSTHORN_TEST_FORM": "short" if is_short else "long",
+            "POSTHORN_TEST_FORM": "short" if options.short else "long",
             "POSTHORN_LOADER": suite(options).loader(), "POSTHORN_TEST_PORT": str(ports.port_range(128).start)}
 
 

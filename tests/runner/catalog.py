@@ -9,18 +9,16 @@ import one_suite
 import one_test
 import pairs
 import subjects
-from runner import browser, long_forms, needs, rotation, sanitized, times
+from runner import browser, long_forms, needs, sanitized, times
 from runner.job import job, report
-from runner.options import changed_paths
 
 DEFAULT_KINDS = ("smoke", "e2e", "cluster", "suites", "browser")
 KINDS = (*DEFAULT_KINDS, "upgrades")
 MODES = ("across", "replicated")
 SMOKE = ("clients", "cluster_clients")  # Modules.
-# The kind `cluster` repeats tests of one node on several: some always, and a share of others that differs from run to run.
-ACROSS_ALWAYS, ACROSS_NEVER, ACROSS_SHARE, ACROSS_MESSAGES = ("behaviours_",), ("pressure.",), 10, 1_000_000
-REPLICATED, REPLICATED_SHARE = ("behaviours_consuming.", "behaviours_expiry", "quorum_timing.", "deliveries.", "streams."), 2
-SHORT_SHARE = 3  # A short run has this fraction of these repeats.
+# The kind `cluster` repeats tests of one node on several.
+ACROSS_NEVER, ACROSS_MESSAGES = ("pressure.",), 1_000_000
+REPLICATED = ("behaviours_consuming.", "behaviours_expiry", "quorum_timing.", "deliveries.", "streams.")
 
 
 class unknown_name(Exception):
@@ -46,8 +44,8 @@ def _in_mode(mode: str, names: Iterable[str]) -> list[str]:
     return [f"{mode}:{name}" for name in names if not pairs.reason_to_leave_out(name)]
 
 
-def _share(names: Sequence[str], every: int, turn: int, always: Sequence[str] = ()) -> list[str]:
-    return [name for at, name in enumerate(names) if (at + turn) % every == 0 or _matches(name, always)]
+def _share(names: Sequence[str], every: int, seed: int, always: Sequence[str]) -> list[str]:
+    return [name for at, name in enumerate(names) if (at + seed) % every == 0 or _matches(name, always)]
 
 
 def _names_of(kind: str, options: argparse.Namespace, mode: str) -> list[str]:
@@ -61,23 +59,22 @@ def _names_of(kind: str, options: argparse.Namespace, mode: str) -> list[str]:
     names = _tests(SMOKE) if kind == "smoke" else [name for name in tests if name.startswith("cluster_") == (kind == "cluster")]
     if mode:
         return _in_mode(mode, names)
-    if kind == "cluster" and options.with_shares and not options.peer:
-        across = _in_mode("across", (name for name in tests if not name.startswith(ACROSS_NEVER)))
-        names += _share(across, ACROSS_SHARE, options.turn, [f"^{each}" for each in ACROSS_ALWAYS])
-        names += _share(_in_mode("replicated", (name for name in tests if name.startswith(REPLICATED))), REPLICATED_SHARE, options.turn)
+    if kind == "cluster" and options.with_repeats and not options.peer:
+        names += _in_mode("across", (name for name in tests if not name.startswith(ACROSS_NEVER)))
+        names += _in_mode("replicated", (name for name in tests if name.startswith(REPLICATED)))
     return names
 
 
 def all_names() -> set[str]:
     """The name of every job, in every mode. Fails if one of the runner's lists names a test that is gone."""
     tests = _tests()
-    listed = [*needs.QUIET, *needs.WRITERS, *ACROSS_ALWAYS, *ACROSS_NEVER, *REPLICATED, *long_forms.PREFIXES, *sanitized.PREFIXES]
-    listed += [prefix for each in (*pairs.LEFT_OUT.values(), *(group.tests for group in rotation.GROUPS.values())) for prefix in each]
-    for prefix in listed:
-        if not any(name.startswith(prefix) for name in (*tests, *one_suite.SUITES, *(f"browser.{file}" for file in browser.files()))):
-            raise unknown_name(f"a list of the runner names {prefix}, and there is no such test")
-    return {*tests, *one_suite.SUITES, *(f"browser.{file}" for file in browser.files()),
-            *(name for mode in MODES for name in (*_in_mode(mode, tests), *(f"{mode}:{each}" for each in one_suite.SUITES)))}
+    names = {*tests, *one_suite.SUITES, *(f"browser.{file}" for file in browser.files()),
+             *(name for mode in MODES for name in (*_in_mode(mode, tests), *(f"{mode}:{each}" for each in one_suite.SUITES)))}
+    prefixes = [*needs.QUIET, *needs.WRITERS, *ACROSS_NEVER, *REPLICATED, *long_forms.SHORT_REPEATS, *sanitized.PREFIXES,
+                *(prefix for each in pairs.LEFT_OUT.values() for prefix in each)]
+    if gone := {prefix for prefix in prefixes if not any(name.startswith(prefix) for name in names)} | (long_forms.NAMES - names):
+        raise unknown_name(f"a list in tests/runner names tests that do not exist: {', '.join(sorted(gone))}")
+    return names
 
 
 def _passes_filters(name: str, options: argparse.Namespace) -> bool:
@@ -90,29 +87,16 @@ def _passes_filters(name: str, options: argparse.Namespace) -> bool:
         options.what == ["suites"] or any(part.lstrip("^").startswith(needs.bare(name) + ".") for part in options.filter))
 
 
-def _deferrals(names: Sequence[str], options: argparse.Namespace) -> dict[str, str]:
-    changed, reasons = changed_paths(options), {}
-    if options.short:
-        table = times.read_table()
-        reasons = {name: long_forms.REASON for name in names
-                   if long_forms.is_deferred(name, table.get(needs.bare(name), times.timing(0, 0)).cpu, changed)}
-        repeats = [name for name in names if name != needs.bare(name) and name not in reasons]
-        reasons |= dict.fromkeys(set(repeats) - set(_share(repeats, SHORT_SHARE, options.turn)), "repeats on several nodes, which take turns")
-    for group, each in rotation.resting(changed, options.turn).items() if options.changed else ():
-        reasons |= {name: f"{group}: their inputs are unchanged, and it is not their turn" for name in names
-                    if needs.bare(name).startswith(each.tests)}
-    return reasons
-
-
-def choose(options: argparse.Namespace) -> tuple[list[str], dict[str, str]]:
-    """Returns the jobs to run, and the reason for each deferred one. A job that is named is never deferred."""
+def choose(options: argparse.Namespace) -> tuple[list[str], list[str]]:
+    """Returns the jobs to run, and the deferred ones. A job that is named is never deferred."""
     mode = "across" if options.across else "replicated" if options.replicated else ""
     named = [f"{mode}:{each}" if mode and ":" not in each else each for each in options.what if each not in KINDS]
     if unknown := named and set(named) - all_names():
         raise unknown_name(f"neither a kind nor a test: {', '.join(sorted(unknown))}. --list prints the names")
     names = dict.fromkeys(name for kind in options.what if kind in KINDS for name in _names_of(kind, options, mode))
     wanted = [name for name in names if _passes_filters(name, options) and sanitized.belongs(name, options.sanitized)]
-    deferred = _deferrals([name for name in wanted if name not in named], options)
+    defers = options.short and not options.sanitized
+    deferred = [name for name in wanted if defers and name not in named and long_forms.is_deferred(needs.bare(name) if mode else name)]
     wanted = [name for name in wanted if name not in deferred]
     return list(dict.fromkeys(named + _share(wanted, options.share, options.seed, options.always))), deferred
 

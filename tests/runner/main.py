@@ -13,7 +13,7 @@ from collections.abc import Sequence
 
 import pairs
 import trios
-from runner import budget, catalog, needs, options as command_line, pool, times
+from runner import catalog, long_forms, needs, options as command_line, pool, times
 from runner.job import REASON_LENGTH
 
 DEBIAN_PYTHON = "/usr/bin/python3"
@@ -25,17 +25,11 @@ def _use_debian_python() -> None:
         os.execv(DEBIAN_PYTHON, [DEBIAN_PYTHON, *sys.argv])
 
 
-def _run(options: argparse.Namespace, names: Sequence[str], deferred: dict[str, str]) -> list[pool.result]:
-    """Adds the jobs that do not fit into the budget to `deferred`."""
+def _run(options: argparse.Namespace, names: Sequence[str]) -> list[pool.result]:
     results, table = [], times.read_table()
     signal.signal(signal.SIGTERM, signal.default_int_handler)
     with tempfile.TemporaryDirectory(prefix="posthorn-run-", ignore_cleanup_errors=True) as directory:
         jobs = [catalog.job_named(name, argparse.Namespace(**vars(options), directory=directory), table) for name in names]
-        if options.budget is not None:
-            for late in budget.deferred(jobs, options.budget, len(os.sched_getaffinity(0)), options.seed):
-                jobs.remove(late)
-                deferred[late.name] = "no time was left; run ./bootstrap.sh test system"
-                print(f"deferred  {late.name}", flush=True)
         if options.jobs > 1:
             jobs.sort(key=needs.rank)
         gc.freeze()  # Otherwise the collector of each forked job copies every page of this process.
@@ -48,9 +42,9 @@ def _run(options: argparse.Namespace, names: Sequence[str], deferred: dict[str, 
     return results
 
 
-def omissions(results: Sequence[pool.result], deferred: dict[str, str]) -> collections.Counter[tuple[str, str]]:
+def omissions(results: Sequence[pool.result], deferred: Sequence[str]) -> collections.Counter[tuple[str, str]]:
     """Counts the tests that proved nothing, by `skipped` or `deferred` and their reason."""
-    found = collections.Counter(("deferred", reason) for reason in deferred.values())
+    found = collections.Counter(("deferred", long_forms.REASON) for _ in deferred)
     for each in results:
         for name, outcome in each.outcomes.items():
             if outcome == "known":
@@ -61,7 +55,7 @@ def omissions(results: Sequence[pool.result], deferred: dict[str, str]) -> colle
     return found
 
 
-def _summarize(options: argparse.Namespace, results: Sequence[pool.result], deferred: dict[str, str], wall: float) -> int:
+def _summarize(options: argparse.Namespace, results: Sequence[pool.result], deferred: Sequence[str], wall: float) -> int:
     counts = collections.Counter(outcome for each in results for outcome in each.outcomes.values())
     print(f"{len(results)} jobs in {wall:.0f} s, with {sum(each.cpu for each in results):.0f} s of CPU time")
     for each in results:
@@ -90,12 +84,12 @@ def main(kinds: Sequence[str] = catalog.DEFAULT_KINDS, **defaults: object) -> in
     if options.list:
         print("\n".join(names))
         return 0
-    print(f"seed {options.seed}, turn {options.turn}, {len(names)} jobs", flush=True)
+    print(f"seed {options.seed}, {len(names)} jobs", flush=True)
     if options.across or options.replicated:
         (pairs if options.across else trios).prove(os.path.join(os.path.abspath(options.prefix), "bin", "posthornd"))
     since = time.monotonic()
     try:
-        return _summarize(options, _run(options, names, deferred), deferred, time.monotonic() - since)
+        return _summarize(options, _run(options, names), deferred, time.monotonic() - since)
     except KeyboardInterrupt:
         print("interrupted", file=sys.stderr)
         return 130

@@ -9,8 +9,8 @@ from collections.abc import Sequence
 from runner import TESTS
 
 # These say which jobs run and how many at a time. The others say how a job runs, and are repeated in the command for a rerun.
-SELECTING = ("what", "filter", "skip", "suite", "share", "always", "changed", "turn", "jobs", "times", "list", "update_times",
-             "across", "replicated", "with_shares", "budget")
+SELECTING = ("what", "filter", "skip", "suite", "share", "always", "jobs", "times", "list", "update_times",
+             "across", "replicated", "with_repeats")
 TIME_LIMIT = 900.0
 
 
@@ -39,9 +39,6 @@ def _add_selection(add) -> None:
     add("--suite", action="append", default=[], metavar="NAME", help="only these of the kind suites")
     add("--share", type=int, default=1, metavar="N", help="only every Nth test; the seed says which")
     add("--always", action="append", default=[], metavar="TEXT", help="these belong to every share")
-    add("--changed", type=pathlib.Path, metavar="FILE", help="changed paths, one per line: tests of balancers, Kubernetes and "
-        "the like then run only if their inputs changed, or in their turn")
-    add("--turn", type=int, metavar="N", help="chooses the rotating shares (default: the seed)")
     add("--list", action="store_true", help="print the names and run nothing")
 
 
@@ -69,12 +66,11 @@ def _parser() -> argparse.ArgumentParser:
     _add_form(parser.add_argument_group("how they run").add_argument)
     add = parser.add_argument_group("scheduling").add_argument
     add("--jobs", type=int, metavar="N", help="at most N at a time (five per CPU); 1 runs them in the order of their files")
-    add("--budget", type=float, metavar="SECONDS", help="defer expensive jobs at random until the rest are expected to fit into this time")
     add("--time-limit", type=float, metavar="SECONDS", help=f"a job fails after this time ({TIME_LIMIT:g}; none for long forms)")
     add("--times", type=pathlib.Path, metavar="FILE", default=os.environ.get("POSTHORN_TEST_TIMES"),
         help="append each job's wall and CPU time to this file (default: $POSTHORN_TEST_TIMES)")
     add("--update-times", type=pathlib.Path, action="append", metavar="FILE", help="merge such a file into the table, and run nothing")
-    parser.set_defaults(with_shares=True)
+    parser.set_defaults(with_repeats=True)
     return parser
 
 
@@ -85,8 +81,6 @@ def parse(kinds: Sequence[str], **defaults: object) -> argparse.Namespace:
     options.what = options.what or list(kinds)
     if options.seed is None:
         options.seed = random.SystemRandom().randrange(10**9)
-    if options.turn is None:
-        options.turn = options.seed
     if options.jobs is None:
         options.jobs = 1 if options.peer else min(5 * len(os.sched_getaffinity(0)), 40)
     if options.share < 1 or options.jobs < 1:
@@ -97,13 +91,7 @@ def parse(kinds: Sequence[str], **defaults: object) -> argparse.Namespace:
         parser.error("with --peer, only suites can run side by side")
     if not (options.prefix or options.peer or options.list or options.update_times):
         parser.error("--prefix is needed")
-    if options.changed and not options.changed.is_file():
-        parser.error(f"there is no file {options.changed}")
     return options
-
-
-def changed_paths(options: argparse.Namespace) -> list[str]:
-    return options.changed.read_text(encoding="utf-8").splitlines() if options.changed else []
 
 
 def time_limit(options: argparse.Namespace) -> float:

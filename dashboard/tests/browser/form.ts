@@ -1,4 +1,4 @@
-// tests/run.py --short runs one real case of each kind, unless the dashboard has changed.
+// tests/run.py --short runs one real case of each kind.
 
 import { test } from 'node:test';
 

@@ -1,4 +1,5 @@
 """The scheduler of tests/run.py keeps its rules, and counts every way in which a job can fail."""
+import argparse
 import os
 import pathlib
 import signal
@@ -6,7 +7,7 @@ import subprocess
 import sys
 
 from harness import equal, poll, require
-from runner import admission, budget, catalog, long_forms, main, needs, pool, rotation, times
+from runner import admission, catalog, long_forms, main, needs, pool, times
 from runner.job import job, report
 
 
@@ -91,33 +92,29 @@ def test_the_table_takes_the_medians_of_jobs_that_passed(t):
     equal(times.read_table(table), {"failed": (2, 2), "kept": (1, 1), "new": (3, 1.5)})
 
 
-def test_each_rotating_group_runs_in_its_turn_and_when_its_inputs_change(_t):
-    for name in rotation.GROUPS:
-        equal(sum(name not in rotation.resting(["README.md"], turn) for turn in range(rotation.TURNS)), 1, name)
-    require("balancers" not in rotation.resting(["deploy/front/haproxy.cfg"], 1), "the balancers rest after a change")
-    equal(rotation.resting(["tests/e2e/harness.py"], 0), {})
+def test_a_short_run_defers_only_listed_tests_and_repeats(_t):
+    listed = min(long_forms.NAMES)
+    names = [listed, f"{listed}_again", "new.test", "across:new.test", f"{long_forms.SHORT_REPEATS[0]}new"]
+    equal(list(filter(long_forms.is_deferred, names)), [listed, "across:new.test"])
 
 
-def test_a_budget_defers_only_the_expensive_jobs_that_do_not_fit(_t):
-    cheap, expensive = [made("cheap") for _ in range(32)], [job("expensive", None, 16, 1) for _ in range(5)]
-    for seconds, count in ((60, 0), (59, 1), (30, 3), (-1, 5)):
-        equal([each.name for each in budget.deferred(cheap + expensive, seconds, 2, 0)], ["expensive"] * count)
-    equal({each for seed in range(50) for each in budget.deferred(cheap + expensive, 59, 2, seed)}, set(expensive))
-    chain = [job("chained", None, 20, 0.5, frozenset({"browser"})) for _ in range(4)]
-    equal(len(budget.deferred(chain, 60, 64, 0)), 1)
+def test_the_seed_chooses_no_tests_and_a_long_run_includes_all_deferred_ones(t):
+    everything = {"what": catalog.DEFAULT_KINDS, "filter": [], "skip": [], "share": 1, "with_repeats": True}
 
+    def chosen(**options):
+        return catalog.choose(argparse.Namespace(**vars(t.suite.options) | everything | options))
 
-def test_a_short_run_defers_a_long_form_unless_its_module_has_changed(_t):
-    name = "streams.memory_of_a_stream"
-    equal([long_forms.is_deferred(name, 30, changed) for changed in ([], ["docs/streams.py"], ["tests/e2e/queues/streams.py"])],
-          [True, True, False])
-    equal([long_forms.is_deferred(each, cpu, []) for each, cpu in (("a.b", 30), ("across:a.b", 30), ("across:a.b", 1))], [False, True, False])
+    short, deferred = chosen(short=True, seed=1)
+    require(short and deferred, f"{len(short)} tests run, and {len(deferred)} are deferred")
+    equal(chosen(short=True, seed=2), (short, deferred))
+    equal(sorted(chosen(short=False, seed=3)[0]), sorted(short + deferred))
 
 
 def test_what_did_not_run_is_counted_by_its_reason(_t):
-    told = report({"a": "skip", "b": "skip", "c": "deferred", "d": "pass", "e": "known"}, reasons={"a": "no\nroot", "b": "no root", "c": "long"})
-    found = main.omissions(list(pool.run_jobs([made("job", run=lambda: told)], 2, 600)), {"f": "long"})
-    equal((found["skipped", "no root"], found["deferred", "long"], found.total()), (2, 2, 5))
+    told = report({"a": "skip", "b": "skip", "c": "deferred", "d": "pass", "e": "known"},
+                  reasons={"a": "no\nroot", "b": "no root", "c": long_forms.REASON})
+    found = main.omissions(list(pool.run_jobs([made("job", run=lambda: told)], 2, 600)), ["f"])
+    equal((found["skipped", "no root"], found["deferred", long_forms.REASON], found.total()), (2, 2, 5))
 
 
 def test_the_lists_of_the_runner_name_tests_that_exist(t):
