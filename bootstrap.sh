@@ -19,12 +19,11 @@ usage: ./bootstrap.sh run [OPTION...]   install what is missing, build, and run 
                                         the options are posthornd's (./bootstrap.sh run --help), its data is in ./data
        ./bootstrap.sh demo              the same, but run three nodes with a booking service, a worker and traffic, in a temporary folder
        ./bootstrap.sh test              build, then run the checks, the unit tests and a smoke test on one node and on three
-       ./bootstrap.sh test all          every test; this takes hours
+       ./bootstrap.sh test all          every test; this takes hours. After an interruption, the same command continues
        ./bootstrap.sh test STAGE...     only these stages: checks unit smoke tidy separate released sdk dashboard e2e cluster
-                                        suites upgrades models install package source fuzz asan_system asan tsan. With
-                                        --changed, a stage runs its short form as in CI, and leaves out the parts whose
-                                        inputs are the same as when it last passed.
-                                        `system` stands for dashboard, e2e, cluster and suites
+                                        suites java upgrades models install package source fuzz asan_system asan tsan.
+                                        `system` stands for dashboard, e2e, cluster and suites.
+                                        --short runs their short forms, as CI does; --install-only installs what they need
        ./bootstrap.sh package [SUITE]   Debian packages, RPMs, a portable archive, npm packages, wheels and Compose files, in
                                         packages/. SUITE is bookworm or trixie (this system's), for a build in a chroot; or
                                         `here`, for a build on this system. See docs/installing.md
@@ -32,6 +31,7 @@ usage: ./bootstrap.sh run [OPTION...]   install what is missing, build, and run 
        ./bootstrap.sh --help            this text
 
 Environment: BUILD_DIR (build)   FUZZ_SECONDS (20, for each fuzzer)   JOBS (by CPU cores and memory)
+             TEST_SEED (1; random for `test all`)
 TEXT
 }
 
@@ -74,24 +74,25 @@ list_test_packages() {
   if wants checks; then packages+=(clang-format shellcheck pylint mypy doxygen mkdocs mkdocs-material); fi
   if wants tidy; then packages+=(clang-tidy); fi
   if wants fuzz asan_system asan tsan; then packages+=(libclang-rt-dev); fi
-  if wants package; then packages+=(debootstrap iproute2 lintian procps python3-pytest python3-websockets python3-yaml); fi
+  if wants package; then packages+=(curl debootstrap iproute2 lintian procps python3-yaml rpm); fi
   # pylint, too, reads pika.
-  if wants checks smoke install package dashboard suites || wants_clients; then packages+=(amqp-tools python3-pika); fi
+  if wants checks smoke install package dashboard suites java || wants_clients; then packages+=(amqp-tools python3-pika); fi
   if wants checks || wants_clients; then packages+=(python3-paho-mqtt python3-stomp python3-websocket python3-kafka python3-confluent-kafka); fi
   if wants checks dashboard || wants_clients; then packages+=(python3-qpid-proton python3-zmq); fi
   if wants dashboard || wants_clients; then packages+=(kcat python3-crc32c python3-lz4 python3-snappy python3-zstandard slapd ldap-utils); fi
   if wants dashboard; then packages+=(python3-websockets); fi
   if wants install; then packages+=(curl); fi
-  if wants sdk || wants_clients; then packages+=(python3-build python3-pytest python3-setuptools python3-venv python3-websockets python3-wheel); fi
+  if wants sdk package || wants_clients; then packages+=(python3-build python3-pytest python3-setuptools python3-venv python3-websockets python3-wheel); fi
   if wants suites || wants_clients; then packages+=(python3-celery python3-kombu python3-gevent python3-tornado); fi
   # A system that has Java, Go, Chromium or Node.js from elsewhere keeps them: those packages and Debian's exclude each other.
   if wants_clients; then
     packages+=(btrfs-progs fish iproute2 librdkafka-dev mosquitto-clients nftables prometheus python3-prometheus-client zsh)
     packages+=(amqp-specs libjeromq-java libsasl2-modules librabbitmq-client-java golang-github-rabbitmq-amqp091-go-dev ruby-bunny php-amqplib php-cli)
     packages+=(curl dnsmasq-base etcd-client etcd-server haproxy keepalived libnginx-mod-stream nginx python3-kubernetes python3-yaml)
-    command -v javac >/dev/null || packages+=(default-jdk-headless)
     command -v go >/dev/null || packages+=(golang-go)
   fi
+  if wants java || wants_clients; then command -v javac >/dev/null || packages+=(default-jdk-headless); fi
+  if wants java; then command -v mvn >/dev/null || packages+=(maven); fi
   if wants dashboard; then command -v chromium >/dev/null || packages+=(chromium); fi
   if wants sdk dashboard suites install package || wants_clients; then
     command -v node >/dev/null || packages+=(nodejs)
@@ -152,6 +153,7 @@ check_foreign_system() {
     if wants sdk dashboard suites || wants_clients; then tools+=(node npm); fi
     if wants_clients; then tools+=(mosquitto_pub) modules+=(paho.mqtt stomp websocket kafka confluent_kafka proton zmq); fi
     if wants dashboard || wants_clients; then tools+=(kcat) modules+=(crc32c lz4 snappy zstandard); fi
+    if wants java; then tools+=(javac mvn) modules+=(pika); fi
     if wants suites; then modules+=(celery kombu gevent tornado); fi
     for tool in "${tools[@]}"; do
       command -v "$tool" >/dev/null || missing+=("$tool")
@@ -405,6 +407,9 @@ install_tshark() {
   chmod +x "$prefix/tshark"
 }
 
+# Prints the interpreter that imports the modules from apt. The first python3 on the PATH may be another one, such as pyenv's.
+system_python() { if [[ $debian == yes ]]; then echo /usr/bin/python3; else echo python3; fi; }
+
 os_release() {
   # shellcheck disable=SC1091
   (. /etc/os-release 2>/dev/null || true; printf '%s' "${!1:-unknown}")
@@ -546,7 +551,7 @@ case ${1:-} in
     shift
     prepare demo
     build_product cli/posthorn examples/demo/demo_node examples/demo/demo_traffic
-    exec python3 examples/demo/run.py --build "$build_dir" "$@"
+    exec "$(system_python)" examples/demo/run.py --build "$build_dir" "$@"
     ;;
   test)
     shift
@@ -554,7 +559,7 @@ case ${1:-} in
     . tests/stages.sh
     choose_stages "$@"
     prepare test
-    run_stages
+    if ! only_installs; then run_stages; fi
     ;;
   package)
     shift

@@ -50,7 +50,7 @@ if is_unity
   # Files that are compiled as one see each other's names, which shadow nothing. clang-tidy looks at each file alone.
   add_project_arguments('-Wno-shadow', language: 'cpp')
 else
-  # CI compiles only changed files alone, so it misses a name in an unchanged file that a changed header now shadows.
+  # CI lints only changed files, so it misses a name in an unchanged file that a changed header now shadows.
   add_project_arguments('-Wno-error=shadow', language: 'cpp')
 endif
 if cpp.get_id() == 'gcc'

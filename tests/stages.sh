@@ -4,13 +4,13 @@
 # A stage is a function `stage_NAME` in tests/stages/. It prints what it does and calls `count`, `check`, `omit` or `skip` as
 # often as it likes. A stage that ends with an error without having counted a failure, or that counts nothing, is one failure.
 
+: "${build_dir:?}"  # from bootstrap.sh
+
 readonly default_stages=(checks unit smoke)
-readonly all_stages=(checks unit smoke tidy separate released sdk dashboard e2e cluster suites upgrades models install package source fuzz
-  asan_system asan tsan)
+readonly all_stages=(checks unit smoke tidy separate released sdk dashboard e2e cluster suites java upgrades models install package source
+  fuzz asan_system asan tsan)
 # These use the normal build.
-readonly built_stages=(unit smoke tidy released sdk dashboard system upgrades models install asan_system)
-# CI selects work by what changed since these last passed.
-readonly recorded_stages=(tidy separate system upgrades models install package source fuzz asan_system asan tsan)
+readonly built_stages=(unit smoke tidy released sdk dashboard system java upgrades models install asan_system)
 
 # Python leaves no __pycache__ in the tree, where a new folder would make Meson configure again.
 export PYTHONDONTWRITEBYTECODE=1
@@ -33,23 +33,22 @@ export PYTHONDONTWRITEBYTECODE=1
 . tests/stages/sdk.sh
 # shellcheck source=tests/stages/system.sh
 . tests/stages/system.sh
+# shellcheck source=tests/stages/java.sh
+. tests/stages/java.sh
 # shellcheck source=tests/stages/upgrades.sh
 . tests/stages/upgrades.sh
 
 # count PASSED FAILED
 count() { echo "$1 $2" >>"$counts"; }
 
-# omit skipped|deferred COUNT REASON: lists tests in the summary that did not run. The stage can still be recorded as passed.
+# omit skipped|deferred COUNT REASON: lists tests in the summary that did not run.
 omit() { add_omission "$summary" "$step" "$@"; }
 
-# incomplete: no pass of the stage is recorded, although nothing failed.
-incomplete() { echo '0 0 incomplete' >>"$counts"; }
-
-# skip REASON: the stage cannot do a part of its work.
+# skip REASON: the stage cannot do a part of its work. A continued run repeats such a stage.
 skip() {
   echo "skipped: $1"
   omit skipped 1 "$1"
-  incomplete
+  echo '0 0 incomplete' >>"$counts"
 }
 
 # check TEXT COMMAND...: one thing that passes or fails.
@@ -80,23 +79,21 @@ wants() {
 # Whether a chosen stage runs end-to-end tests, which need all of their clients.
 wants_clients() { wants e2e cluster upgrades asan_system; }
 
-# has_run STAGE: whether it is in the summary of this run.
-has_run() { grep -qs "^$1 " "$summary"; }
+# Whether the stages run their short forms, as in CI.
+is_short() { [[ $short_option == yes ]]; }
 
-plan() { python3 tests/checks/plan.py "$@"; }
+only_installs() { [[ $install_option == yes ]]; }
 
-# Whether --changed was given: a stage then leaves out the parts whose inputs are the same as when it last passed.
-only_changed() { [[ $changed_option == yes ]]; }
-
-# choose_stages [--changed] [STAGE...]: sets `stages`, in the order in which they run.
+# choose_stages [OPTION...] [STAGE...]: sets `stages`, in the order in which they run, and the `seed` of their random choices.
 choose_stages() {
   local word
   local -a named=()
-  changed_option=no
+  short_option=no install_option=no runs_all=no seed=${TEST_SEED:-1}
   for word in "$@"; do
     case $word in
-      --changed) changed_option=yes ;;
-      all) named+=("${all_stages[@]}") ;;
+      --short) short_option=yes ;;
+      --install-only) install_option=yes ;;
+      all) named+=("${all_stages[@]}") runs_all=yes seed=${TEST_SEED:-$((RANDOM << 15 | RANDOM))} ;;
       system) named+=(dashboard e2e cluster suites) ;;
       *)
         is_among "$word" "${all_stages[@]}" || fail "there is no stage '$word'; there are: ${all_stages[*]}, system and all."
@@ -104,6 +101,7 @@ choose_stages() {
         ;;
     esac
   done
+  [[ $seed =~ ^(0|[1-9][0-9]{0,9})$ && $seed -le 4294967295 ]] || fail "TEST_SEED is '$seed'; give a number from 0 to 4294967295."
   ((${#named[@]} > 0)) || named=("${default_stages[@]}")
   stages=()
   for word in "${all_stages[@]}"; do
@@ -141,23 +139,43 @@ run_step() {
 
 is_incomplete() { grep -q incomplete "$counts"; }
 
-# record_pass STEP COMMIT: COMMIT is what the tree was when the run began, and empty if it was not clean.
-record_pass() {
-  [[ -n $2 ]] && is_among "$1" "${recorded_stages[@]}" && ! is_incomplete || return 0
-  [[ $1 != system ]] || { wants dashboard && wants e2e && wants cluster && wants suites; } || return 0
-  plan record "$1" "$2" || say "The pass of $1 could not be recorded"
+# Prints the folder in which `test all` saves the result of each stage that passes. Another tree or other settings get another folder.
+progress_folder() {
+  local digest
+  digest=$(python3 tests/checks/history.py --digest "$short_option" "${TEST_SEED:-}" "${FUZZ_SECONDS:-}" "${CXX:-}") || return 1
+  echo "$build_dir-progress/$digest"
+}
+
+# save_progress FOLDER STEP: the step has passed. The build is never saved, because its directory may be deleted.
+save_progress() {
+  if [[ $2 == build ]] || is_incomplete; then return 0; fi
+  if [[ $(progress_folder) != "$1" ]]; then
+    say "The tree has changed during this run, so the result of $2 is not saved"
+    return 0
+  fi
+  mkdir -p "$1"
+  lines_to_reuse "$summary" "$2" "$(date -u '+%F %R UTC'), seed $seed" >"$1/new"
+  mv "$1/new" "$1/$2"
 }
 
 # With TEST_SUMMARY, the results are added to that file, and the caller prints them.
 run_stages() {
-  local step started passed failed commit summary is_built=yes status=0
+  local step started passed failed summary progress='' is_built=yes status=0
   local -a steps
   read -ra steps < <(list_steps)
-  commit=$(plan clean) || commit=''
+  if [[ $runs_all == yes ]]; then
+    progress=$(progress_folder)
+    say "TEST_SEED=$seed. After an interruption, the same command continues this run. To start again, delete $progress"
+  fi
   counts=$(mktemp "${TMPDIR:-/tmp}/posthorn-counts.XXXXXX")
   summary=${TEST_SUMMARY:-$counts.summary}
   unset TEST_SUMMARY
   for step in "${steps[@]}"; do
+    if [[ -n $progress && -s $progress/$step ]]; then
+      say "Stage $step has already passed on this tree; its result is reused"
+      cat "$progress/$step" >>"$summary"
+      continue
+    fi
     if [[ $is_built == no ]] && is_among "$step" "${built_stages[@]}"; then
       say "Stage $step cannot run, because the build failed"
       add_to_summary "$summary" "$step" 0 1 0
@@ -168,13 +186,18 @@ run_stages() {
     run_step "$step"
     add_to_summary "$summary" "$step" "$passed" "$failed" $((SECONDS - started))
     say "Stage $step took $((SECONDS - started)) s; failures: $failed"
-    if ((failed == 0)); then record_pass "$step" "$commit"; else status=1; fi
-    if [[ $step == build ]] && ((failed > 0)); then is_built=no; fi
+    if ((failed > 0)); then
+      status=1
+      [[ $step != build ]] || is_built=no
+    elif [[ -n $progress ]]; then
+      save_progress "$progress" "$step"
+    fi
   done
   if [[ $summary == "$counts.summary" ]]; then
     say Summary
     print_summary "$summary" || true
   fi
+  if [[ -n $progress ]] && ((status == 0)); then rm -rf "$progress"; fi
   rm -f "$counts" "$counts.summary"
   return "$status"
 }

@@ -1,11 +1,13 @@
 #!/usr/bin/env python3
 """What the checks ask git: which files exist, where they came from, and which ones the linters skip.
 
-usage: history.py PATTERN...     lists the files that match and that the linters check, such as '*.py'
+usage: history.py PATTERN...                lists the files that match and that the linters check, such as '*.py'
+       history.py --digest [SETTING...]     prints a digest of the working tree and the settings
        history.py --self-test
 """
 import contextlib
 import fnmatch
+import hashlib
 import os
 import pathlib
 import subprocess
@@ -16,6 +18,8 @@ from collections.abc import Iterator, Sequence
 ROOT = pathlib.Path(__file__).resolve().parents[2]
 # The commit that added the linters. They skip the files that existed before it.
 FIRST_LINTED_COMMIT = "e58f8d0"
+# Names the last commit that passed clang-tidy. tidy.py writes it.
+TIDY_BASE = ".ci/tidy-base"
 FIND_RENAMES = ("--find-renames", "-l0")
 
 
@@ -42,7 +46,8 @@ class Repository:
         names = listed.stdout.decode().splitlines()
         if listed.returncode != 0 or not names:
             names = [str(path.relative_to(self.root)) for path in self.root.rglob("*")]
-            names = [name for name in names if not name.startswith(("build", "subprojects/")) and "node_modules/" not in name]
+            names = [name for name in names if not name.startswith(("build", "packages/", "subprojects/"))
+                     and {"build", "dist", "node_modules"}.isdisjoint(name.split("/"))]
         return sorted({name for name in names if (self.root / name).is_file()})
 
     def files_at(self, commit: str | None) -> list[str]:
@@ -61,10 +66,11 @@ class Repository:
             position = end + 1
         return contents
 
-    def changed_paths(self, base: str) -> list[str]:
-        """Every path that differs between the commit and the working tree. A moved file is listed under both names."""
-        tracked = self.git("diff", "--name-only", "--no-renames", base, "--").splitlines()
-        return sorted({*tracked, *self.git("ls-files", "--others", "--exclude-standard").splitlines()})
+    def digest(self, settings: Sequence[str] = ()) -> str:
+        """Covers the name, mode and content of each file, except the one that a test run writes."""
+        files = [(name, (self.root / name).stat().st_mode, hashlib.sha256((self.root / name).read_bytes()).digest())
+                 for name in self.files() if name != TIDY_BASE]
+        return hashlib.sha256(repr((files, *settings)).encode()).hexdigest()[:16]
 
     def origins(self, base: str, head: str | None = None) -> dict[str, str]:
         """Maps each file of `head` that existed at `base` to the path it had there.
@@ -135,11 +141,19 @@ def self_test() -> int:
         first = repository.commit({"new.py": "print('new')\n"})
         repository.commit({"a/old.py": None, "b/moved.py": "print('old')\n"})
         repository.commit({"b/moved.py": "something = 'else'\n", "a/old.py": "another = 'file'\n"})
-        repository.write({"untracked.py": "\n"})
+
+        def changes_digest(files: dict[str, str | None]) -> bool:
+            before = repository.digest()
+            repository.write(files)
+            return repository.digest() != before
+
         return report([
             ("old files, moved and rewritten", repository.unlinted_files(first), {"b/moved.py", "kept.py"}),
             ("without history", repository.unlinted_files("0123abc"), set()),
-            ("changed paths", repository.changed_paths(first), ["a/old.py", "b/moved.py", "untracked.py"]),
+            ("the digest after a new file", changes_digest({"untracked.py": "1"}), True),
+            ("after an edit", changes_digest({"untracked.py": "2"}), True),
+            ("after a move", changes_digest({"untracked.py": None, "untracked.sh": "2"}), True),
+            ("after a pass of clang-tidy", changes_digest({TIDY_BASE: first}), False),
             ("contents", repository.read(first, ["new.py", "kept.py"]), {"new.py": "print('new')\n", "kept.py": "print('kept')\n"}),
         ])
 
@@ -148,6 +162,9 @@ def main() -> int:
     patterns = sys.argv[1:]
     if patterns == ["--self-test"]:
         return self_test()
+    if patterns[:1] == ["--digest"]:
+        print(Repository().digest(patterns[1:]))
+        return 0
     if not patterns or patterns[0].startswith("-"):
         print(__doc__, file=sys.stderr)
         return 2

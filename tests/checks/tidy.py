@@ -4,8 +4,9 @@
 usage: tidy.py [--all | --since COMMIT] BUILD_DIR     BUILD_DIR was built by clang++
        tidy.py --self-test                            planted faults have to be found
 
-A file has changed if code_changes.py says so, by default since the stage `tidy` last passed (.ci/passed). In a file that is older
-than the linters, only findings on changed lines count. A header is read through a source that includes it.
+A file has changed if code_changes.py says so, by default since the commit in .ci/tidy-base. If such a run passes on a clean tree, it
+writes HEAD there. In a file that is older than the linters, only findings on changed lines count. A header is read through a source
+that includes it.
 
 Most of clang-tidy's time goes into the headers of libraries, so the sources of one target are concatenated and read as one. A source
 that seems to shadow a name is then read again alone. Clean results are cached by content, flags and configuration.
@@ -27,8 +28,7 @@ from collections.abc import Callable, Collection, Iterable
 from typing import NamedTuple
 
 from code_changes import SUFFIXES, changed_code
-from history import FIRST_LINTED_COMMIT, ROOT, Repository, report, scratch_repository
-from records import Records
+from history import FIRST_LINTED_COMMIT, ROOT, TIDY_BASE, Repository, report, scratch_repository
 from result_cache import ResultCache
 
 SKIPPED = 77
@@ -201,6 +201,51 @@ def check(repository: Repository, selection: Selection, compiled: dict[str, Comm
     return results
 
 
+def base_commit(repository: Repository) -> str:
+    """The last commit that passed. If HEAD does not contain it, as after a rebase, an earlier version of the file applies."""
+    file = repository.root / TIDY_BASE
+    current = file.read_text(encoding="utf-8") if file.is_file() else ""
+    earlier = repository.git("log", "--patch", "--format=", "--no-color", "--", TIDY_BASE)
+    commits: list[str] = re.findall(r"^\+?([0-9a-f]{12,})$", f"{current}\n{earlier}", re.MULTILINE)
+    return next(filter(repository.is_ancestor, commits), FIRST_LINTED_COMMIT)
+
+
+def clean_commit(repository: Repository) -> str | None:
+    """HEAD, or None if the working tree differs from it in more than the base commit."""
+    return None if repository.git("status", "--porcelain", "--", ".", f":!{TIDY_BASE}") else repository.git("rev-parse", "HEAD")
+
+
+def check_since_base(repository: Repository, passes: Callable[[Selection], bool], max_files: int, show: Callable[[str], None]) -> bool:
+    """Checks the changes since the base commit, and advances that commit if they pass."""
+    base, head = base_commit(repository), clean_commit(repository)
+    selection = select(repository, base, repository.unlinted_files())
+    show(f"the code of {len(selection)} files has changed since {base[:12]}")
+    if len(selection) > max_files:
+        show(f"this run reads at most {max_files} files: run ./bootstrap.sh test tidy on a clean tree, and commit {TIDY_BASE}")
+        return False
+    if not passes(selection):
+        return False
+    if selection and head and head == clean_commit(repository):
+        (repository.root / TIDY_BASE).write_text(f"{head}\n", encoding="utf-8")
+        show(f"{repository.root / TIDY_BASE} now names {head[:12]}; commit that file")
+    return True
+
+
+def base_cases() -> list[tuple[str, object, object]]:
+    with scratch_repository() as repository:
+        def run(passes: bool, max_files: int = 1) -> tuple[bool, str]:
+            return check_since_base(repository, lambda _: passes, max_files, lambda _: None), base_commit(repository)
+
+        first = repository.commit({"a.cpp": "int a = 1;\n"})
+        repository.write({TIDY_BASE: f"{first}\n", "a.cpp": "int a = 2;\n"})
+        uncommitted = run(True)
+        repository.commit({})
+        last = repository.commit({TIDY_BASE: "0123456789ab\n"})
+        return [("a pass with uncommitted changes", uncommitted, (True, first)), ("an unknown base", base_commit(repository), first),
+                ("a failure", run(False), (False, first)), ("too many files", run(True, 0), (False, first)),
+                ("a pass", run(True), (True, last))]
+
+
 def self_test() -> int:
     moved = ("struct text { text(); text(text&&) noexcept; int size(); };\n"
              "int NAME(text a) {\n  text b = std::move(a);\n  return a.size();\n}\n")
@@ -231,7 +276,7 @@ def self_test() -> int:
         first = lines()
         repository.write({"clean.cpp": faulty("spoiled") + '#include "header.hpp"\n'})
         return report([("the first run", first, faults | {path: [] for path in clean}),
-                       ("with cached results", lines(), faults | {"clean.cpp": [6]})])
+                       ("with cached results", lines(), faults | {"clean.cpp": [6]}), *base_cases()])
 
 
 def main() -> int:
@@ -239,6 +284,7 @@ def main() -> int:
     parser.add_argument("build_dir", nargs="?", type=pathlib.Path)
     parser.add_argument("--all", action="store_true", help="all files that are not older than the linters")
     parser.add_argument("--since", metavar="COMMIT")
+    parser.add_argument("--max-files", type=int, default=sys.maxsize, metavar="N", help="fail if more have changed since the base commit")
     parser.add_argument("--self-test", action="store_true")
     options = parser.parse_args()
     if options.self_test:
@@ -256,21 +302,23 @@ def main() -> int:
     if not repository.is_ancestor(FIRST_LINTED_COMMIT):
         print("skipped: without the git history, nothing says which files have changed")
         return SKIPPED
-    unlinted = repository.unlinted_files()
-    if options.all:
-        selection: Selection = {path: None for path in repository.files() if path.endswith(SUFFIXES) and path not in unlinted}
-    else:
-        last_pass = Records(repository).last_passes().get("tidy")
-        since = options.since or (last_pass.commit if last_pass else FIRST_LINTED_COMMIT)
-        selection = select(repository, since, unlinted)
-        print(f"the code of {len(selection)} files has changed since {since[:12]}", flush=True)
     cache = ResultCache("tidy", version[0] + CONFIGURATION.read_text(encoding="utf-8"))
-    results = check(repository, selection, borrowed_commands(selection, compiled) | compiled, cache, print)
-    findings = sorted({each for found in results.values() for each in found})
-    for each in findings:
-        print(f"{each.path}:{each.line}: {each.text}")
-    print(f"{len(results)} files were read, with {len(findings)} findings")
-    return 1 if findings else 0
+
+    def passes(selection: Selection) -> bool:
+        results = check(repository, selection, borrowed_commands(selection, compiled) | compiled, cache, print)
+        findings = sorted({each for found in results.values() for each in found})
+        for each in findings:
+            print(f"{each.path}:{each.line}: {each.text}")
+        print(f"{len(results)} files were read, with {len(findings)} findings")
+        return not findings
+
+    if options.all:
+        is_clean = passes({path: None for path in set(repository.files()) - repository.unlinted_files() if path.endswith(SUFFIXES)})
+    elif options.since:
+        is_clean = passes(select(repository, options.since, repository.unlinted_files()))
+    else:
+        is_clean = check_since_base(repository, passes, options.max_files, print)
+    return 0 if is_clean else 1
 
 
 if __name__ == "__main__":

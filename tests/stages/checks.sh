@@ -28,12 +28,12 @@ stage_checks() {
   check 'the linters can fail' tests/checks/lint.sh --self-test
   check 'old files are recognized after a move' python3 tests/checks/history.py --self-test
   check 'changes to code are told from other changes' python3 tests/checks/code_changes.py --self-test
-  check 'CI chooses its stages by the rules' python3 tests/checks/plan.py --self-test
-  check 'changed files choose the sources to compile alone' python3 tests/checks/separate.py --self-test
   check 'the check of optimized copies can fail' python3 tests/checks/hot_symbols.py --self-test
-  check 'no failure of a stage is lost' tests/stages/self_test.sh
+  check 'no failure of a stage is lost, in CI or in a continued run' tests/stages/self_test.sh
   check 'pages and comments name files that exist' python3 tests/checks/paths.py
   check 'the check of named files can fail' python3 tests/checks/paths.py --self-test
+  check 'no command or dependency asks a registry for our names' python3 tests/checks/registry_names.py
+  check 'the check of these names can fail' python3 tests/checks/registry_names.py --self-test
   check 'includes point down only' python3 tests/checks/includes.py
   check 'the check of includes can fail' python3 tests/checks/includes.py --self-test
   check 'there is one JSON parser, and no search in the text of an error' python3 tests/checks/single_ways.py
@@ -52,11 +52,12 @@ stage_checks() {
 
 stage_tidy() {
   local status=0
-  local -a generated
+  local -a generated options=()
+  if is_short; then options=(--max-files 150); fi
   # The benchmarks are not built by default, and neither are the headers of their schemas.
   mapfile -t generated < <(ninja -C "$build_dir" -t targets all | sed -n 's/^\(.*\.capnp\.h\): .*/\1/p')
   build "$build_dir" "${generated[@]}"
-  python3 tests/checks/tidy.py "$build_dir" || status=$?
+  python3 tests/checks/tidy.py "${options[@]}" "$build_dir" || status=$?
   if ((status == 77)); then
     skip 'this needs clang-tidy 14, a build by clang++ and the git history'
   else
@@ -65,19 +66,14 @@ stage_tidy() {
   fi
 }
 
-# Sets up build-dev with the command in docs/building.md. With --changed, it compiles only the changed sources, and links nothing.
+# Sets up build-dev with the command in docs/building.md.
 stage_separate() {
-  local command all listed
+  local command
   local -a objects
   command=$(grep -m 1 'meson setup build-dev' docs/building.md)
   [[ -f build-dev/build.ninja ]] || quietly bash -c "$command"
   build build-dev build.ninja
-  all=$(python3 tests/checks/separate.py targets build-dev)
-  listed=$all
-  if only_changed; then listed=$(python3 tests/checks/separate.py targets build-dev --changed); fi
-  mapfile -t objects < <(grep . <<<"$listed")
-  omit skipped $(($(wc -l <<<"$all") - ${#objects[@]})) 'sources that have not changed'
-  only_changed || objects+=(all)
-  ((${#objects[@]} > 0)) || objects=(build.ninja)
-  check 'each source compiles on its own' build build-dev -k 0 "${objects[@]}"
+  # The target `all` leaves out the benchmarks.
+  mapfile -t objects < <(ninja -C build-dev -t targets all | sed -n 's/^\(bench\/.*\.cpp\.o\): .*/\1/p')
+  check 'each source compiles on its own' build build-dev -k 0 all "${objects[@]}"
 }

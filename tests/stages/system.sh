@@ -25,7 +25,7 @@ scheduler() {
 # override the programs of the normal build.
 schedule() {
   local tests=$build_dir/tests log=${install_root:?}/scheduler.log status=0 passed failed kind number reason
-  scheduler --prefix "${installed:?}" --times "${POSTHORN_TEST_TIMES:-$build_dir/test-times.tsv}" \
+  scheduler --prefix "${installed:?}" --seed "${seed:?}" --times "${POSTHORN_TEST_TIMES:-$build_dir/test-times.tsv}" \
     --examples "$build_dir/examples" --faulty-node "$build_dir/node/faulty_node" --loader "$tests/e2e/loader" \
     --stored-actors "$tests/stores/stored_actors" --clockshift "$tests/clockshift/clockshift.so" \
     --powercut "$tests/powercut/powercut.so" --powercut-selftest "$tests/powercut/powercut_selftest" "$@" 2>&1 | tee "$log" || status=$?
@@ -33,7 +33,6 @@ schedule() {
   count "$passed" "$failed"
   while read -r number kind reason; do
     omit "${kind%:}" "$number" "$reason"
-    if [[ $reason == 'no time was left'* ]]; then incomplete; fi
   done < <(grep -aE '^[0-9]+ (skipped|deferred): ' "$log")
   while read -r _ reason; do omit FAILED 1 "$reason"; done < <(grep -a -m 20 '^failed: ' "$log")
   return "$status"
@@ -45,7 +44,7 @@ stage_smoke() {
 }
 
 stage_system() {
-  local kind turn smoke_tests name
+  local kind
   local -a kinds=() options=()
   install_tree
   for kind in e2e cluster suites; do
@@ -55,7 +54,7 @@ stage_system() {
     node_modules
     options+=(--node-modules "$build_dir/suites/node_modules")
   fi
-  if wants e2e cluster dashboard && ! has_run sdk; then build_sdk; fi
+  if wants e2e cluster dashboard; then build_sdk; fi
   if wants suites; then options+=(--pika "subprojects/packagecache/$pika_archive"); fi
   if wants dashboard; then
     if has_node_20; then
@@ -66,17 +65,7 @@ stage_system() {
       skip 'the browser tests need Node.js 20 or newer'
     fi
   fi
-  # The smoke tests are also part of e2e and cluster.
-  if has_run smoke; then
-    smoke_tests=$(scheduler smoke --list)
-    for name in $smoke_tests; do options+=(--skip "^$name"); done
-  fi
-  if only_changed; then
-    plan changed system >"$install_root/changed"
-    turn=$(plan turn system)
-    options+=(--short --changed "$install_root/changed" --turn "$turn")
-  fi
-  if [[ -n ${TEST_DEADLINE:-} ]]; then options+=("--budget=$((TEST_DEADLINE - EPOCHSECONDS))"); fi
+  if is_short; then options+=(--short); fi
   if ((${#kinds[@]} > 0)); then schedule "${kinds[@]}" "${options[@]}"; fi
 }
 

@@ -17,17 +17,17 @@ sys.exit(not any(o["name"] == "tests" and o["value"] for o in json.load(open(sys
   build "$build_dir"
 }
 
-# catch2 DIR SUITE [TEST...]: runs unit tests that are built, and counts their test cases.
+# catch2 DIR SUITE: runs unit tests that are built, and counts their test cases.
 catch2() {
   local dir=$1 suite=$2 status=0 passed failed reason
-  shift 2
   local -a wrapper=()
   # ThreadSanitizer does not start where the kernel randomizes too many bits of an address.
   if [[ $suite == concurrency ]] && setarch "$(uname -m)" --addr-no-randomize true 2>/dev/null; then
     wrapper=(setarch "$(uname -m)" --addr-no-randomize)
   fi
   rm -f "$dir"/meson-logs/*.catch2.xml
-  "${wrapper[@]}" meson test -C "$dir" --no-rebuild --print-errorlogs --timeout-multiplier 3 --suite "posthorn:$suite" "$@" || status=$?
+  "${wrapper[@]}" meson test -C "$dir" --no-rebuild --print-errorlogs --timeout-multiplier 3 --suite "posthorn:$suite" \
+    --test-args="--rng-seed ${seed:?}" || status=$?
   {
     read -r passed failed
     count "$passed" "$failed"
@@ -50,33 +50,15 @@ stage_unit() {
 }
 
 stage_models() {
-  check 'mailboxes do what their model does, 100,000 times' "$build_dir/tests/mailbox_test" '[.long]'
+  check 'mailboxes do what their model does, 100,000 times' "$build_dir/tests/mailbox_test" '[.long]' --rng-seed "$seed"
 }
 
-# sanitize STAGE SANITIZER SUITE [BENCHMARK...]: with --changed, builds and runs only the test programs of the layers that changed.
-# The benchmarks are not run, but they have to compile.
+# sanitize STAGE SANITIZER SUITE [BENCHMARK...]: the benchmarks are not run, but they have to compile.
 sanitize() {
-  local stage=$1 sanitizer=$2 suite=$3 dir=$build_dir-$1 changed='' listed name target
-  shift 3
-  local -a programs tests=() targets=()
+  local dir=$build_dir-$1 sanitizer=$2 suite=$3
   configure_sanitizer "$dir" "$sanitizer"
-  if only_changed; then changed=$(plan programs "$stage"); fi
-  read -ra programs <<<"${changed//$'\n'/ }"
-  if ((${#programs[@]} > 0)); then
-    say "Only the test programs of the layers that changed: ${programs[*]}"
-    listed=$(python3 tests/stages/unit_programs.py "$dir" "$suite" "${programs[@]}")
-    while read -r name target; do
-      tests+=("$name")
-      targets+=("$target")
-    done <<<"$listed"
-    listed=$(python3 tests/stages/unit_programs.py "$dir" "$suite")
-    omit skipped $(($(wc -l <<<"$listed") - ${#tests[@]})) 'test programs whose layers have not changed'
-    if is_among actors "${programs[@]}"; then targets+=("$@"); fi
-  else
-    targets=("${suite}_tests" "$@")
-  fi
-  build "$dir" "${targets[@]}"
-  catch2 "$dir" "$suite" "${tests[@]}"
+  build "$dir" "${suite}_tests" "${@:4}"
+  catch2 "$dir" "$suite"
 }
 
 stage_asan() { sanitize asan address unit bench/micro/bench_micro bench/actors/bench_actors; }
