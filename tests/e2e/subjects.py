@@ -9,7 +9,7 @@ NOT_MODULES = (HERE / "run.py", HERE / "interop" / "programs")
 
 def _find_modules():
     found = {}
-    for path in sorted(HERE.rglob("*.py")):
+    for path in [*sorted(HERE.rglob("*.py")), HERE.parent / "java" / "java_clients.py"]:
         if path not in NOT_MODULES and path.parent not in NOT_MODULES and found.setdefault(path.stem, path) != path:
             raise ImportError(f"{path} and {found[path.stem]} have the same name")
     return found

@@ -1,0 +1,55 @@
+package clients;
+
+import static clients.Checks.equal;
+
+import java.util.HashMap;
+import org.apache.kafka.clients.producer.ProducerRecord;
+
+/** An idempotent and a transactional producer, each with a consumer group. No call may fail. */
+final class KafkaLoad {
+  private static final int PARTITIONS = 3;
+
+  public static void main(String[] arguments) throws Exception {
+    Checks.program(KafkaLoad::run);
+  }
+
+  private static ProducerRecord<String, String> record(String topic, int number) {
+    return new ProducerRecord<>(topic, number % PARTITIONS, null, String.valueOf(number));
+  }
+
+  private static Kafka.Reader readInOrder(String topic, Flow flow) throws Exception {
+    Kafka.createTopic(topic, PARTITIONS);
+    var next = new HashMap<Integer, Integer>();
+    return new Kafka.Reader(topic, record -> {
+      int number = Integer.parseInt(record.value());
+      equal(number, next.getOrDefault(record.partition(), record.partition()));
+      next.put(record.partition(), number + PARTITIONS);
+      flow.onReceived(number);
+    });
+  }
+
+  private static void run() throws Exception {
+    var idempotent = new Flow("idempotent");
+    var transactional = new Flow("transactional");
+    var plainReader = readInOrder("plain", idempotent);
+    var atomicReader = readInOrder("atomic", transactional);
+    try (var plain = Kafka.producer(); var atomic = Kafka.producer("transactional.id=load")) {
+      atomic.initTransactions();
+      idempotent.start(number -> equal(plain.send(record("plain", number)).get().offset(), (long) number / PARTITIONS));
+      transactional.start(number -> {
+        if (number % 4 == 0) {
+          atomic.beginTransaction();
+          atomic.send(record("atomic", number)).get();
+          atomic.abortTransaction();
+        }
+        atomic.beginTransaction();
+        atomic.send(record("atomic", number));
+        atomic.commitTransaction();
+      });
+      idempotent.awaitDeliveries();
+      transactional.awaitDeliveries();
+    }
+    plainReader.finish();
+    atomicReader.finish();
+  }
+}
