@@ -13,9 +13,10 @@ from runner import browser, long_forms, needs, sanitized, times
 from runner.job import job, report
 
 DEFAULT_KINDS = ("smoke", "e2e", "cluster", "suites", "browser")
-KINDS = (*DEFAULT_KINDS, "upgrades")
+KINDS = (*DEFAULT_KINDS, "upgrades", "java")
 MODES = ("across", "replicated")
 SMOKE = ("clients", "cluster_clients")  # Modules.
+JAVA = "java_clients"  # This module belongs to no other kind.
 # The kind `cluster` repeats tests of one node on several.
 ACROSS_NEVER, ACROSS_MESSAGES = ("pressure.",), 1_000_000
 REPLICATED = ("behaviours_consuming.", "behaviours_expiry", "quorum_timing.", "deliveries.", "streams.")
@@ -55,7 +56,10 @@ def _names_of(kind: str, options: argparse.Namespace, mode: str) -> list[str]:
         return [f"{mode}:{name}" if mode else name for name in options.suite or one_suite.SUITES]
     if kind == "upgrades":
         return [] if mode or options.peer else _tests(wanted=older_release.is_used_by)
-    tests = _tests(wanted=lambda test: bool(options.older_node) or not older_release.is_required_by(test))
+    if kind == "java":
+        return [] if mode or options.peer else _tests([JAVA])
+    tests = _tests([each for each in subjects.MODULES if each != JAVA],
+                   lambda test: bool(options.older_node) or not older_release.is_required_by(test))
     names = _tests(SMOKE) if kind == "smoke" else [name for name in tests if name.startswith("cluster_") == (kind == "cluster")]
     if mode:
         return _in_mode(mode, names)

@@ -26,6 +26,7 @@ def _add_programs(add) -> None:
     add("--stored-actors", metavar="PATH", help="the program built from tests/stores/actors.cpp")
     add("--shop", metavar="PATH", help="dashboard_shop, for the browser tests")
     add("--node-modules", metavar="DIR", help="what npm installed from tests/suites/node/package-lock.json")
+    add("--java", metavar="DIR", help="the classes and libraries that the stage java has built")
     add("--pika", metavar="ARCHIVE", help="the sources of pika, with its acceptance tests")
     add("--loader", metavar="PATH", help="the load driver (compiled if not given)")
     add("--powercut", metavar="PATH", help="the power cut layer (compiled if not given)")
@@ -60,7 +61,7 @@ def _add_form(add) -> None:
 
 def _parser() -> argparse.ArgumentParser:
     parser = argparse.ArgumentParser(description="Runs tests against an installed Posthorn. See tests/runner/README.md.")
-    parser.add_argument("what", nargs="*", metavar="KIND|NAME", help="smoke, e2e, cluster, suites, browser (default: these), upgrades, or names")
+    parser.add_argument("what", nargs="*", metavar="KIND|NAME", help="smoke, e2e, cluster, suites, browser (default: these), upgrades, java, or names")
     _add_programs(parser.add_argument_group("programs").add_argument)
     _add_selection(parser.add_argument_group("which tests run").add_argument)
     _add_form(parser.add_argument_group("how they run").add_argument)
