@@ -7,13 +7,13 @@ License: BSD-3-Clause AND LGPL-3.0-only WITH LGPL-3.0-linking-exception
 %global debug_package %{nil}
 %global __os_install_post %{nil}
 
-Requires: tzdata
+Requires: ca-certificates, tzdata
 %description
 RabbitMQ's clients speak to it as they are: a publish that was confirmed is on disk, and comes back after a crash.
 
 %package libs
 Summary: Actors with durable mailboxes and supervisors
-Requires: tzdata
+Requires: ca-certificates, tzdata
 %description libs
 The C++ library that the message broker Posthorn is built of.
 

@@ -1,14 +1,14 @@
 # shellcheck shell=bash
 # Small Debian systems in folders, to build and to try packages in. The caller brings as_root, mirror, say and fail.
 
-# new_root SUITE DIR: makes one, unless it is there.
+# new_root SUITE DIR: makes one, unless it is there. It adds no package, because that would hide a missing dependency.
 new_root() {
   local suite=$1 root=$2
   [[ -x $root/bin/bash ]] && return 0
   say "Making a small Debian ($suite)"
   as_root rm -rf "$root.new"
   mkdir -p "$(dirname "$root")"
-  as_root debootstrap --variant=minbase --include=ca-certificates "$suite" "$root.new" "$(mirror)" >"$root.log" 2>&1 </dev/null ||
+  as_root debootstrap --variant=minbase "$suite" "$root.new" "$(mirror)" >"$root.log" 2>&1 </dev/null ||
     { tail -n 5 "$root.log" >&2; fail "debootstrap could not make a root for $suite."; }
   as_root mv "$root.new" "$root"
 }

@@ -23,6 +23,7 @@ TREE = os.path.dirname(os.path.dirname(HERE))
 DATA = "/var/lib/posthorn"
 PUBLISHED = 100
 BROKER = ("--url", "amqp://127.0.0.1")
+SYSTEM_DATA = {"ca-certificates": "/etc/ssl/certs/ca-certificates.crt", "tzdata": "/usr/share/zoneinfo/Europe/Berlin"}
 
 
 class Root:
@@ -128,6 +129,21 @@ def test_removal(root):
     assert not left, f"left behind: {left}"
 
 
+def require_system_data(root: Root, user: str) -> None:
+    for package, file in SYSTEM_DATA.items():
+        # The system may have had the package already. dpkg keeps it only if another package depends on it.
+        root.run("dpkg", "--purge", package, check=False)
+        assert root.run("grep", "-q", ".", file, user=user, check=False).returncode == 0, f"the image lacks {file} of {package}"
+
+
+def test_dependencies(newer: str) -> None:
+    deb, rpm = ("dpkg-deb", "--showformat=${Depends}", "--show"), ("rpm", "--query", "--requires", "--package")
+    for command, pattern in ((deb, "posthorn_*.deb"), (deb, "libposthorn0_*.deb"), (rpm, "posthorn-[0-9]*.rpm"), (rpm, "posthorn-libs-*.rpm")):
+        [path] = glob.glob(os.path.join(newer, pattern))
+        missing = SYSTEM_DATA.keys() - re.split(r"[,\s]+", subprocess.check_output([*command, path], text=True))
+        assert not missing, f"{path} does not depend on {missing}"
+
+
 def test_container(root, newer):
     """The last stage of the file, step by step. There is no container engine here."""
     with open(os.path.join(TREE, "deploy/Containerfile"), encoding="utf-8") as file:
@@ -142,6 +158,7 @@ def test_container(root, newer):
         elif word == "RUN":
             # What apt would fetch is there since the first test.
             root.run("sh", "-c", rest.replace("apt-get update && ", ""))
+    require_system_data(root, said["USER"])
     volume = os.stat(root.inner(said["VOLUME"]))
     assert volume.st_uid != 0, "the volume is not the user's"
     assert said["USER"] == f"{volume.st_uid}:{volume.st_gid}", "USER is not the volume's owner, in numbers"
@@ -159,6 +176,7 @@ def main():
     test_upgrade(root, newer)
     test_removal(root)
     test_container(root, newer)
+    test_dependencies(newer)
     return 0
 
 

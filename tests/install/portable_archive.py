@@ -45,7 +45,7 @@ def test_the_dashboard():
 
 
 def test_the_ca_bundle_of_another_distribution(root, certificate):
-    root.run("rm", "-r", "/usr/lib/ssl", "/etc/ssl")
+    root.run("rm", "-rf", "/usr/lib/ssl", "/etc/ssl")
     command = ("posthorn", "--url", f"https://{HTTPS}", "queues", "list")
     rejected = root.run(*command, user=USER, check=False)
     assert rejected.returncode != 0 and "certificate" in rejected.stderr, rejected
@@ -74,8 +74,9 @@ def main(path, packages):
         folder = f"{home}/{archive.name.removesuffix('.tar.gz')}"
         root.run("ln", "-s", f"{folder}/bin/posthorn", f"{folder}/bin/posthornd", "/usr/bin")
         certificate, key = f"{home}/node.pem", f"{home}/node.key"
-        root.run("openssl", "req", "-x509", "-newkey", "ed25519", "-noenc", "-subj", "/CN=node", "-addext", "subjectAltName=IP:127.0.0.1",
-                 "-out", certificate, "-keyout", key, user=USER)
+        subprocess.run(["openssl", "req", "-x509", "-newkey", "ed25519", "-noenc", "-subj", "/CN=node", "-addext", "subjectAltName=IP:127.0.0.1",
+                        "-out", root.inner(certificate), "-keyout", root.inner(key)], capture_output=True, check=True)
+        root.run("chown", USER, certificate, key)
         node = ["env", "-i", f"POSTHORN_TLS_CERTIFICATE={certificate}", f"POSTHORN_TLS_KEY={key}", f"POSTHORN_HTTP_TLS_LISTEN={HTTPS}",
                 "posthornd", "--config", f"{folder}/etc/posthorn.toml", "--data-dir", f"{home}/data"]
         with root.node(node, USER):
