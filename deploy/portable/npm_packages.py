@@ -1,4 +1,7 @@
-"""Makes the npm package of the SDK, and the platform package in which sdk/typescript/src/binaries.ts finds the programs."""
+"""Makes the npm package of the SDK, and the platform package in which sdk/typescript/src/binaries.ts finds the programs.
+
+Neither depends on the other, because npm would ask a registry for that name.
+"""
 import json
 import shutil
 from pathlib import Path
@@ -23,8 +26,6 @@ def pack_sdk(scratch: Path, output: Path) -> None:
         shutil.copy(SDK / name, folder)
     manifest = json.loads((SDK / "package.json").read_bytes())
     del manifest["scripts"], manifest["devDependencies"]
-    # The source tree lacks this dependency, so that `npm ci` never asks a registry for it.
-    manifest["optionalDependencies"] = {PLATFORM_PACKAGE: manifest["version"]}
     (folder / manifest["bin"]["posthorn"]).chmod(0o755)
     pack(folder, manifest, output)
 

@@ -3,7 +3,7 @@
 
 usage: compose.py ROOT PACKAGES_DIR     as root
 
-ROOT is a Debian system with python3, python3-venv and python3-websockets. It stays unchanged.
+ROOT is a Debian system with ca-certificates, python3, python3-venv, python3-websockets and tzdata. It stays unchanged.
 PACKAGES_DIR contains the archive and the wheel.
 
 The test moves into namespaces of its own, so no process, mount or network outlives it. Each service runs as PID 1,
@@ -198,7 +198,7 @@ def main():
         sys.exit(__doc__)
     root, packages = (Path(each).resolve() for each in sys.argv[1:])
     only_file(root, "usr/bin/python3")
-    files = [only_file(packages, pattern) for pattern in ("posthorn-*-linux-*.tar.gz", "posthorn-*-py3-none-any.whl")]
+    files = [only_file(packages, pattern) for pattern in ("posthorn-*-linux-*.tar.gz", "posthorn_sdk-*-py3-none-any.whl")]
     with tempfile.TemporaryDirectory(prefix="posthorn-compose.") as scratch:
         return subprocess.run(["unshare", "--mount", "--net", "--pid", "--fork", "--kill-child", "--mount-proc", sys.executable, "-uB",
                                __file__, "--inside", root, *files, scratch], env={"PATH": PATH}, check=False).returncode

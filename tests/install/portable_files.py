@@ -46,6 +46,13 @@ def install_hooks(files):
     return [*json.loads(files.get("package.json", "{}")).get("scripts", ()), *(name for name in files if name.endswith((".gyp", ".pth")))]
 
 
+def dependencies_on_our_names(files: dict[str, bytes]) -> list[str]:
+    manifest = json.loads(files.get("package.json", b"{}"))
+    names = [name for field, value in manifest.items() if "dependencies" in field.lower() for name in value]
+    names += re.findall(r"(?m)^Requires-Dist: (.*)", files.get("METADATA", b"").decode())
+    return [name for name in names if "posthorn" in name.lower()]
+
+
 def require_none(find, files, *faults):
     assert not find(files), f"{find.__name__}: {find(files)}"
     for fault in faults:
@@ -55,7 +62,8 @@ def require_none(find, files, *faults):
 def main(folder):
     packages = {file.name: file.read_bytes() for file in pathlib.Path(folder).iterdir()}
     archive, compose, npm, npm_server, wheel, wheel_server = (unpack(packages, pattern) for pattern in (
-        "*-linux-*.tar.gz", "*-compose.tar.gz", "posthorn-[0-9]*.tgz", "posthorn-linux-*.tgz", "posthorn-*.whl", "*-manylinux_2_*.whl"))
+        "*-linux-*.tar.gz", "*-compose.tar.gz", "posthorn-[0-9]*.tgz", "posthorn-linux-*.tgz", "posthorn_sdk-*.whl", "*-manylinux_2_*.whl"))
+    compatibility = unpack(packages, "posthorn-*.whl")
 
     def differences_from_archive(files):
         return [name for name in archive if name.startswith(("bin/", "lib/", "licenses/")) and files.get(name) != archive[name]]
@@ -64,12 +72,13 @@ def main(folder):
     require_none(missing_licences, archive, {"lib/libnew.so": b""}, {"licenses/raft.txt": b""}, {"licenses/common-licenses/LGPL-3": b""})
     for files in (npm_server, wheel_server):
         require_none(differences_from_archive, files, {"bin/posthornd": b""})
-    for files in (npm, npm_server, wheel, wheel_server):
+    for files in (npm, npm_server, wheel, wheel_server, compatibility):
+        require_none(dependencies_on_our_names, files, {"METADATA": b"Requires-Dist: posthorn-sdk"},
+                     {"package.json": b'{"peerDependencies": {"@posthorn/linux-x64": "*"}}'})
         require_none(install_hooks, files, {"package.json": b'{"scripts": {"postinstall": "true"}}'}, {"start.pth": b""})
     for files in (compose, npm, wheel):
         assert fnmatch.filter(files, "*LICENSE"), f"there is no licence among {list(files)}"
-    server = json.loads(npm_server["package.json"])
-    assert json.loads(npm["package.json"])["optionalDependencies"] == {server["name"]: server["version"]}
+    assert all(compatibility.get(name) == wheel[name] for name in wheel.keys() - {"METADATA", "RECORD"}), "the SDK's two wheels differ"
 
 
 if __name__ == "__main__":

@@ -50,7 +50,7 @@ def test_the_wheels(root, home):
     print(shell(root, home, "python3 follow.py quickstart-python.md .").splitlines()[-1])
     shell(root, home, "shop-env/bin/pip uninstall --yes posthorn-server")
     require_advice(shell(root, home, "shop-env/bin/python -m posthorn dev shop/app.py", check=False))
-    shell(root, home, "shop-env/bin/pip install 'posthorn[server]'; shop-env/bin/posthornd --version")
+    shell(root, home, "shop-env/bin/pip install ./posthorn_server-*.whl; shop-env/bin/posthornd --version")
 
 
 KINDS = {"archive": (test_the_archive, "installing.md", "*.tar.gz"),

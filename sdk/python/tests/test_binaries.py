@@ -36,4 +36,4 @@ def test_the_error_says_how_to_use_another_node(system: str, monkeypatch: pytest
     with monkeypatch.context() as patch, pytest.raises(FileNotFoundError, match=r"container.*POSTHORN_URL") as error:
         patch.setattr(sys, "platform", system)
         find_binary("posthornd")
-    assert ("posthorn-server" in str(error.value)) == (system == "linux")
+    assert ("posthorn_server-*.whl" in str(error.value)) == (system == "linux")

@@ -8,6 +8,7 @@ import { delimiter, dirname, join, resolve } from 'node:path';
 export type Binary = 'posthornd' | 'posthorn';
 
 const platformPackage = `@posthorn/${process.platform}-${process.arch}`;
+const platformFile = `posthorn-${process.platform}-${process.arch}-*.tgz`;
 
 function isProgram(path: string): boolean {
   try {
@@ -49,7 +50,7 @@ function tryPlatformPackage(): PlatformBuild {
 function notFound(name: Binary, { failure }: PlatformBuild): Error {
   const onLinux = failure
     ? `${platformPackage} does not run on this system (${failure}), so`
-    : `install the package ${platformPackage}, or set POSTHORND to the path of posthornd. If this system has no build,`;
+    : `install the file ${platformFile}, or set POSTHORND to the path of posthornd. If this system has no build,`;
   const advice = process.platform === 'linux' ? onLinux : 'it runs only on Linux, so';
   return new Error(
     `cannot find the native program ${name}: ${advice} start a node in a container or on another host, ` +

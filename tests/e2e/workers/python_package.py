@@ -15,8 +15,10 @@ from subjects import ROOT
 
 PAGE = ROOT / "docs/quickstart-python.md"
 DEBIAN_LIBRARIES = pathlib.Path("/usr/lib/python3/dist-packages")
-# These are the modules of each distribution that the page installs. Those of pytest include its dependencies in Debian 12 and 13.
-MODULES = {"websockets": ("websockets",), "pytest": ("pytest", "_pytest", "py.py", "attr", "iniconfig", "packaging", "pluggy", "pygments")}
+# These are the modules of each distribution that the page or a build from git installs.
+# Those of pytest include its dependencies in Debian 12 and 13.
+MODULES = {"websockets": ("websockets",), "wheel": ("wheel",),
+           "pytest": ("pytest", "_pytest", "py.py", "attr", "iniconfig", "packaging", "pluggy", "pygments")}
 
 
 def build_wheel(t):
@@ -45,16 +47,16 @@ def repack(name, folder):
 def test_the_wheel_is_complete_and_has_our_version(t):
     version = re.search(r"\bversion: '([\d.]+)'", (ROOT / "meson.build").read_text(encoding="utf-8"))[1]
     path = build_wheel(t)
-    equal(path.name, f"posthorn-{version}-py3-none-any.whl")
+    equal(path.name, f"posthorn_sdk-{version}-py3-none-any.whl")
     with zipfile.ZipFile(path) as wheel:
         files = {name for name in wheel.namelist() if ".dist-info/" not in name}
         records = {os.path.basename(name): wheel.read(name).decode() for name in wheel.namelist() if name not in files}
     equal(files, {"posthorn/py.typed", *(str(file.relative_to(SDK / "src")) for file in SDK.glob("src/**/*.py"))})
     equal(records["LICENSE"], (ROOT / "LICENSE").read_text(encoding="utf-8"))
     metadata = email.message_from_string(records["METADATA"])
-    required, optional = metadata.get_all("Requires-Dist")
+    [required] = metadata.get_all("Requires-Dist")
     require(required.startswith("websockets"), required)
-    require(re.fullmatch(rf"posthorn-server\W+{version}\W.*extra == .server.", optional), optional)
+    equal(metadata.get_all("Provides-Extra"), ["server"])
     require(metadata.get_payload().startswith("# posthorn"), "the README is missing")
     require("scripts]" not in records["entry_points.txt"], "a script could hide the native program")
 

@@ -31,7 +31,8 @@ def find_binary(name: Literal["posthornd", "posthorn"]) -> str:
         if _is_program(path) and (name == "posthornd" or not _is_sdk_command(path)):
             return str(path.absolute())
     advice = (
-        "install the wheel posthorn-server, or set POSTHORND to the path of posthornd. If this system has no build,"
+        "install the file posthorn_server-*.whl, or set POSTHORND to the path of posthornd. "
+        "If this system has no build,"
         if sys.platform == "linux"
         else "it runs only on Linux, so"
     )

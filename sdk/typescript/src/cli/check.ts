@@ -40,7 +40,9 @@ async function runProgram(file: string, request: CheckRequest): Promise<number> 
   const used = packageFor(resolve(file));
   // The `serve` of an older package would deploy the code.
   if (used && used !== packageFor(import.meta.url))
-    throw new Error(`'${file}' imports another copy of this package: run \`npx posthorn check\` in its project`);
+    throw new Error(
+      `'${file}' imports another copy of this package: run \`node_modules/.bin/posthorn check\` in its project`,
+    );
   const child = spawn(process.execPath, ['--import', new URL('./register.js', import.meta.url).href, resolve(file)], {
     stdio: 'inherit',
     env: { ...process.env, [checkVariable]: JSON.stringify(request) },
