@@ -2,6 +2,7 @@
 
 #include "base/json_parse.hpp"
 #include "broker/publishing/event_exchange.hpp"
+#include "client/callback_guard.hpp"
 #include "client/light_link.hpp"
 #include "mailbox/message/properties.hpp"
 
@@ -60,7 +61,7 @@ public:
     if (const auto* count = read.get_object().if_contains("restarts"); count != nullptr && count->is_int64())
       event.restarts = static_cast<std::uint64_t>(count->get_int64());
     for (const auto& one : watchers_) {
-      if (one.covers(event.path)) one.tell(event);
+      if (one.covers(event.path)) call_guarded("watch", one.tell, event);
     }
   }
 

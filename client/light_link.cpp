@@ -1,6 +1,7 @@
 #include "client/light_link.hpp"
 
 #include "base/readable_text.hpp"
+#include "client/callback_guard.hpp"
 #include "client/node_rotation.hpp"
 #include "mailbox/message/properties.hpp"
 
@@ -190,7 +191,7 @@ private:
     const auto deliveries = std::exchange(for_subscriber_, {});
     lock.unlock();
     for (const auto& one : deliveries) subscriber_->on_delivery(*one);
-    for (const auto& one : sentences) settings.log(one);
+    for (const auto& one : sentences) call_guarded("log", settings.log, one);
     (void)::poll(ready, 2, static_cast<int>(time.count()));
     eventfd_t count = 0;
     (void)::eventfd_read(wake_, &count);

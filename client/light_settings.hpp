@@ -37,7 +37,7 @@ struct light_settings {
   // The same limit for their total size in bytes. A single message may exceed it.
   std::size_t waiting_size_max = std::size_t{64} << 20;
   // Receives a log line when a node is connected or lost, and when a consumer is interrupted. It runs on the
-  // client's thread, and must not block or throw.
+  // client's thread, and must not block.
   std::function<void(const std::string&)> log{};
   // The name under which the dashboard and `posthorn list connections` show this client.
   std::string name{};

@@ -2,6 +2,7 @@
 
 #include "base/backoff.hpp"
 #include "base/readable_text.hpp"
+#include "client/callback_guard.hpp"
 #include "client/worker_socket.hpp"
 
 #include <poll.h>
@@ -75,11 +76,13 @@ private:
   };
 
   void log(const std::string& text) const {
-    if (settings_.log) return settings_.log(text);
+    if (settings_.log) return call_guarded("log", settings_.log, text);
     (void)std::fputs(("posthorn: " + text + '\n').c_str(), stderr);
   }
 
-  void warn(const std::string& text) const { settings_.warn ? settings_.warn(text) : log(text); }
+  void warn(const std::string& text) const {
+    settings_.warn ? call_guarded("warn", settings_.warn, text) : log(text);
+  }
 
   static void wait_up_to(std::chrono::milliseconds time, const std::function<bool()>& is_over) {
     for (const auto end = clock::now() + time; !is_over() && clock::now() < end;)

@@ -1,5 +1,6 @@
 #include "client/worker_main.hpp"
 
+#include "base/exception_text.hpp"
 #include "base/processors.hpp"
 #include "base/readable_text.hpp"
 #include "client/worker_login.hpp"
@@ -88,11 +89,15 @@ result<void> serve_kinds(const worker_settings& settings,
     if (kind->may_wait || kind->is_activity()) program.handlers.blocking_kinds.insert(kind->name);
   }
   // OpenSSL may raise SIGPIPE. A thread of its own leaves the caller's signal mask alone.
-  const auto without_sigpipe = [&] {
+  const auto without_sigpipe = [&]() -> result<void> {
     sigset_t blocked{};
     ::sigaddset(&blocked, SIGPIPE);
     ::pthread_sigmask(SIG_BLOCK, &blocked, nullptr);
-    return run_worker(settings, program);
+    try {
+      return run_worker(settings, program);
+    } catch (...) {
+      return refused("the worker has failed: " + current_exception_text());
+    }
   };
   return std::async(std::launch::async, without_sigpipe).get();
 }

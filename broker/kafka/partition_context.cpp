@@ -1,6 +1,7 @@
 #include "broker/kafka/partition_context.hpp"
 
 #include "actors/supervisor.hpp"
+#include "base/exception_text.hpp"
 #include "broker/kafka/reader_threads.hpp"
 #include "broker/queues/vhost.hpp"
 
@@ -42,7 +43,7 @@ void partition_context::post_job(std::function<std::function<void()>()> job) {
     try {
       then = work();
     } catch (...) {
-      then = [thrown = std::current_exception()] { std::rethrow_exception(thrown); };
+      then = [why = current_exception_text()] { throw std::runtime_error{why}; };
     }
     on_actor(std::move(then));
   });

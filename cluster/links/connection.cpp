@@ -279,12 +279,12 @@ void connection::lend(direction during, std::size_t plain_size) {
   auto transfer = [self = shared_from_this(), back = socket_.get_executor(),
                    descriptor = socket_.native_handle(), during, plain_size]() mutable {
     transferred done;
-    std::exception_ptr thrown;
+    std::optional<std::string> thrown;
     try {
       done = during == direction::reading ? self->receive_and_decrypt(descriptor)
                                           : self->encrypt_and_send(descriptor, plain_size);
     } catch (...) {
-      thrown = std::current_exception();
+      thrown = current_exception_text();
     }
     boost::asio::post(
         back, [owner = std::move(self), during, done, thrown] { owner->take_back(during, done, thrown); });
@@ -293,11 +293,12 @@ void connection::lend(direction during, std::size_t plain_size) {
   is_lent_ = true;
 }
 
-void connection::take_back(direction during, const transferred& done, const std::exception_ptr& thrown) {
+void connection::take_back(direction during, const transferred& done,
+                           const std::optional<std::string>& thrown) {
   is_lent_ = false;
   if (phase_ == phase::closed) return close();
   guarded(during, [&] {
-    if (thrown) std::rethrow_exception(thrown);
+    if (thrown) throw std::runtime_error{*thrown};
     during == direction::reading ? on_decrypted(done) : on_sent(done);
   });
   if (is_read_deferred_) guarded(direction::reading, [this] { on_readable(); });

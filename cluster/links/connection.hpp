@@ -118,7 +118,7 @@ private:
   void flush();
   void on_sent(const transferred& done);
   void lend(direction during, std::size_t plain_size);
-  void take_back(direction during, const transferred& done, const std::exception_ptr& thrown);
+  void take_back(direction during, const transferred& done, const std::optional<std::string>& thrown);
   // These two may run on a link thread.
   transferred receive_and_decrypt(int descriptor);
   transferred encrypt_and_send(int descriptor, std::size_t plain_size);

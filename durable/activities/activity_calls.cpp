@@ -24,6 +24,21 @@ std::string cancellation_key(std::string_view call = {}) {
   return (actor_entry::map_tag + std::string{"cancelled"} + '\0').append(call);
 }
 
+std::exception_ptr describe_current_exception() {
+  try {
+    throw;
+  } catch (const unreadable_message& thrown) {
+    return std::make_exception_ptr(unreadable_message{thrown.what()});
+  } catch (const permanent_failure& thrown) {
+    return std::make_exception_ptr(permanent_failure{thrown.what()});
+  } catch (const std::exception& thrown) {
+    return std::make_exception_ptr(attempt_failure{thrown.what(), &typeid(thrown)});
+  } catch (...) {
+    return std::make_exception_ptr(
+        attempt_failure{"a handler threw an exception that is not a std::exception", nullptr});
+  }
+}
+
 }  // namespace
 
 std::string name_of_call(const envelope& message) {
@@ -181,7 +196,7 @@ void activity_threads::run(const std::shared_ptr<running_call>& call) {
                                                 message, call->request.at, crashes_->key()}};
     reply = work_.run(*call, message.body(), call->format);
   } catch (...) {
-    failure = std::current_exception();
+    failure = describe_current_exception();
   }
   {
     const std::lock_guard guard{mutex_};

@@ -34,12 +34,22 @@
 #include <mutex>
 #include <optional>
 #include <set>
+#include <stdexcept>
 #include <stop_token>
 #include <string>
 #include <thread>
+#include <typeinfo>
 #include <vector>
 
 namespace posthorn {
+
+// Describes an exception of an activity. The exception itself stays on its thread: KJ aborts if another thread
+// destroys one of its own.
+struct attempt_failure : std::runtime_error {
+  explicit attempt_failure(const std::string& why, const std::type_info* type)
+      : runtime_error{why}, thrown{type} {}
+  const std::type_info* thrown;  // null if it was not a std::exception
+};
 
 class actor_entries;
 class crash_log;

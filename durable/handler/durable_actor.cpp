@@ -157,6 +157,8 @@ message_handler::answer actor_handler::run_turn(request& asked, const actor_kind
     return ended(of(verdict::rejected, e.what()));
   } catch (const run_stopped& e) {
     return ended({.what = verdict::unknown, .why = e.what(), .problem = problem_kind::workflow_stopped});
+  } catch (const attempt_failure& e) {
+    return ended({.what = verdict::failed, .why = e.what(), .thrown = e.thrown});
   } catch (const std::exception& e) {
     return ended({.what = verdict::failed, .why = e.what(), .thrown = kind_->served ? nullptr : &typeid(e)});
   } catch (...) {

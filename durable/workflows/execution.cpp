@@ -4,6 +4,7 @@
 #include "base/readable_text.hpp"
 #include "durable/encoding/known_types.hpp"
 #include "durable/turns/turn.hpp"
+#include "durable/workflows/portable_exceptions.hpp"
 
 #include <algorithm>
 
@@ -65,11 +66,11 @@ void execution::replay(const body& code, std::vector<history_entry> history, std
     const bool is_expected = ends_open_step(entry);
     if (!is_expected && (root_->has_ended() || continuation_)) {
       (void)ending();
-      stop_at_next_entry("ends");
+      stop(mismatch("ends"));
     }
     if (!is_expected) {
       open_.erase(cancel_step_);
-      stop_at_next_entry(open_.empty() ? "waits" : "waits for " + step_in_words(open_.begin()->second->spec));
+      stop(mismatch(open_.empty() ? "waits" : "waits for " + step_in_words(open_.begin()->second->spec)));
     }
     ++next_;
     now_ = entry.at;
@@ -114,25 +115,29 @@ void execution::end_step(std::uint32_t step, step_outcome outcome) {
   run_ready();
 }
 
+void execution::run_next() {
+  const auto next = std::move(ready_.front());
+  ready_.pop_front();
+  // A wait that was withdrawn and resumed may have tasks from before.
+  if (next.of->has_ended() || next.is_start == next.of->has_started_) return;
+  next.of->has_started_ = true;
+  next.is_start ? next.of->start(*this) : next.of->on_part_ended(*this);
+}
+
 void execution::run_ready() {
   is_running_ = true;
-  while (!ready_.empty() && !continuation_ && !root_->has_ended()) {
-    const auto next = std::move(ready_.front());
-    ready_.pop_front();
-    // A wait that was withdrawn and resumed may have tasks from before.
-    if (next.of->has_ended() || next.is_start == next.of->has_started_) continue;
-    next.of->has_started_ = true;
-    next.is_start ? next.of->start(*this) : next.of->on_part_ended(*this);
-    if (!stop_reason_.empty()) throw run_stopped{stop_reason_};
-  }
+  with_portable_exceptions([this] {
+    while (!ready_.empty() && !continuation_ && !root_->has_ended() && !has_stopped()) run_next();
+  });
   is_running_ = false;
+  if (has_stopped()) throw run_stopped{stop_reason_};
   if (cancelled_root_ && open_.empty() && !root_->has_ended())
     stop("its clean-up code awaits a step that the cancellation has withdrawn");
 }
 
 void execution::on_cancel(const std::shared_ptr<const cleanup_code>& code) {
   if (!accepts_steps()) return;
-  if (cancelled_root_) stop("its clean-up code calls `on_cancel`");
+  if (cancelled_root_) return stop_later("its clean-up code calls `on_cancel`");
   std::erase_if(cleanups_, [](const auto& one) { return one.expired(); });
   cleanups_.push_back(code);
   if (cancel_step_ == 0) cancel_step_ = open(std::make_shared<step_wait>(step_spec{step_kind::on_cancel}));
@@ -153,14 +158,14 @@ void execution::start_cleanup(std::string reason) {
 }
 
 void execution::continue_with(value_ptr input) {
-  if (cancelled_root_) stop("its clean-up code calls `continue_as_new`");
-  continuation_ = std::move(input);
+  if (cancelled_root_) stop_later("its clean-up code calls `continue_as_new`");
+  if (!has_stopped()) continuation_ = std::move(input);
 }
 
 void execution::answer(step_wait& update, value_ptr result, std::string refusal) {
   if (!accepts_steps()) return;
   if (std::exchange(update.is_answered_, true))
-    stop("its code answers " + step_in_words(update.spec) + " twice");
+    return stop_later("its code answers " + step_in_words(update.spec) + " twice");
   record({.kind = step_kind::answer,
           .name = update.spec.name,
           .input = std::move(result),
@@ -232,7 +237,7 @@ std::uint32_t execution::open(std::shared_ptr<step_wait> step) {
   if (step->due_at_)
     spec.limit = std::chrono::milliseconds{std::max<std::int64_t>(*step->due_at_ - present_, 1)};
   const auto* const recorded = start_step(spec);
-  if (recorded == nullptr && is_cancellation(next_)) return 0;
+  if (has_stopped() || (recorded == nullptr && is_cancellation(next_))) return 0;
   if (recorded != nullptr) {
     // A later change of the limit must not affect a step whose reminder is already set.
     spec.limit = recorded->spec.limit;
@@ -257,33 +262,43 @@ void execution::close(std::uint32_t step) {
   const auto& entry = history_[next_];
   if (entry.what != history_entry::event::ended || entry.outcome.end != step_end::withdrawn ||
       entry.step != step)
-    stop_at_next_entry("withdraws " + step_in_words(which->spec));
+    stop(mismatch("withdraws " + step_in_words(which->spec)));
   ++next_;
 }
 
 const history_entry* execution::start_step(const step_spec& spec) {
-  if (is_in_run_once_) stop("the function of a `run` step starts another step");
+  const auto stopped = [this](const std::string& why) {
+    stop_later(why);
+    return nullptr;
+  };
+  if (is_in_run_once_) return stopped("the function of a `run` step starts another step");
   if (step_count_ == steps_max)
-    stop("it has " + std::to_string(steps_max) + " steps: use continue_as_new to bound its history");
+    return stopped("it has " + std::to_string(steps_max) +
+                   " steps: use continue_as_new to bound its history");
   seek_start(spec);
   // The run was cancelled before it had recorded this step.
   if (is_cancellation(next_)) return nullptr;
   if (next_ == history_.size()) {
     if (!passed_effects_.empty() && passed_effects_.contains(step_in_words(spec)))
-      stop("its code would repeat " + step_in_words(spec) +
-           ", which its history has behind a version guard that the code lacks");
+      return stopped("its code would repeat " + step_in_words(spec) +
+                     ", which its history has behind a version guard that the code lacks");
     new_entries_.push_back({history_entry::event::started, ++step_count_, present_, spec});
     return nullptr;
   }
   const auto& entry = history_[next_];
-  if (!is_start_of(entry, spec)) stop_at_next_entry("has " + step_in_words(spec));
+  if (!is_start_of(entry, spec)) return stopped(mismatch("has " + step_in_words(spec)));
   ++next_;
   ++step_count_;
   return &entry;
 }
 
 // Frames are also destroyed when the actor falls asleep, and their destructors must not add to the history then.
-bool execution::accepts_steps() const { return is_running_ && !continuation_ && stop_reason_.empty(); }
+bool execution::accepts_steps() {
+  // Only an exception ends a loop that never waits.
+  if (is_running_ && has_stopped() && ++steps_after_stop_ % steps_max == 0 && std::uncaught_exceptions() == 0)
+    throw run_stopped{stop_reason_};
+  return is_running_ && !continuation_ && !has_stopped();
+}
 
 void execution::record(step_spec spec) {
   if (accepts_steps()) start_step(spec);
@@ -295,7 +310,10 @@ value_ptr execution::run_once(std::string_view name, std::uint64_t type,
   step_spec spec{step_kind::run, std::string{name}, std::make_shared<const value>(value{type})};
   seek_start(spec);
   if (is_cancellation(next_)) return make();
-  if (next_ < history_.size() || is_in_run_once_) return start_step(spec)->spec.input;
+  if (next_ < history_.size() || is_in_run_once_) {
+    const auto* const recorded = start_step(spec);
+    return recorded != nullptr ? recorded->spec.input : make();
+  }
   is_in_run_once_ = true;
   try {
     spec.input = make();
@@ -305,12 +323,16 @@ value_ptr execution::run_once(std::string_view name, std::uint64_t type,
          " threw an exception: " + current_exception_text());
   }
   is_in_run_once_ = false;
-  start_step(spec);
+  if (!has_stopped()) start_step(spec);
   return spec.input;
 }
 
-void execution::stop(const std::string& why) {
+void execution::stop_later(const std::string& why) {
   if (stop_reason_.empty()) stop_reason_ = stop_prefix(name_) + why;
+}
+
+void execution::stop(const std::string& why) {
+  stop_later(why);
   throw run_stopped{stop_reason_};
 }
 
@@ -320,14 +342,14 @@ std::string execution::reason_of_exception() const {
   return out.empty() ? "its code threw an exception" : out;
 }
 
-void execution::stop_at_next_entry(const std::string& code_does) {
+std::string execution::mismatch(const std::string& code_does) const {
   const auto& entry = history_[next_];
   const auto step = "step " + std::to_string(entry.step);
   const auto recorded = entry.what == history_entry::event::started
                             ? step_in_words(entry.spec) + " as " + step
                         : entry.outcome.end == step_end::withdrawn ? "the withdrawal of " + step
                                                                    : "the end of " + step;
-  stop("its history has " + recorded + ", where the code " + code_does);
+  return "its history has " + recorded + ", where the code " + code_does;
 }
 
 }  // namespace posthorn::workflows

@@ -72,6 +72,7 @@ public:
   [[nodiscard]] const auto& versions() const noexcept { return versions_; }
 
   // --- for the code ---
+  // Destructors call these, so they do not throw `run_stopped`. The run stops when the code next waits or returns.
 
   [[nodiscard]] const std::string& name() const noexcept { return name_; }
   // The time at which the code was last resumed. It is the same in each replay.
@@ -81,15 +82,18 @@ public:
   // Returns the recorded value, or calls `make` and records its result.
   value_ptr run_once(std::string_view name, std::uint64_t type, const std::function<value_ptr()>& make);
   [[nodiscard]] std::uint32_t version(std::string_view change, std::uint32_t newest);
-  void set_progress(value_ptr progress) { progress_ = std::move(progress); }
+  void set_progress(value_ptr progress) {
+    if (!has_stopped()) progress_ = std::move(progress);
+  }
   void set_attribute(std::string name, std::optional<std::string> text) {
-    attributes_[std::move(name)] = std::move(text);
+    if (!has_stopped()) attributes_[std::move(name)] = std::move(text);
   }
   void continue_with(value_ptr input);
   // Records the answer to the update that the step has read. It has a result or a refusal.
   void answer(step_wait& update, value_ptr result, std::string refusal);
   // The code runs at a cancellation, if it still exists then.
   void on_cancel(const std::shared_ptr<const cleanup_code>& code);
+  void stop_later(const std::string& why);
 
   // --- for the waits ---
 
@@ -111,11 +115,12 @@ private:
   };
 
   void run_ready();
+  void run_next();
   void end_step(std::uint32_t step, step_outcome outcome);
-  // Returns the recorded entry, or null if the step is new.
+  // Returns the recorded entry, or null if the step is new or has stopped the run.
   const history_entry* start_step(const step_spec& spec);
-  [[noreturn]] void stop_at_next_entry(const std::string& code_does);
-  [[nodiscard]] bool accepts_steps() const;
+  [[nodiscard]] std::string mismatch(const std::string& code_does) const;
+  [[nodiscard]] bool accepts_steps();
   void start_cleanup(std::string reason);
   [[nodiscard]] bool is_cancellation(std::size_t at) const {
     return at < history_.size() && history_[at].step == cancel_step_ && history_[at].is_delivery();
@@ -143,6 +148,7 @@ private:
   bool lacks_guard_ = false;
   attribute_changes attributes_;
   std::uint32_t cancel_step_ = 0;
+  std::uint32_t steps_after_stop_ = 0;
   std::vector<std::weak_ptr<const cleanup_code>> cleanups_;
   value_ptr progress_, continuation_;
   std::string stop_reason_;

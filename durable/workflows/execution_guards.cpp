@@ -30,7 +30,7 @@ std::uint32_t execution::version(std::string_view change, std::uint32_t newest) 
   const auto bytes = std::as_bytes(std::span{text});
   const step_spec spec{step_kind::version, std::string{change},
                        std::make_shared<const value>(value{0, {bytes.begin(), bytes.end()}})};
-  seek_start(spec);
+  if (!has_stopped()) seek_start(spec);
   if (next_ < history_.size() && !is_start_of(history_[next_], spec)) return 0;
   const auto* const recorded = accepts_steps() ? start_step(spec) : nullptr;
   number = recorded != nullptr ? version_in(*recorded) : newest;

@@ -89,7 +89,12 @@ result<http::move_status> node_repairs::start(http::move_order order, std::chron
   if (const auto added = add(progress); !added) return added.error();
   const auto started =
       errands_.start([this, progress, claim = std::move(claim), order = std::move(order)]() mutable {
-        const auto outcome = carry_out(order, *progress);
+        result<void> outcome;
+        try {
+          outcome = carry_out(order, *progress);
+        } catch (...) {
+          outcome = refused("an internal error: " + current_exception_text());
+        }
         claim.reset();  // whoever hears of the end may undo it at once
         progress->end(outcome);
       });

@@ -224,8 +224,10 @@ public:
     if constexpr (std::is_arithmetic_v<value>) {
       decltype(+value{}) number{};
       if (const auto read = std::from_chars(text.data(), text.data() + text.size(), number);
-          read.ec != std::errc{} || read.ptr != text.data() + text.size())
-        run_.stop("the recorded value of the step run '" + std::string{name} + "' has another type");
+          read.ec != std::errc{} || read.ptr != text.data() + text.size()) {
+        run_.stop_later("the recorded value of the step run '" + std::string{name} + "' has another type");
+        return static_cast<value>(make());
+      }
       return static_cast<value>(number);
     } else {
       return std::string{text};
