@@ -164,6 +164,9 @@ struct answer_held {
 // Their channel is closed: what they hold goes back.
 struct release_holders {
   std::vector<consumer_id> holders;
+  std::vector<sequence_range>
+      failed{};               // These messages may have caused it. No other counts as a failed delivery.
+  bool is_node_lost = false;  // Only the queue's own node sets this.
 };
 struct purge_queue {
   connection_actor from;

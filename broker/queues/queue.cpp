@@ -475,7 +475,9 @@ private:
   }
 
   void handle(release_holders& message) {
-    for (const auto id : message.holders) release(id);
+    sequence_set failed;
+    for (const auto& range : message.failed) failed.add(range);
+    for (const auto id : message.holders) message.is_node_lost ? release_lost(id) : release(id, failed);
     run();
     remove_if_unused();
   }
@@ -497,14 +499,19 @@ private:
     }
     const auto consumers = peers_.remove(down);
     if (!consumers) return;
-    for (const auto id : *consumers) release(id);
+    for (const auto id : *consumers) release_lost(id);
     run();
     remove_if_unused();
   }
 
-  void release(consumer_id id) {
+  // The consumer has ended without a `release_holders`. Its messages can have caused that only if its code ran in a node.
+  void release_lost(consumer_id id) {
+    release(id, box_.runs_in_node(id) ? sequence_set{{sequence{}, sequence_end}} : sequence_set{});
+  }
+
+  void release(consumer_id id, const sequence_set& failed) {
     noted_.give_back(id, box_);
-    box_.release(id, fx(), blame::yes, node_.now());
+    box_.release(id, failed, fx(), node_.now());
     forget_consumer(id);
     peers_.forget(id);
   }
@@ -602,7 +609,7 @@ private:
 
   void end_link_consumer(consumer_id id) {
     self_->send(peers_.find(id)->of->handle, consumer_cancelled{.consumer = id, .is_browse_end = true});
-    release(id);
+    release(id, {});
   }
 
   // The parcel itself is counted as one message elsewhere.
@@ -757,7 +764,7 @@ private:
     auto& request = holder.as;
     const auto id = request.consumer.id;
     // Its node was cut off, and is back before the queue has heard of the end of its earlier connection.
-    if (peers_.find(id) != nullptr) release(id);
+    if (peers_.find(id) != nullptr) release(id, {});
     if (holder.consumes && !enter(request)) self_->send(request.from, consumer_cancelled{id});
     claim(id, holder.held);
     if (box_.known(id)) peers_.consumer_of(peer_of(request.by, request.from), id);

@@ -338,7 +338,8 @@ bool group_proxy::awaits_split() const {
 }
 
 refusal group_proxy::why_refused(const queue_port& to) const {
-  if (const auto home = only_voter()) return {refusal::kind::not_found, home_is_down(*home, to)};
+  if (const auto home = only_voter())
+    return {.why = refusal::kind::not_found, .text = home_is_down(*home, to), .is_unavailable = true};
   const std::string missing = ticks_without_majority_ != 0 ? "no majority of the replicas" : "no leader";
   return {refusal::kind::resource_error,
           "this node reaches " + missing + " of " + to.described +

@@ -140,6 +140,7 @@ void leader_session::release_all() {
     auto& [port, released] = by_queue[queue->id];
     port = queue;
     released.holders.push_back(id);
+    released.is_node_lost = true;
   }
   for (auto& [id, one] : by_queue) {
     one.first->last_consumer = departure_with(node_, way_.node);

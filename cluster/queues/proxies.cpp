@@ -21,7 +21,8 @@ void proxies::answer_for(queue_port& to, const Request& request) const {
     // A transaction takes `not_found` for a queue that is gone with all that it had.
     const auto why =
         std::is_same_v<Request, await_erased> ? refusal::kind::resource_error : refusal::kind::not_found;
-    caf::anon_send(request.from, reply{request.token, refusal{why, home_is_down(*to.remote_home, to)}});
+    refusal down{.why = why, .text = home_is_down(*to.remote_home, to), .is_unavailable = true};
+    caf::anon_send(request.from, reply{request.token, std::move(down)});
   }
 }
 

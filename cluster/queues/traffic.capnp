@@ -105,6 +105,7 @@ struct Traffic {
     incarnation @22 :UInt64;  # these two count publishes; 0: they are not counted
     heard @23 :UInt64;
     patient @24 :Bool;  # no client waits for this `awaitErased`
+    failed @26 :List(Range);  # the failed deliveries of a `release`; absent before protocol 19, where all count
   }
   struct Arrival {
     message @0 :UInt32;
@@ -147,6 +148,7 @@ struct Traffic {
     link @12 :LinkRequest;  # if it asks for parcels
     grant @13 :MessageGrant;  # if it uses message credit, which needs protocol 10
     sentCount @14 :UInt64;
+    runsInNode @15 :Bool;
   }
   struct LinkRequest {
     link @0 :UInt64;

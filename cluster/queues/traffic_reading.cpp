@@ -108,6 +108,7 @@ private:
     out.consumer.is_answered_by_proxy = r.getAnsweredByProxy();
     out.consumer.browse_from = {r.getBrowseFrom()};
     out.consumer.sent_count = r.getSentCount();
+    out.consumer.runs_in_node = r.getRunsInNode();
     if (r.hasGrant()) out.on_grant(get(r.getGrant()));
     if (auto selector = message_selector::parse(text_of(r.getSelector()))) {
       out.consumer.selector = std::move(*selector);
@@ -139,7 +140,10 @@ private:
       case Call::CANCEL: return cancel_consumer{{}, token, {r.getCancel()}};
       case Call::FETCH:
         return fetch_message{{}, {}, token, {r.getFetch().getHolder()}, r.getFetch().getAcknowledges()};
-      case Call::RELEASE: return release_holders{all<consumer_id>(r.getRelease())};
+      case Call::RELEASE:
+        return release_holders{all<consumer_id>(r.getRelease()),
+                               r.hasFailed() ? all<sequence_range>(r.getFailed())
+                                             : std::vector{sequence_range{{}, sequence_end}}};
       case Call::PURGE: return purge_queue{{}, token};
       case Call::AWAIT_ERASED: return await_erased{{}, token, r.getPatient()};
       case Call::INSPECT: return inspect_queue{{}, token};

@@ -160,6 +160,7 @@ private:
     if (m.consumer.selector) consumer.setSelector(as_data(m.consumer.selector->text()));
     consumer.setBrowseFrom(m.consumer.browse_from.value);
     consumer.setSentCount(m.consumer.sent_count);
+    consumer.setRunsInNode(m.consumer.runs_in_node);
     if (m.consumer.uses_message_credit())
       put(consumer.initGrant(), message_grant{m.consumer.id, m.consumer.sent_max, m.report});
     if (m.reading) put(consumer.initReading(), *m.reading);
@@ -176,7 +177,10 @@ private:
     fetch.setHolder(m.holder.value);
     fetch.setAcknowledges(m.acknowledges);
   }
-  static void put(Call to, const release_holders& m) { put_ids(to.initRelease(size(m.holders)), m.holders); }
+  void put(Call to, const release_holders& m) {
+    put_ids(to.initRelease(size(m.holders)), m.holders);
+    put_all(to.initFailed(size(m.failed)), m.failed);
+  }
   static void put(Call to, const purge_queue&) { to.setPurge(); }
   static void put(Call to, const await_erased& m) {
     to.setPatient(m.is_patient);

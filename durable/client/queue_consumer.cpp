@@ -41,6 +41,10 @@ public:
         parts_{std::move(parts)},
         crashes_{parts_.node->actors->crashes()},
         described_{"a consumer of " + parts_.queue->described} {}
+  // Without this message, the queue would take the end for a crash.
+  ~consumer_shell() { parts_.queue->post(release_holders{{parts_.request.consumer.id}}); }
+  consumer_shell(const consumer_shell&) = delete;
+  consumer_shell& operator=(const consumer_shell&) = delete;
 
   connection_actor::behavior_type make_behavior() {
     return {
@@ -196,6 +200,7 @@ result<std::unique_ptr<queue_consumer>> queue_consumer::start(node_context& node
   request.consumer.id = out->id_;
   request.consumer.prefetch = credit;
   request.consumer.credit = any_size;
+  request.consumer.runs_in_node = true;
   out->actor_->handle = node.system.spawn<connection_actor::stateful_impl<consumer_shell>>(
       consumer_parts{out->queue_, request, std::move(take), started, &node});
   caf::logger::set_current_actor_system(nullptr);  // see client.cpp
@@ -206,7 +211,6 @@ result<std::unique_ptr<queue_consumer>> queue_consumer::start(node_context& node
 }
 
 queue_consumer::~queue_consumer() {
-  // The queue watches the actor, and takes back what it holds.
   if (actor_->handle) caf::anon_send_exit(actor_->handle, caf::exit_reason::user_shutdown);
 }
 

@@ -341,6 +341,7 @@ void session::release(channel& c, std::string_view why) {
 // --- refusing -----------------------------------------------------------------------------------------------------
 
 bool session::refuse(const channel& c, method_id about, const refusal& why) {
+  core_.note_refusal(why);
   const auto code = code_of(why.why);
   if (closes_connection(code)) return connection_.refuse(code, why.text, about);
   return refuse_channel(c.number, code, why.text, about);

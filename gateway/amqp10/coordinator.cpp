@@ -71,7 +71,7 @@ void coordinator::on_commit_ended(std::uint64_t number, const gateway::commit_re
     if (report.has_applied_answers) {
       in->on_committed(work.delivery_ids);
     } else if (report.is != status::unknown) {
-      in->on_rolled_back(work.delivery_ids);
+      in->on_rolled_back(work.delivery_ids, outcome::released);
     }
   }
   if (report.is == status::committed) return then(std::nullopt);
@@ -86,13 +86,17 @@ void coordinator::on_commit_ended(std::uint64_t number, const gateway::commit_re
 }
 
 void coordinator::roll_back(std::uint64_t number) {
-  for (auto& [in, work] : open_.at(number).parts) roll_back(*in, work);
+  auto& ended = open_.at(number);
+  for (auto& [in, work] : ended.parts) {
+    const bool is_excused = !ended.failure.empty() && in->channel().delivered.is_excused();
+    roll_back(*in, work, is_excused ? outcome::released : outcome::returned);
+  }
   open_.erase(number);
 }
 
-void coordinator::roll_back(session& in, part& work) {
+void coordinator::roll_back(session& in, part& work, outcome how) {
   broker_.rollback(work.held, in.channel());
-  in.on_rolled_back(work.delivery_ids);
+  in.on_rolled_back(work.delivery_ids, how);
 }
 
 coordinator::part* coordinator::enlist(std::uint64_t number, session& in) {
@@ -116,7 +120,7 @@ void coordinator::on_ended(session& ended) {
   for (auto& [number, one] : open_) {
     const auto removed = one.parts.extract(&ended);
     if (!removed) continue;
-    roll_back(ended, removed.mapped());
+    roll_back(ended, removed.mapped(), outcome::returned);
     set_rollback_only(number, "a session that took part in it has ended");
   }
 }

@@ -56,7 +56,7 @@ private:
   void commit(std::uint64_t number, session* in, const done_handler& then);
   void on_commit_ended(std::uint64_t number, const gateway::commit_report& report, const done_handler& then);
   void roll_back(std::uint64_t number);
-  void roll_back(session& in, part& work);
+  void roll_back(session& in, part& work, outcome how);
 
   gateway::broker_session& broker_;
   std::map<std::uint64_t, open_transaction> open_, committing_;

@@ -71,6 +71,7 @@ session::session(connection& owner, std::uint16_t number, const begin_frame& giv
 }
 
 void session::begin() {
+  channel_.blames_prefetched = true;  // An orderly end calls `release_prefetched` first.
   broker_.open_channel(channel_);
   connection_.send(number_, begin_frame{number_, outgoing_.next(), incoming_window_size, outgoing_window_size,
                                         handle_max_});

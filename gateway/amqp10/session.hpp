@@ -68,7 +68,7 @@ public:
   // --- session_outcomes.cpp ---
 
   void on_committed(const std::vector<std::uint32_t>& delivery_ids);
-  void on_rolled_back(const std::vector<std::uint32_t>& delivery_ids);
+  void on_rolled_back(const std::vector<std::uint32_t>& delivery_ids, outcome how);
 
 private:
   struct owned_channel : gateway::session_channel {

@@ -99,8 +99,8 @@ void session::on_disposition(const disposition_frame& disposition) {
 void session::requeue_unsettled(const link_endpoint& link) {
   // Messages that were only prefetched must not use up a delivery limit. Qpid JMS releases them only after the detach.
   const auto& out = link.out();
-  const bool is_failure =
-      !out.closes_in_order && (!out.reads_quorum_queue || out.default_outcome == outcome::returned);
+  const bool is_failure = !out.closes_in_order && !channel_.delivered.is_excused() &&
+                          (!out.reads_quorum_queue || out.default_outcome == outcome::returned);
   const auto examined = unsettled_.remove_if([&](std::uint32_t, unsettled_deliveries::entry& one) {
     if (one.handle != link.handle) return false;
     one.is_forgotten = true;
@@ -120,11 +120,11 @@ void session::on_committed(const std::vector<std::uint32_t>& delivery_ids) {
 }
 
 // A delivery that the client has not settled stays with it, and can get another outcome.
-void session::on_rolled_back(const std::vector<std::uint32_t>& delivery_ids) {
-  const auto restore = [this](std::uint32_t, unsettled_deliveries::entry& one) {
+void session::on_rolled_back(const std::vector<std::uint32_t>& delivery_ids, outcome how) {
+  const auto restore = [this, how](std::uint32_t, unsettled_deliveries::entry& one) {
     one.is_enlisted = false;
     // Closing the channel requeues everything, without offering it to this session again.
-    if (one.is_forgotten && !has_ended_) answer(one.tag, outcome::returned);
+    if (one.is_forgotten && !has_ended_) answer(one.tag, how);
     return one.is_forgotten;
   };
   for (const auto id : delivery_ids) unsettled_.remove_if(id, id, restore);

@@ -205,6 +205,7 @@ void broker_session::close_channel(session_channel& c, std::string_view why) {
   for (const auto& h : c.holders) {
     if (h.in_use && h.consuming && !h.takes_replies()) announce_departure(c, h, why);
   }
+  if (a.is_told_blocked || a.awaits_grantable) excuse_deliveries();
   abandon_commits(c);
   if (c.published.last() != 0) node_.figures.publishers.fetch_sub(1, std::memory_order_relaxed);
   if (c.replies) stop_replies(c);
@@ -214,6 +215,22 @@ void broker_session::close_channel(session_channel& c, std::string_view why) {
   c.rejections.clear();
   c.reported = c.confirm_base = 0;
   std::erase(a.channels, &c);
+}
+
+void broker_session::excuse_deliveries() {
+  if (!active_) return;
+  for (auto* c : active_->channels) c->delivered.excuse();
+}
+
+void broker_session::note_refusal(const refusal& why) {
+  if (why.is_unavailable || why.why == refusal::kind::resource_error ||
+      why.why == refusal::kind::internal_error)
+    excuse_deliveries();
+}
+
+void broker_session::blame_prefetched() {
+  if (!active_) return;
+  for (auto* c : active_->channels) c->blames_prefetched = true;
 }
 
 // --- events -------------------------------------------------------------------------------------------------------

@@ -161,6 +161,12 @@ public:
   void open_channel(session_channel& c);
   // Ends its consumers and requeues what they hold.
   void close_channel(session_channel& c, std::string_view why);
+  // The node has failed the client's work. If the client gives up now, its deliveries do not count as failed.
+  void excuse_deliveries();
+  // The same, if the refusal says that something is unavailable.
+  void note_refusal(const refusal& why);
+  // The connection has broken, which any of its deliveries may have caused.
+  void blame_prefetched();
 
   // --- publishing: broker_session_publish.cpp ---
 

@@ -126,6 +126,7 @@ void broker_session::continue_commit(running_commit& run, bool may_reply) {
   remove_commit(run);
   for (const auto& one : run.shares) discard(*one.tx, *one.channel);
   if (!run.is_submitted) count_commit(run.report.is);
+  if (run.report.is != commit_status::committed) excuse_deliveries();
   run.then(run.report);
 }
 
@@ -162,6 +163,7 @@ void broker_session::abandon_commits(const session_channel& c, const transaction
   const auto all = active_->commits;
   for (const auto& run : all) {
     if (std::ranges::none_of(run->shares, is_meant)) continue;
+    excuse_deliveries();
     if (const auto memory = run->memory.lock()) {
       for (const auto& one : run->shares) memory->add(one.tx->size());
     }

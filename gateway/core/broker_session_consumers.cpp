@@ -201,6 +201,7 @@ void broker_session::end_consumer(consumer_id consumer, consumer_end why) {
   const channel_holder ended = *holder;
   stop_consuming(consumer);
   if (ended.cancels) return;
+  if (why != consumer_end::browsed_all) excuse_deliveries();
   announce_departure(*holder.channel, ended,
                      why == consumer_end::browsed_all ? "it finished browsing"
                                                       : "it acknowledged too late, or lost its permission");
@@ -212,7 +213,10 @@ void broker_session::on(const consumer_cancelled& message) {
   const auto holder = find_holder(active_->traffic, message.consumer);
   if (!holder || (message.may_return && enter_again(*holder.channel, *holder))) return;
   if (message.is_lost) holder->is_lost = true;
-  if (message.took_too_long) connection_.state_machine().on_ack_timeout(*holder.channel, *holder);
+  if (message.took_too_long) {
+    excuse_deliveries();
+    connection_.state_machine().on_ack_timeout(*holder.channel, *holder);
+  }
   end_consumer(message.consumer, message.took_too_long   ? consumer_end::timed_out
                                  : message.is_browse_end ? consumer_end::browsed_all
                                                          : consumer_end::queue_gone);

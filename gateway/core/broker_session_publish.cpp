@@ -153,6 +153,7 @@ void broker_session::on(const alarm_changed& message) {
 void broker_session::set_blocked(std::string_view reason) {
   const bool blocks = !reason.empty();
   if (std::exchange(active_->is_told_blocked, blocks) == blocks) return;
+  excuse_deliveries();  // Only after the block does the node notice a client that has left.
   if (blocks) return connection_.state_machine().on_blocked(reason);
   connection_.state_machine().on_unblocked();
 }
@@ -323,6 +324,7 @@ void broker_session::report_settled(session_channel& c) {
   if (last == c.reported || connection_.is_closing()) return;
   const auto before = std::max(std::exchange(c.reported, last), c.confirm_base);
   const auto rejected = c.published.take_rejected();
+  if (!rejected.empty()) excuse_deliveries();
   if (c.committing != nullptr) [[unlikely]]
     c.committing->settle(last, rejected);
   if (c.confirming && last > before) {

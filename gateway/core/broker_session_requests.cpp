@@ -39,6 +39,7 @@ void broker_session::reply_later(reply_handler then, reply message) {
 }
 
 void broker_session::on(reply& message) {
+  if (const auto* no = std::get_if<refusal>(&message.what)) note_refusal(*no);
   if (message.token < session_token_min) return connection_.state_machine().on_reply(message);
   if (!is_open_ || !active_) return;
   forget_snapshot();  // The handler sees the change that the reply confirms.

@@ -41,6 +41,7 @@ std::optional<refusal> broker_session::reserve_held(std::size_t size) {
   }
   const auto all = static_cast<std::uint64_t>(std::max<std::int64_t>(0, node_.transactions.load()));
   if (held > transactions_share && all + size > node_.publishes.max() * transactions_factor) {
+    excuse_deliveries();
     return refusal{refusal::kind::precondition_failed,
                    "the transactions of all connections hold " + std::to_string(all) +
                        " bytes, and this connection's hold " + std::to_string(held) +

@@ -190,6 +190,7 @@ void connection::close_for_error(const std::string& reason) {
 void connection::request_close(end_cause cause, const std::string& reason) {
   run([&] {
     cause_ = cause;
+    session_.excuse_deliveries();
     protocol_->on_close_request(cause, reason);
   });
 }
@@ -213,6 +214,8 @@ void connection::end(end_cause cause, const std::string& reason, bool with_last_
   const bool is_early = awaits_login_ && cause == end_cause::lost && bytes_sent() != 0;
   log(is_early ? node_context::severity::info : node_context::severity::debug,
       "connection " + peer_ + " ended: " + reason);
+  if (cause == end_cause::lost) session_.blame_prefetched();
+  if (cause == end_cause::shutdown) session_.excuse_deliveries();
   try {
     if (protocol_) protocol_->on_end(cause, reason);
     session_.end((cause == end_cause::lost ? "its connection was lost: " : "its connection was closed: ") +

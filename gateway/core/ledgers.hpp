@@ -172,6 +172,17 @@ public:
     }
   }
 
+  // Calls `take(entry)` for each delivery that is open or aside, the oldest first.
+  template <class Take>
+  void for_each_unanswered(Take&& take) const {
+    for (std::size_t i = 0; i < open_.size(); ++i) {
+      if (open_[i].open || open_[i].aside) take(open_[i]);
+    }
+  }
+  // The node has failed the client's work. That explains the channel's end until the present deliveries are answered.
+  void excuse() noexcept { excused_ = last(); }
+  [[nodiscard]] bool is_excused() const noexcept { return first_ <= excused_; }
+
   [[nodiscard]] bool empty() const noexcept { return open_.empty(); }
   // The highest tag that was given.
   [[nodiscard]] std::uint64_t last() const noexcept { return first_ + open_.size() - 1; }
@@ -199,7 +210,7 @@ private:
   }
 
   ring<entry> open_;
-  std::uint64_t first_ = 1;
+  std::uint64_t first_ = 1, excused_ = 0;
 };
 
 }  // namespace posthorn::gateway

@@ -23,6 +23,23 @@ std::chrono::milliseconds write_delay_for(std::size_t queue_count, std::uint64_t
   return std::chrono::milliseconds{std::max<std::uint64_t>(1, microseconds / 1000)};
 }
 
+// Returns, for each holder, the deliveries that may have caused the channel's end: docs/queues.md#failed-deliveries.
+std::vector<std::vector<sequence_range>> failed_deliveries(const channel_traffic& c) {
+  std::vector<std::vector<sequence_range>> out(c.holders.size());
+  if (c.delivered.is_excused()) return out;
+  c.delivered.for_each_unanswered([&](const delivery_ledger::entry& e) {
+    auto& failed = out.at(e.holder);
+    const bool is_prefetched = !failed.empty() && !c.holders[e.holder].tag.empty();
+    if (is_prefetched && !c.blames_prefetched) return;
+    if (!failed.empty() && failed.back().last.value + 1 == e.at.value) {
+      failed.back().last = e.at;
+    } else {
+      failed.push_back({e.at, e.at});
+    }
+  });
+  return out;
+}
+
 }  // namespace
 
 // --- channels -----------------------------------------------------------------------------------------------------
@@ -36,15 +53,19 @@ void queue_traffic::open(channel_traffic& c) {
 
 void queue_traffic::close(channel_traffic& c) {
   std::unordered_map<mailbox_id, std::pair<queue_ptr, release_holders>> by_queue;
-  for (auto& h : c.holders) {
+  const auto failed = failed_deliveries(c);
+  for (std::size_t index = 0; index < c.holders.size(); ++index) {
+    const auto& h = c.holders[index];
     if (!h.in_use || h.takes_replies()) continue;
     auto& entry = by_queue[port_key(*h.queue)];
     entry.first = h.queue;
     entry.second.holders.push_back(h.id);
+    entry.second.failed.insert(entry.second.failed.end(), failed[index].begin(), failed[index].end());
     holders_.erase(h.id);
   }
   for (auto& [id, entry] : by_queue) port_of(*entry.first).post(std::move(entry.second));
   c.holders.clear();
+  c.delivered = {};
   channels_.erase(c.incarnation);
   count_in_flight();
   const auto left = std::min(in_flight_, c.published.size());

@@ -108,6 +108,8 @@ struct channel_traffic {
   std::shared_ptr<channel_limit> limit;
   std::uint64_t answered = 0;  // deliveries that count in the limit, which has not heard of the answers yet
   bool is_paused = false;      // Its consumers get no byte credit.
+  // At its end, all unanswered deliveries count as failed, and not only the oldest of each consumer.
+  bool blames_prefetched = false;
 };
 
 class queue_traffic {

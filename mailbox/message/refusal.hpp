@@ -26,6 +26,7 @@ struct refusal {
   std::string text;
   topic_error topic = topic_error::none;
   bool is_queue_limit = false;  // The virtual host or the cluster has its maximum number of queues.
+  bool is_unavailable = false;  // The queue exists, but its node is down. This is not sent between nodes.
 
   friend bool operator==(const refusal& a, const refusal& b) {
     return a.why == b.why && a.text == b.text && a.topic == b.topic;

@@ -153,6 +153,8 @@ public:
   // A holder is gone: all that it held goes back to where it stood, in order. Those that were delivered too often go;
   // without effects, nobody is blamed.
   void release(consumer_id id, effects& out, blame why = blame::yes, std::int64_t now = 0);
+  // The same, but only the messages in `failed` count as failed deliveries.
+  void release(consumer_id id, const sequence_set& failed, effects& out, std::int64_t now);
   void release(consumer_id id);
   // `bytes` more may be on their way to it.
   void grant(consumer_id id, std::int64_t bytes);
@@ -368,6 +370,9 @@ public:
     return resident_;
   }  // bytes of memory for messages
   [[nodiscard]] bool known(consumer_id id) const { return holders_.contains(id); }
+  [[nodiscard]] bool runs_in_node(consumer_id id) const {
+    return known(id) && holders_.at(id)->spec.runs_in_node;
+  }
   [[nodiscard]] bool holds(consumer_id id, sequence at) const;
 
 private:

@@ -48,6 +48,7 @@ struct consumer_spec {
   // Message credit: it gets messages while `sent_count` is below `sent_max`. Both count from the consumer's start, so
   // a grant means the same whatever is in flight, and may be repeated.
   std::uint64_t sent_count = 0, sent_max = UINT64_MAX;
+  bool runs_in_node = false;  // It is a callback of a program, so a message may crash the consumer's node.
 
   [[nodiscard]] bool browses() const noexcept { return browse_from != sequence{}; }
   [[nodiscard]] bool uses_message_credit() const noexcept { return sent_max != UINT64_MAX; }

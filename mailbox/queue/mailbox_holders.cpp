@@ -134,6 +134,13 @@ void mailbox::release(consumer_id id, effects& out, blame why, std::int64_t now)
   release_to(id, [&](entry e) { come_back(std::move(e), out, why, now); });
 }
 
+void mailbox::release(consumer_id id, const sequence_set& failed, effects& out, std::int64_t now) {
+  release_to(id, [&](entry e) {
+    const auto why = failed.contains(e.at) ? blame::yes : blame::no;
+    come_back(std::move(e), out, why, now);
+  });
+}
+
 void mailbox::release(consumer_id id) {
   release_to(id, [this](entry e) { put_back(std::move(e)); });
 }
