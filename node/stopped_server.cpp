@@ -106,8 +106,8 @@ void stopped_server::on_login(const std::string& name, bool is_true, const http:
   const bool is_accepted = is_true && (asked.is_of_directory_admin || accepts_local_users(settings_));
   const auto who = is_accepted ? find_caller(access_->users(), name) : nullptr;
   if (!who) return answer(*http::refusal_of(http::login::refused, name));
-  if (name == "guest" && !http::is_loopback(asked.remote))
-    return answer(*http::refusal_of(http::login::loopback_only, name));
+  if (name == "guest" && !http::is_from_this_machine(asked))
+    return answer(*http::refusal_of(http::login::loopback_only, name, asked.foreign_page));
   if (asked.is_read() ? !who->may_monitor() : !who->may_administer()) {
     return answer(http::error_response(401, std::string{"not allowed: the user has not the tag "} +
                                                 (asked.is_read() ? "monitoring" : "administrator")));

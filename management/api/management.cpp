@@ -82,7 +82,7 @@ std::span<const route> routes_for(bool is_call) {
 // changed since. A login took 1.7 % of the CPU time of a call, and needs a copy of the request.
 bool is_logged_in(const management& m, const request& asked) {
   const auto* const known = asked.login.get();
-  if (known == nullptr || known->authorization.empty() ||
+  if (known == nullptr || known->authorization.empty() || !asked.foreign_page.empty() ||
       known->authorization.size() != asked.authorization.size())
     return false;
   // A proxy sends the requests of several users over one connection, so the comparison takes constant time.

@@ -79,9 +79,9 @@ struct http_door::impl {
   }
 
   // Makes the management API, and lets it answer other nodes, too.
-  http::deferring_handler open(const amqp091::server* amqp) {
+  http::deferring_handler open(const amqp091::server* amqp, const http::allowed_origins& origins) {
     http::passed_handler passed;
-    auto management = http::make_management(shown, later, {}, &passed);
+    auto management = http::make_management(shown, later, origins, &passed);
     if (peers) peers->open({&status, amqp, passed});
     return management;
   }
@@ -128,15 +128,18 @@ result<std::unique_ptr<http_door>> http_door::listen(broker& node, const http_do
   made->live_server =
       std::make_unique<http::live_server>(made->io, made->shown, made->live, made->pages.version());
   made->shown.live = made->live_server.get();
+  const http::allowed_origins origins{settings.allow_origins};
   http::server_limits limits;
+  limits.allow_origins = origins.sites;
   limits.call_size_max = settings.call_size_max;
   limits.call_connections_max = settings.call_connection_max;
   if (node.auth() != nullptr) limits.header_size_max = http::server_limits::token_header_size_max;
   const auto warn = [&context = node.context()](const std::string& text) {
     context.log(node_context::severity::warning, text);
   };
-  auto server = http::server::listen(made->io, settings.host, settings.port, made->open(amqp), limits,
-                                     http::make_body_gate(made->shown, made->later), warn, made->calls);
+  auto server =
+      http::server::listen(made->io, settings.host, settings.port, made->open(amqp, origins), limits,
+                           http::make_body_gate(made->shown, made->later, origins), warn, made->calls);
   if (!server) return server.error();
   made->server = std::move(*server);
   const bool has_tls = settings.tls != net::tls_settings{};
@@ -164,7 +167,7 @@ std::unique_ptr<http_door> http_door::for_other_nodes(broker& node, cluster::clu
   made->live_server =
       std::make_unique<http::live_server>(made->io, made->shown, made->live, made->pages.version());
   made->shown.live = made->live_server.get();
-  made->open(nullptr);
+  made->open(nullptr, {});
   made->start_threads();
   return std::unique_ptr<http_door>{new http_door{std::move(made)}};
 }

@@ -12,6 +12,7 @@
 #include <memory>
 #include <optional>
 #include <string>
+#include <vector>
 
 namespace posthorn {
 
@@ -33,6 +34,7 @@ struct http_door_settings {
   std::uint64_t call_size_max = 4U << 20U;     // The body of a call may have this size: 1 KiB to 64 MiB.
   std::uint32_t call_connection_max = 16'384;  // The limit of open files may lower this.
   unsigned threads = 0;                        // I/O threads; 0 makes one for every two CPU cores.
+  std::vector<std::string> allow_origins{};    // The setting http.allow_origins.
 };
 
 class http_door {

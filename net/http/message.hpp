@@ -57,6 +57,7 @@ struct request {
   std::string trace_parent{}, trace_state{};     // the headers traceparent and tracestate, or empty
   std::string path_prefix{};                     // `http.path_prefix`, if it was removed from `path`
   std::shared_ptr<connection_login> login{};     // null unless the server took the request for a call
+  std::string foreign_page{};  // The origin of a foreign page that sent it from loopback, or empty.
 
   // It changes nothing.
   [[nodiscard]] bool is_read() const { return method == "GET" || method == "HEAD"; }

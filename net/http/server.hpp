@@ -51,6 +51,8 @@ struct server_limits {
   std::uint64_t call_size_max = 4U << 20U;        // beyond: 413
   // The larger bodies share this many bytes until their responses, or twice `call_size_max`; beyond: 503.
   std::uint64_t call_memory_max = 128U << 20U;
+
+  std::vector<std::string> allow_origins{};  // Their pages count as local if the browser or its proxy is.
 };
 
 // Separates the calls of applications from other requests. The handler and the gate get a call on its connection's

@@ -2,6 +2,8 @@
 
 #include "base/fault_injection.hpp"
 #include "base/letter_case.hpp"
+#include "net/http/authorization.hpp"
+#include "net/http/foreign_page.hpp"
 
 #include <boost/asio/buffer.hpp>
 #include <boost/asio/dispatch.hpp>
@@ -508,6 +510,12 @@ request session::head_of(const message_type& message) const {
   // The first entry is that of the proxy nearest to the client.
   asked.is_forwarded_https = is_same(view(message["X-Forwarded-Proto"]).substr(0, 5), "https") ||
                              view(message[field::forwarded]).find("proto=https") != std::string_view::npos;
+  const auto header = [&message](std::string_view name) {
+    const auto found = message.find(name);
+    return found == message.end() ? std::nullopt : std::optional<std::string_view>{view(found->value())};
+  };
+  if (is_loopback(asked.remote))
+    asked.foreign_page = foreign_page_of(asked, header, owner_->limits.allow_origins);
   asked.is_gone = [is_gone = is_gone_] { return is_gone->load(); };
   if (beast::websocket::is_upgrade(message)) {
     asked.web_socket_key = view(message[field::sec_websocket_key]);

@@ -57,6 +57,7 @@ net::tls_settings tls_settings_of(const settings& chosen) {
 
 http::server_limits http_limits_of(const settings& chosen) {
   http::server_limits limits;
+  limits.allow_origins = chosen.http_allow_origins.sites;
   if (chosen.auth_backends != string_list_setting{"internal"})
     limits.header_size_max = http::server_limits::token_header_size_max;
   limits.large_body_size_max = chosen.http_definitions_size_max.bytes;

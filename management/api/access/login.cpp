@@ -9,10 +9,11 @@
 namespace posthorn::http {
 namespace {
 
-std::optional<response> refusal_by_chain(const chain_verdict& told, const std::string& name, bool is_bearer) {
+std::optional<response> refusal_by_chain(const chain_verdict& told, const std::string& name, bool is_bearer,
+                                         const std::string& foreign_page) {
   if (told.verdict == login::overloaded && told.is_provider_down)
     return error_response(503, "the identity provider or directory server is not available: try again later");
-  if (told.verdict != login::refused || !is_bearer) return refusal_of(told.verdict, name);
+  if (told.verdict != login::refused || !is_bearer) return refusal_of(told.verdict, name, foreign_page);
   auto out = error_response(401, "the token is expired or not valid here: the node's log has the reason",
                             "not_authorized");
   out.headers.emplace_back("WWW-Authenticate", R"(Bearer error="invalid_token")");
@@ -21,12 +22,20 @@ std::optional<response> refusal_by_chain(const chain_verdict& told, const std::s
 
 }  // namespace
 
-std::optional<response> refusal_of(login verdict, const std::string& name) {
+bool is_from_this_machine(const request& asked) {
+  return is_loopback(asked.remote) && asked.foreign_page.empty();
+}
+
+std::optional<response> refusal_of(login verdict, const std::string& name, const std::string& foreign_page) {
   switch (verdict) {
     case login::accepted: return std::nullopt;
     // Without the header that makes a browser open its own dialogue over a page for logging in.
     case login::loopback_only:
-      return error_response(401, "the user " + name + " may log in only from localhost");
+      return error_response(401,
+                            "the user " + name + " may log in only from localhost" +
+                                (foreign_page.empty() ? ""
+                                                      : ", and not from a page of " + foreign_page +
+                                                            " unless http.allow_origins lists that origin"));
     case login::overloaded: return error_response(503, "too many password checks are pending: try again");
     case login::refused: break;
   }
@@ -60,11 +69,12 @@ void log_in(const broker_view& broker, const claim& who, const request& asked,
             std::function<void(std::optional<response>)> answer) {
   if (const auto reason = broker.unhealthy_reason()) return answer(error_response(503, *reason));
   if (asked.is_of_directory_admin && !who.password) return answer(std::nullopt);
-  const bool is_local = is_loopback(asked.remote);
-  auto tell = [&broker, answer = std::move(answer), name = who.user, from = asked.remote](login verdict) {
+  const bool is_local = is_from_this_machine(asked);
+  auto tell = [&broker, answer = std::move(answer), name = who.user, from = asked.remote,
+               page = asked.foreign_page](login verdict) {
     if (verdict == login::refused || verdict == login::loopback_only)
       broker.note_refused_login(name, from.to_string());
-    answer(refusal_of(verdict, name));
+    answer(refusal_of(verdict, name, page));
   };
   if (!who.password) return tell(broker.check_certified(who.user, is_local));
   broker.check_login(who.user, *who.password, is_local, std::move(tell), login_origin_of(asked));
@@ -81,12 +91,12 @@ void authenticate(const broker_view& broker, const claim& who, const request& as
   }
   if (const auto reason = broker.unhealthy_reason()) return answer(claimed, error_response(503, *reason));
   if (who.is_session) return answer(claimed, std::nullopt);
-  const auto on_verdict = [claimed, is_bearer = who.is_bearer,
+  const auto on_verdict = [claimed, is_bearer = who.is_bearer, page = asked.foreign_page,
                            answer = std::move(answer)](const chain_verdict& told) {
     answer(told.external ? caller{told.external->name(), told.external} : claimed,
-           refusal_by_chain(told, claimed.name, is_bearer));
+           refusal_by_chain(told, claimed.name, is_bearer, page));
   };
-  broker.check_in_chain(who.user, who.password, is_loopback(asked.remote), on_verdict,
+  broker.check_in_chain(who.user, who.password, is_from_this_machine(asked), on_verdict,
                         login_origin_of(asked));
 }
 

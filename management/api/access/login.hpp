@@ -44,7 +44,11 @@ struct caller {
 [[nodiscard]] response unauthorized(std::string_view reason);
 
 // Tells a client why it is not let in; nothing: it is.
-[[nodiscard]] std::optional<response> refusal_of(login verdict, const std::string& name);
+[[nodiscard]] std::optional<response> refusal_of(login verdict, const std::string& name,
+                                                 const std::string& foreign_page = {});
+
+// Returns true if the user guest may log in with this request.
+[[nodiscard]] bool is_from_this_machine(const request& asked);
 
 // Checks the claim of a request against the local users. Answers with nothing when it is true, else with what the client is told. `broker` outlives the
 // answer.

@@ -87,7 +87,7 @@ response nobody_is_signed_in(const call& asked, const access_registry* access) {
   json::object out;
   out["error"] = "Unauthorized";
   out["reason"] = "not signed in";
-  out["is_local"] = is_loopback(asked.request.remote);
+  out["is_local"] = is_from_this_machine(asked.request);
   if (asked.node.oauth == nullptr) return json_response(out, 401);
   const auto failure = read_cookie(asked.request, error_cookie());
   out["oauth"] =
