@@ -6,6 +6,8 @@ set -euo pipefail
 DOCS_OUTPUT=$(realpath -m "$1")
 cd "$(dirname "${BASH_SOURCE[0]}")/../.."
 DOCS_VERSION=$(sed -n "s/^  version: '\(.*\)',\$/\1/p" meson.build)
-export DOCS_OUTPUT DOCS_VERSION
+# Doxygen starts the filter many times. A shim such as pyenv's makes each start eight times as slow.
+DOCS_PYTHON=$(python3 -c 'import sys; print(sys.executable)')
+export DOCS_OUTPUT DOCS_VERSION DOCS_PYTHON
 mkdir -p "$DOCS_OUTPUT"
 exec doxygen docs/doxygen/Doxyfile
