@@ -6,4 +6,5 @@ shop_example_schema = static_library('shop_example_schema', shop_example_capnp, 
 shop_example_deps = [posthorn_api_dep, caf_dep, boost_dep,
   declare_dependency(link_with: shop_example_schema, sources: shop_example_capnp[1],
     include_directories: include_directories('.', is_system: true))]
-executable('shop', 'shop.cpp', dependencies: shop_example_deps, build_by_default: get_option('tests'))
+executable('shop', 'shop.cpp', override_options: cold_code,
+  dependencies: shop_example_deps, build_by_default: get_option('tests'))

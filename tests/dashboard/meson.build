@@ -3,7 +3,8 @@ dashboard_shop_capnp = custom_target('shop.capnp', input: 'shop.capnp', output: 
   command: capnp_cpp)
 dashboard_shop_schema = static_library('dashboard_shop_schema', dashboard_shop_capnp, dependencies: capnp_dep,
   override_options: warnings_off, cpp_args: '-w')
-executable('dashboard_shop', 'shop.cpp', dependencies: [posthorn_api_dep, caf_dep, boost_dep,
+executable('dashboard_shop', 'shop.cpp', override_options: cold_code,
+  dependencies: [posthorn_api_dep, caf_dep, boost_dep,
   declare_dependency(link_with: dashboard_shop_schema, sources: dashboard_shop_capnp[1],
     include_directories: include_directories('.', is_system: true))])
 
