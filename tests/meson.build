@@ -50,7 +50,7 @@ foreach row : programs
   endif
   simulates_much = program in ['cluster', 'simulator'] and get_option('optimization') not in ['0', 'g'] and get_option('sanitize') == 'none'
   if program == 'cluster'
-    arguments += {'cpp_args': '-DPOSTHORN_SIMULATOR_COUNT=' + (simulates_much ? '1000' : '8')}
+    arguments += {'cpp_args': '-DPOSTHORN_SIMULATOR_COUNT=' + (simulates_much ? '250' : '8')}
   elif program == 'simulator'
     arguments += {'cpp_args': ['-DPOSTHORN_SIMULATOR_COUNT=' + (simulates_much ? '300' : '4'),
       '-DPOSTHORN_SCENARIOS="@0@"'.format(meson.current_source_dir() / 'scenarios/scenarios.json')]}

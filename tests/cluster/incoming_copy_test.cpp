@@ -48,7 +48,7 @@ TEST_CASE("a standby has several slices in flight, and no more than its window",
 }
 
 TEST_CASE("slices in flight survive lost sessions, crashes, new leaders and a full disk", "[groups]") {
-  for (std::uint64_t n = 0; n < 4 + POSTHORN_SIMULATOR_COUNT / 10; ++n) {
+  for (std::uint64_t n = 0; n < 4 + POSTHORN_SIMULATOR_COUNT / 25 * 10; ++n) {
     CAPTURE(Catch::getSeed() + n);
     new_standby at{Catch::getSeed() + n};
     for (int round = 0; round < 6; ++round) {

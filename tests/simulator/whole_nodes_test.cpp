@@ -25,8 +25,8 @@ timeline storm_of(std::uint64_t seed, bool is_traced = false) {
 
 TEST_CASE("whole nodes keep their promises in every history", "[storm]") {
   const auto first = number_in("SIMULATOR_SEED", Catch::getSeed());
-  const auto count =
-      number_in("SIMULATOR_COUNT", std::getenv("SIMULATOR_SEED") != nullptr ? 1 : POSTHORN_SIMULATOR_COUNT);
+  const std::uint64_t usual_count = POSTHORN_SIMULATOR_COUNT >= 100 ? 100 : POSTHORN_SIMULATOR_COUNT;
+  const auto count = number_in("SIMULATOR_COUNT", std::getenv("SIMULATOR_SEED") != nullptr ? 1 : usual_count);
   // Catch2 keeps what goes to std::cout for its report.
   const auto tell = [](const std::string& line) {
     std::puts(line.c_str());

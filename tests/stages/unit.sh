@@ -49,7 +49,13 @@ stage_unit() {
   grep -a '^simulator:\|^whole nodes:' "$build_dir/meson-logs/testlog.txt" || true
 }
 
+# simulate PROGRAM TAG COUNT
+simulate() { check "$3 histories of $2" env "SIMULATOR_COUNT=$3" "$build_dir/tests/$1" "$2" --rng-seed "$seed"; }
+
 stage_models() {
+  simulate cluster_test '[simulator]' 1000
+  simulate cluster_test '[group-faults]' 100
+  simulate simulator_test '[storm]' 300
   check 'mailboxes do what their model does, 100,000 times' "$build_dir/tests/mailbox_test" '[.long]' --rng-seed "$seed"
 }
 
