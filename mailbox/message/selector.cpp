@@ -13,6 +13,29 @@ namespace posthorn {
 
 namespace {
 
+bool is_upper_hex_of(std::string_view digits, std::string_view bytes) noexcept {
+  constexpr std::string_view alphabet = "0123456789ABCDEF";
+  if (digits.size() != 2 * bytes.size()) return false;
+  for (std::size_t at = 0; at < bytes.size(); ++at) {
+    const unsigned byte = static_cast<unsigned char>(bytes[at]);
+    if (digits[2 * at] != alphabet[byte / 16] || digits[2 * at + 1] != alphabet[byte % 16]) return false;
+  }
+  return true;
+}
+
+// A JMS client prefixes an id with its AMQP type, unless the id is a string that begins with "ID:".
+bool is_jms_form_of_id(std::string_view shown, std::string_view id) noexcept {
+  const auto strip = [](std::string_view& text, std::string_view prefix) {
+    const bool has_prefix = text.starts_with(prefix);
+    if (has_prefix) text.remove_prefix(prefix.size());
+    return has_prefix;
+  };
+  if (!strip(shown, "ID:AMQP_")) return false;
+  if (strip(shown, "BINARY:")) return is_upper_hex_of(shown, id);
+  if (strip(shown, "UUID:")) return strip(id, "urn:uuid:") && shown == id;
+  return (strip(shown, "NO_PREFIX:") || strip(shown, "STRING:") || strip(shown, "ULONG:")) && shown == id;
+}
+
 // Evaluates a tree for one message, in SQL's three-valued logic.
 class selector_evaluation {
   using node_kind = selector_node::kind;
@@ -67,6 +90,19 @@ private:
     const auto order = order_of(a, b);
     if (order == std::partial_ordering::unordered) return is_strict_ ? value{} : value{false};
     return symbol.find(std::is_lt(order) ? '<' : std::is_gt(order) ? '>' : '=') != std::string_view::npos;
+  }
+
+  // Returns true if `node` names an id of the message, and `other` is the JMS form of that `id`.
+  static bool is_same_id(const selector_node& node, const value& id, const value& other) {
+    return node.what == node_kind::identifier && both_are<std::string_view>(id, other) &&
+           is_jms_form_of_id(std::get<std::string_view>(other), std::get<std::string_view>(id)) &&
+           (node.text == "JMSMessageID" || node.text == "JMSCorrelationID");
+  }
+
+  value compare_with(const selector_node& left, const value& a, std::string_view symbol,
+                     const selector_node& right) {
+    const auto b = of(right);
+    return compare(a, symbol, is_same_id(left, a, b) || is_same_id(right, b, a) ? a : b);
   }
 
   // Overflow and division by zero give NULL.
@@ -163,14 +199,15 @@ private:
       case node_kind::any_of: return combine(true, 0, count, truth);
       case node_kind::all_of: return combine(false, 0, count, truth);
       case node_kind::negation: return compare(truth(0), "=", false);
-      case node_kind::comparison: return compare(operand(0), node.text, operand(1));
+      case node_kind::comparison:
+        return compare_with(node.operands[0], operand(0), node.text, node.operands[1]);
       case node_kind::between:
         return combine(false, 1, count, [&, subject = operand(0)](std::size_t index) {
           return compare(subject, index == 1 ? ">=" : "<=", operand(index));
         });
       case node_kind::in:
         return combine(true, 1, count, [&, subject = operand(0)](std::size_t index) {
-          return compare(subject, "=", operand(index));
+          return compare_with(node.operands[0], subject, "=", node.operands[index]);
         });
       case node_kind::like: return like(operand(0), node.text);
       case node_kind::is_null: return is_null(operand(0));

@@ -36,6 +36,25 @@ def test_filters_read_the_original_sections_on_queues_and_topics(t):
             equal(len(link.remote.source.filter), len(filters))
 
 
+def test_a_selector_finds_an_id_in_the_form_that_jms_shows(t):
+    """[amqp10 12]"""
+    s = stage(t)
+    s.sender = s.session.sender(s.address)
+    ids = {f"ID:AMQP_UUID:{ID}": ID, "ID:AMQP_ULONG:7": ulong(7), "ID:AMQP_BINARY:0AFF": b"\n\xff", "ID:AMQP_NO_PREFIX:x": "x",
+           "ID:AMQP_STRING:ID:AMQP_ULONG:8": "ID:AMQP_ULONG:8"}
+    for shown, value in ids.items():
+        s.send(shown.encode(), properties={"message_id": value, "correlation_id": value}, application={"other": "x"})
+
+    def selected(text):
+        return [each.decode() for each in bodies(s.session.receiver(source(s.address, {JMS: text}, distribution_mode="copy")).drain())]
+    for shown in ids:
+        for text in (f"JMSMessageID = '{shown}'", f"'{shown}' = JMSCorrelationID", f"JMSCorrelationID IN ('none', '{shown}')"):
+            equal(selected(text), [shown], text)
+        equal(selected(f"JMSMessageID <> '{shown}'"), [each for each in ids if each != shown])
+    equal(selected(f"JMSMessageID IN ('urn:uuid:{ID}', '7', 'x', 'ID:AMQP_ULONG:8')"), [each for each in ids if "BINARY" not in each])
+    equal(selected("other = 'ID:AMQP_NO_PREFIX:x' OR JMSMessageID IN ('ID:AMQP_BINARY:0AFE', 'ID:AMQP_BINARY:0A', 'ID:AMQP_UUID:x')"), [])
+
+
 def test_an_invalid_filter_refuses_the_link(t):
     """[amqp10 11] [amqp10 12]"""
     s, stream = stage(t), t.unique("s")
