@@ -91,7 +91,7 @@ choose_stages() {
   short_option=no install_option=no runs_all=no seed=${TEST_SEED:-1}
   for word in "$@"; do
     case $word in
-      --short) short_option=yes ;;
+      --short | --changed) short_option=yes ;;
       --install-only) install_option=yes ;;
       all) named+=("${all_stages[@]}") runs_all=yes seed=${TEST_SEED:-$((RANDOM << 15 | RANDOM))} ;;
       system) named+=(dashboard e2e cluster suites) ;;
