@@ -324,8 +324,10 @@ void connection::on_timer() {
   if (due == idle_monitor::action::close)
     return fail({condition::resource_limit_exceeded,
                  "idle timeout: no frame arrived for " + std::to_string(config_.heartbeat.count()) + " s"});
-  if (due == idle_monitor::action::send_empty_frame && !transport_.is_write_blocked())
+  if (due == idle_monitor::action::send_empty_frame && !transport_.is_write_blocked()) {
     transport_.out() += heartbeat_frame;
+    end_frame_message();
+  }
   transport_.set_timer(idle_.tick());
 }
 

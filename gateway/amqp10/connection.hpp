@@ -75,6 +75,11 @@ public:
     const auto start = transport_.out().size();
     append_frame(transport_.out(), channel, body);
     if (transport_.out().size() - start > send_size_max_) drop_oversized(start);
+    end_frame_message();
+  }
+  // Each frame is one WebSocket message, because Qpid JMS applies its max-frame-size to those too.
+  void end_frame_message() {
+    if (transport_.is_websocket()) transport_.end_message(/*is_text=*/false);
   }
   // Makes the description valid UTF-8 that fits into a frame, and returns a view of the error.
   [[nodiscard]] error_info fitted(terminus_error& why) const;

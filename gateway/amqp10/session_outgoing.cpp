@@ -114,6 +114,7 @@ bool session::transmit(link_endpoint& link, outgoing_message& message) {
     outgoing_.use();
     append_transfer(connection_.transport().out(), number_, transfer, message.rest,
                     connection_.send_size_max());
+    connection_.end_frame_message();
   } while (!message.rest.empty() && outgoing_.remaining() != 0);
   if (!message.rest.empty()) return false;
   if (is_settled && message.tag != 0) answer(message.tag, outcome::acknowledged);

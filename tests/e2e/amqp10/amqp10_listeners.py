@@ -3,7 +3,7 @@ import pathlib
 import socket
 import tomllib
 
-from amqp10_raw import SASL_HEADER, WITHIN, connect, connection, ends
+from amqp10_raw import SASL_HEADER, WITHIN, bodies, connect, connection, ends
 from harness import equal, require
 from management import door
 from protocol_listeners import ANNA, FROM_AFAR, GUEST, TRUSTING, in_own_network, upgrades, with_anna
@@ -55,6 +55,37 @@ def test_websocket_listeners_are_announced_and_have_a_path_and_origins(t):
     require(serves_websocket(secure, "/amqp", tls=client_context(root)), "--web-amqps refuses its client")
     equal([serves_websocket(plain, *each) for each in (("/amqp", site), ("/ws", site), ("/amqp", "https://other.example"))], [True, False, False])
     logged(node, "web_amqp.allow_origins does not list")
+
+
+class measuring_websocket:
+    """Replaces a socket, and records the size of the largest message from the node."""
+
+    def __init__(self, sock, stream):
+        self.sock, self.stream, self.largest = sock, stream, 0
+
+    def sendall(self, data):
+        for part in (data[at:at + 125] for at in range(0, len(data), 125)):
+            self.sock.sendall(bytes([0x82, 0x80 | len(part), 0, 0, 0, 0]) + part)
+
+    def recv(self, _):
+        size = self.stream.read(2)[1]
+        if size > 125:
+            size = int.from_bytes(self.stream.read(2 if size == 126 else 8), "big")
+        self.largest = max(self.largest, size)
+        return self.stream.read(size)
+
+
+def test_no_websocket_message_exceeds_the_max_frame_size(t):
+    port, sent = t.node().port, [b"large" * 1000, *[b"small"] * 50]
+    with socket_to(port) as sock, sock.makefile("rwb") as stream:
+        require(upgrades(stream, "web-amqp", "/ws", None), "the upgrade is refused")
+        measured = measuring_websocket(sock, stream)
+        session = connection(port, sock=measured).open(max_frame_size=1024).session()
+        sender = session.sender("backlog")
+        for body in sent:
+            sender.send(body)
+        equal(bodies(session.receiver("backlog").drain()), sent)
+        equal(measured.largest, 1024, "the largest message")
 
 
 def test_websockets_can_be_opened_or_turned_off(t):
