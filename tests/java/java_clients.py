@@ -10,8 +10,12 @@ from kafka_batches import record
 from kafka_login import PASSWORD, SCRAM, add_user, permit
 from kafka_stage import one_node, three_nodes
 from replicas import wait_whole
+from transport import authority, tls_options
 
 LOG_SETTINGS = pathlib.Path(__file__).with_name("logback.xml")
+# With this, @RabbitListener uses AMQP 1.0 instead of AMQP 0-9-1.
+AMQP10_FOR_RABBITMQ = "org.springframework.boot.amqp.rabbitmq.autoconfigure.AmqpRabbitAutoConfiguration"
+TLS_LISTENERS = ("amqps", "kafkas")
 DEADLINE = 90
 PROGRESS = 20  # Each flow carries this many new messages before and after each kill.
 
@@ -25,6 +29,7 @@ class program:
         self.output, self.log = directory / "java.out", directory / "java.log"
         addresses = amqp_addresses(s)
         properties = {"kafka": s.bootstrap, "amqp": addresses[0], "jms": f"failover:({','.join('amqp://' + each for each in addresses)})",
+                      **{each: f"127.0.0.1:{s.node.ports[each]}" for each in TLS_LISTENERS}, "authority": directory / "authority.pem",
                       "password": PASSWORD, "deadline": DEADLINE, "java.io.tmpdir": directory,
                       "logback.configurationFile": LOG_SETTINGS, **(settings or {})}
         command = ["java", *SMALL_JVM, "-Xmx512m", *(f"-D{key}={value}" for key, value in properties.items()),
@@ -97,7 +102,7 @@ def start(t, nodes):
     """A standalone node has classic queues, and a cluster has quorum queues."""
     if not t.suite.options.java:
         raise skip("no --java given")
-    s = nodes(t, environment=SCRAM)
+    s = nodes(t, *tls_options(authority(t.directory).issue("node")), listeners=["kafka", *TLS_LISTENERS], environment=SCRAM)
     if s.cluster:
         s.api("PUT", "vhosts/%2F", {"default_queue_type": "quorum"}, 204)
     return s
@@ -106,7 +111,7 @@ def start(t, nodes):
 def kafka_features(s):
     add_user(s)
     with program(s, "KafkaFeatures") as java:
-        java.finish(checks=14)
+        java.finish(checks=15)
 
 
 def jms_features(s):
@@ -115,7 +120,7 @@ def jms_features(s):
     arguments = {"x-queue-type": "classic", "x-max-length": 1, "x-overflow": "reject-publish"}
     s.api("PUT", "queues/%2F/full", {"durable": True, "arguments": arguments}, 201)
     with program(s, "JmsFeatures") as java:
-        java.finish(checks=20)
+        java.finish(checks=21)
 
 
 def through_kills(s, name, flows, checks, settings=None):
@@ -133,15 +138,16 @@ def streams(s):
 
 
 def jms_load(s):
-    through_kills(s, "JmsLoad", {"queue": True, "subscription": True, "receipts": False}, checks=1)
+    through_kills(s, "JmsLoad", {"queue": True, "subscription": True, "receipts": False}, checks=3)
 
 
-def spring(s):
+def spring(s, excluded=AMQP10_FOR_RABBITMQ):
     settings = {"spring.rabbitmq.addresses": ",".join(amqp_addresses(s)), "spring.kafka.bootstrap-servers": s.bootstrap,
                 "spring.amqp.host": "127.0.0.1", "spring.amqp.port": s.node.port,
                 "spring.amqp.rabbitmq.host": "127.0.0.1", "spring.amqp.rabbitmq.port": s.node.port,
-                "spring.kafka.properties.enable.metrics.push": "false", "logging.config": LOG_SETTINGS}
-    through_kills(s, "SpringShop", {"rabbit": True, "jms": True, "kafka": False}, checks=8, settings=settings)
+                "spring.kafka.properties.enable.metrics.push": "false", "logging.config": LOG_SETTINGS,
+                "spring.autoconfigure.exclude": excluded}
+    through_kills(s, "SpringShop", {"rabbit": True, "jms": True, "kafka": False}, checks=7, settings=settings)
 
 
 def test_kafka_features_on_one_node(t):
@@ -190,6 +196,11 @@ def test_spring_through_kills_on_one_node(t):
 
 def test_spring_through_kills_on_three_nodes(t):
     spring(start(t, three_nodes))
+
+
+def test_spring_with_rabbitmqs_amqp10_client_through_a_kill(t):
+    """This starter takes only one address."""
+    spring(start(t, one_node), excluded="")
 
 
 def test_the_ledger_finds_each_violation(_):

@@ -9,7 +9,7 @@ public final class Flow {
   private static volatile boolean stopping;
 
   public interface Sender {
-    /** Returns when the broker has confirmed the number. */
+    /** Once this returns, the number must be delivered. */
     void send(int number) throws Exception;
   }
 

@@ -3,6 +3,9 @@ package clients;
 import static clients.Checks.*;
 
 import jakarta.jms.*;
+import java.io.*;
+import java.security.KeyStore;
+import java.security.cert.CertificateFactory;
 import java.util.ArrayList;
 import java.util.List;
 import java.util.Map;
@@ -15,6 +18,7 @@ final class JmsFeatures {
     void run(JmsFeatures features) throws Exception;
   }
 
+  private static final int ABOVE_DELIVERY_LIMIT = 25;
   private final Connection connection;
   private final Session session;
   private final MessageProducer producer;
@@ -50,6 +54,7 @@ final class JmsFeatures {
       run("temporary-topic", JmsFeatures::temporaryTopic);
       run("delay", JmsFeatures::delayAndExpiry);
       run("backlog", JmsFeatures::backlog);
+      run("transports", JmsFeatures::transports);
       run("logins", JmsFeatures::logins);
     });
   }
@@ -92,6 +97,12 @@ final class JmsFeatures {
   private static void expectOnly(MessageConsumer consumer, String... texts) throws JMSException {
     for (var text : texts) expect(consumer, text, 1);
     equal(consumer.receiveNoWait(), null);
+  }
+
+  /** A quorum queue may deliver these two in either order. */
+  private void expectRequeued(String failed, String prefetched) throws JMSException {
+    expect(session.createConsumer(queue, "text = '" + failed + "'"), failed, 2);
+    expectOnly(session.createConsumer(queue), prefetched);
   }
 
   private Message roundTrip(Message message) throws JMSException {
@@ -183,9 +194,7 @@ final class JmsFeatures {
       expect(consumer, "a", 2).acknowledge();
       expect(consumer, "b", 1);
     }
-    var consumer = session.createConsumer(queue);
-    expect(consumer, "b", 2);
-    expectOnly(consumer, "c");
+    expectRequeued("b", "c");
   }
 
   private void unacknowledged() throws JMSException {
@@ -193,9 +202,7 @@ final class JmsFeatures {
     try (var other = connect("")) {
       expect(other.createSession(Session.CLIENT_ACKNOWLEDGE).createConsumer(queue), "a", 1);
     }
-    var consumer = session.createConsumer(queue);
-    expect(consumer, "a", 2);
-    expectOnly(consumer, "b");
+    expectRequeued("a", "b");
   }
 
   private void transactions() throws JMSException {
@@ -222,9 +229,7 @@ final class JmsFeatures {
     try (var transacted = connection.createSession(Session.SESSION_TRANSACTED)) {
       transacted.createProducer(queue).send(expect(transacted.createConsumer(queue), "a", 1));
     }
-    var consumer = session.createConsumer(queue);
-    expect(consumer, "a", 2);
-    expectOnly(consumer, "b");
+    expectRequeued("a", "b");
   }
 
   /** The test has declared this queue with a limit of one message. */
@@ -233,19 +238,25 @@ final class JmsFeatures {
     fails(JMSException.class, () -> send(queue, "b"));
     var transacted = connection.createSession(Session.SESSION_TRANSACTED);
     var sender = transacted.createProducer(queue);
-    sender.send(session.createTextMessage("c"));
-    fails(TransactionRolledBackException.class, transacted::commit);
+    var source = session.createQueue("source");
+    send(source, "c");
+    var moved = transacted.createConsumer(source);
+    for (int i = 0; i < ABOVE_DELIVERY_LIMIT; i++) {
+      sender.send(next(moved));
+      fails(TransactionRolledBackException.class, transacted::commit);
+    }
     var consumer = session.createConsumer(queue);
     expectOnly(consumer, "a");
-    sender.send(session.createTextMessage("d"));
+    sender.send(next(moved));
     transacted.commit();
-    expectOnly(consumer, "d");
+    expectOnly(consumer, "c");
+    expectOnly(moved);
   }
 
-  /** Each consumer prefetches the rest of the queue. There are more of them than a quorum queue's delivery limit. */
+  /** Each consumer prefetches the rest of the queue. */
   private void prefetched() throws JMSException {
-    for (int i = 0; i < 25; i++) send(queue, "" + i);
-    for (int i = 0; i < 25; i++) {
+    for (int i = 0; i < ABOVE_DELIVERY_LIMIT; i++) send(queue, "" + i);
+    for (int i = 0; i < ABOVE_DELIVERY_LIMIT; i++) {
       try (var brief = connection.createSession()) {
         var consumer = brief.createConsumer(queue);
         expect(consumer, "" + i, 1);
@@ -388,6 +399,23 @@ final class JmsFeatures {
     equal(browse(null).size(), texts.size());
     expectOnly(transacted.createConsumer(queue), texts.toArray(String[]::new));
     transacted.commit();
+  }
+
+  private void transports() throws Exception {
+    var trusted = KeyStore.getInstance("PKCS12");
+    trusted.load(null, null);
+    try (var in = new FileInputStream(System.getProperty("authority")); var out = new FileOutputStream("trusted.p12")) {
+      trusted.setCertificateEntry("authority", CertificateFactory.getInstance("X.509").generateCertificate(in));
+      trusted.store(out, "public".toCharArray());
+    }
+    var tls = "amqps://" + System.getProperty("amqps") + "?transport.trustStoreLocation=trusted.p12&transport.trustStorePassword=public";
+    var text = "x".repeat(3 << 20);
+    for (var uri : List.of(tls, "amqpws://" + System.getProperty("amqp") + "/ws")) {
+      try (var context = new JmsConnectionFactory(uri).createContext()) {
+        context.createProducer().send(queue, text);
+        equal(text.equals(context.createConsumer(queue).receiveBody(String.class, DEADLINE.toMillis())), true);
+      }
+    }
   }
 
   /** The user may only write. */

@@ -3,6 +3,7 @@ package clients;
 import static clients.Checks.*;
 
 import jakarta.jms.*;
+import java.util.List;
 import org.apache.qpid.jms.JmsConnectionFactory;
 
 /** Qpid JMS with its failover transport: a queue, a durable subscription, and transactions over two queues. */
@@ -45,6 +46,13 @@ final class JmsLoad {
     context.setClientID("load");
     context.setExceptionListener(Checks::die);
     int auto = JMSContext.AUTO_ACKNOWLEDGE;
+    var idle = context.createContext(auto);
+    var idleDestinations = List.of(idle.createTopic("idle"), idle.createTemporaryQueue(), idle.createTemporaryTopic());
+    var idleConsumers = idleDestinations.stream().map(idle::createConsumer).toList();
+    var holder = context.createContext(JMSContext.CLIENT_ACKNOWLEDGE).createConsumer(context.createQueue("held"));
+    context.createProducer().send(context.createQueue("held"), "held");
+    equal(holder.receiveBody(String.class), "held");
+
     var queue = context.createQueue("numbers");
     var topic = context.createTopic("numbers");
     var queued = start("queue", context.createContext(auto), queue, context.createContext(auto).createConsumer(queue));
@@ -63,6 +71,11 @@ final class JmsLoad {
       equal(counter.receiveBody(String.class, DEADLINE.toMillis()), "" + count);
       equal(counter.receiveNoWait(), null);
       equal(receipts.receiveNoWait(), null);
+    });
+    check("an unacknowledged message is delivered again", () -> equal(holder.receiveBody(String.class, DEADLINE.toMillis()), "held"));
+    check("plain subscriptions and temporary destinations work again", () -> {
+      for (var destination : idleDestinations) idle.createProducer().send(destination, "awake");
+      for (var consumer : idleConsumers) equal(consumer.receiveBody(String.class, DEADLINE.toMillis()), "awake");
     });
     queued.awaitDeliveries();
     published.awaitDeliveries();

@@ -32,6 +32,7 @@ final class KafkaFeatures {
       check("recreated topic", KafkaFeatures::recreatedTopic);
       check("PLAIN", () -> login("PLAIN", "plain.PlainLoginModule"));
       check("SCRAM", () -> login("SCRAM-SHA-512", "scram.ScramLoginModule"));
+      check("TLS", KafkaFeatures::tls);
       check("unsupported features", KafkaFeatures::unsupported);
     });
   }
@@ -252,6 +253,14 @@ final class KafkaFeatures {
   private static void login(String mechanism, String module) throws Exception {
     equal(brokersSeenWith(mechanism, module, System.getProperty("password")), BROKERS);
     fails(SaslAuthenticationException.class, () -> brokersSeenWith(mechanism, module, "wrong"));
+  }
+
+  private static void tls() throws Exception {
+    try (var producer = producer("bootstrap.servers=" + System.getProperty("kafkas"), "security.protocol=SSL",
+                                 "ssl.truststore.type=PEM", "ssl.truststore.location=" + System.getProperty("authority"))) {
+      producer.send(new ProducerRecord<>("secure", "secret")).get();
+    }
+    awaitValues("secure", "secret");
   }
 
   private static void unsupported() {

@@ -2,8 +2,10 @@ package clients;
 
 import static clients.Checks.equal;
 
+import java.util.ArrayList;
 import java.util.HashMap;
-import org.apache.kafka.clients.producer.ProducerRecord;
+import java.util.concurrent.Future;
+import org.apache.kafka.clients.producer.*;
 
 /** An idempotent and a transactional producer, each with a consumer group. No call may fail. */
 final class KafkaLoad {
@@ -35,7 +37,9 @@ final class KafkaLoad {
     var atomicReader = readInOrder("atomic", transactional);
     try (var plain = Kafka.producer(); var atomic = Kafka.producer("transactional.id=load")) {
       atomic.initTransactions();
-      idempotent.start(number -> equal(plain.send(record("plain", number)).get().offset(), (long) number / PARTITIONS));
+      // This flow does not wait for its confirms, so that a kill finds several batches in flight.
+      var confirms = new ArrayList<Future<RecordMetadata>>();
+      idempotent.start(number -> confirms.add(plain.send(record("plain", number))));
       transactional.start(number -> {
         if (number % 4 == 0) {
           atomic.beginTransaction();
@@ -48,6 +52,7 @@ final class KafkaLoad {
       });
       idempotent.awaitDeliveries();
       transactional.awaitDeliveries();
+      for (int number = 0; number < confirms.size(); number++) equal(confirms.get(number).get().offset(), (long) number / PARTITIONS);
     }
     plainReader.finish();
     atomicReader.finish();

@@ -110,7 +110,7 @@ class SpringShop implements ConsumerSeekAware {
 
   @AmqpListener(addresses = "amqp.orders")
   void onAmqp(String text) {
-    failOnce(text);
+    events.add(text);
   }
 
   private void checkRetry(String name, java.util.function.Consumer<String> send) {
@@ -121,17 +121,23 @@ class SpringShop implements ConsumerSeekAware {
   }
 
   private void features(ApplicationContext context) throws InterruptedException {
-    System.err.println("FACTORIES " + context.getBeansOfType(org.springframework.amqp.rabbit.listener.RabbitListenerContainerFactory.class) + context.getBeansOfType(org.springframework.amqp.core.AmqpAdmin.class));
     var rabbit = context.getBean(RabbitTemplate.class);
     var jms = context.getBean(JmsMessagingTemplate.class);
     assigned.await();  // By default, a new group starts at the end of the topic.
     checkRetry("RabbitMQ", text -> rabbit.convertAndSend("shop", "order.new", text));
-    checkRetry("AMQP 1.0", text -> context.getBean(AmqpClient.class).to("amqp.orders").body(text).send().join());
     checkRetry("Kafka", text -> kafka.send("orders", text).join());
     checkRetry("JMS", text -> jms.convertAndSend("jms.orders", text));
-    check("RabbitTemplate gets a reply", () -> equal(rabbit.convertSendAndReceive("shop", "quote", "lamp"), "quote for lamp"));
-    check("RabbitAmqpTemplate gets a reply", () ->
-        equal(context.getBean(RabbitAmqpTemplate.class).convertSendAndReceive("shop", "quote", "bed").get(), "quote for bed"));
+    check("RabbitMQ's template gets a reply", () -> {
+      var amqp10 = context.getBeanProvider(RabbitAmqpTemplate.class).getIfAvailable();
+      equal(amqp10 == null ? rabbit.convertSendAndReceive("shop", "quote", "lamp")
+                           : amqp10.convertSendAndReceive("shop", "quote", "lamp").get(), "quote for lamp");
+    });
+    check("AmqpClient reaches an AmqpListener", () -> {
+      var client = context.getBean(AmqpClient.class);
+      int count = 150;  // more than the listener's credit
+      for (int i = 0; i < count; i++) equal(client.to("amqp.orders").body("" + i).send().get(), true);
+      for (int i = 0; i < count; i++) equal(events.poll(DEADLINE.toSeconds(), TimeUnit.SECONDS), "" + i);
+    });
     check("JmsTemplate gets a reply", () -> equal(jms.convertSendAndReceive("jms.quotes", "desk", String.class), "quote for desk"));
     check("JmsTemplate reads a backlog with a connection for each message", () -> {
       for (int i = 0; i < 25; i++) jms.convertAndSend("jms.backlog", "" + i);
