@@ -67,7 +67,7 @@ PKG_CONFIG_PATH=$prefix/readme LD_LIBRARY_PATH=$library python3 "$here/follow.py
 PKG_CONFIG_PATH=$prefix/readme LD_LIBRARY_PATH=$library python3 "$here/follow.py" "$here/../../docs/cpp-testing.md" "$prefix/readme" \
   'Testing a cluster' || status=1
 rm -r "$prefix/readme"
-for release in 113004a 45b50b7f; do
+for release in 113004a 45b50b7f 33774bc7; do
   "$here/released_examples.py" "$release" "$prefix" "${flags[@]}" || { echo "the examples of the release $release fail"; status=1; }
 done
 exit "$status"

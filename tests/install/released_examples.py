@@ -156,6 +156,14 @@ def run_payments():
         expect('"balance":"5"', ask(http, "GET", "/api/actors/state?name=account/anna"))
 
 
+def run_stock() -> None:
+    amqp, http = free_addresses(2)
+    with background("bin/stock", "--data-dir", "stock", "--amqp", amqp, "--http", http) as read_until:
+        read_until("is ready")
+        ask(http, "POST", "/actors/stock/lamp/Add?wait=20", {"count": 5})
+        expect('"count":5', ask(http, "GET", "/api/actors/state?name=stock/lamp"))
+
+
 RUNS_OF_113004A = {
     "bank": run_bank,
     "chat": lambda: as_its_readme_says("chat", "--data", "chat"),
@@ -167,6 +175,7 @@ RUNS_OF_113004A = {
     "teller": run_teller_against_three_branches,
 }
 RUNS = {"113004a": RUNS_OF_113004A, "45b50b7f": {**RUNS_OF_113004A, "booking": run_booking, "payments": run_payments}}
+RUNS["33774bc7"] = {**RUNS["45b50b7f"], "stock": run_stock}
 
 
 def main():

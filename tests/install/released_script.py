@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-"""An operator's script from the time of a release, 5f52802 or 45b50b7f: it uses the commands and HTTP routes of that release.
+"""An operator's script from the time of a release: it uses the commands and HTTP routes of that release.
 
 usage: released_script.py COMMIT PREFIX            every answer has to hold what answers_of_COMMIT.json has of it
        released_script.py COMMIT PREFIX --record   writes that file anew; PREFIX has the programs of that commit

@@ -217,7 +217,11 @@ def test_transactions_wait_for_the_last_upgrade(t, older):
 
     def init_errors():
         return {s.connect(node).call("InitProducerId", transactional_id="probe", transaction_timeout_ms=1000).error for node in s.nodes}
-    equal(init_errors(), {UNAUTHORIZED})
+    if older.is_before("0.4.0"):
+        equal(init_errors(), {UNAUTHORIZED})
+    else:
+        poll("both versions accept transactions", lambda: init_errors() == {0}, DEADLINE, 0.5)
+        producer(s).write(topic, [b"aborted beside the older node"], *ALL).abort()
     for node in (s.node, old):
         equal(outcome(stage(t, [node]), topic), numbers(1), f"what {node} forwards")
     upgrade(t, s.cluster, old)

@@ -88,7 +88,10 @@ def test_schedules_wait_for_the_upgrade_of_all_members(t, older):
     three.binary = older.program
     group.start()
     file = {"posthorn_schedules": [{"name": "a", **RARE}]}
-    contains(one.api("POST", "definitions", file, 400)["reason"], "upgrade")
-    upgrade(t, group, three)
+    if older.is_before("0.4.0"):
+        contains(one.api("POST", "definitions", file, 400)["reason"], "upgrade")
+        upgrade(t, group, three)
     poll("the import succeeds", lambda: request(one.http_port, "/api/definitions", file)[0] == 204, WITHIN, 0.1)
+    if not older.is_before("0.4.0"):
+        upgrade(t, group, three)
     poll("the schedule has times", lambda: request(three.http_port, "/api/schedules/a")[1].get("next_times"), WITHIN, 0.1)

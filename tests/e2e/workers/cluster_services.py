@@ -96,6 +96,14 @@ def test_services_wait_for_the_upgrade_of_all_members(t, older):
     one, _, three = group = cluster(t, down_after=2, start=False)
     three.binary = older.program
     group.start()
+    if not older.is_before("0.4.0"):
+        wait_accepted(t, one, shop())
+        serve(t, one)
+        equal(add_to_all(t, three), {b'[1,"1"]'})
+        upgrade(t, group, three)
+        wait_accepted(t, three, shop())
+        equal(add_to_all(t, three), {b'[2,"1"]'})
+        return
     require_refused(t, one, shop(), "upgrade", retry=True)
     services = [{"name": "shop", "current": "1", "releases": [{"manifest": shop()}]}]
     require("upgrade" in one.api("POST", "definitions", {"posthorn_services": services}, 400)["reason"], "no reason")

@@ -119,9 +119,6 @@ def test_a_node_that_is_cut_off_closes_these_queues_and_cancels_their_consumers(
     equal(bodies(got(channel, "transient")), [b"new"])
 
 
-OLDEST_MEMBER = "0.3.0"  # An upgraded cluster refuses nodes of earlier releases.
-
-
 def test_the_new_rules_begin_when_all_members_are_upgraded(t, older):
     mq1, mq2, mq3 = group = cluster(t, down_after=2, start=False)
     mq3.binary = older.program
@@ -141,8 +138,7 @@ def test_the_new_rules_begin_when_all_members_are_upgraded(t, older):
     mq3.restart()
     group.wait_formed()
     require(outlives_a_restart("after"), "the new rule holds")
-    if older.is_before(OLDEST_MEMBER):
-        require_refusals(t, group, older)
+    require_refusals(t, group, older)
     equal(bodies(got(open_channel(t, mq3), "orders")), [b"mixed"])
 
 

@@ -28,10 +28,14 @@ def test_the_new_requests_wait_for_the_upgrade_of_all_members(t, older):
         raise skip("that release has no workflows")
     new, *others = group = booking_nodes(t, 3, older=older)
     upgrade(t, group, new, ledger_node(t))
-    for verb, body in (("start", {}), ("update", {"type": "Add"}), ("reset", {"step": 1}), ("export", None)):
-        refused(manage(new, "booking/1/" + verb, body), 503, "upgrade the others")
-    for message in ("posthorn.start", "Add?reuse=new"):
-        refused(call(new, "booking/1/" + message, user="guest:guest"), 503, "upgrade the others")
+    if older.is_before("0.4.0"):
+        for verb, body in (("start", {}), ("update", {"type": "Add"}), ("reset", {"step": 1}), ("export", None)):
+            refused(manage(new, "booking/1/" + verb, body), 503, "upgrade the others")
+        for message in ("posthorn.start", "Add?reuse=new"):
+            refused(call(new, "booking/1/" + message, user="guest:guest"), 503, "upgrade the others")
+    else:
+        for node in group:
+            poll(f"{node} starts a run", lambda node=node: manage(node, "booking/3/start", {}).status == 200, WITHIN)
     poll("an ordinary start works", lambda: call(new, "booking/2/Add?wait=0", user="guest:guest").status == 202, WITHIN)
     for node in others:
         upgrade(t, group, node, ledger_node(t))
