@@ -68,7 +68,7 @@ try_portable_packages() {
     check "the archive serves AMQP and the dashboard on $system" isolated tests/install/portable_archive.py "$root" "$built"
   done
   fresh_root "$suite" "$root"
-  install_in_root "$root" curl python3 python3-venv python3-websockets
+  install_in_root "$root" ca-certificates curl python3 python3-venv python3-websockets tzdata
   check 'the archive starts as the manual says' isolated tests/install/portable_manual.py "$root" "$built" archive
   check 'the wheels run their quick start within a minute' isolated tests/install/portable_manual.py "$root" "$built" wheels
   npm_tools sdk/typescript
@@ -77,6 +77,23 @@ try_portable_packages() {
   add_node_js "$root-npm"
   check 'the npm packages run their quick start within a minute' isolated tests/install/portable_manual.py "$root-npm" "$built" npm
   check 'the services of the Compose files work' as_root /usr/bin/python3 -B tests/install/compose.py "$root" "$built"
+}
+
+# try_package_managers PACKAGES
+try_package_managers() {
+  local tool version=0.14.0
+  local uv=${XDG_CACHE_HOME:-$HOME/.cache}/posthorn/uv-$version
+  local -a tools=(pip)
+  if has_node_20; then tools+=(npm); else skip 'the requests of npm are checked with Node.js 20 or newer'; fi
+  if [[ -x $uv/bin/uv ]] || { /usr/bin/python3 -m venv "$uv" && "$uv/bin/pip" install --quiet --only-binary :all: "uv==$version"; }; then
+    tools+=(uv)
+  else
+    skip "pip could not install uv $version"
+  fi
+  for tool in "${tools[@]}"; do
+    check "$tool installs and upgrades the packages, and asks no registry for our names" \
+      isolated tests/install/registry_requests.py "$1" "$tool" "$uv/bin:$PATH"
+  done
 }
 
 # keeps_packages_after_failed_write NEW OLD
@@ -108,4 +125,5 @@ stage_package() {
   check 'they are installed, upgraded, removed and purged, and no message is lost' \
     isolated tests/install/packages.py "$root" "packages/$suite"
   try_portable_packages "$suite" "$root"
+  try_package_managers "packages/$suite"
 }

@@ -11,7 +11,9 @@ from typescript_sdk import SDK
 
 class _handler(http.server.BaseHTTPRequestHandler):
     def do_GET(self):
-        body = self.body_of(urllib.parse.unquote(self.path[1:]))
+        name = urllib.parse.unquote(self.path[1:])
+        self.server.requested.append(name)
+        body = self.body_of(name)
         self.send_response(200 if body else 404)
         self.send_header("Content-Length", str(len(body)))
         self.end_headers()
@@ -34,7 +36,9 @@ class _handler(http.server.BaseHTTPRequestHandler):
 
 
 def serve_registry(port):
-    """Serves until the process ends."""
+    """Serves until the process ends. Returns the list to which it appends each requested name."""
     server = http.server.ThreadingHTTPServer(("127.0.0.1", port), _handler)
+    server.requested = []
     server.socket.listen(128)
     threading.Thread(target=server.serve_forever, daemon=True).start()
+    return server.requested
