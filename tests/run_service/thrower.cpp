@@ -186,7 +186,7 @@ void add_callbacks(posthorn::node& node, owned_callbacks& owned) {
   node.on_span(throwing_callback("on_span"));
   for (const auto* const queue : {"consumer", "light_consumer"})
     posthorn::expects(bool{node.declare_queue(queue)}, "the queue is declared");
-  owned.emplace_back(std::move(*node.consume<Note>("consumer", 1, throwing_callback("consumer"))));
+  owned.emplace_back(*node.consume<Note>("consumer", 1, throwing_callback("consumer")));
   for (const std::string exception : exceptions) {
     owned.push_back(std::make_shared<posthorn::subscription>(
         node.on_event([exception](const auto&) { throw_in("on_event", exception); })));
@@ -206,11 +206,10 @@ void add_callbacks(posthorn::node& node, owned_callbacks& owned) {
 
 void add_clients(std::uint16_t port, owned_callbacks& owned) {
   const auto address = "127.0.0.1:" + std::to_string(port);
-  auto client =
-      std::move(*posthorn::light_client::connect({.addresses = {address}, .log = throwing_callback("log")}));
-  owned.emplace_back(std::move(*client->consume("light_consumer", 1, throwing_callback("light_consumer"))));
+  auto client = *posthorn::light_client::connect({.addresses = {address}, .log = throwing_callback("log")});
+  owned.emplace_back(*client->consume<Note>("light_consumer", 1, throwing_callback("light_consumer")));
   owned.emplace_back(std::move(client));
-  auto remote = std::move(*posthorn::remote_node::connect("amqp://guest:guest@" + address));
+  auto remote = *posthorn::remote_node::connect("amqp://guest:guest@" + address);
   remote->watch("/actors/…", throwing_callback("watch"));
   owned.emplace_back(std::move(remote));
 }
