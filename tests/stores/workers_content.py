@@ -23,7 +23,7 @@ def fill(node: Any) -> None:
     client = caller(t, node)
     worker(t, node, DELETED).close()
     client.tell("cart/a", "add", {"sku": "lamp"})
-    command = [node.binary.removesuffix("d"), "--url", f"http://127.0.0.1:{node.http_port}", "services", "delete", "former"]
+    command = [node.binary.replace("node/posthornd", "cli/posthorn"), "--url", f"http://127.0.0.1:{node.http_port}", "services", "delete", "former"]
     poll("the service is deleted", lambda: subprocess.run(command, capture_output=True, check=False).returncode == 0)
     worker(t, node, {**SHOP, "release": "1"}).close()
     served = worker(t, node, SHOP)

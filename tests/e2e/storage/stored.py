@@ -12,7 +12,7 @@ from harness import equal, require, skip
 from subjects import ROOT
 from turn_ledger import ledger_node
 
-RELEASED_FORMATS = {"5f52802": "5", "113004a": "10", "45b50b7f": "17"}
+RELEASED_FORMATS = {"5f52802": "5", "113004a": "10", "45b50b7f": "17", "33774bc7": "24"}
 STORES = os.path.join(ROOT, "tests", "stores")
 sys.path.append(STORES)
 import amqp10_content  # noqa: E402
@@ -56,6 +56,13 @@ def test_each_release_has_a_store_and_is_in_the_manual(_t):
         equal(listed.get(version), number, version)
     for number in RELEASED_FORMATS.values():
         require(os.path.exists(os.path.join(STORES, f"format-{number}.tar.gz")), f"format {number} has no store")
+
+
+def test_the_current_format_has_a_store(t):
+    node = t.node()
+    node.terminate()
+    number = json.loads(t.posthorn("--json", "verify", node.data_dir).stdout)["version"]
+    require(os.path.exists(os.path.join(STORES, f"format-{number}.tar.gz")), f"format {number} has no store: run tests/stores/make.py")
 
 
 def test_a_node_finds_all_that_older_ones_have_stored(t):
