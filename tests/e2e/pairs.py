@@ -17,6 +17,7 @@ LEFT_OUT = {
     "cluster_service_api.py repeats them on three nodes": ["service_api."],
     "they read the log, metrics and files of one process; cluster_run_search.py has three nodes": ["run_search."],
     "it reads the problems of one process": ["stack_traces."],
+    "they are about the survival of one process": ["user_exceptions."],
     "they move one broker to another": ["migration."],
     "cluster_protocols.py repeats them on several nodes": ["protocol_management."],
     "they are about the listeners of one process": ["protocol_listeners."],

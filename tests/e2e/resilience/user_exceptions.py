@@ -76,11 +76,13 @@ def throw_in_next_release(node, process):
 
 
 def test_a_service_throws_on_its_node(t):
-    node = thrower_node(t).start()
+    node = thrower_node(t)
+    node.start()
     throw_in_service(node, node)
     equal(node.terminate()[0], 0)
     node.options = [*node.options, "--app-changed=true"]
-    throw_in_next_release(node.start(), node)
+    node.start()
+    throw_in_next_release(node, node)
     equal(node.terminate()[0], 0)
 
 
@@ -95,7 +97,8 @@ def test_a_service_throws_in_its_worker(t):
 
 
 def test_callbacks_and_plain_actors_throw(t):
-    node = thrower_node(t, "--app-callbacks=true").start()
+    node = thrower_node(t, "--app-callbacks=true")
+    node.start()
     channel = node.connect().channel()
     for queue in ("consumer", "light_consumer"):
         channel.publish("", queue, b"{}", type="Note", content_type="application/json")
@@ -120,6 +123,7 @@ def test_hooks_throw(t):
             node.spawn()
             require(node.process.wait(WITHIN) > 0, f"{exception} in {hook} gives an exit code, and no signal")
         node.options = ["--app-hooks", "on_ready,on_stop", "--app-exception", exception]
-        equal(ask(node.start(), "actor", "nowhere")[0], 200)
+        node.start()
+        equal(ask(node, "actor", "nowhere")[0], 200)
         equal(node.terminate()[0], 0)
     equal(not_thrown(node, ["make_service", "on_start", "on_ready", "on_stop"]), [])

@@ -250,7 +250,7 @@ def failed_messages(group, channel, protocol, queue, action):
     if not one.node.is_running():
         one.node.restart()
     channel.call("queue.purge", queue=queue)
-    return sorted(each.body for each in iter(lambda: channel.get("dead", no_ack=True), None))
+    return sorted(channel.get("dead", no_ack=True).body for _ in range(channel.count("dead")[0]))
 
 
 def wrong_cases(group, channel, cases):
