@@ -8,6 +8,7 @@ from run_service import greeter
 from service_api import request
 
 WITHIN = 60
+NOTE_TYPE, EMPTY_NOTE = "0xd161748de1f9d512", bytes.fromhex("00000000 01000000 fcffffff 00000000")
 # A workflow that catches the exception sees this type.
 EXCEPTIONS = {"standard": "standard", "own": "own", "number": "number", "capnp": "kj", "kj": "kj", "nested": "standard",
               "binary": "standard", "permanent": "standard"}
@@ -101,7 +102,7 @@ def test_callbacks_and_plain_actors_throw(t):
     node.start()
     channel = node.connect().channel()
     for queue in ("consumer", "light_consumer"):
-        channel.publish("", queue, b"{}", type="Note", content_type="application/json")
+        channel.publish("", queue, EMPTY_NOTE, type=NOTE_TYPE)
     numbers = itertools.count()
 
     def has_seen_enough_actors():

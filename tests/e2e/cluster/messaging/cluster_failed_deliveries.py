@@ -80,7 +80,7 @@ class amqp091(client):
         self.drop()
 
     def asks_for(self, target):
-        with closes(404, "is down"):
+        with closes(404, "NOT_FOUND - home node…"):
             self.channel.get(target)
 
     def leaves_while_blocked(self):
@@ -101,7 +101,7 @@ class slow_consumer(amqp091):
         self.channel.consume(self.queue, arguments={"x-consumer-timeout": 200})
 
     def times_out(self):
-        with closes(406, "timed out"):
+        with closes(406, "PRECONDITION_FAILED - delivery acknowledgement…"):
             self.channel.deliveries(4)
 
 
@@ -145,14 +145,15 @@ class stomp(client):
         self.wire = stomp_clients.wire(self.node.port).connect()
         self.drop = self.wire.close
         self.post("SUBSCRIBE", f"destination:/amq/queue/{queue}", "id:s", "ack:client-individual")
-        self.oldest = [self.wire.expect("MESSAGE").headers["ack"] for _ in ALL][0]
+        self.ids = [self.wire.expect("MESSAGE").headers["ack"] for _ in ALL]
 
     def post(self, *lines):
         self.wire.write("\n".join(lines).encode() + b"\n\n\0")
 
     def nacks(self):
-        self.post("NACK", f"id:{self.oldest}")
         self.post("UNSUBSCRIBE", "id:s")
+        for each in self.ids:
+            self.post("NACK", f"id:{each}")
 
     def closes(self):
         self.post("DISCONNECT")
@@ -163,7 +164,7 @@ class stomp(client):
     def commits_to(self, target):
         self.post("BEGIN", "transaction:t")
         self.post("SEND", f"destination:/amq/queue/{target}", "persistent:true", "transaction:t")
-        self.post("ACK", f"id:{self.oldest}", "transaction:t")
+        self.post("ACK", f"id:{self.ids[0]}", "transaction:t")
         self.post("COMMIT", "transaction:t")
 
     def publishes_to(self, target):
@@ -176,7 +177,7 @@ class mqtt(client):
         wire = self.resume(self.node)
         self.drop, self.closes = wire.drop, wire.disconnect
         for _ in ALL:
-            wire.wait(mqtt_raw.PUBLISH)
+            wire.wait("publish")
 
     @staticmethod
     def resume(node):
