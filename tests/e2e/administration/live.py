@@ -238,7 +238,8 @@ def test_a_socket_is_for_pages_of_this_node_alone(t):
     node = t.shared_node()
     cookie = browser(node).sign_in().cookie
     equal(web_socket(node, "").status, 401, "without a user")
-    equal(web_socket(node, cookie, origin="http://evil.example").status, 403)
+    equal(web_socket(node, cookie, origin="http://evil.example").status, 401, "a foreign page cannot be guest")
+    equal(web_socket(node, cookie, origin="http://127.0.0.1:1").status, 403, "a page of another local server")
     equal(web_socket(node, cookie, protocol="chat").status, 400)
     equal(browser(node).ask("GET", "/live")[0], 401)
     page = browser(node).sign_in()

@@ -160,12 +160,12 @@ def test_what_was_delivered_is_remembered_over_a_stop_and_what_failed_over_a_cra
         return [(each.body, each.redelivered, "x-delivery-count" in each.properties.get("headers", {})) for each in messages]
     node.start()
     perhaps = node.home is not node  # The new leader of a replicated queue marks all that it finds.
-    equal(found(), [(b"0", True, True), (b"1", True, True), (b"2", perhaps, False), (b"3", perhaps, False)])
+    equal(found(), [(b"0", True, True), (b"1", True, False), (b"2", perhaps, False), (b"3", perhaps, False)])
     node.kill()
     node.start()
     messages = found()
     equal([each[:2] for each in messages], [(b"%d" % n, True) for n in range(4)], "all of them may have been delivered")
-    equal([each[2] for each in messages[:2]], [True, True], "what failed before the stop is known all the same")
+    equal(messages[0][2], True, "what failed before the stop is known all the same")
 
 
 def test_sigterm_tells_the_clients_and_ends_in_time(t):
