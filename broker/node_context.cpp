@@ -7,6 +7,11 @@
 
 namespace posthorn {
 
+bool node_context::members_support_0_5() const noexcept {
+  constexpr std::uint16_t protocol_of_0_5 = 19;
+  return schema == nullptr || schema->protocol() >= protocol_of_0_5;
+}
+
 bool node_context::members_support_0_4() const noexcept {
   constexpr std::uint16_t protocol_of_0_4 = 18;
   return schema == nullptr || schema->protocol() >= protocol_of_0_4;

@@ -191,7 +191,8 @@ struct node_context {
   [[nodiscard]] bool members_support_amqp10() const noexcept;
   // The same for all that the release 0.4.0 added. Each later release has at most one such gate.
   [[nodiscard]] bool members_support_0_4() const noexcept;
-  // Aliases of that gate, named after the features that wait for it.
+  [[nodiscard]] bool members_support_0_5() const noexcept;
+  // Aliases of the gate of 0.4.0, named after the features that wait for it.
   [[nodiscard]] bool members_support_sagas() const noexcept { return members_support_0_4(); }
   [[nodiscard]] bool members_support_identities() const noexcept { return members_support_0_4(); }
   [[nodiscard]] bool members_support_workers() const noexcept { return members_support_0_4(); }
