@@ -20,6 +20,8 @@ namespace {
 
 using namespace std::chrono_literals;
 
+const auto process_started_at = std::chrono::steady_clock::now();
+
 std::string default_worker_name() {
   if (const char* const process = std::getenv("POSTHORN_PROCESS"); process != nullptr && *process != 0)
     return process;
@@ -112,6 +114,7 @@ private:
     const boost::json::object limit{{"tasks", settings_.concurrency}, {"bytes", credit_bytes}};
     head["t"] = "hello";
     head["sdk"] = "c++";
+    head["uptime"] = (clock::now() - process_started_at) / 1ms;
     head["name"] = settings_.name.empty() ? default_worker_name() : settings_.name;
     head["features"] = boost::json::array{"workflow-controls", "capnp-kinds", "activities"};
     head["credit"] = boost::json::object{{"turns", limit}, {"queries", limit}, {"steps", limit}};

@@ -40,7 +40,7 @@ export class Connection {
         socket.on('data', () => {
           this.#silentBeats = 0;
         });
-        this.send(hello);
+        this.send({ ...hello, uptime: Math.round(process.uptime() * 1000) });
       }),
     );
     this.#socket.on('message', frame => this.#onFrame(frame as Buffer));

@@ -2,6 +2,7 @@
 
 import asyncio
 import logging
+import time
 from collections.abc import Callable
 from ssl import SSLContext
 from typing import Any, cast
@@ -20,6 +21,8 @@ _WELCOME_SECONDS = 30
 _CLOSE_SECONDS = 2
 _BEATS_PER_SILENCE = 4
 _MESSAGE_SIZE_MAX = 2**31 - 1
+# This stands for the start of the process. A forked child inherits it along with the code.
+_IMPORTED_AT = time.monotonic()
 
 # Only the layer without I/O is the same in all versions of `websockets`. Version 11 renamed its class.
 _WebSocket: Any = vars(websockets.client).get("ClientProtocol") or vars(websockets.client)["ClientConnection"]
@@ -90,7 +93,7 @@ class Connection(asyncio.Protocol):
                 self._on_fragment(event)
             elif self._is_open:
                 self._after(_WELCOME_SECONDS, self._fail, "the node did not answer the login")
-                self.send(self._hello)
+                self.send(self._hello | {"uptime": int((time.monotonic() - _IMPORTED_AT) * 1000)})
         if error := self._socket.handshake_exc or self._socket.parser_exc:
             self._fail(str(error))
 
