@@ -330,9 +330,10 @@ private:
 
   result<void> start_discovery() {
     if (settings_.discovery.source.empty()) return {};
-    auto started =
-        discovery::start({*links_, *group_, *groups_, links_->self(), settings_.discovery, log_,
-                          [this](auto addresses) { group_->on_discovered(std::move(addresses)); }});
+    auto started = discovery::start(
+        {*links_, *group_, *groups_, links_->self(), settings_.discovery, log_,
+         [this](auto addresses) { group_->on_discovered(std::move(addresses)); },
+         [this](node_number one) { return schema_->for_actors().present_members().contains(one); }});
     if (!started) return started.error();
     discovery_ = std::move(*started);
     return {};

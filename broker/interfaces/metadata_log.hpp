@@ -15,6 +15,7 @@
 #include <chrono>
 #include <cstdint>
 #include <functional>
+#include <map>
 #include <string>
 #include <vector>
 
@@ -27,6 +28,9 @@ enum class lease_state : std::uint8_t {
   lost,     // it has not caught up in time: a publish is routed, and is rejected if it reaches no queue
 };
 inline constexpr std::chrono::milliseconds lease_poll_interval{20};
+
+// A member whose port refuses this node's connections has probably stopped, but a firewall looks the same.
+enum class member_presence : std::uint8_t { running, refusing };
 
 class metadata_log {
 public:
@@ -56,6 +60,9 @@ public:
   // Returns true for a mailbox that a queue got because its node was replaced or forgotten. It may also return true
   // after a recovery.
   [[nodiscard]] virtual bool is_replacement(mailbox_id /*id*/) const { return false; }
+  // Returns the other members, except standbys and those that a majority reports as down. If this node has no link
+  // to one of them, only that link may have failed. It must then not conclude that the member's clients are gone.
+  [[nodiscard]] virtual std::map<node_number, member_presence> present_members() const { return {}; }
 };
 
 // A standalone node has no schema log, and its metadata is always current.

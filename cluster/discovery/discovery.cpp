@@ -153,6 +153,7 @@ private:
   }
 
   void forget(const member& who) {
+    if (with_.is_present(who.number)) return;
     // Its store may be the only way back for a group that stands still.
     for (const auto& group : with_.groups.figures()) {
       const bool needs_it = group.replicas.size() > 1 &&

@@ -28,6 +28,8 @@ public:
     logger log;
     // Called on the cluster thread with the addresses that the source currently lists.
     std::function<void(std::vector<std::string>)> on_found;
+    // Returns true until a majority reports the member as down.
+    std::function<bool(node_number)> is_present;
   };
 
   // The returned object must outlive the cluster thread.

@@ -163,6 +163,7 @@ public:
     on_current_ = std::move(on_current);
     tell_groups();
     keeper_->start([this] {
+      update_presence();
       end_absent_queues();
       go_on();
     });
@@ -416,7 +417,31 @@ private:
     return waited >= leases_wait_max || keeper_->is_everywhere(index);
   }
 
-  // --- the queues of absent nodes ---
+  // --- absent nodes and their queues ---
+
+  void update_presence() {
+    const auto all = group_->members();
+    auto absent = keeper_->absences().absent_for_majority(*all);
+    std::set<node_number> refusing;
+    for (const auto& one : all->members) {
+      if (group_->has_stopped(one.number)) refusing.insert(one.number);
+    }
+    const std::lock_guard guard{presence_mutex_};
+    down_for_majority_ = std::move(absent);
+    refusing_ = std::move(refusing);
+  }
+  std::map<node_number, member_presence> present_members() const override {
+    std::map<node_number, member_presence> out;
+    const auto all = group_->members();
+    // Members report absences with their leases.
+    if (!all || protocol() < leasing_protocol) return out;
+    const std::lock_guard guard{presence_mutex_};
+    for (const auto& one : all->members) {
+      if (one.number == all->self || one.is_standby || down_for_majority_.contains(one.number)) continue;
+      out[one.number] = refusing_.contains(one.number) ? member_presence::refusing : member_presence::running;
+    }
+    return out;
+  }
 
   void end_absent_queues() {
     if (!follower_ || has_left_) return;
@@ -693,6 +718,8 @@ private:
   std::vector<std::function<void()>> on_followed_;
 
   schema truth_;
+  mutable std::mutex presence_mutex_;  // guards the next line
+  std::set<node_number> down_for_majority_, refusing_;
   mutable std::mutex replacements_mutex_;
   std::set<mailbox_id> replacements_;  // Other threads read this copy.
   bool is_current_ = false, has_left_ = false;

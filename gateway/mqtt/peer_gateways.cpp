@@ -1,5 +1,6 @@
 #include "gateway/mqtt/peer_gateways.hpp"
 
+#include "broker/interfaces/metadata_log.hpp"
 #include "broker/interfaces/other_nodes.hpp"
 #include "gateway/mqtt/hub.hpp"
 
@@ -13,8 +14,7 @@ peer_gateways::peer_gateways(hub& shared)
 void peer_gateways::start() {
   if (links_ == nullptr) return;
   links_->listen(
-      {[this](node_number node) { send(node, {peer_frame::verb::hello}); },
-       [this](node_number node) { on_down(node); },
+      {[this](node_number node) { on_up(node); }, [this](node_number node) { on_down(node); },
        [this](node_number from, std::span<const std::byte> head, std::vector<envelope_ptr> messages) {
          on_frame(from, decode_record<peer_frame>(head), std::move(messages));
        }});
@@ -105,7 +105,7 @@ void peer_gateways::on_frame(node_number from, const peer_frame& frame, std::vec
       peers_[from].unanswered.erase(frame.number);
       return;
     }
-    case verb::goodbye: return on_down(from);
+    case verb::goodbye: return on_down(from, /*says_goodbye=*/true);
   }
 }
 
@@ -114,6 +114,7 @@ void peer_gateways::on_state(node_number from, const peer_frame& frame) {
   auto& one = peers_[from];
   const bool was_cut_off = !one.is_up && one.run == frame.number;
   one.is_up = true;
+  one.has_said_goodbye = false;
   one.run = frame.number;
   held.unlock();
   hub_.routes.follow(from, frame.changes, /*replaces=*/true);
@@ -128,22 +129,34 @@ void peer_gateways::apply_claims(const peer_frame& frame, const completion& done
   }
 }
 
-void peer_gateways::on_down(node_number node) {
+void peer_gateways::on_up(node_number node) {
+  send(node, {peer_frame::verb::hello});
+  const std::lock_guard guard{mutex_};
+  peers_[node].linked_at = hub_.node.now();
+}
+
+void peer_gateways::on_down(node_number node, bool says_goodbye) {
   hub_.routes.follow(node, {}, /*replaces=*/true);
   const std::lock_guard guard{mutex_};
   auto& one = peers_[node];
   one.follows = one.is_up = false;
+  one.has_said_goodbye = one.has_said_goodbye || says_goodbye;
+  if (!says_goodbye) one.linked_at.reset();
   one.unanswered.clear();
 }
 
 bool peer_gateways::is_running(std::uint64_t run) {
-  // A node that has just started gives the others this many milliseconds to introduce themselves.
+  // After the start of this node or of a link, the other node has this many milliseconds to introduce itself.
   constexpr std::int64_t introduction_time = 5000;
   const auto node = hub::node_of_stamp(run);
   if (links_ == nullptr || node == hub_.node.number) return run == hub_.run;
+  const auto present = hub_.node.schema->present_members();
   const std::lock_guard guard{mutex_};
   const auto& one = peers_[node];
-  return one.run == 0 ? hub_.node.now() - started_at_ < introduction_time : one.is_up && one.run == run;
+  if (one.is_up || one.has_said_goodbye) return one.is_up && one.run == run;
+  if (one.linked_at) return hub_.node.now() - *one.linked_at < introduction_time;
+  if (one.run == 0 && hub_.node.now() - started_at_ < introduction_time) return true;
+  return present.contains(node) && present.at(node) == member_presence::running;
 }
 
 }  // namespace posthorn::mqtt

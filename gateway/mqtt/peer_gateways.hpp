@@ -11,6 +11,7 @@
 
 #include <map>
 #include <mutex>
+#include <optional>
 
 namespace posthorn::mqtt {
 
@@ -35,13 +36,16 @@ private:
   struct peer {
     bool follows = false;  // It gets our changes.
     bool is_up = false;    // We have its state.
+    bool has_said_goodbye = false;
+    std::optional<std::int64_t> linked_at;  // nullopt while its link is down
     std::uint64_t run = 0;
     std::map<std::uint64_t, completion> unanswered;
   };
 
   void on_frame(node_number from, const peer_frame& frame, std::vector<envelope_ptr> messages);
   void on_state(node_number from, const peer_frame& frame);
-  void on_down(node_number node);
+  void on_up(node_number node);
+  void on_down(node_number node, bool says_goodbye = false);
   void apply_claims(const peer_frame& frame, const completion& done);
   void send(node_number to, const peer_frame& frame, std::vector<envelope_ptr> messages = {});
   // These two run on the first I/O thread, so no change is sent between the listing of the state and its frame.
