@@ -167,6 +167,7 @@ struct put_release {
 // With `fall_back_from`, nothing changes unless that release is still the current one.
 struct select_release {
   std::string service, release, fall_back_from{};
+  bool is_redeploy = false;  // The change is intended, so it is not recorded as a fallback.
 };
 // Its kinds become *deleted kinds*: they take no new messages, and keep their actors and shards.
 struct remove_service {

@@ -247,7 +247,7 @@ result<access_answer> access_registry::apply(const select_release& c, touched& o
   auto next = *present;
   next.current = c.release;
   // A return to the release that was wanted ends the fallback.
-  next.fell_back_from = present->fell_back_from == c.release ? "" : c.fall_back_from;
+  next.fell_back_from = c.is_redeploy || present->fell_back_from == c.release ? "" : c.fall_back_from;
   set_service(c.service, std::move(next));
   out.insert(record_name(record_kind::service, c.service));
   return access_answer::changed;

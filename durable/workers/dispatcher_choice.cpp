@@ -12,6 +12,7 @@ void dispatcher::on_offer(node_number from, worker_id id, worker_offer offer) {
   const bool was_serving = !is_new && !which.offer.is_draining;
   which.offer = std::move(offer);
   if (!was_serving && !which.offer.is_draining) releases_.add_worker(which.offer, from == out_.self);
+  if ((is_new || was_serving) && which.offer.is_draining) releases_.begin_drain(which.offer);
   if (was_serving && which.offer.is_draining) {
     releases_.remove_worker(which.offer, from == out_.self);
     withdraw_from(which, false);
@@ -24,7 +25,11 @@ void dispatcher::on_offer(node_number from, worker_id id, worker_offer offer) {
 
 void dispatcher::remove_worker(worker& gone) {
   const auto id = gone.id;
-  if (!gone.offer.is_draining) releases_.remove_worker(gone.offer, gone.node == out_.self);
+  if (gone.offer.is_draining) {
+    releases_.end_drain(gone.offer);
+  } else {
+    releases_.remove_worker(gone.offer, gone.node == out_.self);
+  }
   withdraw_from(gone, true);
   for (auto& [key, one] : channels_) one.candidates.erase(id);
   workers_.erase(id);

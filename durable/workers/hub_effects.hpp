@@ -17,6 +17,7 @@ inline constexpr std::int64_t never_due = std::numeric_limits<std::int64_t>::max
 
 struct release_change {
   std::string service{}, from{}, to{};
+  bool is_redeploy = false;
 };
 
 // These effects take no lock that a caller of `finish` may hold.

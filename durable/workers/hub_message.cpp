@@ -44,7 +44,8 @@ item item_of(const worker_offer& offer) {
                    {"turns", offer.tasks_max[0]},
                    {"queries", offer.tasks_max[1]},
                    {"steps", offer.tasks_max[2]},
-                   {"draining", offer.is_draining}}};
+                   {"draining", offer.is_draining},
+                   {"started", offer.started_at}}};
 }
 
 worker_offer offer_in(const item& from) {
@@ -53,7 +54,8 @@ worker_offer offer_in(const item& from) {
   worker_offer out{.service = std::string{all.text("service")},
                    .release = std::string{all.text("release")},
                    .tasks_max = {count("turns"), count("queries"), count("steps")},
-                   .is_draining = all.flag("draining")};
+                   .is_draining = all.flag("draining"),
+                   .started_at = all.number_or("started")};
   for (const auto& one : all.objects("kinds"))
     out.kinds.push_back({std::string{one.text("name")}, static_cast<std::uint64_t>(one.number("version"))});
   return out;

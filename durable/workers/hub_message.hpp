@@ -64,6 +64,7 @@ struct worker_offer {
   std::vector<kind> kinds{};
   std::array<std::size_t, 3> tasks_max{};  // by `lane`
   bool is_draining = false;
+  std::int64_t started_at = 0;  // of its process, by the clock of its node; 0 if unknown
 };
 
 [[nodiscard]] item item_of(const worker_offer& offer);

@@ -57,8 +57,8 @@ void hub_state::forget(node_number peer) {
   pool.on_leader_lost(peer);
 }
 
-void hub_state::on_time() {
-  if (releases.on_time()) tasks.on_releases_changed();
+void hub_state::on_time(bool sees_all_workers) {
+  if (releases.on_time(sees_all_workers)) tasks.on_releases_changed();
   tasks.on_time();
   pool.on_time();
 }

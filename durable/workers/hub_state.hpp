@@ -20,7 +20,9 @@ public:
   void on_peer_down(node_number peer);
   void on_links_ended();
   void on_peer_message(node_number from, hub_message message);
-  void on_time();
+  [[nodiscard]] bool has_peer(node_number node) const { return peers_.contains(node); }
+  // See `worker_hub::sees_all_workers`.
+  void on_time(bool sees_all_workers = true);
   [[nodiscard]] std::int64_t next_due() const;
   // Passes messages between the parts until none is left.
   void settle();

@@ -22,11 +22,12 @@ void release_table::update(service_state& service, const stored_service& stored)
     service.releases.try_emplace(one.manifest->release, release_state{.absent_since = out_.now});
   }
   std::erase_if(service.releases, [&service](const auto& one) {
-    return one.second.workers == 0 &&
+    return one.second.workers == 0 && one.second.draining == 0 &&
            std::count(service.stored.begin(), service.stored.end(), one.first) == 0;
   });
   if (std::exchange(service.current, stored.current) == stored.current) return;
   service.current_since = out_.now;
+  service.has_drained = false;
   advance_generation(service);
 }
 
@@ -34,7 +35,7 @@ void release_table::add_worker(const worker_offer& which, bool is_local) {
   auto& service = services_[which.service];
   auto& release = service.releases[which.release];
   ++release.workers;
-  if (is_local) ++release.local_workers;
+  if (is_local) release.local_starts.insert(which.started_at);
   release.is_awaited = false;
   release.had_workers = true;
   advance_generation(service);
@@ -42,18 +43,33 @@ void release_table::add_worker(const worker_offer& which, bool is_local) {
 }
 
 void release_table::remove_worker(const worker_offer& which, bool is_local) {
-  auto& release = services_.at(which.service).releases.at(which.release);
+  auto& service = services_.at(which.service);
+  auto& release = service.releases.at(which.release);
   expects(release.workers > 0, "a worker leaves its release once");
-  if (is_local) --release.local_workers;
+  if (is_local) release.local_starts.erase(release.local_starts.find(which.started_at));
   if (--release.workers == 0) {
     release.absent_since = out_.now;
     release.is_awaited = !which.is_draining;
+    if (which.release == service.current) service.has_drained = which.is_draining;
   }
   find_next_due();
 }
 
+void release_table::begin_drain(const worker_offer& which) {
+  ++services_[which.service].releases[which.release].draining;
+  find_next_due();
+}
+
+void release_table::end_drain(const worker_offer& which) {
+  auto& release = services_.at(which.service).releases.at(which.release);
+  expects(release.draining > 0, "a drain ends once");
+  --release.draining;
+  find_next_due();
+}
+
 void release_table::on_peer_up(node_number peer) {
-  no_fallback_before_ = out_.now + fallback_pause;
+  // The offers of its workers are still on their way.
+  postponed_until_ = out_.now + fallback_pause;
   for (const auto& [name, service] : services_) {
     for (const auto& [release, state] : service.releases) {
       if (state.workers > 0 || state.is_awaited) continue;
@@ -73,8 +89,12 @@ void release_table::on_retired(const item& which) {
   find_next_due();
 }
 
-bool release_table::on_time() {
+bool release_table::on_time(bool sees_all_workers) {
   if (out_.now < next_due_) return false;
+  if (!sees_all_workers) {
+    next_due_ = postponed_until_ = out_.now + fallback_pause;
+    return false;
+  }
   bool has_changed = false, falls_back = false;
   for (auto& [name, service] : services_) {
     for (auto& [release, state] : service.releases) {
@@ -83,7 +103,10 @@ bool release_table::on_time() {
       has_changed = true;
     }
     if (out_.now < fallback_time(service)) continue;
-    out_.deferrable.fallbacks.push_back({name, service.current, *fallback_of(service)});
+    const auto* const redeployed = redeployed_of(service);
+    out_.deferrable.fallbacks.push_back({name, service.current,
+                                         redeployed != nullptr ? *redeployed : *fallback_of(service),
+                                         redeployed != nullptr});
     falls_back = true;
   }
   if (falls_back) no_fallback_before_ = out_.now + fallback_pause;
@@ -91,20 +114,36 @@ bool release_table::on_time() {
   return has_changed;
 }
 
-// Returns the newest release with workers. Only their own nodes propose it, so it is null on the others.
+// Returns the newest release with workers, or null.
 const std::string* release_table::fallback_of(const service_state& service) {
   for (auto name = service.stored.rbegin(); name != service.stored.rend(); ++name) {
-    const auto& release = service.releases.at(*name);
-    if (release.workers > 0) return release.local_workers > 0 ? &*name : nullptr;
+    if (service.releases.at(*name).workers > 0) return &*name;
   }
   return nullptr;
+}
+
+// Returns the release of this node's youngest worker if rule 3 applies to it, otherwise null.
+const std::string* release_table::redeployed_of(const service_state& service) {
+  if (!service.has_drained || service.releases.at(service.current).draining > 0) return nullptr;
+  const std::string* youngest = nullptr;
+  auto latest = service.current_since;
+  for (const auto& name : service.stored) {
+    const auto& starts = service.releases.at(name).local_starts;
+    if (starts.empty() || *starts.rbegin() <= latest) continue;
+    latest = *starts.rbegin();
+    youngest = &name;
+  }
+  return youngest;
 }
 
 std::int64_t release_table::fallback_time(const service_state& service) const {
   const auto current = service.releases.find(service.current);
   if (current == service.releases.end() || current->second.workers > 0 || fallback_of(service) == nullptr)
     return never_due;
-  return std::max(std::max(current->second.absent_since, service.current_since) + absence_max,
+  if (redeployed_of(service) != nullptr) return no_fallback_before_;
+  // The nodes of the workers propose first. The others follow, in case those lack a link.
+  const auto delay = service.releases.at(*fallback_of(service)).local_starts.empty() ? fallback_pause : 0;
+  return std::max(std::max(current->second.absent_since, service.current_since) + absence_max + delay,
                   no_fallback_before_);
 }
 
@@ -116,6 +155,7 @@ void release_table::find_next_due() {
       if (state.is_awaited) next_due_ = std::min(next_due_, state.absent_since + absence_max);
     }
   }
+  next_due_ = std::max(next_due_, postponed_until_);
 }
 
 std::string_view release_table::choose(std::string_view service, std::string_view wanted) const {

@@ -1,7 +1,14 @@
 // Knows which releases have workers in the cluster. It chooses the release for a task, and when the current one falls back.
 //
+// 1. A node concludes that a release has no worker only while it sees the workers of all running members.
+// 2. Another release takes over when the current one has had no worker for `absence_max`.
+// 3. It takes over at once if it was redeployed: the process of one of its workers started after the current release
+//    became current, and the last worker of that release has drained. The worker's node compares the times.
+//
 // Threads   a plain value. Times are in milliseconds.
 #pragma once
+
+#include <set>
 
 #include "access/service_manifest.hpp"
 #include "durable/workers/hub_effects.hpp"
@@ -21,11 +28,14 @@ public:
   // These two count the workers that take new tasks.
   void add_worker(const worker_offer& which, bool is_local);
   void remove_worker(const worker_offer& which, bool is_local);
+  // These two count the workers that only finish their tasks.
+  void begin_drain(const worker_offer& which);
+  void end_drain(const worker_offer& which);
   // Spares a node that has just started the wait for releases whose workers have long gone.
   void on_peer_up(node_number peer);
   void on_retired(const item& which);
   // Returns true if a release has stopped waiting for its workers.
-  [[nodiscard]] bool on_time();
+  [[nodiscard]] bool on_time(bool sees_all_workers = true);
   [[nodiscard]] std::int64_t next_due() const noexcept { return next_due_; }
 
   // Returns the release for a task that asks for `wanted`, which may be empty.
@@ -38,13 +48,15 @@ public:
 
 private:
   struct release_state {
-    std::size_t workers = 0, local_workers = 0;
+    std::size_t workers = 0, draining = 0;
+    std::multiset<std::int64_t> local_starts{};  // of the processes of this node's workers
     std::int64_t absent_since = 0;
     bool is_awaited = true, had_workers = false;
   };
   struct service_state {
     std::string current{};
-    std::int64_t current_since = 0;
+    std::int64_t current_since = 0;  // when this node learned of it
+    bool has_drained = false;        // since then, the last worker of the current release has begun to drain
     std::vector<std::string> stored{};  // the names of its releases, the oldest first
     std::map<std::string, release_state, std::less<>> releases{};
     std::uint64_t generation = 0;
@@ -54,6 +66,7 @@ private:
   void update(service_state& service, const stored_service& stored);
   void advance_generation(service_state& service);
   [[nodiscard]] static const std::string* fallback_of(const service_state& service);
+  [[nodiscard]] static const std::string* redeployed_of(const service_state& service);
   [[nodiscard]] std::int64_t fallback_time(const service_state& service) const;
   void find_next_due();
 
@@ -61,7 +74,7 @@ private:
   std::map<std::string, service_state, std::less<>> services_;
   std::map<grant_id, service_state*> watched_;
   std::uint64_t last_generation_ = 0;
-  std::int64_t next_due_ = never_due, no_fallback_before_ = 0;
+  std::int64_t next_due_ = never_due, no_fallback_before_ = 0, postponed_until_ = 0;
 };
 
 }  // namespace posthorn::workers

@@ -83,8 +83,9 @@ void register_release(node_context& node, std::shared_ptr<const service_manifest
   const auto access = node.access->snapshot();
   if (const auto* const service = access->find_service(manifest->service)) {
     warn_of_kept_shards(node, *access, *service, *manifest);
+    const bool sees_all = node.actors->workers()->sees_all_workers();
     for (const auto& one : service->releases) {
-      if (node.actors->workers()->has_workers(service->name, one.manifest->release))
+      if (!sees_all || node.actors->workers()->has_workers(service->name, one.manifest->release))
         command.in_use.insert(one.manifest->release);
     }
   }
@@ -96,14 +97,20 @@ void register_release(node_context& node, std::shared_ptr<const service_manifest
 }
 
 void use_release(node_context& node, std::string service, std::string release, command_outcome done,
-                 std::string fall_back_from) {
-  change_services(node, select_release{std::move(service), std::move(release), std::move(fall_back_from)},
-                  std::move(done));
+                 std::string fall_back_from, bool is_redeploy) {
+  change_services(
+      node, select_release{std::move(service), std::move(release), std::move(fall_back_from), is_redeploy},
+      std::move(done));
 }
 
 void delete_service(node_context& node, std::string service, command_outcome done) {
   if (node.actors->workers()->has_workers(service, ""))
     return done(refused("the service " + in_quotes(service) + " has workers: stop them first"));
+  if (!node.actors->workers()->sees_all_workers()) {
+    return done(overloaded(
+        "the service " + in_quotes(service) +
+        " may have workers on a member that this node cannot reach: try again, or use another node"));
+  }
   change_services(node, remove_service{std::move(service)}, std::move(done));
 }
 

@@ -20,7 +20,7 @@ void register_release(node_context& node, std::shared_ptr<const service_manifest
                       command_outcome done);
 // With `fall_back_from`, nothing changes unless that release is still the current one.
 void use_release(node_context& node, std::string service, std::string release, command_outcome done,
-                 std::string fall_back_from = {});
+                 std::string fall_back_from = {}, bool is_redeploy = false);
 void delete_service(node_context& node, std::string service, command_outcome done);
 
 }  // namespace posthorn::workers

@@ -1,6 +1,7 @@
 // The shell around `hub_state`: its lock, its timer and its links.
 #include "durable/workers/worker_hub.hpp"
 
+#include <algorithm>
 #include <caf/action.hpp>
 #include <caf/actor_clock.hpp>
 #include <caf/actor_system.hpp>
@@ -107,6 +108,9 @@ public:
   bool has_workers(std::string_view service, std::string_view release) const override {
     return read([&](const hub_state& state) { return state.tasks.has_workers(service, release); });
   }
+  bool sees_all_workers() const override {
+    return read([this](const hub_state& state) { return reaches_all_members(state); });
+  }
   void add_metrics(metrics_text& out) const override {
     read([&](const hub_state& state) { add_worker_metrics(state, services_, node_.now(), out); });
   }
@@ -132,6 +136,12 @@ private:
   std::invoke_result_t<const Read&, const hub_state&> read(const Read& what) const {
     const std::lock_guard guard{mutex_};
     return state_ ? what(*state_) : decltype(what(*state_))();
+  }
+
+  [[nodiscard]] bool reaches_all_members(const hub_state& state) const {
+    if (node_.schema == nullptr) return true;
+    const auto present = node_.schema->present_members();
+    return std::ranges::all_of(present, [&state](const auto& one) { return state.has_peer(one.first); });
   }
 
   // With `defers`, the timer's thread applies the deferrable effects.
@@ -184,7 +194,7 @@ private:
     try {
       change([this](hub_state& state) {
         timer_due_ = never_due;
-        state.on_time();
+        state.on_time(reaches_all_members(state));
       });
     } catch (...) {
       if (node_.simulated != nullptr) throw;
@@ -201,15 +211,16 @@ private:
   }
 
   void fall_back(const release_change& wish) {
-    // A node that is cut off does not see the other nodes' workers.
+    // Without a lease, this node may not know the current release.
     if (node_.stopping || (node_.schema != nullptr && node_.schema->lease() != lease_state::held)) return;
     const auto log_outcome = [log = node_.log, wish](const result<void>& how) {
       log(log_severity::warning,
           "release " + in_quotes(wish.from) + " of the service " + in_quotes(wish.service) +
-              " has had no worker for a minute: " +
+              (wish.is_redeploy ? " has drained, and a worker of another has started: "
+                                : " has had no worker for a minute: ") +
               (how ? "falling back to " + in_quotes(wish.to) : "cannot fall back: " + how.error().text));
     };
-    use_release(node_, wish.service, wish.to, log_outcome, wish.from);
+    use_release(node_, wish.service, wish.to, log_outcome, wish.from, wish.is_redeploy);
   }
 
   gateway_links::listener link_listener() {

@@ -30,6 +30,8 @@ struct worker_info {
   std::shared_ptr<const service_manifest> manifest{};
   std::string name{}, sdk{}, user{}, address{};
   worker_credit credit{};
+  // When its process started, by the node's clock for durations; 0 if unknown.
+  std::int64_t started_at = 0;
 
   [[nodiscard]] const std::string& display_name() const noexcept { return name.empty() ? address : name; }
 };
@@ -79,6 +81,8 @@ public:
   [[nodiscard]] virtual std::vector<backlog_report> backlog() const = 0;
   // Returns true if the release has a worker on some node. An empty name stands for all releases.
   [[nodiscard]] virtual bool has_workers(std::string_view service, std::string_view release) const = 0;
+  // Returns false if this node has no link to a member that may be running.
+  [[nodiscard]] virtual bool sees_all_workers() const = 0;
   virtual void add_metrics(metrics_text& out) const = 0;
   virtual void find_problems(std::vector<problem>& out) const = 0;
   // Is called when the node stops. Later calls of the other functions do nothing.

@@ -17,7 +17,8 @@ hub_message offer_message(const worker_report& of) {
   worker_offer offer{.service = manifest.service,
                      .release = manifest.release,
                      .tasks_max = {credit[0].tasks, credit[1].tasks, credit[2].tasks},
-                     .is_draining = of.is_draining};
+                     .is_draining = of.is_draining,
+                     .started_at = of.info.started_at};
   for (const auto& kind : manifest.kinds) offer.kinds.push_back({kind.name, kind.version});
   return {.verb = hub_verb::offer, .worker = of.id, .content = item_of(offer)};
 }

@@ -2,6 +2,8 @@
 
 #include "actors/woken_together.hpp"
 
+#include <algorithm>
+
 namespace posthorn::worker_gateway {
 
 namespace {
@@ -86,6 +88,9 @@ bool session::handle_items() {
 void session::log_in(const workers::item& hello) {
   const workers::fields given{hello};
   if (given.text("t") != "hello") throw workers::invalid_item{"the first item must be 'hello'"};
+  if (given.has("uptime"))
+    process_started_at_ =
+        std::max<std::int64_t>(0, client_.server().node.context().now() - given.number("uptime"));
   const gateway::open_request wanted{
       .vhost = "/", .protocol = "SDK 1", .properties = properties_of_hello(given)};
   client_.session().log_in(login_of_hello(given, client_),
@@ -115,6 +120,7 @@ void session::greet(const workers::item& hello) {
   }
   info.user = client_.session().user();
   info.address = client_.peer();
+  info.started_at = process_started_at_;
   is_waiting_ = true;
   serving_.emplace(client_, out_, tree_, std::move(info)).start([this](workers::worker_id id) {
     welcome(id);

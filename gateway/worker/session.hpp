@@ -61,7 +61,8 @@ private:
   // A frame stays in the connection's input until all its items are handled.
   std::vector<workers::item> items_;
   std::size_t handled_count_ = 0, frame_size_ = 0;
-  bool is_waiting_ = false;  // for the login or the registration
+  std::int64_t process_started_at_ = 0;  // see `worker_info::started_at`
+  bool is_waiting_ = false;              // for the login or the registration
 
   // `greet` sets one of these.
   std::optional<serving> serving_;

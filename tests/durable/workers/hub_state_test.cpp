@@ -81,10 +81,12 @@ struct hubs {
       one.set_services({{"shop", {"shop", release, {{manifest("a")}, {manifest("b")}}}}});
     return seen();
   }
-  std::string attach(worker_id id, std::size_t tasks, const std::string& release = "a") {
+  std::string attach(worker_id id, std::size_t tasks, const std::string& release = "a",
+                     std::int64_t started_at = 0) {
     const credit_limit limit{tasks, 100};
-    of(id).pool.attach(id, {.manifest = manifest(release), .credit = {limit, limit, limit}},
-                       std::make_shared<observer>(log, id));
+    of(id).pool.attach(
+        id, {.manifest = manifest(release), .credit = {limit, limit, limit}, .started_at = started_at},
+        std::make_shared<observer>(log, id));
     return seen();
   }
   std::string detach(worker_id id) {
@@ -115,9 +117,25 @@ struct hubs {
   std::string advance(std::int64_t by) {
     for (auto& one : nodes) {
       one.out.now += by;
-      if (one.next_due() <= one.out.now) one.on_time();
+      if (one.next_due() <= one.out.now) one.on_time(!half_connected.contains(one.out.self));
     }
     return seen();
+  }
+  void cut(node_number one, node_number other) {
+    nodes[one.value].on_peer_down(other);
+    nodes[other.value].on_peer_down(one);
+    half_connected = {one, other};
+  }
+  // Returns the changes of the current release that are proposed within this time, as "NODE:RELEASE".
+  std::string proposed_after(std::int64_t time) {
+    advance(time);
+    std::string all;
+    for (auto& one : nodes) {
+      for (const auto& change : std::exchange(one.out.deferrable.fallbacks, {}))
+        all +=
+            std::to_string(one.out.self.value) + ':' + change.to + (change.is_redeploy ? " redeployed" : "");
+    }
+    return all;
   }
   std::string problems() {
     std::vector<problem> all;
@@ -127,6 +145,7 @@ struct hubs {
 
   std::string log;
   std::deque<hub_state> nodes;
+  std::set<node_number> half_connected;
   bool is_delayed = false;
 };
 
@@ -254,6 +273,63 @@ TEST_CASE_METHOD(hubs, "a task leaves its release after a drain, or a minute aft
     advance(1);
     CHECK(nodes[1].out.deferrable.fallbacks.at(0).to == "a");
     CHECK(nodes[0].out.deferrable.fallbacks.empty());
+  }
+}
+
+TEST_CASE_METHOD(hubs, "a node that lacks a link does not conclude that a release has no worker", "[hub]") {
+  attach(10, 9);
+  attach(20, 9, "b");
+  use("b");
+  cut({1}, {2});
+  CHECK(proposed_after(600'000) == "");
+  CHECK(submit(21, {.release = "a"}) == "");
+  SECTION("a node with all links falls back") {
+    detach(20);
+    CHECK(proposed_after(65'000) == "0:a");
+  }
+  SECTION("the link returns") {
+    is_delayed = true;
+    advance(4999);
+    half_connected.clear();
+    nodes[1].on_peer_up({2});
+    nodes[2].on_peer_up({1});
+    CHECK(proposed_after(1) == "");
+    is_delayed = false;
+    CHECK(seen().starts_with("10:task 21"));
+    CHECK(proposed_after(600'000) == "");
+  }
+}
+
+TEST_CASE_METHOD(hubs, "an earlier release takes over at once only if it was redeployed", "[hub]") {
+  advance(10'000);
+  use("b");
+  attach(20, 9, "b");
+  advance(10'000);
+  SECTION("its worker starts before the last drain") {
+    attach(10, 9, "a", 10'001);
+    attach(21, 9, "b");
+    send(20, "drain");
+    detach(20);
+    CHECK(proposed_after(0) == "");
+    send(21, "drain");
+    CHECK(proposed_after(0) == "");
+    detach(21);
+    CHECK(proposed_after(0) == "1:a redeployed");
+  }
+  SECTION("its worker starts after the drain, and older processes do not count") {
+    send(20, "drain");
+    detach(20);
+    attach(10, 9, "a", 9999);
+    attach(11, 9, "a");
+    CHECK(proposed_after(0) == "");
+    attach(12, 9, "a", 20'000);
+    CHECK(proposed_after(0) == "1:a redeployed");
+  }
+  SECTION("the current worker crashes") {
+    attach(10, 9, "a", 10'001);
+    detach(20);
+    CHECK(proposed_after(59'999) == "");
+    CHECK(proposed_after(1) == "1:a");
   }
 }
 
