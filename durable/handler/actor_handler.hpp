@@ -122,6 +122,8 @@ private:
   [[nodiscard]] bool is_repeated(request& asked);
 
   // --- durable_actor_records.cpp ---
+  [[nodiscard]] bool has_handled(const sender_number& message) const;
+  void record_number(const request& asked, const sender_number& message);
   void record_reply(const request& asked, std::string_view key, recorded_reply record);
   [[nodiscard]] bool record_with_state(const request& asked, const recorded_reply& record);
   void record_deferred(const request& asked, std::string_view key, recorded_reply record);
@@ -209,7 +211,7 @@ private:
   bool is_listed_ = exists();     // the state that was saved last shows a living actor
   bool has_given_key_ = false;    // since `used` was saved
   bool has_run_ended_ = false;
-  bool are_replies_unsaved_ = false;  // the state in the open batch lacks the lines of `recent_`
+  bool are_lines_unsaved_ = false;  // the state in the open batch lacks those of `senders_` and `recent_`
   bool recovered_ = false;
   bool changed_ = false;
   bool to_be_written_ = false;  // the state itself, whatever the journal has

@@ -280,18 +280,18 @@ void actor_handler::save(outgoing& to, sequence used) {
   if (states.empty() || states.back().now.path != state_.path) states.emplace_back().is_update = is_listed_;
   is_listed_ = exists();
   states.back().now = state_;
-  senders_.append_to(states.back().now.questions);
   callers_.append_to(states.back().now.questions);
-  are_replies_unsaved_ = !recent_.empty();
+  are_lines_unsaved_ = !senders_.empty() || !recent_.empty();
 }
 
 // A turn that is rejected saves no state. The next message must not get its sequence and its key after the actor has slept.
 void actor_handler::complete_batch(outgoing& to, sequence used) {
   // A busy actor saves its state many times for one batch, and has a line for each of its callers.
-  if (std::exchange(are_replies_unsaved_, false)) {
+  if (std::exchange(are_lines_unsaved_, false)) {
     auto& states = to.writes.states;
     expects(!states.empty() && states.back().now.path == state_.path,
             "the batch has the state that was saved");
+    senders_.append_to(states.back().now.questions);
     recent_.erase_expired(node_.now());
     recent_.append_to(states.back().now.questions);
   }

@@ -2,6 +2,7 @@
 //
 // A reply is always recorded with its turn, because its commit may be late, or it may get lost. If the caller will say
 // that it has arrived, the record is a line of the actor's state. Otherwise it is an entry, which a timer erases.
+// The numbers of a sender are such a line, too, and become such an entry when more recent senders evict them.
 #include "broker/node_context.hpp"
 #include "durable/handler/actor_handler.hpp"
 
@@ -16,7 +17,37 @@ constexpr std::size_t state_with_replies_max = std::size_t{8} << 10;
 constexpr std::int64_t receipt_wait_max = 60'000;
 constexpr std::int64_t reply_retention = std::chrono::milliseconds{requests::key_retention}.count();
 
+// No client can send this key, and no digest has a dot at that place.
+std::string key_of_sender(std::string_view name) {
+  return std::string{requests::private_key_prefix}.append("once.").append(name);
+}
+
 }  // namespace
+
+bool actor_handler::has_handled(const sender_number& message) const {
+  if (senders_.has_sender(message.sender)) return senders_.has(message);
+  const auto stored = replies_.find(key_of_sender(message.sender));
+  if (!stored) return false;
+  std::vector<std::string> lines{stored->body};
+  return known_senders{lines}.has(message);
+}
+
+// The entry of a sender that returns stays until it expires or is replaced. Its line takes precedence.
+void actor_handler::record_number(const request& asked, const sender_number& message) {
+  const auto now = asked.when.now;
+  if (!senders_.has_sender(message.sender)) {
+    if (const auto stored = replies_.find(key_of_sender(message.sender))) senders_.restore(stored->body);
+  }
+  if (auto evicted = senders_.add(message, now); evicted && supports_orders(node_)) {
+    const auto key = key_of_sender(evicted->name);
+    auto record = replies_.find(key).value_or(recorded_reply{});
+    record.type = requests::done_type;
+    record.body = std::move(evicted->line);
+    replies_.put(key, std::move(record), asked.sent.writes, now, evicted->needed_until - now);
+  }
+  changed_ = to_be_written_ = true;
+  if (state_.life == actor_life::forgotten) plan_removal(asked.sent, now);
+}
 
 void actor_handler::record_reply(const request& asked, std::string_view key, recorded_reply record) {
   if (recent_.erase(key)) changed_ = to_be_written_ = true;

@@ -79,24 +79,21 @@ message_handler::answer actor_handler::take_numbered(request& asked) {
   }
   const auto numbered = sender_number_of(envelope.properties());
   if (!numbered) return of(verdict::rejected, numbered.error().text);
-  if (*numbered && senders_.has(**numbered)) {
+  if (*numbered && has_handled(**numbered)) {
     node_.counters.deduplicated->inc();
     return without_effect();
   }
   if (kind_->is_query(asked.type)) asked.options.key.clear();
   auto out = asked.options.key.empty() ? take_new(asked) : take_keyed(asked);
-  if (*numbered && out.what == verdict::done && out.changed && !kind_->is_query(asked.type)) {
-    senders_.add(**numbered, asked.when.now);
-    changed_ = to_be_written_ = true;
-    if (state_.life == actor_life::forgotten) plan_removal(asked.sent, asked.when.now);
-  }
+  if (*numbered && out.what == verdict::done && out.changed && !kind_->is_query(asked.type))
+    record_number(asked, **numbered);
   return out;
 }
 
 // It changes nothing but the key of the request, as `take_numbered` and `take_keyed` would.
 bool actor_handler::is_repeated(request& asked) {
   const auto numbered = sender_number_of(asked.message.message->properties());
-  if (!numbered || (*numbered && senders_.has(**numbered))) return true;
+  if (!numbered || (*numbered && has_handled(**numbered))) return true;
   auto& key = asked.options.key;
   if (kind_->is_query(asked.type)) key.clear();
   if (key.empty()) return false;

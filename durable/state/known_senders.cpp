@@ -45,22 +45,33 @@ result<std::optional<sender_number>> sender_number_of(std::span<const std::byte>
 known_senders::known_senders(std::vector<std::string>& lines) {
   const auto is_own = [](const std::string& line) { return line.starts_with(sender_line_start); };
   for (const auto& line : lines) {
-    if (!is_own(line)) continue;
-    std::istringstream words{line.substr(sender_line_start.size())};
-    words.imbue(std::locale::classic());
-    auto& one = senders_.emplace_back();
-    words >> one.name >> one.heard_at;
-    for (run next; words >> next.first >> next.last;) one.runs.push_back(next);
+    if (is_own(line)) restore(line);
   }
   std::erase_if(lines, is_own);
 }
 
+void known_senders::restore(const std::string& line) {
+  expects(line.starts_with(sender_line_start), "the line describes a sender");
+  std::istringstream words{line.substr(sender_line_start.size())};
+  words.imbue(std::locale::classic());
+  auto& one = senders_.emplace_back();
+  words >> one.name >> one.heard_at;
+  for (run next; words >> next.first >> next.last;) one.runs.push_back(next);
+}
+
+std::string known_senders::line_of(const sender& one) {
+  auto line = std::string{sender_line_start} + one.name + ' ' + std::to_string(one.heard_at);
+  for (const auto& r : one.runs) line += ' ' + std::to_string(r.first) + ' ' + std::to_string(r.last);
+  return line;
+}
+
 void known_senders::append_to(std::vector<std::string>& lines) const {
-  for (const auto& one : senders_) {
-    auto& line = lines.emplace_back(sender_line_start);
-    line += one.name + ' ' + std::to_string(one.heard_at);
-    for (const auto& r : one.runs) line += ' ' + std::to_string(r.first) + ' ' + std::to_string(r.last);
-  }
+  for (const auto& one : senders_) lines.push_back(line_of(one));
+}
+
+bool known_senders::has_sender(std::string_view name) const {
+  return std::any_of(senders_.rbegin(), senders_.rend(),
+                     [name](const sender& one) { return one.name == name; });
 }
 
 bool known_senders::has(const sender_number& message) const {
@@ -71,7 +82,8 @@ bool known_senders::has(const sender_number& message) const {
          });
 }
 
-void known_senders::add(const sender_number& message, std::int64_t now) {
+std::optional<known_senders::evicted_sender> known_senders::add(const sender_number& message,
+                                                                std::int64_t now) {
   const auto known = std::find_if(senders_.begin(), senders_.end(),
                                   [&](const sender& one) { return one.name == message.sender; });
   if (known == senders_.end()) {
@@ -94,8 +106,12 @@ void known_senders::add(const sender_number& message, std::int64_t now) {
     runs.erase(at + 1);
   }
   if (runs.size() > runs_max) runs.erase(runs.begin());
-  while (senders_.size() > count_max || senders_.front().heard_at < now - silence_max)
-    senders_.erase(senders_.begin());
+  while (senders_.front().heard_at < now - silence_max) senders_.erase(senders_.begin());
+  if (senders_.size() <= count_max) return std::nullopt;
+  const auto& oldest = senders_.front();
+  evicted_sender out{oldest.name, line_of(oldest), oldest.heard_at + silence_max};
+  senders_.erase(senders_.begin());
+  return out;
 }
 
 }  // namespace posthorn

@@ -5,6 +5,8 @@
 // A number is recorded only with a successful turn, and numbers may arrive in any order. Forgetting a number
 // can therefore let a duplicate through, but never loses a message.
 //
+// It contains the most recent senders. The actor stores the line of an evicted one as an entry.
+//
 // Threads   a plain value.
 #pragma once
 
@@ -48,8 +50,17 @@ public:
   [[nodiscard]] std::int64_t needed_until() const noexcept {
     return senders_.empty() ? 0 : senders_.back().heard_at + silence_max;
   }
-  // The message must not be recorded already.
-  void add(const sender_number& message, std::int64_t now);
+  [[nodiscard]] bool empty() const noexcept { return senders_.empty(); }
+  [[nodiscard]] bool has_sender(std::string_view name) const;
+
+  struct evicted_sender {
+    std::string name, line;
+    std::int64_t needed_until = 0;
+  };
+  // The message must not be recorded already. Returns nullopt unless it evicts a sender that is still needed.
+  std::optional<evicted_sender> add(const sender_number& message, std::int64_t now);
+  // Takes back the line of an evicted sender. Call `add` for that sender next.
+  void restore(const std::string& line);
 
 private:
   struct run {
@@ -60,6 +71,8 @@ private:
     std::int64_t heard_at = 0;
     std::vector<run> runs;  // in order, with gaps between them
   };
+
+  [[nodiscard]] static std::string line_of(const sender& one);
 
   std::vector<sender> senders_;  // the most recently seen sender is last
 };

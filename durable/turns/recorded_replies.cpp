@@ -115,7 +115,8 @@ void recorded_replies::put(std::string_view key, recorded_reply record, atomic_w
   entries_.set(record_tag + stored_key, actor_entries::value{table.begin(), table.end()});
   entries_.set(expiry_key(record.expires_at, stored_key), actor_entries::value{});
   entries_.commit_turn(to);
-  if (was_recorded || !first || record.expires_at < *first) knows_first_ = false;
+  may_first_be_early_ = may_first_be_early_ || was_recorded;
+  if (!first || record.expires_at < *first) knows_first_ = false;
   if (!first || record.expires_at < *first) set_timer(to, now);
 }
 
@@ -126,7 +127,7 @@ bool recorded_replies::erase(std::string_view key, atomic_writes& to) {
   entries_.set(record_tag + stored_key, std::nullopt);
   entries_.set(expiry_key(record->expires_at, stored_key), std::nullopt);
   entries_.commit_turn(to);
-  if (record->expires_at == first_expiry()) knows_first_ = false;
+  if (std::exchange(may_first_be_early_, false) || record->expires_at == first_expiry()) knows_first_ = false;
   if (!empty()) return true;
   auto& last = to.timers.emplace_back();
   last.timer.path = path_;

@@ -66,6 +66,7 @@ private:
   // These cache `first_expiry`, which would read the store for each request.
   mutable std::optional<std::int64_t> first_;
   mutable bool knows_first_ = false;
+  bool may_first_be_early_ = false;  // A record was renewed, and may have been the first.
 };
 
 }  // namespace posthorn

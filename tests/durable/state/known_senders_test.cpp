@@ -58,4 +58,19 @@ TEST_CASE("the sender that was silent for longest is forgotten, and any after a 
   CHECK_FALSE(known.has({"2", 1}));
 }
 
+TEST_CASE("an evicted sender can be restored with its numbers", "[senders]") {
+  std::vector<std::string> none;
+  known_senders known{none};
+  for (std::size_t n = 0; n < known_senders::count_max; ++n)
+    REQUIRE_FALSE(known.add({std::to_string(n), 1}, 5));
+  const auto evicted = known.add({"new", 1}, 6).value();
+  CHECK(evicted.needed_until == 5 + known_senders::silence_max);
+  CHECK_FALSE(known.has_sender("0"));
+  known.restore(evicted.line);
+  CHECK(known.add({"0", 3}, 7).value().name == "1");
+  CHECK(known.has({"0", 1}));
+  CHECK_FALSE(known.has({"0", 2}));
+  CHECK(known.has({"0", 3}));
+}
+
 }  // namespace known_senders_test
