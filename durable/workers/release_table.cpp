@@ -47,9 +47,11 @@ void release_table::remove_worker(const worker_offer& which, bool is_local) {
   auto& release = service.releases.at(which.release);
   expects(release.workers > 0, "a worker leaves its release once");
   if (is_local) release.local_starts.erase(release.local_starts.find(which.started_at));
+  if (!is_local && !which.is_draining) release.has_lost_remote = true;
   if (--release.workers == 0) {
     release.absent_since = out_.now;
-    release.is_awaited = !which.is_draining;
+    release.is_awaited = !which.is_draining || release.has_lost_remote;
+    release.awaited_for = which.is_draining ? 0 : absence_max;
     if (which.release == service.current) service.has_drained = which.is_draining;
   }
   find_next_due();
@@ -98,7 +100,7 @@ bool release_table::on_time(bool sees_all_workers) {
   bool has_changed = false, falls_back = false;
   for (auto& [name, service] : services_) {
     for (auto& [release, state] : service.releases) {
-      if (!state.is_awaited || out_.now < state.absent_since + absence_max) continue;
+      if (!state.is_awaited || out_.now < state.absent_since + state.awaited_for) continue;
       state.is_awaited = false;
       has_changed = true;
     }
@@ -152,7 +154,7 @@ void release_table::find_next_due() {
   for (const auto& [name, service] : services_) {
     next_due_ = std::min(next_due_, fallback_time(service));
     for (const auto& [release, state] : service.releases) {
-      if (state.is_awaited) next_due_ = std::min(next_due_, state.absent_since + absence_max);
+      if (state.is_awaited) next_due_ = std::min(next_due_, state.absent_since + state.awaited_for);
     }
   }
   next_due_ = std::max(next_due_, postponed_until_);

@@ -50,8 +50,9 @@ private:
   struct release_state {
     std::size_t workers = 0, draining = 0;
     std::multiset<std::int64_t> local_starts{};  // of the processes of this node's workers
-    std::int64_t absent_since = 0;
+    std::int64_t absent_since = 0, awaited_for = absence_max;
     bool is_awaited = true, had_workers = false;
+    bool has_lost_remote = false;  // That worker may still run behind a failed link.
   };
   struct service_state {
     std::string current{};

@@ -280,7 +280,9 @@ TEST_CASE_METHOD(hubs, "a node that lacks a link does not conclude that a releas
   attach(10, 9);
   attach(20, 9, "b");
   use("b");
+  attach(1, 9);
   cut({1}, {2});
+  send(1, "drain");
   CHECK(proposed_after(600'000) == "");
   CHECK(submit(21, {.release = "a"}) == "");
   SECTION("a node with all links falls back") {
