@@ -105,6 +105,20 @@ def test_wills_fire_once_when_their_node_dies(t):
     survive_lost_nodes(t, survive, 1)
 
 
+def test_one_cut_link_publishes_no_will(t):
+    """[mqtt 10]"""
+    group, s = three_nodes(t, relayed=True)
+    witnesses = [s.connect(node=node, will=will_of(s.root)).subscribe(s.root) for node in group]
+    for pair in itertools.combinations(group, 2):
+        group.relays.cut(*pair)
+        for each in witnesses:
+            each.silent(2)
+        group.relays.mend()
+        wait_whole(group)
+    for each in witnesses:
+        each.ping()
+
+
 def test_any_node_is_killed_at_each_qos_2_step(t):
     """[mqtt 6]"""
     survive_lost_nodes(t, mqtt_durability.survive_each_qos_2_step, 3)

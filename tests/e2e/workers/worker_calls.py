@@ -34,6 +34,23 @@ def test_keys_and_senders_belong_to_their_user_also_over_http(t):
     equal([each.request("stock/lamp", "add", number=number, **session) for each, number in calls], [6, 7, 8, 6, 7])
 
 
+def test_an_actor_recognises_more_senders_than_its_state_lists(t):
+    node, senders = t.node(), 600
+
+    def total_after(*numbers):
+        worker(t, node, SHOP).serve(count)
+        client = caller(t, node)
+        for number in numbers:
+            calls = [client.start("send", to="stock/lamp", type="add", body=b"{}", sender=str(each), number=number) for each in range(senders)]
+            equal({client.reply(each).get("error") for each in calls}, {None})
+        return client.request("stock/lamp", "add")
+
+    equal(total_after(1, 1, 3, 1), 2 * senders + 1)
+    node.kill()
+    node.start()
+    equal(total_after(1, 2, 3, 2), 3 * senders + 2)
+
+
 def test_a_call_that_cannot_be_made_gets_its_error(t):
     node = node_with_ann(t, "--amqp-message-size-max", "4KiB")
     worker(t, node, SHOP).close()
