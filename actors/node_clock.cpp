@@ -1,6 +1,7 @@
 #include "actors/node_clock.hpp"
 
 #include <algorithm>
+#include <cstdlib>
 #include <ctime>
 #include <utility>
 
@@ -30,6 +31,22 @@ node_clock::reading node_clock::read() const {
           duration_cast<milliseconds>(time_since_boot()).count()};
 }
 
+std::int64_t node_clock::date() const {
+  const auto at = read();
+  if (date_source_ == date_source::wall_clock) return at.wall;
+  const auto shared = boot_date_ + at.steady;
+  return std::abs(at.wall - shared) < smallest_change ? at.wall : shared;
+}
+
+std::int64_t node_clock::confirm_date(std::int64_t boot_date) {
+  const std::lock_guard guard{mutex_};
+  auto change = boot_date - boot_date_;
+  if (std::abs(change) < smallest_change) change = 0;
+  boot_date_ += change;
+  date_source_ = date_source::members;
+  return change;
+}
+
 void node_clock::go_on(const std::optional<kept_clock>& kept) {
   const auto at = read();
   auto now = at.wall;
@@ -43,6 +60,7 @@ void node_clock::go_on(const std::optional<kept_clock>& kept) {
   knows_downtime_ = !kept || now - (at.wall - kept->ahead) < smallest_change;
   begin_ = now - at.steady;
   ahead_ = at.wall - now;
+  boot_date_ = at.wall - at.steady;
 }
 
 void node_clock::detach_cluster_time() {
@@ -79,6 +97,7 @@ std::int64_t node_clock::look() {
   const auto change = ahead - ahead_;
   if (change > -smallest_change && change < smallest_change) return 0;
   ahead_ = ahead;
+  if (date_source_ == date_source::wall_clock) boot_date_ = at.wall - at.steady;
   return change;
 }
 

@@ -2,7 +2,8 @@
 //
 //   now    what durations are counted by: it goes on while the machine sleeps, and does not jump when somebody sets the
 //          wall clock. In milliseconds since 1970, as the wall clock had them when the store was made.
-//   date   the wall clock: what people read, and what a date is due by.
+//   date   the wall clock: what people read, and what a date is due by. A member follows its wall clock only
+//          while the majority's clocks agree with it (cluster/clock/date_rules.hpp).
 //   cluster time   what the logs of Raft groups count in. It is `now` plus an offset that no wall clock changes. Members keep
 //          it equal (cluster/clock/clock_watch.hpp), and a correction is the only thing that moves `now` back.
 //
@@ -46,10 +47,24 @@ public:
            (clocks_ ? clocks_().steady
                     : std::chrono::duration_cast<std::chrono::milliseconds>(time_since_boot()).count());
   }
-  [[nodiscard]] std::int64_t date() const { return read().wall; }
+  // Returns the machine's own clocks, whatever the other members say.
+  [[nodiscard]] reading read() const;
+  [[nodiscard]] std::int64_t date() const;
   // When it was by the wall clock of today that `now` said this, and the other way round.
-  [[nodiscard]] std::int64_t date_of(std::int64_t time) const noexcept { return moved(time, ahead_); }
-  [[nodiscard]] std::int64_t time_of(std::int64_t date) const noexcept { return moved(date, -ahead_); }
+  [[nodiscard]] std::int64_t date_of(std::int64_t time) const noexcept {
+    return moved(time, boot_date_ - begin_);
+  }
+  [[nodiscard]] std::int64_t time_of(std::int64_t date) const noexcept {
+    return moved(date, begin_ - boot_date_);
+  }
+
+  // From this call on, a jump of the wall clock does not change the date. Only `confirm_date` does.
+  void share_date() noexcept { date_source_ = date_source::unconfirmed; }
+  // Sets the date at which the steady clock was 0. Returns the change, and ignores one below a second.
+  std::int64_t confirm_date(std::int64_t boot_date);
+  [[nodiscard]] std::int64_t boot_date() const noexcept { return boot_date_; }
+  // Returns false between those two calls. Nothing is due by date meanwhile.
+  [[nodiscard]] bool is_date_confirmed() const noexcept { return date_source_ != date_source::unconfirmed; }
 
   // False if the wall clock at the start showed a time before the last one in the store.
   [[nodiscard]] bool knows_downtime() const noexcept { return knows_downtime_; }
@@ -71,7 +86,8 @@ public:
   void on_kept(const kept_clock& kept) noexcept { kept_ = kept; }
 
 private:
-  [[nodiscard]] reading read() const;
+  enum class date_source : std::uint8_t { wall_clock, unconfirmed, members };
+
   // A client may name any time, up to the end of the numbers.
   [[nodiscard]] static std::int64_t moved(std::int64_t at, std::int64_t by) noexcept {
     std::int64_t sum = 0;
@@ -81,7 +97,8 @@ private:
 
   source clocks_;             // none: the machine's
   mutable std::mutex mutex_;  // is held to change the atomics, and to read several of them consistently
-  std::atomic<std::int64_t> begin_{0}, ahead_{0}, cluster_ahead_{0};
+  std::atomic<std::int64_t> begin_{0}, ahead_{0}, cluster_ahead_{0}, boot_date_{0};
+  std::atomic<date_source> date_source_{date_source::wall_clock};
   std::atomic<bool> is_detached_{false};
   bool knows_downtime_ = true;
   kept_clock kept_;

@@ -256,7 +256,8 @@ private:
     gateways_ = std::make_unique<gateway_relay>(*links_, topic::gateways, [this] { return outline(); });
     kafka_gateways_ = std::make_unique<gateway_relay>(*links_, topic::kafka, [this] { return outline(); });
     worker_relay_ = std::make_unique<gateway_relay>(*links_, topic::workers, [this] { return outline(); });
-    clocks_ = std::make_unique<clock_watch>(*links_, *group_, node.clock, log_);
+    clocks_ = std::make_unique<clock_watch>(*links_, *group_, node.clock, log_,
+                                            [&node] { node.has_unreported_timers = true; });
     key_reports_ = std::make_unique<key_reports>(node, *links_, *group_);
     replicas_ = make_replica_store(node, *links_, around_->store_limits());
     auto limits = around_->limits();

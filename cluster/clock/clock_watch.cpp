@@ -1,6 +1,7 @@
 #include "cluster/clock/clock_watch.hpp"
 
 #include "cluster/clock/clock.capnp.h"
+#include "cluster/clock/date_rules.hpp"
 #include "cluster/links/periodic_work.hpp"
 
 #include <algorithm>
@@ -23,8 +24,14 @@ std::int64_t bounded_time(std::int64_t value) noexcept {
 
 }  // namespace
 
-clock_watch::clock_watch(links& network, const schema_group& group, node_clock& clock, logger log)
-    : network_{network}, group_{group}, clock_{clock}, log_{std::move(log)} {
+clock_watch::clock_watch(links& network, const schema_group& group, node_clock& clock, logger log,
+                         std::function<void()> on_date_change)
+    : network_{network},
+      group_{group},
+      clock_{clock},
+      log_{std::move(log)},
+      on_date_change_{std::move(on_date_change)} {
+  clock_.share_date();
   if (!clock_.knows_downtime()) standing_ = clock_standing::unknown;
   network_.listen(topic::clocks,
                   {.on_frame = [this](node_number from, const frame& what) { on_frame(from, what); },
@@ -46,6 +53,7 @@ void clock_watch::on_tick() {
   // An older member takes its wall clock for the cluster time, so until the upgrade ends, all members do.
   if (!clock_.is_cluster_time_detached()) standing_ = clock_standing::agreed;
   count_agreement();
+  update_date();
   for (const auto& one : all->members) request(one.number);
 }
 
@@ -54,7 +62,7 @@ void clock_watch::request(node_number member) {
   if (!network_.is_up(member)) return;
   network_.send(member, topic::clocks, make_frame<wire::ClockFrame>([this](auto root) {
                   root.setRequestedAt(network_.now().count());
-                  root.setRequestDate(clock_.date());
+                  root.setRequestDate(clock_.read().steady);
                 }));
 }
 
@@ -65,17 +73,24 @@ void clock_watch::on_frame(node_number from, const frame& what) {
                              root.setRequestedAt(told.getRequestedAt());
                              root.setRequestDate(told.getRequestDate());
                              root.setIsResponse(true);
-                             root.setDate(clock_.date());
+                             root.setDate(clock_.read().wall);
+                             if (clock_.is_date_confirmed()) root.setConfirmedDate(clock_.date());
                              root.setClusterTime(clock_.cluster_time());
                              root.setStanding(static_cast<std::uint8_t>(standing_));
                            }));
     }
     const auto date = bounded_time(told.getDate());
-    // The bounds are reversed if this node's wall clock was set back in between.
-    if (const clock_offset skew{date - clock_.date(), date - bounded_time(told.getRequestDate())};
-        skew.min <= skew.max) {
+    const auto own = clock_.read();
+    const auto elapsed = own.steady - bounded_time(told.getRequestDate());
+    if (elapsed >= 0) {
+      auto& its = dates_[from] = {{date - own.steady, date - own.steady + elapsed}};
+      // The cluster time has the same bound for a response that is too slow to rely on.
+      if (told.getConfirmedDate() != 0 && elapsed < 2 * cluster_time_tolerance)
+        its.confirmed = bounded_time(told.getConfirmedDate()) - own.steady + elapsed / 2;
+      update_date();
       const std::lock_guard guard{mutex_};
-      skews_[from] = std::chrono::milliseconds{skew.certain()};
+      skews_[from] =
+          std::chrono::milliseconds{clock_offset{date - own.wall, date - own.wall + elapsed}.certain()};
     }
     const auto ahead = bounded_time(told.getClusterTime()) - clock_.cluster_time();
     const auto round_trip = network_.now().count() - bounded_time(told.getRequestedAt());
@@ -88,6 +103,7 @@ void clock_watch::on_frame(node_number from, const frame& what) {
 
 void clock_watch::on_down(node_number member) {
   matching_.erase(member);
+  dates_.erase(member);
   const std::lock_guard guard{mutex_};
   skews_.erase(member);
 }
@@ -124,6 +140,34 @@ void clock_watch::count_agreement() {
     if (one.votes) surplus += one.number == all->self || matching_.contains(one.number) ? 1 : -1;
   }
   if (surplus > 0) standing_ = clock_standing::agreed;
+}
+
+void clock_watch::update_date() {
+  const auto all = group_.members();
+  const auto own = clock_.read();
+  const bool was_confirmed = clock_.is_date_confirmed();
+  date_evidence known{own.wall - own.steady};
+  if (was_confirmed) known.in_use = clock_.boot_date();
+  for (const auto& one : all->members) {
+    if (!one.votes) continue;
+    ++known.voter_count;
+    if (const auto found = dates_.find(one.number); found != dates_.end()) {
+      known.walls.push_back(found->second.wall);
+      if (!known.in_use) known.in_use = found->second.confirmed;
+    } else if (one.number == all->self || one.protocol < cluster_time_protocol) {
+      // An older member never responds, so it counts as agreeing.
+      known.walls.push_back({known.own_wall, known.own_wall});
+    }
+  }
+  const auto chosen = choose_date(std::move(known));
+  if (!chosen) return;
+  const auto change = clock_.confirm_date(*chosen);
+  if (change != 0) {
+    log_(severity::info, "this node's date was set " + std::string{change > 0 ? "forward" : "back"} + " by " +
+                             std::to_string((std::abs(change) + 500) / 1000) +
+                             " s to follow the clocks of the majority");
+  }
+  if (change != 0 || !was_confirmed) on_date_change_();
 }
 
 std::optional<std::chrono::milliseconds> clock_watch::skew_of(node_number member) const {

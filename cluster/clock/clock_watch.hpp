@@ -1,5 +1,5 @@
-// Keeps this member's cluster time equal to that of the others, and measures how far their wall clocks
-// differ.
+// Keeps this member's cluster time equal to that of the others, measures how far their wall clocks
+// differ, and chooses the member's date from them.
 //
 // A member sends a request to every other one when that comes up, and then once a second. The frames use the
 // same connection as votes, so a member has corrected its time before it can win an election.
@@ -12,6 +12,7 @@
 #include "cluster/consensus/schema_group.hpp"
 
 #include <chrono>
+#include <functional>
 #include <map>
 #include <mutex>
 #include <optional>
@@ -22,7 +23,8 @@ namespace posthorn::cluster {
 class clock_watch {
 public:
   // Is constructed before the cluster's thread starts. The arguments outlive that thread.
-  clock_watch(links& network, const schema_group& group, node_clock& clock, logger log);
+  clock_watch(links& network, const schema_group& group, node_clock& clock, logger log,
+              std::function<void()> on_date_change);
   clock_watch(const clock_watch&) = delete;
   clock_watch& operator=(const clock_watch&) = delete;
 
@@ -33,17 +35,26 @@ public:
   [[nodiscard]] std::optional<std::chrono::milliseconds> skew_of(node_number member) const;
 
 private:
+  // These are offsets from this member's steady clock.
+  struct member_dates {
+    clock_offset wall;
+    std::optional<std::int64_t> confirmed{};
+  };
+
   void on_tick();
   void request(node_number member);
   void on_frame(node_number from, const frame& what);
   void on_down(node_number member);
   void compare(node_number with, clock_standing its_standing, clock_offset offset);
   void count_agreement();
+  void update_date();
 
   links& network_;
   const schema_group& group_;
   node_clock& clock_;
   const logger log_;
+  const std::function<void()> on_date_change_;
+  std::map<node_number, member_dates> dates_;
   clock_standing standing_ = clock_standing::estimated;
   std::set<node_number> matching_;  // These members had the same cluster time in their last response.
 

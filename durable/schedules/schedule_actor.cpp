@@ -25,7 +25,9 @@ constexpr std::int64_t problem_delay = 2000;
 class schedule_turn {
 public:
   explicit schedule_turn(raw_turn& turn)
-      : turn_{turn}, now_{turn.now()}, state_{schedule_state::of(control::object_in(turn.state_bytes()))} {}
+      : turn_{turn}, now_{turn.now()}, state_{schedule_state::of(control::object_in(turn.state_bytes()))} {
+    state_.rewind(now_);
+  }
 
   void on_definition(const builtin_definition& next) {
     if (next.created != state_.created) state_ = {.created = next.created};
@@ -74,8 +76,8 @@ public:
     auto& next = out["next_times"].emplace_array();
     if (const auto times = zoned_cron::parse(state_.spec.cron, state_.spec.time_zone);
         times && !state_.spec.is_paused) {
-      for (auto time = times->next(std::max(now_, state_.through)); time && next.size() < next_count;
-           time = times->next(*time))
+      for (auto time = state_.next_time(*times, std::max(now_, state_.through), now_);
+           time && next.size() < next_count; time = state_.next_time(*times, *time, now_))
         next.push_back(*time);
     }
     control::reply_with_json(turn_, out);
@@ -104,9 +106,10 @@ private:
   // Returns when to look again. A time that cannot fire stays due.
   std::optional<std::int64_t> take_due_times() {
     constexpr int work_max = 10'000, work_of_firing = 500;
+    if (!turn_.context().node.clock.is_date_confirmed()) return 0;  // The reminder waits for the date.
     const auto times = state_.spec.times();
     for (int work = 0; work < work_max; ++work) {
-      const auto time = times.next(state_.through);
+      const auto time = state_.next_time(times, state_.through, now_);
       if (!time || *time > now_) return time;
       const auto verdict = state_.judge(times, *time, now_);
       if (verdict == time_verdict::fire) {

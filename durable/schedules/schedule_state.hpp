@@ -8,6 +8,7 @@
 
 #include <boost/json/array.hpp>
 
+#include <map>
 #include <vector>
 
 namespace posthorn::scheduling {
@@ -27,8 +28,11 @@ struct schedule_state {
 
   schedule_spec spec{};
   std::int64_t created = 0;  // see `builtin_definition`; 0 if the schedule does not exist
-  // Each time up to this one has fired, or never will. It changes in the turn that sends, so no time fires twice.
+  // The times up to this one have been handled. It changes in the turn that sends, so no time fires twice.
   std::int64_t through = 0;
+  // These ranges, from first to last, contain all times that have fired. They matter after `rewind`.
+  std::map<std::int64_t, std::int64_t> used{};
+  std::int64_t rewound_from = 0;  // the highest `through` that `rewind` has replaced
   // The times up to this one became due together, so they do not count as overlaps of each other.
   std::int64_t backlog_until = 0;
   std::int64_t last_manual = 0;
@@ -43,6 +47,11 @@ struct schedule_state {
   [[nodiscard]] boost::json::object as_json() const;
 
   void redefine(schedule_spec next, std::int64_t now);
+  // Continues from `now` if the clock was set back.
+  void rewind(std::int64_t now);
+  // Returns the first time after `after` that can still fire.
+  [[nodiscard]] std::optional<std::int64_t> next_time(const zoned_cron& times, std::int64_t after,
+                                                      std::int64_t now) const;
   // `time` is the first time after `through`, and is due.
   [[nodiscard]] time_verdict judge(const zoned_cron& times, std::int64_t time, std::int64_t now) const;
   // Records a time that does not fire.

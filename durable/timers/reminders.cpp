@@ -1,13 +1,10 @@
 #include "durable/timers/reminders.hpp"
 
-#include "base/cron_schedule.hpp"
 #include "base/fault_injection.hpp"
-#include "broker/interfaces/requests.hpp"
 #include "broker/queues/outgoing.hpp"
 #include "broker/telemetry/failure_streak.hpp"
 #include "durable/actor_registry.hpp"
-#include "mailbox/message/field_table.hpp"
-#include "mailbox/message/properties.hpp"
+#include "durable/timers/date_review.hpp"
 #include "persist/tables/actor_encryption.hpp"
 
 #include <algorithm>
@@ -16,6 +13,7 @@
 #include <map>
 #include <optional>
 #include <set>
+#include <span>
 
 namespace posthorn {
 
@@ -28,18 +26,6 @@ constexpr std::chrono::milliseconds unknown_delay{5000};
 constexpr std::chrono::milliseconds announced_delay{10};
 
 constexpr std::chrono::milliseconds background_retry{500};
-
-// When it comes again, by date. Those that were missed while the node was down came once.
-std::optional<std::int64_t> next_by_schedule(const envelope& message, std::int64_t now) {
-  const auto bytes = headers_of(message.properties());
-  if (bytes.empty()) return std::nullopt;
-  const auto headers = decode_table(bytes);
-  const auto* text = headers ? headers->find(schedule_header) : nullptr;
-  if (text == nullptr) return std::nullopt;
-  const auto schedule = cron_schedule::parse(as_string(*text).value_or(""));
-  const auto next = schedule ? schedule->next(now - by_date) : std::nullopt;
-  return next ? std::optional{by_date + *next} : std::nullopt;
-}
 
 }  // namespace
 
@@ -87,12 +73,18 @@ private:
     std::map<group_id, outgoing> moves;
     std::size_t count = 0;
     bool comes_again_soon = false;
+
+    // An announced timer without a name cancels all timers of its actor.
+    [[nodiscard]] bool is_announced(const timer_record& timer) const {
+      return announced.contains({timer.path, timer.name}) || announced.contains({timer.path, ""});
+    }
   };
 
   // The reminders are in the store, so a failure loses none. While this actor has stopped, they wait there.
   void guarded_look() {
     if (failures_.is_stopped()) return;
     try {
+      review_.watch_date();
       if (have_leads_changed_) follow_leads();
       have_leads_changed_ = false;
       if (!node_.actors->do_background_work()) arm(background_retry.count());
@@ -107,6 +99,7 @@ private:
     node_.actors->wake_led_actors();
     std::erase_if(moving_, [](const auto& one) { return one.second->is_over(); });
     reads_all_at_ = 0;
+    review_.on_leads_changed();
   }
 
   // The reminders that other nodes have to send may be many, and are not read again with each look. A new one of this node may be
@@ -147,7 +140,8 @@ private:
       found.leads = node_.actors->leads_with_kinds();
       if (found.leads.empty()) return;
     }
-    part parts[] = {{0, node_.now(), from_[0]}, {by_date, by_date + node_.clock.date(), from_[1]}};
+    part both[] = {{0, node_.now(), from_[0]}, {by_date, by_date + node_.clock.date(), from_[1]}};
+    const std::span<part> parts{both, node_.clock.is_date_confirmed() ? 2U : 1U};
     for (auto& p : parts) {
       p.from = std::min(p.from, p.now);
       p.some_wait = p.from != p.begin;
@@ -155,11 +149,12 @@ private:
       auto count_max = moved_at_once_max;
       while (move_due(p, count_max, found) == count_max && found.count == 0) count_max *= 4;
     }
+    for (auto& timer : review_.next_page()) reschedule(std::move(timer), found);
     for (auto& [group, moves] : found.moves) {
       if (!moves.empty()) write(found.leads[group], std::move(moves));
     }
     if (found.count != 0) return;
-    std::optional<std::int64_t> wait;
+    auto wait = review_.wait();
     if (found.comes_again_soon) wait = announced_delay.count();
     for (const auto& p : parts) {
       const auto next = node_.store.next_timer_due(p.some_wait ? p.now : p.begin - 1);
@@ -204,8 +199,7 @@ private:
     if (node_.others != nullptr && (!lead || !node_.actors->find_led(name))) return false;
     if (const auto clear = decrypt_record(node_.store.keys(), timer); !clear)
       node_.on_fatal("cannot read a reminder of " + timer.path + " from the store: " + clear.error().text);
-    // An announced timer without a name cancels all timers of its actor.
-    if (into.announced.contains({timer.path, timer.name}) || into.announced.contains({timer.path, ""}) ||
+    if (into.is_announced(timer) ||
         !moves.add(lead ? *lead : *node_.journal, *to, timer.message, node_.now())) {
       into.comes_again_soon = true;
       return false;
@@ -222,6 +216,14 @@ private:
     return true;
   }
 
+  void reschedule(timer_record timer, round& into) const {
+    const bool is_member = node_.others != nullptr;
+    const auto group = is_member ? node_.actors->group_of(actor_registry::name_of(timer.path)) : group_id{};
+    if ((is_member && !into.leads[group]) || into.is_announced(timer)) return;
+    into.moves[group].writes.timers.push_back({std::move(timer)});
+    ++into.count;
+  }
+
   worker_actor::pointer self_ = nullptr;  // the actor of now
   node_context& node_;
   reminder_port& port_;
@@ -231,6 +233,7 @@ private:
   std::int64_t reads_all_at_ = 0;                 // and from its beginning again at this time
   std::uint64_t armed_ = 0, last_tick_ = 0;       // 0: none is
   std::int64_t armed_for_ = 0;                    // `node_.now` by then
+  date_review review_{node_};
   failure_streak failures_;
   bool have_leads_changed_ = false;
 };

@@ -23,7 +23,7 @@ std::optional<std::chrono::milliseconds> broker_session::time_left() const {
   using std::chrono::milliseconds;
   const auto expires_at = external_ ? external_->spec().expires_at : std::nullopt;
   if (!expires_at) return std::nullopt;
-  return std::max<milliseconds>(expires_at->time_since_epoch() - milliseconds{node_.clock.date()}, {});
+  return std::max<milliseconds>(expires_at->time_since_epoch() - milliseconds{node_.clock.read().wall}, {});
 }
 
 void broker_session::watch_expiry() {

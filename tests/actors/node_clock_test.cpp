@@ -144,6 +144,22 @@ TEST_CASE("no wall clock moves the cluster time, and no correction makes anythin
   CHECK(!second.knows_downtime());
 }
 
+TEST_CASE("a member's date jumps only when that is confirmed", "[node_clock]") {
+  machine m;
+  auto clock = m.clock();
+  clock.share_date();
+  CHECK(!clock.is_date_confirmed());
+  m.wall += 24 * hour;
+  CHECK(clock.date() == noon);
+  CHECK(clock.look() == 24 * hour);
+  clock.correct_cluster_time(-hour);
+  CHECK(clock.date_of(clock.now()) == noon);
+  CHECK(clock.confirm_date(m.wall - m.steady) == 24 * hour);
+  CHECK(clock.is_date_confirmed());
+  CHECK(clock.date() == m.wall);
+  CHECK(clock.time_of(m.wall) == clock.now());
+}
+
 TEST_CASE("the store keeps the clock, and notices when it is damaged", "[node_clock]") {
   const kept_clock clock{-24 * hour, noon};
   auto stored = encode_kept_clock(clock);

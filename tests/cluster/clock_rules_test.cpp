@@ -1,5 +1,6 @@
 // How a member corrects its cluster time.
 #include "cluster/clock/clock_rules.hpp"
+#include "cluster/clock/date_rules.hpp"
 
 #include <catch2/catch_test_macros.hpp>
 
@@ -37,6 +38,30 @@ TEST_CASE("neither a small difference nor a slow response corrects anything", "[
   CHECK(clock_correction(estimated, agreed, {900, 950}) == 0);
   CHECK(clock_correction(estimated, agreed, {-hour, 5}) == 0);
   CHECK(clock_correction(agreed, agreed, {-5, hour}) == 0);
+}
+
+// The other clocks are measured with a round trip of a second.
+constexpr clock_offset right{-500, 500}, wrong{hour - 500, hour + 500}, own_right{0, 0},
+    own_wrong{hour, hour};
+
+TEST_CASE("a minority of the wall clocks does not move the date", "[clock_rules]") {
+  CHECK(choose_date({hour, 0, 3, {own_wrong, right, right}}) == 0);
+  CHECK(choose_date({hour, 0, 3, {own_wrong, right}}) == 0);
+  CHECK(choose_date({hour, 0, 3, {own_wrong}}) == 0);
+  CHECK(choose_date({hour, 0, 5, {own_wrong, wrong, right}}) == 0);
+  CHECK(choose_date({0, 0, 2, {own_right, wrong}}) == 0);
+}
+
+TEST_CASE("the date follows a majority of the wall clocks", "[clock_rules]") {
+  CHECK(choose_date({hour, 0, 1, {own_wrong}}) == hour);
+  CHECK(choose_date({hour, 0, 3, {own_wrong, wrong}}) == hour);
+  CHECK(choose_date({0, 0, 3, {own_right, wrong, wrong}}) == wrong.min);
+  CHECK(choose_date({hour, hour, 3, {own_wrong, right, right}}) == right.max);
+}
+
+TEST_CASE("members that start wait for a majority, and take the earlier date in doubt", "[clock_rules]") {
+  CHECK_FALSE(choose_date({hour, {}, 3, {own_wrong}}).has_value());
+  CHECK(choose_date({hour, {}, 3, {own_wrong, right}}) == right.min);
 }
 
 }  // namespace clock_rules_test

@@ -47,6 +47,52 @@ TEST_CASE("a schedule starts a C++ workflow, and catches up after a crash", "[sc
   CHECK(node.state<bank::Account>("account/anna")->getBalance() == 4);
 }
 
+TEST_CASE("a schedule goes on after a clock was ahead, and repeats no time", "[schedules]") {
+  posthorn::test_node node;
+  node.add(account());
+  const posthorn::schedules all{node};
+  REQUIRE(all.set("fee", schedule{"@hourly"}.send<bank::Deposit>("account/anna", one_cent)).has_value());
+  node.set_wall_clock(24h);
+  node.advance(10min);
+  CHECK(all.get("fee").value().fired == 1);
+  node.set_wall_clock(-24h);
+  SECTION("the node runs") {}
+  SECTION("the node restarts") { node.crash_and_restart(1min); }
+  node.advance(3h);
+  CHECK(all.get("fee").value().fired == 4);
+  node.advance(23h);
+  CHECK(all.get("fee").value().fired == 26);
+}
+
+TEST_CASE("a schedule catches up on nothing after a clock was behind", "[schedules]") {
+  posthorn::test_node node;
+  node.add(account());
+  const posthorn::schedules all{node};
+  const auto hourly =
+      schedule{"@hourly"}.send<bank::Deposit>("account/anna", one_cent).missed(posthorn::missed_policy::all);
+  REQUIRE(all.set("fee", hourly).has_value());
+  node.set_wall_clock(-24h);
+  node.advance(10min);
+  node.set_wall_clock(24h);
+  node.advance(2h);
+  CHECK(all.get("fee").value().fired == 2);
+}
+
+TEST_CASE("the cron reminders of an actor go on after a clock was ahead", "[schedules]") {
+  constexpr int count = 600;  // several pages with one date
+  posthorn::test_node node;
+  node.add(account().on<bank::Remind>([](posthorn::turn<bank::Account>& turn, bank::Remind::Reader) {
+    for (int i = 0; i < count; ++i) turn.schedule<bank::Deposit>(std::to_string(i), "0 * * * *", one_cent);
+  }));
+  (void)node.send<bank::Remind>("account/anna", [](auto) {});
+  node.run();
+  node.set_wall_clock(24h);
+  node.advance(10min);
+  node.set_wall_clock(-24h);
+  node.advance(1h);
+  CHECK(node.state<bank::Account>("account/anna")->getBalance() == 2 * count);
+}
+
 TEST_CASE("a schedule fires once for each time through a storm", "[schedules]") {
   posthorn::test_cluster c;
   c.add(account());
