@@ -14,7 +14,9 @@ namespace posthorn::kafka {
 
 namespace {
 
-constexpr std::chrono::seconds transaction_step_timeout{2}, operator_request_timeout{5};
+// A repeated step waits for the participant's commits again, so the timeout outlasts several slow ones.
+// The loss of a leader fails a step at once.
+constexpr std::chrono::seconds transaction_step_timeout{20}, operator_request_timeout{5};
 
 using transaction_callback = std::function<void(transaction_answer)>;
 using remote_transaction_request = decltype(transaction_message::request);

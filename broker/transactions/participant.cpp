@@ -11,8 +11,9 @@ namespace posthorn::two_phase_commit {
 
 namespace {
 
-// An inquiry aborts an undecided transaction, so the first one outlasts an election. All are milliseconds.
-constexpr std::int64_t first_inquiry_delay = 10'000, restored_inquiry_delay = 3000, part_retry_pause = 500;
+// An inquiry aborts an undecided transaction, so the first one outlasts an election, or the slow commits of
+// another participant. All are milliseconds.
+constexpr std::int64_t first_inquiry_delay = 20'000, restored_inquiry_delay = 3000, part_retry_pause = 500;
 constexpr std::int64_t reservation_time = 60'000;
 
 void report_lost_coordinator(node_context& node, const part_record& of) {

@@ -12,7 +12,7 @@ namespace {
 using namespace std::chrono_literals;
 
 // Clients wait meanwhile, so the group then serves them for a while before it tries again.
-constexpr auto closed_time_max = 5000ms, split_retry_pause = 5000ms;
+constexpr auto first_closed_time = 5000ms, split_retry_pause = 5000ms;
 // A replica that reports later needs a full copy of each successor.
 constexpr auto straggler_wait = 1000ms;
 constexpr auto seal_repeat_pause = 500ms, split_warning_pause = 60'000ms;
@@ -35,6 +35,7 @@ void group_splitter::go_on(const access_registry& access) {
     if (closed_since_) reopen();
     current_ = id;
     next_try_ = {};
+    timeout_count_ = 0;
   }
   // A split that has to wait for an earlier one, or for a recovery, serves its clients until then.
   for (const auto& one : access.groups()) {
@@ -70,7 +71,10 @@ void group_splitter::close_and_seal(const access_registry& access, group_id grou
     with_.leads.keep_closed(group, true);
     closed_since_ = now;
   }
-  if (now - *closed_since_ > closed_time_max) {
+  // Closing and sealing take several commits, so each attempt gets twice the time of the last.
+  constexpr unsigned doublings_max = 3;
+  if (now - *closed_since_ > first_closed_time * (1U << std::min(timeout_count_, doublings_max))) {
+    ++timeout_count_;
     reopen();
     return postpone("its outgoing messages were not delivered in time");
   }

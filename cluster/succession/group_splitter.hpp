@@ -47,6 +47,7 @@ private:
   parts with_;
   group_id current_{};
   std::optional<time> closed_since_;
+  unsigned timeout_count_ = 0;               // of the current split
   std::map<group_id, time> majority_since_;  // a majority has reported the seal since then
   time next_try_{0}, next_seal_{0}, next_warning_{0};
 };

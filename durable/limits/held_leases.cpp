@@ -51,6 +51,8 @@ std::optional<boost::json::object> held_leases::next_request(std::int64_t now) {
   boost::json::object out;
   // If this request fails, the released permits expire.
   out["release"] = std::exchange(released_, {});
+  // A lease has to outlast two requests, however slow the commits are.
+  out["lease_min"] = lease_parts * reply_time_;
   auto& hold = out["hold"].emplace_array();
   for (const auto& [holder, one] : leases_) {
     // A lost permit is still renewed if possible, because its attempt may ignore the request to stop.
@@ -68,6 +70,7 @@ void held_leases::on_reply(const control::call_outcome& reply, std::int64_t now)
   const auto asked = std::exchange(asked_, {});
   if (reply.failure) retry_at_ = now + renewal_retry_delay;
   if (reply.failure && reply.failure->kind != control::failure_kind::not_found) return;
+  reply_time_ = now - sent_at;
   const boost::json::value body = reply.value;
   const auto& held = items_at(body, "held");
   const auto lease_time = integer_at(body, "lease");
@@ -84,7 +87,7 @@ void held_leases::on_reply(const control::call_outcome& reply, std::int64_t now)
     one.renew_at = sent_at + lease_time / lease_parts;
     one.stop_at = std::max(one.stop_at, sent_at + lease_time - lease_time / lease_parts);
     // After a late reply, the attempt starts with the next renewal.
-    if (is_claim && now < sent_at + lease_time / 2) one.now_is = state::held;
+    if (is_claim && now < sent_at + lease_time / 4) one.now_is = state::held;
   }
 }
 

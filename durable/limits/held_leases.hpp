@@ -44,6 +44,7 @@ private:
   std::optional<std::int64_t> sent_at_;  // nullopt unless a request is open
   std::vector<std::int64_t> asked_;      // the holders in that request
   std::int64_t retry_at_ = 0;
+  std::int64_t reply_time_ = 0;  // the duration of the last successful request
 };
 
 }  // namespace posthorn::permits

@@ -92,10 +92,13 @@ public:
   void on_renew(const boost::json::value& body) {
     for (const auto& one : items_at(body, "release"))
       queue_.release(integer_at(one, "number"), integer_at(one, "holder"));
-    boost::json::object reply{{"lease", state_.rule.value_or(limit_rule{}).lease}};
+    constexpr std::int64_t extended_lease_max = 100'000;
+    const auto lease = std::max(state_.rule.value_or(limit_rule{}).lease,
+                                std::min(integer_at(body, "lease_min"), extended_lease_max));
+    boost::json::object reply{{"lease", lease}};
     auto& held = reply["held"].emplace_array();
     for (const auto& one : items_at(body, "hold"))
-      held.emplace_back(queue_.hold(integer_at(one, "number"), integer_at(one, "holder")));
+      held.emplace_back(queue_.hold(integer_at(one, "number"), integer_at(one, "holder"), lease));
     control::reply_with_json(turn_, reply);
     finish();
   }

@@ -153,7 +153,7 @@ void limit_queue::leave(const std::string& call_id) {
 
 // --- permits ---
 
-bool limit_queue::hold(std::int64_t number, std::int64_t holder) {
+bool limit_queue::hold(std::int64_t number, std::int64_t holder, std::int64_t lease_min) {
   expects(holder != 0, "a lease has a holder");
   const auto record = host_.get(permits_table, row_key(number));
   if (record.is_null()) return false;
@@ -163,7 +163,7 @@ bool limit_queue::hold(std::int64_t number, std::int64_t holder) {
   host_.erase(due_table, row_key(until, number));
   // The holder may miss the reply with a shortened lease.
   put_permit(number, {{"key", text_at(record, "key")}, {"holder", holder}},
-             std::max(is_claim ? 0 : until, now_ + rule_.lease));
+             std::max(is_claim ? 0 : until, now_ + std::max(rule_.lease, lease_min)));
   return true;
 }
 

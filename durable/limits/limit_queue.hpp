@@ -53,7 +53,7 @@ public:
   void wait(const waiting_call& call);
   void leave(const std::string& call_id);
   // Claims an offer, or renews its lease. `holder` is not 0. Returns false if the holder must not run.
-  [[nodiscard]] bool hold(std::int64_t number, std::int64_t holder);
+  [[nodiscard]] bool hold(std::int64_t number, std::int64_t holder, std::int64_t lease_min = 0);
   void release(std::int64_t number, std::int64_t holder);
   // Sends the offers that the changes above and the time allow. Returns when to call it again, or 0.
   [[nodiscard]] std::int64_t advance();

@@ -120,7 +120,7 @@ private:
     };
     node_.actors->controls().ask(
         {.to = actor_of_limit(limit), .type = std::string{renew_type}, .body = body, .is_urgent = true},
-        take_reply, std::chrono::seconds{5});
+        take_reply, std::chrono::seconds{20});
   }
 
   node_context& node_;

@@ -116,13 +116,24 @@ private:
         lacks_leader_ |= !leader;
         if (!leader) continue;
         ++unanswered_;
-        ask_partition_at(
-            call_, *leader, *partition, find_offset{},
-            call_.later<partition_answer>(
-                [this, id = partition->id](const partition_answer& answer) { on_epoch(id, answer); }));
+        ask_for_epoch(*leader, *partition);
       }
     }
     respond_if_complete();
+  }
+
+  // An answer that is too late for this request serves the client's next one.
+  void ask_for_epoch(node_number leader, const queue_definition& partition) {
+    const auto id = partition.id;
+    const std::function<void(partition_answer)> then =
+        call_.later<partition_answer>([this, id](const partition_answer& answer) { on_epoch(id, answer); });
+    if (leader == hub_.node.number) return ask_partition_at(call_, leader, partition, find_offset{}, then);
+    // The hub owns the requests to other nodes, so it outlives this callback.
+    ask_partition_at(call_, leader, partition, find_offset{},
+                     [&epochs = hub_.epochs, id, then](partition_answer answer) {
+                       if (answer.error == error_code::none) epochs.put(id, answer.epoch);
+                       then(std::move(answer));
+                     });
   }
 
   void on_epoch(mailbox_id partition, const partition_answer& answer) {

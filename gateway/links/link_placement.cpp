@@ -24,8 +24,10 @@ bool link_placement::runs_here(const link_spec& spec) {
 }
 
 // A leader whose lease is not confirmed in time stops its links, and its successor waits longer than that.
+// On a slow network, the limit follows the measured time, or each renewal would stop the links.
 bool link_placement::leads(group_id group) {
   constexpr std::int64_t ask_interval = 100, confirm_timeout = 400, takeover_delay = 700;
+  constexpr std::int64_t slow_time_max = 2500, slow_time_lifetime = 60'000;
   const auto lead = node_.groups->journal_of(group);
   if (!lead || lead->is_over()) {
     leases_.erase(group);
@@ -35,11 +37,16 @@ bool link_placement::leads(group_id group) {
   auto& known = leases_[group];
   if (known.lead.lock() != lead) known = {lead, now};
   if (!known.is_confirmed || (*known.is_confirmed && now - known.asked_at >= ask_interval)) {
+    if (known.is_confirmed && now - known.asked_at >= confirm_timeout) {
+      known.slow_time = std::min(now - known.asked_at, slow_time_max);
+      known.slow_at = now;
+    }
     known.asked_at = now;
     known.is_confirmed = std::make_shared<std::atomic<bool>>();
     lead->when_leading([flag = known.is_confirmed] { *flag = true; });
   }
-  return now - known.asked_at < confirm_timeout && now - known.led_since >= takeover_delay;
+  if (now - known.slow_at > slow_time_lifetime) known.slow_time = 0;
+  return now - known.asked_at < confirm_timeout + known.slow_time && now - known.led_since >= takeover_delay;
 }
 
 }  // namespace posthorn::gateway

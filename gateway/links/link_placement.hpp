@@ -23,6 +23,7 @@ private:
     std::weak_ptr<journal> lead;
     std::int64_t led_since = 0, asked_at = 0;
     std::shared_ptr<std::atomic<bool>> is_confirmed{};  // the request of `asked_at`
+    std::int64_t slow_time = 0, slow_at = 0;            // the duration and end of the last slow confirmation
   };
   [[nodiscard]] bool leads(group_id group);
 

@@ -37,6 +37,7 @@ void position_client::send(parcel_head head, std::string_view messages) {
                           .body = std::as_bytes(std::span{body})},
                          false, client_.out());
   is_waiting_ = true;
+  sent_at_ = now_;
   confirm_.reset();
   retry_at_ = INT64_MAX;
 }
@@ -59,7 +60,7 @@ void position_client::step(std::int64_t now) {
   constexpr std::int64_t rejected_delay = 100, timeout_min = 500, timeout_max = 4000, commit_timeout = 8000;
   // The destination forgets a link that sends nothing for 30 days.
   constexpr std::int64_t idle_time_max = 86'400'000;
-  if (std::exchange(now_, now) == 0) answered_at_ = idle_at_ = now;
+  if (std::exchange(now_, now) == 0) sent_at_ = answered_at_ = idle_at_ = now;
   if (!is_waiting_) {
     idle_at_ = now;
     if (now - answered_at_ > idle_time_max) send({});
@@ -67,8 +68,11 @@ void position_client::step(std::int64_t now) {
   }
   if (const auto is_accepted = std::exchange(confirm_, std::nullopt)) {
     if (*is_accepted) timeout_ = std::clamp(2 * timeout_, timeout_min, timeout_max);
-    retry_at_ = now + (*is_accepted ? timeout_ : rejected_delay);
-    give_up_at_ = std::min(give_up_at_, now + commit_timeout);
+    // The response may need further commits, each as slow as that of the confirm. A retry would discard it.
+    constexpr std::int64_t commit_time_max = 10'000;
+    const auto commits_time = *is_accepted ? 3 * std::min(now - sent_at_, commit_time_max) : 0;
+    retry_at_ = now + (*is_accepted ? std::max(timeout_, commits_time) : rejected_delay);
+    give_up_at_ = std::min(give_up_at_, now + commit_timeout + commits_time);
   }
   if (!client_.blocked_by().empty()) give_up_at_ = INT64_MAX;
   if (now >= give_up_at_)

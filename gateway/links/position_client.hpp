@@ -36,7 +36,7 @@ private:
   std::uint64_t number_ = 0;  // of the last publish
   bool is_waiting_ = false;
   std::optional<bool> confirm_;  // of that publish, until `step` has set the timer
-  std::int64_t now_ = 0, answered_at_ = 0, idle_at_ = 0, retry_at_ = INT64_MAX, timeout_ = 0;
+  std::int64_t now_ = 0, sent_at_ = 0, answered_at_ = 0, idle_at_ = 0, retry_at_ = INT64_MAX, timeout_ = 0;
   std::int64_t give_up_at_ =
       INT64_MAX;  // It counts from the first confirm, because an upload may take any time.
 };

@@ -174,7 +174,9 @@ void client::start_session() {
     c_.link->add(
         {.what = operation::verb::set_will, .number = opening_->will_delay, .message = {opening_->will}});
   const auto go_on = [this, epoch = c_.epoch] {
-    if (opening_ && epoch == c_.epoch) prepare_queue();
+    if (!opening_ || epoch != c_.epoch) return;
+    c_.hold_input();  // Each stored change has its own deadline.
+    prepare_queue();
   };
   c_.link->when_committed(go_on);
   // Without a leader, a clean session starts anyway, and its link stores the will later.
@@ -197,6 +199,7 @@ void client::prepare_queue() {
   auto& session = c_.session();
   const auto queue = session_queue(c_.id());
   const auto resume = [this] {
+    c_.hold_input();
     // A new session has no expiry until the queue of its predecessor is gone, so it cannot be resumed with that.
     const auto done = c_.after_all([this] { accept(); });
     if (opening_->stored.expiry != expiry_) {

@@ -20,7 +20,7 @@ constexpr std::chrono::milliseconds backup_look_interval{250};
 // A larger answer would hold up the messages of clients on the same link.
 constexpr std::size_t answer_size_max = std::size_t{2} << 20;
 // A leader that has no lease just now is waited for so often, and so long each time.
-constexpr unsigned lease_looks_max = 50;
+constexpr unsigned lease_looks_max = 200;
 constexpr std::chrono::milliseconds lease_look_interval{10};
 
 struct pinned_snapshot {

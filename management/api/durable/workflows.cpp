@@ -39,6 +39,8 @@ constexpr std::array<std::string_view, 7> run_states{"running",
 constexpr std::size_t run_page_default = 100, run_page_max = 1000;
 // The command line waits five seconds for the response to a GET.
 constexpr std::chrono::seconds steps_wait{4};
+// The query before a signal may wait for several slow commits of the run.
+constexpr std::chrono::seconds signal_check_wait{15};
 
 void command_run(const call& asked, std::string_view type, const boost::json::object& fields,
                  const responder& answer) {
@@ -145,7 +147,8 @@ void signal_workflow_run(const call& asked, const responder& answer) {
       signal.send(done(), answer);
     });
   };
-  request_to_run(asked, requests::steps_type, {{"after", 0}, {"count", 1}}).ask(steps_wait, take, answer);
+  request_to_run(asked, requests::steps_type, {{"after", 0}, {"count", 1}})
+      .ask(signal_check_wait, take, answer);
 }
 
 void cancel_workflow_run(const call& asked, const responder& answer) {
