@@ -1,10 +1,12 @@
 """Schedules in a cluster, through kills, a backup and an upgrade: docs/schedules.md."""
 import collections
+import time
 
+from clocks import HOUR, clocks
 from cluster_backup import back_up, found_with
 from cluster_harness import cluster
 from cluster_shards import NO_SPREAD
-from harness import equal, poll
+from harness import equal, poll, require
 from older_release import upgrade
 from replicas import WITHIN, wait_whole
 from schedules import DIARY, EACH_SECOND, NOTES, RARE
@@ -62,6 +64,46 @@ def test_each_time_fires_once_through_kills(t):
         wait_whole(group)
     wait_fired(group[2])
     t.note(f"{check_each_time_once(group[2], 'messages')} messages and {check_each_time_once(group[2], 'runs')} runs")
+
+
+def test_a_leader_with_a_wrong_clock_fires_by_the_date_of_the_majority(t):
+    odd, other, _ = group = cluster(t, options=NO_SPREAD, start=False)
+    odd.environment = {}
+    moved = clocks(t, odd)
+    group.start()
+    worker(t, other, DIARY)
+    other.api("PUT", "schedules/messages", NOTES, 201)
+
+    def check_as_leader():
+        wait_whole(group)
+        order = {"group": other.api("GET", "actors/shards?name=posthorn.schedule")[0]["group"], "to": odd.name}
+        poll("the node leads the schedules", lambda: request(odd.http_port, "/api/cluster/transfer", order)[0] == 204, WITHIN, 0.1)
+        wait_fired(other)
+        wait_fired(other)
+        require(other.api("GET", "schedules/messages")["recent"][0]["at"] < time.time() * 1000 + HOUR, "a time has fired early")
+
+    moved.change(by=24 * HOUR)
+    check_as_leader()
+    odd.kill()
+    odd.start()
+    check_as_leader()
+    moved.change(by=-48 * HOUR)
+    check_as_leader()
+    check_each_time_once(other, "messages")
+
+
+def test_a_schedule_goes_on_after_all_clocks_were_ahead(t):
+    one, two = group = cluster(t, 2, start=False)
+    one.environment = two.environment = {}
+    moved = clocks(t, one)
+    group.start()
+    worker(t, group, DIARY)
+    one.api("PUT", "schedules/messages", {**NOTES, "missed": "latest", "grace": 1000}, 201)
+    for change, is_ahead in ((2 * HOUR, True), (-2 * HOUR, False)):
+        wait_fired(one)
+        moved.change(by=change)
+        poll("the schedule fires by the new date", lambda is_ahead=is_ahead: any(
+            (last > time.time() + 3600) == is_ahead for last in diary(one, "messages")[-1:]), WITHIN, 0.1)
 
 
 def test_a_schedule_moves_from_one_node_to_a_cluster_and_through_a_backup(t):
