@@ -16,6 +16,7 @@
 #include "broker/queues/working_port.hpp"
 #include "broker/telemetry/failure_streak.hpp"
 #include "broker/transactions/transaction_manager.hpp"
+#include "persist/lmdb/disk_write.hpp"
 #include "persist/lmdb/lock_file.hpp"
 #include "persist/replicas/replica_writer.hpp"
 
@@ -176,6 +177,13 @@ std::vector<problem> broker::actor_problems() const {
     const auto reason = "publishers are blocked: low on " + std::string{to_string(which)} +
                         (alarms_.of(which).is_low ? "" : " (alarm raised manually)");
     out.insert(out.begin(), {what, "/", reason, 0, 1});
+  }
+  if (const auto hang = disk_write::find_hang()) {
+    out.insert(out.begin(),
+               {problem_kind::disk_hangs, "/journal",
+                "the disk of the node " + in_quotes(node.node_name) + " hangs: a write to " + hang->file +
+                    " has not returned for " + std::to_string(hang->duration.count() / 1000) + " s",
+                node.clock.date() - hang->duration.count()});
   }
   return out;
 }

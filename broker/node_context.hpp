@@ -176,6 +176,9 @@ struct node_context {
   other_nodes* others = nullptr;
   replication* groups = nullptr;
   causal_stamps* stamps = nullptr;
+  // Why clients should use another member. management/peers/member_watch.hpp sets it.
+  enum class outage_kind : std::uint8_t { none, no_majority, disk_hangs };
+  std::atomic<outage_kind> outage{outage_kind::none};
   // Whether the queue or exchange of this id lives here.
   [[nodiscard]] bool is_home(mailbox_id id) const noexcept {
     return others == nullptr || home_of(id) == number;

@@ -74,9 +74,11 @@ result<void> broker_connection::connect(const amqp_address& address, std::string
                                         ": is it running? (" + why + ')'};
   };
   const auto is_interrupted = [this] { return ended_by_ != nullptr && ended_by_->is_wished(); };
-  const auto connected = net::connect_blocking(
-      address.host, address.port,
-      {.timeout = address.answer_time, .is_cancelled = is_interrupted, .includes_lookup = false});
+  const auto connected = net::connect_blocking(address.host, address.port,
+                                               {.timeout = address.answer_time,
+                                                .is_cancelled = is_interrupted,
+                                                .includes_lookup = false,
+                                                .first_address = address.first_address});
   if (!connected) return unreachable(is_interrupted() ? "interrupted" : connected.error().code.message());
   fd_ = *connected;
   if (!address.cover) return {};

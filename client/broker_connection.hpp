@@ -48,6 +48,7 @@ struct amqp_address {
   std::chrono::seconds heartbeat{0};       // whoever asks for them has to send them
   socket_cover::maker cover{};             // null: the socket is used as it is
   std::string connection_name{};           // shown to operators
+  std::size_t first_address = 0;           // of a host that has several: see net/connector.hpp
 
   // For what is to be tidied up after the wish to end: it does not count any more, but nobody waits long.
   [[nodiscard]] amqp_address for_the_end() const {

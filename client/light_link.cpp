@@ -3,6 +3,7 @@
 #include "base/readable_text.hpp"
 #include "client/callback_guard.hpp"
 #include "client/node_rotation.hpp"
+#include "gateway/amqp091/wait_probe.hpp"
 #include "mailbox/message/properties.hpp"
 
 #include <poll.h>
@@ -150,6 +151,7 @@ public:
   client_subscriptions orders;
   amqp091::buffer out;  // for the connection of now
   std::set<consumer_handle> stopped;
+  std::map<consumer_handle, std::string> consumed_queues;
   std::string address;
   bool is_closed = false;
 
@@ -208,7 +210,7 @@ private:
           ->set_value(resends_ ? nodes_->why_none() : nodes_->last_failure());
     }
     address = nodes_->current();
-    heard_at_ = spoke_at_ = progress_at_ = now;
+    connected_at_ = queues_probed_at_ = heard_at_ = spoke_at_ = progress_at_ = now;
     has_told_of_none_ = false;
     has_more_to_write_ = true;
     messages.on_connected();
@@ -267,6 +269,7 @@ private:
     if (subscriber_ != nullptr) subscriber_->write(unconfirmed_messages::channel, out);
     if (!resends_ || !connection_->is_blocked())
       messages.write(out, unwritten_enough, connection_->frame_max(), now);
+    write_probes(now);
     if (out.empty() && heartbeat_.count() != 0 && now - spoke_at_ >= heartbeat_ / 2)
       out.append(amqp091::heartbeat_frame.data(), amqp091::heartbeat_frame.size());
     if (!out.empty()) spoke_at_ = now;
@@ -280,6 +283,27 @@ private:
     written_ = out.size() - rest.size();
     if (written_ >= rest.size()) out.erase(0, std::exchange(written_, 0));
     return {};
+  }
+
+  // A consumer cannot tell an empty queue from a node that is cut off, so it asks, too.
+  void write_probes(link_clock::time_point now) {
+    if (now - probed_at_ < link_tick / 2 || connection_->is_blocked() || out.size() >= unwritten_enough)
+      return;
+    probed_at_ = now;
+    std::set<std::string> queues;
+    if (nodes_->count() > 1 && now - queues_probed_at_ >= refusing_max) {
+      queues_probed_at_ = now;
+      for (const auto& [consumer, queue] : consumed_queues) queues.insert(queue);
+    }
+    messages.write_probes(out, std::move(queues), now);
+  }
+
+  result<void> on_probe_reply(const method::basic_return& reply, link_clock::time_point now) {
+    messages.on_wait_reason(reply.routing_key, reply.reply_text);
+    if (reply.reply_code != amqp091::reply_code::connection_forced || nodes_->count() == 1 ||
+        now - connected_at_ < refusing_max)
+      return {};
+    return overloaded("it reaches no majority of its cluster, or its disk hangs");
   }
 
   [[nodiscard]] error why_stalled() const {
@@ -304,6 +328,7 @@ private:
                                   {nullptr, one.redelivered, frame.channel, 0, one.delivery_tag}};
     } else if (method::basic_return back; amqp091::decode_as(payload, back)) {
       arriving_[frame.channel] = {std::string{back.exchange}, std::string{back.routing_key}, {}, true};
+      if (back.exchange == amqp091::wait_probe_prefix) return on_probe_reply(back, now);
     } else if (method::channel_close closing; amqp091::decode_as(payload, closing)) {
       amqp091::encode(frame.channel, method::channel_close_ok{}, out);
       const auto why = refused(std::string{closing.reply_text});
@@ -359,7 +384,7 @@ private:
   std::map<std::uint16_t, arriving_content> arriving_;
   std::size_t written_ = 0;  // of `out`
   bool has_more_to_write_ = false;
-  link_clock::time_point heard_at_, spoke_at_;
+  link_clock::time_point heard_at_, spoke_at_, connected_at_, probed_at_, queues_probed_at_;
   link_clock::time_point progress_at_;  // when the socket last took bytes, or none were waiting
 
   std::thread thread_;
@@ -471,15 +496,19 @@ result<light_link::consumer_handle> light_link::consume(std::string_view queue, 
   if (auto named = check_names({queue}); !named) return named.error();
   if (credit == 0 || credit > UINT16_MAX)
     return refused("the credit of a consumer must be between 1 and 65535");
-  return state_->order("the consumer of '" + std::string{queue} + "'", true,
-                       [name = std::string{queue}, credit](std::uint16_t channel, amqp091::buffer& out) {
-                         method::basic_qos limit;
-                         limit.prefetch_count = static_cast<std::uint16_t>(credit);
-                         amqp091::encode(channel, limit, out);
-                         method::basic_consume what;
-                         what.queue = name;
-                         amqp091::encode(channel, what, out);
-                       });
+  auto handle =
+      state_->order("the consumer of '" + std::string{queue} + "'", true,
+                    [name = std::string{queue}, credit](std::uint16_t channel, amqp091::buffer& out) {
+                      method::basic_qos limit;
+                      limit.prefetch_count = static_cast<std::uint16_t>(credit);
+                      amqp091::encode(channel, limit, out);
+                      method::basic_consume what;
+                      what.queue = name;
+                      amqp091::encode(channel, what, out);
+                    });
+  const std::lock_guard guard{state_->mutex};
+  if (handle) state_->consumed_queues.emplace(*handle, queue);
+  return handle;
 }
 
 std::optional<light_delivery> light_link::next_delivery(consumer_handle of) {
@@ -501,6 +530,7 @@ void light_link::stop_waiting(consumer_handle of) {
 void light_link::end_consumer(consumer_handle which) {
   const std::lock_guard guard{state_->mutex};
   state_->stopped.erase(which);
+  state_->consumed_queues.erase(which);
   state_->orders.remove(which, state_->out);
   state_->wake();
 }

@@ -41,6 +41,8 @@ struct light_settings {
   std::function<void(const std::string&)> log{};
   // The name under which the dashboard and `posthorn list connections` show this client.
   std::string name{};
+  // The client begins at a random address, so that many clients spread over the nodes.
+  bool spread = false;
 };
 
 }  // namespace posthorn

@@ -5,6 +5,7 @@
 
 #include <algorithm>
 #include <charconv>
+#include <random>
 #include <utility>
 
 namespace posthorn {
@@ -47,8 +48,10 @@ result<std::vector<amqp_address>> addresses_in(const light_settings& settings) {
     one->answer_time = settings.silence_max;
     one->heartbeat = std::chrono::floor<std::chrono::seconds>(settings.silence_max / 2);
     one->cover = *cover;
+    if (settings.spread) one->first_address = std::random_device{}();
     out.push_back(std::move(*one));
   }
+  if (settings.spread) std::shuffle(out.begin(), out.end(), std::random_device{});
   return out;
 }
 
@@ -93,6 +96,7 @@ void node_rotation::on_lost(const error& why, time_point now) {
 
 void node_rotation::go_on(const error& why, time_point now) {
   failures_[index_] = why;
+  ++addresses_[index_].first_address;
   index_ = (index_ + 1) % addresses_.size();
   ++failures_in_row_;
   if (!has_tried_all()) return;

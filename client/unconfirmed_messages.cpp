@@ -3,6 +3,7 @@
 #include "client/amqp_client.hpp"
 #include "durable/state/known_senders.hpp"
 #include "gateway/amqp091/methods.hpp"
+#include "gateway/amqp091/wait_probe.hpp"
 #include "mailbox/message/properties.hpp"
 
 #include <algorithm>
@@ -13,6 +14,12 @@ namespace posthorn {
 namespace {
 
 constexpr std::string_view direct_replies = "amq.rabbitmq.reply-to";
+constexpr std::chrono::milliseconds wait_probe_interval{1000};
+constexpr std::size_t probed_messages_max = 256, wait_reasons_max = 4096;
+
+std::string probed_name_of(const light_publish& message) {
+  return message.exchange.empty() ? message.key : "";
+}
 
 // A router may hand the second copy to another member, so numbers would be of no use to it.
 bool may_be_for_actor(const light_publish& message) {
@@ -40,7 +47,12 @@ void unconfirmed_messages::add(light_publish message, teller tell, time_point no
   const auto deadline = now + message.within;
   auto properties = properties_of(message, id);
   size_ += message.body.size();
-  all_.emplace(id, entry{std::move(message), std::move(properties), std::move(tell), deadline});
+  const auto probe_at = now + std::min(message.within / 2, wait_probe_interval);
+  all_.emplace(id, entry{.message = std::move(message),
+                         .properties = std::move(properties),
+                         .tell = std::move(tell),
+                         .deadline = deadline,
+                         .probe_at = probe_at});
   deadlines_.emplace(deadline, id);
   unsent_.insert(id);
 }
@@ -106,6 +118,29 @@ void unconfirmed_messages::prepare_channel(bool for_question, amqp091::buffer& o
   phase_ = std::max(phase_, for_question ? channel_phase::takes_answers : channel_phase::confirming);
 }
 
+void unconfirmed_messages::write_probes(amqp091::buffer& out, std::set<std::string> names, time_point now) {
+  if (all_.empty() || wait_reasons_.size() >= wait_reasons_max) wait_reasons_.clear();
+  std::size_t count = 0;
+  for (const auto& [deadline, id] : deadlines_) {
+    if (++count > probed_messages_max) break;
+    auto& one = all_.at(id);
+    if (now < one.probe_at) continue;
+    one.probe_at = now + wait_probe_interval;
+    names.insert(probed_name_of(one.message));
+  }
+  for (const auto& name : names) {
+    const auto realm = std::string{amqp091::wait_probe_prefix} + name;
+    if (realm.size() > envelope::name_size_max) continue;
+    if (phase_ == channel_phase::closed) amqp091::encode(channel, amqp091::method::channel_open{}, out);
+    phase_ = std::max(phase_, channel_phase::open);
+    amqp091::encode(channel, amqp091::method::access_request{realm}, out);
+  }
+}
+
+void unconfirmed_messages::on_wait_reason(std::string_view receiver, std::string_view reason) {
+  wait_reasons_[std::string{receiver}] = reason;
+}
+
 void unconfirmed_messages::end_overdue(time_point now, const std::optional<error>& trouble) {
   while (next_deadline() <= now) {
     const auto id = deadlines_.begin()->second;
@@ -120,6 +155,9 @@ void unconfirmed_messages::end_overdue(time_point now, const std::optional<error
     } else if (trouble) {
       text += ": " + trouble->text;
     }
+    if (const auto why = wait_reasons_.find(probed_name_of(late.message));
+        why != wait_reasons_.end() && !why->second.empty())
+      text += "; " + why->second;
     end(id, error{trouble && !late.was_refused ? trouble->code : errc::overloaded, std::move(text)});
   }
 }
@@ -159,7 +197,8 @@ void unconfirmed_messages::on_settled(std::uint64_t tag, bool is_multiple, bool 
     if (found == all_.end()) continue;
     found->second.was_refused = !is_taken;
     if (!is_taken && !resends_) {
-      end(at->second, overloaded("the mailbox refused the message: it is full"));
+      end(at->second,
+          overloaded("the mailbox refused the message: it is full, or its Raft group has no leader"));
     } else if (!is_taken) {
       if (resting_.empty()) rest_ends_ = now + rest;
       resting_.insert(at->second);

@@ -69,6 +69,9 @@ public:
   // Appends the frames of the messages that are due, in the order of `add`, until `out` contains
   // `size_enough` bytes.
   void write(amqp091::buffer& out, std::size_t size_enough, std::uint32_t frame_max, time_point now);
+  // Asks the node why the messages with the earliest deadlines wait, and about the queues in `names`.
+  void write_probes(amqp091::buffer& out, std::set<std::string> names, time_point now);
+  void on_wait_reason(std::string_view receiver, std::string_view reason);
   // Fails the messages whose deadline has passed. `trouble` is the cause, if one is known.
   void end_overdue(time_point now, const std::optional<error>& trouble);
   void end_all(const error& why);
@@ -97,6 +100,7 @@ private:
     teller tell;
     time_point deadline;
     bool was_sent = false, was_refused = false;
+    time_point probe_at{};
   };
   struct counted_actor {
     std::uint64_t ordinal = 0;
@@ -119,7 +123,8 @@ private:
   std::uint64_t last_ordinal_ = 0;
   std::set<message_id> unsent_, resting_;
   time_point rest_ends_{};
-  message_id last_suspect_ = 0;  // messages up to this id are sent one at a time
+  std::map<std::string, std::string> wait_reasons_;  // by the name of the receiver
+  message_id last_suspect_ = 0;                      // messages up to this id are sent one at a time
 
   // The following fields are reset when the channel closes.
   channel_phase phase_ = channel_phase::closed;

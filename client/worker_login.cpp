@@ -10,6 +10,7 @@
 #include <boost/json/value.hpp>
 #include <cstdlib>
 #include <fstream>
+#include <random>
 #include <sstream>
 
 namespace posthorn::workers {
@@ -111,6 +112,10 @@ result<std::vector<node_url>> node_urls_of(const worker_settings& settings) {
     out.push_back(std::move(*url));
   }
   return out;
+}
+
+std::size_t first_attempt_of(const worker_settings& settings) {
+  return settings.spread || environment_text("POSTHORN_SPREAD") == "1" ? std::random_device{}() : 0;
 }
 
 result<node_login> login_for(const worker_settings& settings, const node_url& url) {

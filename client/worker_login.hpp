@@ -26,6 +26,8 @@ struct node_login {
 // Returns an empty text if nothing names the release.
 [[nodiscard]] std::string release_name_of(const worker_settings& settings);
 [[nodiscard]] result<std::vector<node_url>> node_urls_of(const worker_settings& settings);
+// Attempt N uses URL N modulo their number. Each round through the URLs begins at the next address of a host.
+[[nodiscard]] std::size_t first_attempt_of(const worker_settings& settings);
 // It reads the files anew for each connection, because secrets are rotated.
 [[nodiscard]] result<node_login> login_for(const worker_settings& settings, const node_url& url);
 

@@ -38,10 +38,10 @@ public:
   result<void> stay_connected(const std::vector<node_url>& urls) {
     constexpr auto retry_min = 25ms, retry_max = 1000ms;
     auto delay = 0ms;
-    for (std::size_t attempt = 0; !program_.must_stop(); ++attempt) {
+    for (auto attempt = first_attempt_of(settings_); !program_.must_stop(); ++attempt) {
       const auto& url = urls[attempt % urls.size()];
       const auto started_at = clock::now();
-      const auto ended = serve(url);
+      const auto ended = serve(url, attempt / urls.size());
       threads_.abort_all();
       if (ended || program_.must_stop()) break;
       if (ended.error().code == errc::refused)
@@ -91,10 +91,11 @@ private:
       std::this_thread::sleep_for(10ms);
   }
 
-  result<void> serve(const node_url& url) try {
+  result<void> serve(const node_url& url, std::size_t first_address) try {
     auto login = login_for(settings_, url);
     // A file may be missing for a moment while its secret is rotated.
     if (!login) return was_welcomed_ ? overloaded(login.error().text) : login.error();
+    login->address.first_address = first_address;
     connection node{url.origin()};
     if (auto opened = node.socket.open(url, login->address); !opened) return opened;
     node.outbox->add(hello(std::move(login->credentials)));

@@ -34,6 +34,8 @@ struct worker_settings {
   std::function<void(const std::string&)> log{};
   // If set, it receives the lines about failures in place of `log`.
   std::function<void(const std::string&)> warn{};
+  // The worker begins at a random URL and address. POSTHORN_SPREAD=1 also enables this.
+  bool spread = false;
 };
 
 }  // namespace posthorn

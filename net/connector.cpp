@@ -19,8 +19,8 @@ namespace posthorn::net {
 
 class connector::attempts : public std::enable_shared_from_this<attempts> {
 public:
-  attempts(boost::asio::io_context& io, handler on_done)
-      : io_{io}, on_done_{std::move(on_done)}, timer_{io} {}
+  attempts(boost::asio::io_context& io, handler on_done, std::size_t first_address)
+      : io_{io}, on_done_{std::move(on_done)}, timer_{io}, first_address_{first_address} {}
 
   void start(const std::string& host, const std::string& port) {
     // Only a pending wait keeps `io_` running during the lookup.
@@ -98,6 +98,8 @@ private:
   void on_resolved(const lookup& found) {
     if (!found) return finish(connect_failure{found.error(), true});
     addresses_ = *found;
+    std::ranges::rotate(addresses_,
+                        addresses_.begin() + static_cast<std::ptrdiff_t>(first_address_ % addresses_.size()));
     try_next();
   }
 
@@ -130,6 +132,7 @@ private:
   boost::asio::io_context& io_;
   handler on_done_;
   boost::asio::steady_timer timer_;
+  const std::size_t first_address_;
   const std::shared_ptr<lookup_gate> gate_ = std::make_shared<lookup_gate>();
   std::vector<tcp::endpoint> addresses_;
   std::deque<tcp::socket> sockets_;  // one for each address that was tried
@@ -138,8 +141,8 @@ private:
 };
 
 connector::connector(boost::asio::io_context& io, const std::string& host, const std::string& port,
-                     handler on_done)
-    : attempts_{std::make_shared<attempts>(io, std::move(on_done))} {
+                     handler on_done, std::size_t first_address)
+    : attempts_{std::make_shared<attempts>(io, std::move(on_done), first_address)} {
   attempts_->start(host, port);
 }
 
@@ -155,8 +158,8 @@ boost::system::result<int, connect_failure> connect_blocking(const std::string& 
   try {
     boost::asio::io_context io{1};
     std::optional<connector::outcome> done;
-    const connector running{io, host, port,
-                            [&done](connector::outcome how) { done.emplace(std::move(how)); }};
+    const connector running{io, host, port, [&done](connector::outcome how) { done.emplace(std::move(how)); },
+                            limits.first_address};
     for (auto since = clock::now();;) {
       const bool is_timed = limits.includes_lookup || !running.is_resolving();
       const bool was_idle = io.run_one_for(poll_interval) == 0;

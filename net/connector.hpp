@@ -28,7 +28,9 @@ public:
   using handler = std::function<void(outcome)>;
 
   // `on_done` is called once by `io`, and may destroy the connector. There is no timeout.
-  connector(boost::asio::io_context& io, const std::string& host, const std::string& port, handler on_done);
+  // The attempts begin with the address at `first_address`, modulo the number of addresses.
+  connector(boost::asio::io_context& io, const std::string& host, const std::string& port, handler on_done,
+            std::size_t first_address = 0);
   // Cancels all attempts, and drops `on_done` without calling it. `io` must still exist.
   ~connector();
   connector(const connector&) = delete;
@@ -45,6 +47,7 @@ struct connect_limits {
   std::chrono::steady_clock::duration timeout{};
   std::function<bool()> is_cancelled{};  // is polled
   bool includes_lookup = true;           // false: the timeout begins when the name is resolved
+  std::size_t first_address = 0;         // see `connector`
 };
 
 // Runs a connector on this thread, which must not be an actor's or I/O thread. Returns a blocking socket that

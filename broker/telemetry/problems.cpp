@@ -28,6 +28,7 @@ std::string_view to_string(problem_kind what) noexcept {
   switch (what) {
     case problem_kind::memory: return "memory";
     case problem_kind::disk: return "disk";
+    case problem_kind::disk_hangs: return "disk_hangs";
     case problem_kind::quota: return "quota";
     case problem_kind::damaged: return "damaged";
     case problem_kind::replica_damaged: return "replica_damaged";
@@ -91,6 +92,8 @@ std::string remedy_of(const problem& which) {
   switch (which.what) {
     case problem_kind::memory:
     case problem_kind::disk: return "posthorn alarms list";
+    case problem_kind::disk_hangs:
+      return "check this disk and the kernel's log; if the disk has failed, replace the node";
     case problem_kind::quota: return "posthorn limits list";
     case problem_kind::link: return "posthorn links";
     case problem_kind::transaction: return "posthorn transactions list";

@@ -24,6 +24,7 @@ namespace posthorn {
 // The worst first.
 enum class problem_kind : std::uint8_t {
   journal,               // the store cannot even keep acknowledgements
+  disk_hangs,            // a write or sync has not returned for 10 s
   memory,                // the memory alarm blocks publishers
   disk,                  // the disk alarm blocks publishers
   quota,                 // a quota blocks the publishers of some virtual hosts
@@ -62,6 +63,7 @@ enum class problem_kind : std::uint8_t {
   transaction,           // a transaction is open or in doubt for too long, or has lost a part
 };
 inline constexpr std::array all_problem_kinds{problem_kind::journal,
+                                              problem_kind::disk_hangs,
                                               problem_kind::memory,
                                               problem_kind::disk,
                                               problem_kind::quota,

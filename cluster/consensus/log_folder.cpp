@@ -1,5 +1,6 @@
 #include "cluster/consensus/log_folder.hpp"
 
+#include "persist/lmdb/disk_write.hpp"
 #include "persist/lmdb/store_room.hpp"
 
 #include <fcntl.h>
@@ -96,6 +97,7 @@ public:
   }
 
   result<void> create(const std::string& name, std::string_view content) override {
+    const disk_write watched{path_.c_str()};
     const auto unfinished = path_ / "unfinished";
     const opened_file file{unfinished, O_WRONLY | O_CREAT | O_TRUNC};
     if (!file.write_durably(0, content) || std::rename(unfinished.c_str(), (path_ / name).c_str()) != 0) {
@@ -111,6 +113,7 @@ public:
   }
 
   result<void> overwrite(const std::string& name, std::size_t offset, std::string_view content) override {
+    const disk_write watched{path_.c_str()};
     if (name != current_name_ || !current_ || !current_->is_open()) {
       current_name_ = name;
       current_.emplace(path_ / name, O_WRONLY);
@@ -125,7 +128,10 @@ public:
     return {};
   }
 
-  void remove(const std::string& name) override { ::unlink((path_ / name).c_str()); }
+  void remove(const std::string& name) override {
+    const disk_write watched{path_.c_str()};
+    ::unlink((path_ / name).c_str());
+  }
 
   // Disks that report 512 bytes often have physical sectors of this size.
   [[nodiscard]] std::size_t sector_size() const noexcept override { return sizeof(log_page); }

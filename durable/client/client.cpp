@@ -14,6 +14,7 @@
 #include "durable/control/control_hub.hpp"
 #include "durable/encoding/known_types.hpp"
 #include "durable/encoding/message_tree.hpp"
+#include "durable/workers/wait_reasons.hpp"
 #include "mailbox/message/properties.hpp"
 #include "mailbox/routing/queue_arguments.hpp"
 #include "mailbox/routing/topic_arguments.hpp"
@@ -308,20 +309,26 @@ struct client::state : std::enable_shared_from_this<client::state> {
   }
 
   void on_deadline() {
-    const std::lock_guard guard{mutex};
+    std::vector<asked> overdue;
+    std::unique_lock held{mutex};
     const auto now = node.system().clock().now();
     if (now < armed_for) return;  // a later timer stands for what is left
     armed_for = clock_time::max();
     while (!deadlines.empty() && deadlines.begin()->first <= now) {
       const auto found = asking.find(deadlines.begin()->second);
       deadlines.erase(deadlines.begin());
-      auto& late = found->second;
-      late.answered.set_value(overloaded("no answer of '" + late.to + "' came within " +
-                                         std::to_string(late.timeout.count()) +
-                                         " ms; it may still come, and is then dropped"));
-      asking.erase(found);
+      overdue.push_back(std::move(asking.extract(found).mapped()));
     }
     arm();
+    held.unlock();
+    wait_reasons reasons{node.context()};
+    const auto alarm = node.alarms().reason();
+    for (auto& late : overdue) {
+      late.answered.set_value(overloaded(with_wait_reason(
+          "no answer of '" + late.to + "' came within " + std::to_string(late.timeout.count()) +
+              " ms; it may still come, and is then dropped",
+          alarm.empty() ? reasons.of(late.to) : "publishers are blocked: " + alarm)));
+    }
   }
 
   // --- requests to queues and the vhost ---

@@ -8,6 +8,7 @@
 #include "durable/turns/actor_port.hpp"
 #include "durable/turns/key_epochs.hpp"
 #include "durable/turns/message_handler.hpp"
+#include "durable/workers/wait_reasons.hpp"
 #include "mailbox/message/properties.hpp"
 
 #include <caf/action.hpp>
@@ -127,10 +128,13 @@ void open_requests::on_timer() {
   }
   held.unlock();
   for (const auto& message : repeated) send(message);
+  wait_reasons reasons{node_};
   for (const auto& one : late) {
+    const auto to = one.message->routing_key();
     one.done(failed_request(
         failure_kind::timeout,
-        in_quotes(one.message->routing_key()) + " did not reply in time, and may still handle the request"));
+        with_wait_reason(in_quotes(to) + " did not reply in time, and may still handle the request",
+                         reasons.of(to))));
   }
   arm_timer();
 }

@@ -1,9 +1,13 @@
 // A session's frames and channels, its requests, and its refusals.
 #include "gateway/amqp091/session.hpp"
 
+#include "base/readable_text.hpp"
+#include "durable/workers/wait_reasons.hpp"
 #include "gateway/amqp091/connection.hpp"
+#include "gateway/amqp091/wait_probe.hpp"
 
 #include <algorithm>
+#include <array>
 #include <type_traits>
 #include <utility>
 
@@ -475,7 +479,27 @@ bool session::on(channel& c, const method::channel_flow& m) {
   return true;
 }
 
-bool session::on(channel& c, const method::access_request&) {
+void session::answer_wait_probe(const channel& c, std::string_view name) {
+  static constexpr std::array<std::byte, 2> no_properties{};
+  const auto& node = server_.node.context();
+  const auto& may = permissions_->permissions();
+  const bool may_know = may.allows(permission::write, "amq.default") || may.allows(permission::write, name) ||
+                        may.allows(permission::read, name);
+  wait_reasons reasons{node, core_.vhost()};
+  const auto reason = may_know ? reasons.of(name) : std::string{};
+  const auto outage = node.outage.load();
+  const bool should_leave =
+      outage == node_context::outage_kind::disk_hangs ||
+      (outage == node_context::outage_kind::no_majority && !reasons.why_unreachable(name).empty());
+  encode_with_content(
+      c.number,
+      method::basic_return{should_leave ? reply_code::connection_forced : reply_code::reply_success,
+                           cut_between_characters(reason, envelope::name_size_max), wait_probe_prefix, name},
+      bytes{no_properties}, bytes{}, terms_.frame_max, out_);
+}
+
+bool session::on(channel& c, const method::access_request& m) {
+  if (m.realm.starts_with(wait_probe_prefix)) answer_wait_probe(c, m.realm.substr(wait_probe_prefix.size()));
   send(c.number, method::access_request_ok{1});  // [amqp 23]
   return true;
 }

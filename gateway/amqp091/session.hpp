@@ -105,6 +105,7 @@ private:
   channel* find_channel(std::uint16_t number);
   bool on(channel& c, const method::channel_flow& m);
   bool on(channel& c, const method::access_request& m);
+  void answer_wait_probe(const channel& c, std::string_view name);
 
   // --- requests: session.cpp ---
   // All that was published or answered before takes effect before the request.

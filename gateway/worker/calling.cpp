@@ -1,10 +1,12 @@
 #include "gateway/worker/calling.hpp"
 
+#include "base/json_text.hpp"
 #include "base/readable_text.hpp"
 #include "broker/interfaces/requests.hpp"
 #include "durable/actor_registry.hpp"
 #include "durable/control/control_hub.hpp"
 #include "durable/kinds/workflow_kinds.hpp"
+#include "durable/workers/wait_reasons.hpp"
 #include "gateway/worker/effect_rights.hpp"
 
 #include <algorithm>
@@ -45,14 +47,16 @@ std::string_view user_for_run(const node_context& node, const user* who, const w
 
 }  // namespace
 
-calling::calling(gateway::connection& client, item_output& out, actor_searches& searches)
+calling::calling(gateway::connection& client, item_output& out, actor_searches& searches, bool wants_reasons)
     : client_{client},
       session_{client.session()},
       channel_{session_.channel()},
       node_{client.server().node.context()},
       out_{out},
       searches_{searches},
-      account_{session_.account()} {
+      account_{session_.account()},
+      wants_reasons_{wants_reasons},
+      opened_at_{node_.now()} {
   channel_.confirming = channel_.explains_rejections = true;
   session_.consume_replies(channel_, "replies");
   channel_.replies->size_max = replies_size_max;
@@ -63,6 +67,7 @@ bool calling::receive(const workers::item& call) {
   if (given.text("t") != "call")
     throw workers::invalid_item{"a connection without a manifest can send only 'call' items"};
   const auto id = given.number("id");
+  if (!leaves_because_.empty()) return true;
   try {
     const auto verb = workers::verb_of_call(call);
     // Control calls share the limit of searches.
@@ -71,6 +76,7 @@ bool calling::receive(const workers::item& call) {
       client_.stall();
       return false;
     }
+    if (is_search && search_count_ == 0) searching_since_ = node_.now();
     if (verb == workers::call_verb::control) {
       start_control(id, call);
     } else if (is_search) {
@@ -98,6 +104,8 @@ void calling::start_request(std::int64_t id, const workers::item& call) {
   if (const auto no = publish(request.message)) return refuse(id, *no);
   const auto now = node_.now();
   if (within != 0) request.deadline = now + within;
+  if (within != 0 && wants_reasons_)
+    request.explain_at = request.deadline - std::min(within / 2, explain_ahead);
   // With many open requests, a late reply is more likely than a lost one.
   if (node_.others != nullptr) request.poll_at = now + first_poll_delay + std::ssize(requests_) / 4;
   requests_size_ += request.message->footprint();
@@ -109,8 +117,11 @@ void calling::start_request(std::int64_t id, const workers::item& call) {
 void calling::start_send(std::int64_t id, const workers::item& call) {
   const workers::call_origin from{.account = account_,
                                   .user = user_for_run(node_, session_.permissions().who(), call)};
-  if (const auto no = publish(workers::envelope_of_call(call, from))) return refuse(id, *no);
-  sends_.push_back({channel_.published.last(), id});
+  auto message = workers::envelope_of_call(call, from);
+  std::string receiver{message->exchange().empty() ? message->routing_key() : ""};
+  if (const auto no = publish(std::move(message))) return refuse(id, *no);
+  sends_.push_back({channel_.published.last(), id, node_.now(), std::move(receiver)});
+  arm_timer();
 }
 
 void calling::start_search(std::int64_t id, const workers::item& call) {
@@ -125,6 +136,8 @@ void calling::start_search(std::int64_t id, const workers::item& call) {
                   [this, id, to = client_.handle()](actor_searches::found_names found) {
                     to.post([this, id, names = std::move(found)] {
                       --search_count_;
+                      searching_since_ = node_.now();
+                      if (!names) unavailable_at_ = searching_since_;
                       out_.send(reply_item(id, names));
                     });
                   });
@@ -139,6 +152,7 @@ void calling::start_control(std::int64_t id, const workers::item& call) {
   node_.actors->controls().run(asked, [this, id, to = client_.handle()](const control::call_outcome& how) {
     to.post([this, last = reply_item(id, how)] {
       --search_count_;
+      searching_since_ = node_.now();
       out_.send(last);
     });
   });
@@ -166,7 +180,8 @@ std::optional<refusal> calling::route_to_actor(const envelope& message) {
   auto found = find_actor_mailbox(node_, *session_.vhost(), name);
   if (!found && !is_internal_actor(name) &&
       (session_.lease() != lease_state::held || node_.actors->knows(name)))
-    return refusal{refusal::kind::resource_error, in_quotes(name) + " cannot be reached now"};
+    return refusal{refusal::kind::resource_error,
+                   with_wait_reason(in_quotes(name) + " cannot be reached now", outage_reason(node_))};
   if (!found) return refusal{refusal::kind::not_found, node_.actors->why_nowhere(name).text};
   auto& route = channel_.route;
   route.version = 0;
@@ -192,24 +207,30 @@ std::optional<refusal> calling::check_actor_rights(const envelope& message) {
 // --- replies ------------------------------------------------------------------------------------------------------
 
 void calling::refuse(std::int64_t id, const refusal& why) {
+  if (why.why == refusal::kind::resource_error) unavailable_at_ = node_.now();
   out_.send(reply_item(id, call_error_of(why.why), why.text));
 }
 
-workers::item calling::rejection(std::int64_t id, std::uint64_t number) const {
+workers::item calling::rejection(std::int64_t id, std::uint64_t number, std::string_view receiver) {
+  if (channel_.rejection_of(number).is_full)
+    return reply_item(id, call_error::unavailable, "the receiver's mailbox is full");
+  unavailable_at_ = node_.now();
+  const auto reason = receiver.empty() ? outage_reason(node_) : wait_reasons{node_}.why_unreachable(receiver);
   return reply_item(id, call_error::unavailable,
-                    channel_.rejection_of(number).is_full ? "the receiver's mailbox is full"
-                                                          : "the receiver cannot store messages now");
+                    with_wait_reason("the receiver cannot store messages now", reason));
 }
 
 void calling::on_settled(std::uint64_t last, std::span<const std::uint64_t> rejected) {
   for (const auto number : rejected) {
     if (const auto found = requests_.find(number); found != requests_.end())
-      finish(found, rejection(found->second.id, number));
+      finish(found, rejection(found->second.id, number, found->second.message->routing_key()));
   }
   for (; !sends_.empty() && sends_.front().number <= last; sends_.pop_front()) {
-    const auto [number, id] = sends_.front();
-    out_.send(std::ranges::binary_search(rejected, number) ? rejection(id, number) : reply_item(id));
+    const auto& [number, id, sent_at, receiver] = sends_.front();
+    out_.send(std::ranges::binary_search(rejected, number) ? rejection(id, number, receiver)
+                                                           : reply_item(id));
   }
+  if (sends_.empty() && !leaves_because_.empty()) client_.handle().post([this] { leave(); });
 }
 
 void calling::on_reply(const envelope& message) {
@@ -253,7 +274,9 @@ void calling::poll(request_map::iterator request, std::int64_t now) {
 }
 
 void calling::arm_timer() {
-  if (!requests_.empty() && !std::exchange(is_timer_armed_, true))
+  const bool has_unexplained_send =
+      wants_reasons_ && !sends_.empty() && sends_.back().number > explained_send_;
+  if ((!requests_.empty() || has_unexplained_send) && !std::exchange(is_timer_armed_, true))
     client_.call_after(tick, [this] { on_tick(); });
 }
 
@@ -268,18 +291,76 @@ void calling::on_tick() {
       plan_poll(request, now);
     }
   }
+  wait_reasons reasons{node_};
+  if (wants_reasons_) explain_sends(reasons, now);
   for (std::size_t count = 0; count < at_once_max && !due_.empty() && due_.begin()->first <= now; ++count) {
     const auto request = requests_.find(due_.begin()->second);
     expects(request != requests_.end(), "only an open request is due");
-    if (request->second.deadline > now) {
+    auto& open = request->second;
+    const auto to = open.message->routing_key();
+    if (open.deadline <= now) {
+      finish(request,
+             reply_item(
+                 open.id, call_error::timeout,
+                 with_wait_reason(in_quotes(to) + " did not reply in time, and may still handle the request",
+                                  reasons.of(to))));
+    } else if (open.explain_at <= now) {
+      due_.erase(due_.begin());
+      open.explain_at = never;
+      due_.emplace(open.due(), request->first);
+      explain(open.id, reasons.of(to));
+    } else {
       poll(request, now);
-      continue;
     }
-    finish(request, reply_item(request->second.id, call_error::timeout,
-                               in_quotes(request->second.message->routing_key()) +
-                                   " did not reply in time, and may still handle the request"));
   }
   arm_timer();
 }
+
+// --- reasons for a wait -------------------------------------------------------------------------------------------
+
+void calling::explain(std::int64_t id, const std::string& reason) {
+  if (!reason.empty())
+    out_.send({boost::json::object{{"t", "waiting"}, {"id", id}, {"text", json_of_text(reason)}}});
+}
+
+void calling::explain_sends(wait_reasons& reasons, std::int64_t now) {
+  auto send = std::ranges::upper_bound(sends_, explained_send_, {}, &open_send::number);
+  for (; send != sends_.end() && now - send->sent_at >= explain_send_after; ++send) {
+    explained_send_ = send->number;
+    explain(send->id, reasons.why_unreachable(send->receiver));
+  }
+}
+
+void calling::on_blocked(std::string_view reason) {
+  if (!wants_reasons_) return;
+  workers::item notice{boost::json::object{{"t", "blocked"}}};
+  if (!reason.empty()) notice.head["text"] = json_of_text("publishers are blocked: " + std::string{reason});
+  out_.send(notice);
+}
+
+// --- outages ------------------------------------------------------------------------------------------------------
+
+void calling::on_outage(bool must_leave) {
+  if (!leaves_because_.empty()) return leave();
+  const auto now = node_.now();
+  if (now - opened_at_ < stay_min) return;
+  bool is_stuck = now - unavailable_at_ <= stay_min ||
+                  (!sends_.empty() && now - sends_.front().sent_at >= stuck_after) ||
+                  (search_count_ != 0 && now - searching_since_ >= stuck_after);
+  const wait_reasons reasons{node_};
+  for (const auto& [number, request] : requests_) {
+    const auto to = request.message->routing_key();
+    const auto* const queue = session_.snapshot().find_queue(to);
+    // The consumer of a queue would get a repeated request twice.
+    if (queue != nullptr && !(*queue)->of_actor && reasons.why_unreachable(to).empty()) return;
+    is_stuck = is_stuck || !reasons.why_unreachable(to).empty();
+  }
+  if (!is_stuck && !must_leave) return;
+  leaves_because_ = outage_reason(node_);
+  // Sends get a second to be confirmed, so that the client need not repeat them.
+  if (sends_.empty() && !leaves_because_.empty()) leave();
+}
+
+void calling::leave() { out_.close(leaves_because_, /*may_retry=*/true); }
 
 }  // namespace posthorn::worker_gateway

@@ -12,39 +12,54 @@
 #include "gateway/worker/actor_searches.hpp"
 #include "gateway/worker/item_output.hpp"
 
+#include <algorithm>
 #include <deque>
 #include <map>
 #include <set>
+
+namespace posthorn {
+class wait_reasons;
+}
 
 namespace posthorn::worker_gateway {
 
 class calling {
 public:
-  calling(gateway::connection& client, item_output& out, actor_searches& searches);
+  calling(gateway::connection& client, item_output& out, actor_searches& searches,
+          bool wants_reasons = false);
 
   // Returns false if the input is stalled, and the call has to be offered again. Throws `invalid_item` if the
   // item is not a call with an id.
   [[nodiscard]] bool receive(const workers::item& call);
   void on_reply(const envelope& message);
   void on_settled(std::uint64_t last, std::span<const std::uint64_t> rejected);
+  // `reason` is empty when the alarm or quota has ended.
+  void on_blocked(std::string_view reason);
+  // Is called once a second during an outage of the node. It closes the connection if a call is stuck.
+  void on_outage(bool must_leave);
 
 private:
   static constexpr std::size_t requests_max = 65'536, requests_size_max = std::size_t{256} << 20;
   static constexpr std::size_t replies_size_max = std::size_t{64} << 20, searches_max = 16;
   // Times are milliseconds of the node's clock.
   static constexpr std::int64_t never = INT64_MAX, first_poll_delay = 1000, pending_poll_delay_max = 30'000;
+  // The client's own timer ends a call, so the reason for a wait is sent before the deadline. A send has none here.
+  static constexpr std::int64_t explain_ahead = 1000, explain_send_after = 200;
+  // An SDK reconnects without a pause if its connection has lasted 2 s.
+  static constexpr std::int64_t stay_min = 2100, stuck_after = 1000;
   static constexpr std::chrono::milliseconds tick{50};
 
   struct open_request {
     std::int64_t id = 0;
     envelope_ptr message{};
-    std::int64_t deadline = never, poll_at = never, poll_delay = first_poll_delay;
+    std::int64_t deadline = never, poll_at = never, poll_delay = first_poll_delay, explain_at = never;
 
-    [[nodiscard]] std::int64_t due() const noexcept { return std::min(deadline, poll_at); }
+    [[nodiscard]] std::int64_t due() const noexcept { return std::min({deadline, poll_at, explain_at}); }
   };
   struct open_send {
     std::uint64_t number = 0;
-    std::int64_t id = 0;
+    std::int64_t id = 0, sent_at = 0;
+    std::string receiver{};  // empty for an exchange
   };
   using request_map = std::map<std::uint64_t, open_request>;
 
@@ -56,13 +71,16 @@ private:
   [[nodiscard]] std::optional<refusal> route_to_actor(const envelope& message);
   [[nodiscard]] std::optional<refusal> check_actor_rights(const envelope& message);
   void refuse(std::int64_t id, const refusal& why);
-  [[nodiscard]] workers::item rejection(std::int64_t id, std::uint64_t number) const;
+  [[nodiscard]] workers::item rejection(std::int64_t id, std::uint64_t number, std::string_view receiver);
 
   void finish(request_map::iterator request, const workers::item& last);
   void plan_poll(request_map::iterator request, std::int64_t at);
   void poll(request_map::iterator request, std::int64_t now);
   void arm_timer();
   void on_tick();
+  void explain(std::int64_t id, const std::string& reason);
+  void explain_sends(wait_reasons& reasons, std::int64_t now);
+  void leave();
 
   gateway::connection& client_;
   gateway::broker_session& session_;
@@ -71,12 +89,19 @@ private:
   item_output& out_;
   actor_searches& searches_;
   const std::string account_;
+  const bool wants_reasons_;
+  const std::int64_t opened_at_;
 
   request_map requests_;                                  // by their numbers
   std::set<std::pair<std::int64_t, std::uint64_t>> due_;  // the time and number of each request
   std::deque<open_send> sends_;
   std::size_t requests_size_ = 0, search_count_ = 0;
   bool is_timer_armed_ = false;
+  std::uint64_t explained_send_ = 0;  // the number of the last one
+  // When a receiver was last unavailable, and since when searches have been open without an answer.
+  std::int64_t unavailable_at_ = 0, searching_since_ = 0;
+  std::string
+      leaves_because_;  // If it is set, new calls are ignored. The client repeats them after its reconnect.
 };
 
 }  // namespace posthorn::worker_gateway

@@ -1,14 +1,45 @@
 #include "gateway/worker/serving.hpp"
 
 #include "access/service_rights.hpp"
+#include "broker/interfaces/catalog_port.hpp"
+#include "broker/interfaces/replication.hpp"
 #include "durable/actor_registry.hpp"
 #include "durable/workers/service_commands.hpp"
+#include "durable/workers/wait_reasons.hpp"
 #include "gateway/worker/effect_rights.hpp"
 
 #include <deque>
 #include <mutex>
+#include <set>
 
 namespace posthorn::worker_gateway {
+
+namespace {
+
+struct shard_reach {
+  std::size_t all = 0, reachable = 0;
+};
+
+shard_reach reach_of_service(const node_context& node, const service_manifest& service) {
+  shard_reach out;
+  const auto count = [&](std::optional<node_number> home) {
+    ++out.all;
+    if (can_serve(node, home)) ++out.reachable;
+  };
+  const auto access = node.access->snapshot();
+  std::set<group_id> shards;
+  for (const auto& kind : service.kinds) {
+    if (const auto* const placed = access->placement_of(kind.name)) {
+      for (const auto& [first, group] : placed->groups) shards.insert(group);
+    } else {
+      count(access->home_of_kind(kind.name));
+    }
+  }
+  for (const auto group : shards) count(node.groups->leader_of(group));
+  return out;
+}
+
+}  // namespace
 
 // The hub fills it on any thread.
 class serving::outbox final : public workers::worker_connection {
@@ -75,10 +106,35 @@ void serving::start(std::function<void(workers::worker_id)> on_attached) {
     enforce_rights();
     if (!client_.is_closing()) then(id_);
   };
+  // A registration needs a majority and a disk.
+  if (const auto outage = outage_reason(node_); !outage.empty()) {
+    if (!is_registered() || reach_of_service(node_, *info_.manifest).reachable == 0)
+      return out_.close(outage, /*may_retry=*/true);
+    client_.handle().post([attach] { attach({}); });
+    return;
+  }
   workers::register_release(node_, info_.manifest,
                             [attach, to = client_.handle()](const result<void>& stored) {
                               to.post([attach, stored] { attach(stored); });
                             });
+}
+
+bool serving::is_registered() const {
+  const auto access = node_.access->snapshot();
+  const auto* const service = access->find_service(info_.manifest->service);
+  const auto* const stored = service == nullptr ? nullptr : service->find_release(info_.manifest->release);
+  return stored != nullptr && manifest_text(*stored) == manifest_text(*info_.manifest);
+}
+
+void serving::on_outage(bool predates_outage) {
+  const auto reason = outage_reason(node_);
+  const auto shards = reach_of_service(node_, *info_.manifest);
+  const bool is_better_elsewhere =
+      node_.outage == node_context::outage_kind::disk_hangs || 2 * shards.reachable < shards.all;
+  const bool should_leave = shards.reachable == 0 || (predates_outage && is_better_elsewhere);
+  if (!should_leave || reason.empty() || is_draining_) return;
+  end(gateway::end_cause::forced);
+  out_.close(reason, /*may_retry=*/true);
 }
 
 void serving::join_tree() {

@@ -22,12 +22,15 @@ public:
   void write_waiting();
   // Closes the connection if the user may not serve this release, or if it was removed.
   void enforce_rights();
+  // Closes the connection if the worker is of more use at another node.
+  void on_outage(bool predates_outage);
   void end(gateway::end_cause cause, const std::string& reason = {});
 
 private:
   class outbox;
   static constexpr std::size_t values_size_max = std::size_t{256} << 20;
 
+  [[nodiscard]] bool is_registered() const;
   void join_tree();
   void count_task(const workers::fields& task, flow_batch& flows);
 

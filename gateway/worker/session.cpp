@@ -4,6 +4,8 @@
 
 #include <algorithm>
 
+#include <algorithm>
+
 namespace posthorn::worker_gateway {
 
 namespace {
@@ -25,6 +27,14 @@ std::string properties_of_hello(const workers::fields& hello) {
   std::string encoded;
   encode_table(table, encoded);
   return encoded.substr(sizeof(std::uint32_t));
+}
+
+bool names_feature(const workers::item& hello, const char* feature) {
+  const auto* const all = hello.head.if_contains("features");
+  const auto is_it = [feature](const boost::json::value& one) {
+    return one.is_string() && one.get_string() == feature;
+  };
+  return all != nullptr && all->is_array() && std::ranges::any_of(all->get_array(), is_it);
 }
 
 }  // namespace
@@ -115,7 +125,7 @@ void session::open(broker::login verdict, const gateway::open_request& wanted) {
 void session::greet(const workers::item& hello) {
   auto info = workers::read_hello(hello);
   if (!info.manifest) {
-    calling_.emplace(client_, out_, searches_);
+    calling_.emplace(client_, out_, searches_, names_feature(hello, "wait-reasons"));
     return welcome(0);
   }
   info.user = client_.session().user();
@@ -131,6 +141,22 @@ void session::welcome(workers::worker_id id) {
   is_waiting_ = false;
   out_.add(workers::welcome_item(client_.server().node.node_name(), id, silence_max_));
   out_.end_frame();
+  if (client_.server().node.context().others != nullptr) watch_outage();
+}
+
+// Every SDK tries its next URL when a connection ends. One that comes back has no better node, and stays for as long
+// as this one is of any use to it.
+void session::watch_outage() {
+  using outage_kind = node_context::outage_kind;
+  const auto outage = client_.server().node.context().outage.load();
+  if (outage == outage_kind::none) {
+    has_seen_healthy_node_ = true;
+  } else if (serving_) {
+    serving_->on_outage(has_seen_healthy_node_);
+  } else {
+    calling_->on_outage(has_seen_healthy_node_ && outage == outage_kind::disk_hangs);
+  }
+  client_.call_after(std::chrono::seconds{1}, [this] { watch_outage(); });
 }
 
 // --- heartbeats ---------------------------------------------------------------------------------------------------

@@ -25,6 +25,10 @@ public:
   void on_end(gateway::end_cause cause, const std::string& reason) override;
   void describe(client_report& report) const override;
   void on_permissions_changed() override;
+  void on_blocked(std::string_view reason) override {
+    if (calling_) calling_->on_blocked(reason);
+  }
+  void on_unblocked() override { on_blocked({}); }
 
   void on_delivery(gateway::session_channel&, const gateway::channel_holder&, const delivery& what,
                    std::uint64_t) override {
@@ -49,6 +53,7 @@ private:
   void greet(const workers::item& hello);
   void welcome(workers::worker_id id);
   void arm_timer();
+  void watch_outage();
   [[nodiscard]] bool is_greeted() const noexcept { return serving_ || calling_; }
 
   gateway::connection& client_;
@@ -68,6 +73,8 @@ private:
   std::optional<serving> serving_;
   std::optional<calling> calling_;
 
+  // The node has been without an outage at some time since the login.
+  bool has_seen_healthy_node_ = false;
   unsigned ticks_ = 0, silent_ticks_ = 0;
   std::uint64_t received_at_tick_ = 0, sent_at_tick_ = 0;
 };

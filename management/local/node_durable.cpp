@@ -17,6 +17,7 @@
 #include "durable/state/history.hpp"
 #include "durable/turns/failed_attempts.hpp"
 #include "durable/workers/service_commands.hpp"
+#include "durable/workers/wait_reasons.hpp"
 #include "durable/workflows/run_history.hpp"
 #include "mailbox/message/properties.hpp"
 #include "management/local/node_status.hpp"
@@ -255,6 +256,11 @@ bool node_durable::supports_keys() const {
 bool node_durable::supports_controls() const {
   const node_context* const node = node_;
   return node != nullptr && node->members_support_controls();
+}
+
+std::string node_durable::wait_reason(std::string_view actor) const {
+  const node_context* const node = node_;
+  return node == nullptr ? std::string{} : wait_reasons{*node}.of(actor);
 }
 
 result<void> node_durable::check_name(std::string_view actor) const {

@@ -17,6 +17,7 @@
 #include "management/local/node_actors.hpp"
 #include "management/local/node_metrics.hpp"
 #include "management/local/node_queues.hpp"
+#include "persist/lmdb/disk_write.hpp"
 #include "persist/lmdb/lock_file.hpp"
 
 #include <caf/actor_registry.hpp>
@@ -284,6 +285,7 @@ std::optional<std::string> node_status::unhealthy_reason() const {
 }
 
 std::optional<std::string> node_status::unkept_reason() const {
+  if (disk_write::find_hang()) return "the disk hangs: see `posthorn status`";
   broker* const running = broker_;
   const bool lacks_room = lock_file_lacks_room() || (running != nullptr && running->context().removals_wait);
   if (!lacks_room) return std::nullopt;

@@ -5,6 +5,7 @@
 #include "cluster/groups/journal_groups.hpp"
 #include "management/peers/group_summaries.hpp"
 #include "management/peers/wire_values.hpp"
+#include "persist/lmdb/disk_write.hpp"
 
 #include <algorithm>
 #include <iomanip>
@@ -217,12 +218,25 @@ void member_watch::count_with(amqp091::connection_counts* counts) {
 }
 
 void member_watch::on_tick() {
+  watch_outage();
   on_own_change();
   watch_connections();
   watch_fence();
   apply_quota_reports();
   // Asking notes what the replicas have to reach, which must not wait for the first health check.
   if (counts_ != nullptr) static_cast<void>(is_catching_up());
+}
+
+void member_watch::watch_outage() {
+  using enum node_context::outage_kind;
+  auto& node = broker_.context();
+  disk_hangs_ = disk_write::find_hang().has_value();
+  const auto takes_clients = [](const auto& one) { return one.second.told.takes_clients; };
+  if (!has_majority()) {
+    node.outage = no_majority;
+  } else {
+    node.outage = disk_hangs_ && std::ranges::any_of(known_, takes_clients) ? disk_hangs : none;
+  }
 }
 
 void member_watch::watch_fence() {
@@ -251,8 +265,8 @@ void member_watch::on_own_change() {
   status now{alarms.of(resource::memory).is_raised(), alarms.of(resource::disk).is_raised()};
   if (counts_ != nullptr) now.counts = counts_->own();
   now.standing = {is_drained_, part_.settings().zone};
-  now.takes_clients = counts_ != nullptr && !now.standing.is_drained && !is_fenced_ && has_majority() &&
-                      !part_.group().members()->is_standby(broker_.context().number);
+  now.takes_clients = counts_ != nullptr && !now.standing.is_drained && !is_fenced_ && !disk_hangs_ &&
+                      has_majority() && !part_.group().members()->is_standby(broker_.context().number);
   now.quotas = broker_.context().quotas->report();
   if (now == own_) return;
   if (now.standing.is_drained != own_.standing.is_drained) {
@@ -352,6 +366,7 @@ void member_watch::keep(const char* kind, node_number who, const char* reason) c
 }
 
 void member_watch::watch_majority() {
+  watch_outage();
   const bool has_majority = summary().spare_voters() >= 0;
   if (had_majority_ && *had_majority_ != has_majority) {
     keep_event(broker_.context(), has_majority ? "majority_back" : "no_majority", "cluster",

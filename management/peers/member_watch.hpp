@@ -76,6 +76,7 @@ private:
   void watch_standings();
   void watch_connections();
   void watch_fence();
+  void watch_outage();
 
   broker& broker_;
   cluster::cluster_node& part_;
@@ -86,7 +87,7 @@ private:
   std::map<node_number, cluster::node_standing> standings_;  // as last sent to the cluster's thread
   std::deque<std::uint64_t> recent_counts_;                  // this node's connection count at each tick
   std::atomic<bool> is_busy_ = false;
-  bool is_fenced_ = false;
+  bool is_fenced_ = false, disk_hangs_ = false;
 
   mutable std::mutex catch_up_mutex_;
   mutable catch_up catch_up_;

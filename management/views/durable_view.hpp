@@ -192,6 +192,8 @@ public:
   [[nodiscard]] virtual bool supports_keys() const = 0;
   // The same for updates, resets and the other controls of workflows.
   [[nodiscard]] virtual bool supports_controls() const = 0;
+  // Returns why a call of this actor waits, or an empty string if no reason is known. Any thread may call it.
+  [[nodiscard]] virtual std::string wait_reason(std::string_view /*actor*/) const { return {}; }
   // Fails with `refused` if no actor can have this name.
   [[nodiscard]] virtual result<void> check_name(std::string_view actor) const = 0;
   // Returns true if a message to this name would reach an actor.

@@ -1,5 +1,6 @@
 #include "persist/lmdb/transaction.hpp"
 
+#include "persist/lmdb/disk_write.hpp"
 #include "persist/lmdb/page_layout.hpp"
 
 #include <unistd.h>
@@ -102,6 +103,9 @@ result<write_transaction> write_transaction::begin(MDB_env* environment) {
 }
 
 result<void> write_transaction::commit() && {
+  const char* path = nullptr;
+  (void)mdb_env_get_path(mdb_txn_env(txn_), &path);
+  const disk_write watched{path};
   return check_lmdb(mdb_txn_commit(std::exchange(txn_, nullptr)), "committing");
 }
 

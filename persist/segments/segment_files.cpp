@@ -1,5 +1,7 @@
 #include "persist/segments/segment_files.hpp"
 
+#include "persist/lmdb/disk_write.hpp"
+
 #include <fcntl.h>
 #include <sys/stat.h>
 
@@ -72,6 +74,7 @@ result<void> add_segment_files(const fs::path& directory, mailbox_id partition,
 
 // A folder that has disappeared has nothing to sync.
 result<void> sync_segment_path(const fs::path& path) {
+  const disk_write watched{path.c_str()};
   const descriptor file{::open(path.c_str(), O_RDONLY | O_CLOEXEC)};
   if ((file.get() >= 0 && ::fsync(file.get()) == 0) || errno == EINVAL || errno == ENOENT) return {};
   return segment_failure(errno, "sync", path);

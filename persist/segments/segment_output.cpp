@@ -1,5 +1,7 @@
 #include "persist/segments/segment_output.hpp"
 
+#include "persist/lmdb/disk_write.hpp"
+
 #include <fcntl.h>
 #include <sys/uio.h>
 
@@ -52,11 +54,13 @@ result<void> segment_output::flush() {
   if (run_.empty()) return {};
   if (!open_.contains(run_of_)) {
     if (auto r = open_.size() == open_segments_max ? close_files() : result<void>{}; !r) return r;
+    const disk_write opening{files_.directory().c_str()};
     auto opened = files_.open_to_write(run_of_);
     if (!opened) return opened.error();
     open_.emplace(run_of_, std::move(*opened));
   }
   const int file = open_.at(run_of_).get();
+  const disk_write watched{file};
   std::vector<iovec> buffers;
   buffers.reserve(2 * run_.size());
   for (auto& [header, body] : run_) {
@@ -81,7 +85,9 @@ result<void> segment_output::close_files() {
   const auto sync_share = [&](std::size_t share) -> result<void> {
     std::size_t index = 0;
     for (const auto& [id, file] : all) {
-      if (index++ % share_count != share || ::fdatasync(file.get()) == 0) continue;
+      if (index++ % share_count != share) continue;
+      const disk_write watched{file.get()};
+      if (::fdatasync(file.get()) == 0) continue;
       const int code = errno;
       return segment_failure(code, "sync", segment_path(files_.directory(), id));
     }

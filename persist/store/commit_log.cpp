@@ -1,5 +1,6 @@
 #include "persist/store/commit_log.hpp"
 
+#include "persist/lmdb/disk_write.hpp"
 #include "persist/lmdb/file_system.hpp"
 #include "persist/lmdb/keys.hpp"
 #include "persist/lmdb/store_room.hpp"
@@ -441,6 +442,7 @@ bool commit_log::write(std::span<const mailbox_write> mailboxes,
     if (at_point) at_point(point);
   };
   reached("log.begun");
+  const disk_write watched{file_};
   const auto begin = std::chrono::steady_clock::now();
   if (!write_entry(taken)) return give_up();
   reached("log.written");

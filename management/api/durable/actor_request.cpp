@@ -138,6 +138,18 @@ void actor_request::send_with_used_key(response accepted, const responder& answe
 }
 
 void actor_request::ask(std::chrono::milliseconds within, reply_taker take, const responder& answer) const {
+  const auto explain = [why = wait_reason(), then = std::move(take),
+                        answer](const std::optional<typed_json>& reply) {
+    const auto reason = reply ? std::string{} : why();
+    if (reason.empty()) return then(reply);
+    answer(
+        error_response(504, "the actor did not reply in time, and may still handle the request: " + reason));
+  };
+  await_reply(within, explain, answer);
+}
+
+void actor_request::await_reply(std::chrono::milliseconds within, reply_taker take,
+                                const responder& answer) const {
   const auto address = actors_->await_answer(within, std::move(take));
   if (!address) return answer(error_response(address.error()));
   auto message = *this;

@@ -50,8 +50,10 @@ public:
   // The same for a key that may have been used before. It also waits a moment for the actor to report a conflict.
   void send_with_used_key(response accepted, const responder& answer) const;
   // Calls `take`, or else `answer` if the message cannot be sent.
+  void await_reply(std::chrono::milliseconds within, reply_taker take, const responder& answer) const;
+  // The same, but it responds with 504 itself if it knows why the reply is late.
   void ask(std::chrono::milliseconds within, reply_taker take, const responder& answer) const;
-  // Does the same as the three above, but starts no actor. The user must have the permission to write to the name.
+  // Does the same as those above, but starts no actor. The user must have the permission to write to the name.
   // `key` is empty only for a query: a handler may reply to another request by its address alone, which calls share.
   struct call_terms {
     std::string_view key{};
@@ -59,6 +61,10 @@ public:
     std::chrono::milliseconds within{0};  // 0: until the message is durable, and a used key was compared
   };
   void start_call(const call_terms& terms, std::function<void(const durable_view::call_result&)> done) &&;
+  // Returns a function that says why this request waits, or returns an empty string. It may outlive the request.
+  [[nodiscard]] auto wait_reason() const {
+    return [actors = actors_, actor = order_.routing_key] { return actors->wait_reason(actor); };
+  }
 
 private:
   void publish(std::function<void(std::optional<response>)> done) const;

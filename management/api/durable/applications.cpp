@@ -82,14 +82,18 @@ response reply_is_pending(const std::string& url) {
   return out;
 }
 
-// `url` is empty if the reply is not recorded.
+// `url` is empty if the reply is not recorded, and `reason` if none is known.
+response reply_is_late(const std::string& url, const std::string& reason) {
+  const auto why = reason.empty() ? "" : " (" + reason + ')';
+  if (url.empty()) return error_response(504, "the actor did not reply in time" + why);
+  auto out =
+      error_response(504, "the actor has not replied yet" + why + ", and the request goes on: fetch " + url);
+  out.headers.emplace_back("Location", url);
+  return out;
+}
+
 response response_of_reply(const std::optional<typed_json>& reply, const std::string& url) {
-  if (!reply) {
-    if (url.empty()) return error_response(504, "the actor did not reply in time");
-    auto out = error_response(504, "the actor has not replied yet, and the request goes on: fetch " + url);
-    out.headers.emplace_back("Location", url);
-    return out;
-  }
+  if (!reply) return reply_is_late(url, "");
   if (reply->type == requests::done_type) return done();
   if (reply->type == requests::pending_type) return reply_is_pending(url);
   if (reply->type == requests::conflict_type) return key_conflict();
@@ -103,13 +107,15 @@ response response_of_reply(const std::optional<typed_json>& reply, const std::st
 
 void respond_with_reply(actor_request&& request, const actor_request::call_terms& terms, std::string url,
                         const responder& answer) {
-  std::move(request).start_call(
-      terms, [url = std::move(url), answer, waits = terms.within.count() != 0](const auto& how) {
-        if (const auto* const no = std::get_if<refusal>(&how)) return answer(refusal_for_application(*no));
-        const auto& reply = std::get<std::optional<typed_json>>(how);
-        const bool is_conflict = reply && reply->type == requests::conflict_type;
-        answer(waits || is_conflict ? response_of_reply(reply, url) : reply_is_pending(url));
-      });
+  auto reason = request.wait_reason();
+  std::move(request).start_call(terms, [url = std::move(url), answer, why = std::move(reason),
+                                        waits = terms.within.count() != 0](const auto& how) {
+    if (const auto* const no = std::get_if<refusal>(&how)) return answer(refusal_for_application(*no));
+    const auto& reply = std::get<std::optional<typed_json>>(how);
+    if (waits && !reply) return answer(reply_is_late(url, why()));
+    const bool is_conflict = reply && reply->type == requests::conflict_type;
+    answer(waits || is_conflict ? response_of_reply(reply, url) : reply_is_pending(url));
+  });
 }
 
 result<typed_json> message_of_application(const call& asked, const kind_description& kind) {

@@ -217,14 +217,17 @@ void ask_actor(const call& asked, const responder& answer) {
   const auto timeout = given.number("timeout_ms", 1, timeout_max).value_or(timeout_default);
   const auto made = actor_message_of(asked, given, /*reads=*/true);
   if (const auto* const no = std::get_if<response>(&made)) return answer(*no);
-  const auto take = [answer](const std::optional<typed_json>& came) {
-    if (came && came->type == requests::conflict_type) return answer(key_conflict());
-    auto out = came ? typed_as_json(*came) : json::object{};
-    out["answered"] = came.has_value();
-    answer(json_response(out));
-  };
-  std::get<actor_request>(made).ask(std::chrono::milliseconds{static_cast<std::int64_t>(timeout)}, take,
-                                    answer);
+  const auto take =
+      [answer, why = std::get<actor_request>(made).wait_reason()](const std::optional<typed_json>& came) {
+        if (came && came->type == requests::conflict_type) return answer(key_conflict());
+        auto out = came ? typed_as_json(*came) : json::object{};
+        out["answered"] = came.has_value();
+        if (const auto reason = came ? std::string{} : why(); !reason.empty())
+          out["reason"] = text_of(reason);
+        answer(json_response(out));
+      };
+  std::get<actor_request>(made).await_reply(std::chrono::milliseconds{static_cast<std::int64_t>(timeout)},
+                                            take, answer);
 }
 
 }  // namespace posthorn::http
