@@ -150,8 +150,9 @@ exit_code ask_typed(const command_context& c, const durable_options& o) {
   const auto answer = json_value(came->body);
   if (!answer) return c.fail(answer.error());
   if (part(*answer, "answered") != true) {
+    const auto reason = text_at(*answer, "reason");
     return c.fail(overloaded(o.name + " did not reply within " + duration_text(*timeout) +
-                             "; the message was still sent"));
+                             (reason.empty() ? "" : " (" + reason + ')') + "; the message was still sent"));
   }
   if (text_at(*answer, "type") == "posthorn.error")
     return c.fail(refused("the request to " + o.name + " failed: " + text_at(*answer, "body")));
