@@ -60,6 +60,7 @@ check() {
     count 1 0
   else
     echo "FAILED  $text"
+    omit FAILED 1 "$text"
     count 0 1
   fi
 }
