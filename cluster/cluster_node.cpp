@@ -281,7 +281,8 @@ private:
          .queue_count = [this](group_id group) { return schema_->queue_count(group); },
          .awaits_causes = [this](
                               group_id group,
-                              const change_ptr& change) { return standbys_->awaits_causes(group, change); }});
+                              const change_ptr& change) { return standbys_->awaits_causes(group, change); },
+         .may_extend_leases = [&node] { return node.members_support_0_5(); }});
     stamps_ = std::make_unique<node_stamps>(node_stamps::parts{node, *links_, *group_, *schema_, *groups_});
     node.stamps = stamps_.get();
     schema_->on_groups([this](std::vector<group_definition> all) { groups_->define(std::move(all)); });
@@ -366,6 +367,7 @@ private:
     standbys_->serve(running);
     if (is_removed_) end_waiting();
     run_periodically(*links_, std::chrono::seconds{1}, "the log check", [this] { watch_log(*node_); });
+    run_periodically(*links_, std::chrono::seconds{1}, "the progress check", [this] { watch_progress(); });
     watch_log(*node_);
     if (was_member_) links_->after(majority_wait_max, [this] { go_on_without_majority(); });
   }
@@ -388,6 +390,27 @@ private:
       node.problems.begin(problem_kind::journal, path,
                           "the disk is full, and the cluster's log cannot be written", node.clock.date());
     }
+  }
+
+  void watch_progress() {
+    auto ended = std::exchange(listed_, {});
+    const auto list = [&](problem_kind what, const std::string& path, const std::string& reason) {
+      listed_[{what, path}] = reason;
+      if (const auto before = ended.extract({what, path}); before && before.mapped() == reason) return;
+      node_->problems.begin(what, path, reason, node_->clock.date());
+      log_(severity::warning, path + ": " + reason);
+    };
+    for (const auto& group : groups_->figures()) {
+      if (!group.obstacle.empty())
+        list(problem_kind::stalled, "/cluster/groups/" + std::to_string(group.id.value), group.obstacle);
+    }
+    for (const auto& link : links_->figures()) {
+      if (link.relayed_by.empty()) continue;
+      list(problem_kind::link_relayed, "/cluster/links/" + link.peer.name,
+           "the link from '" + name_ + "' to '" + link.peer.name + "' is cut, and '" + link.relayed_by +
+               "' relays its traffic");
+    }
+    for (const auto& [key, reason] : ended) node_->problems.end(key.first, key.second);
   }
 
   void on_removed() {
@@ -433,6 +456,7 @@ private:
   bool was_member_ = false, is_running_ = false, serves_ = false;
   // These belong to the cluster's thread.
   bool has_waited_ = false, is_removed_ = false;
+  std::map<std::pair<problem_kind, std::string>, std::string> listed_;  // the reasons of `watch_progress`
   std::promise<result<void>> is_member_;
   std::function<void()> on_ready_;
   std::shared_ptr<std::promise<result<void>>> handed_over_;

@@ -49,7 +49,8 @@ struct cluster_settings {
   std::uint64_t busy_above = 0;
   discovery_settings discovery{};  // used to form the cluster if `nodes` is empty
   unsigned link_threads =
-      0;  // threads for large transfers between nodes; 0 chooses by the number of CPU cores
+      0;               // threads for large transfers between nodes; 0 chooses by the number of CPU cores
+  bool relays = true;  // if false, the node neither uses a third node to bridge a cut link, nor acts as one
 };
 
 namespace cluster {

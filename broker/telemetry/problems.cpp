@@ -54,6 +54,8 @@ std::string_view to_string(problem_kind what) noexcept {
     case problem_kind::workflow_stopped: return "workflow_stopped";
     case problem_kind::compensation_failed: return "compensation_failed";
     case problem_kind::link: return "link";
+    case problem_kind::stalled: return "stalled";
+    case problem_kind::link_relayed: return "link_relayed";
     case problem_kind::partition: return "partition";
     case problem_kind::topic_setting: return "topic_setting";
     case problem_kind::auth_backend: return "auth_backend";
@@ -96,6 +98,8 @@ std::string remedy_of(const problem& which) {
       return "check this disk and the kernel's log; if the disk has failed, replace the node";
     case problem_kind::quota: return "posthorn limits list";
     case problem_kind::link: return "posthorn links";
+    case problem_kind::stalled: return "posthorn cluster status";
+    case problem_kind::link_relayed: return "fix the network or the firewall between the two nodes";
     case problem_kind::transaction: return "posthorn transactions list";
     case problem_kind::encryption: return "posthorn keys list";
     case problem_kind::auth_backend: return "check the provider, and the settings in auth." + which.path;

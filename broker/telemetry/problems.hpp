@@ -28,6 +28,7 @@ enum class problem_kind : std::uint8_t {
   memory,                // the memory alarm blocks publishers
   disk,                  // the disk alarm blocks publishers
   quota,                 // a quota blocks the publishers of some virtual hosts
+  stalled,               // a Raft group has long waited for a node, a link or a disk
   damaged,               // a queue has stopped, because the store has lost one of its messages
   replica_damaged,       // this node's replica of a group is damaged, and not refilled yet
   given_up,              // an actor is not started again
@@ -61,12 +62,14 @@ enum class problem_kind : std::uint8_t {
   limit_paused,          // calls wait for a call limit that is paused
   schedule_failing,      // a schedule cannot send, or its receiver has refused the last message
   transaction,           // a transaction is open or in doubt for too long, or has lost a part
+  link_relayed,          // this node reaches a member only through a third one
 };
 inline constexpr std::array all_problem_kinds{problem_kind::journal,
                                               problem_kind::disk_hangs,
                                               problem_kind::memory,
                                               problem_kind::disk,
                                               problem_kind::quota,
+                                              problem_kind::stalled,
                                               problem_kind::damaged,
                                               problem_kind::replica_damaged,
                                               problem_kind::given_up,
@@ -99,7 +102,8 @@ inline constexpr std::array all_problem_kinds{problem_kind::journal,
                                               problem_kind::worker_stuck,
                                               problem_kind::limit_paused,
                                               problem_kind::schedule_failing,
-                                              problem_kind::transaction};
+                                              problem_kind::transaction,
+                                              problem_kind::link_relayed};
 // Returns the enumerator's name, such as "given_up".
 [[nodiscard]] std::string_view to_string(problem_kind) noexcept;
 

@@ -16,6 +16,7 @@ struct RaftEntry {  # group_entry
   kind @3 :UInt8;
   rest @4 :UInt64;
   tailSize @5 :UInt32;  # unless it is 0, the data stands behind the message, after that of the entries before
+  leaseExtension @6 :UInt16;  # from protocol 19 on
 }
 
 struct RaftNote {  # raft_note
@@ -58,6 +59,7 @@ struct RaftRecord {  # group_write. The data of a snapshot has a file of its own
   lacksStore @11 :Bool;
   carried @12 :Bool;  # the entries come from an older file, and replace no later ones
   doubtedTerm @13 :UInt64;
+  snapshotLeaseExtension @14 :UInt16;
 }
 
 struct RaftWrite {
@@ -190,6 +192,8 @@ struct GroupsFrame {  # groups_frame
   placed @10 :List(UInt64);
   damaged @11 :List(UInt64);
   checks @12 :List(Check);
+  echo @13 :UInt64;
+  writeTime @14 :UInt32;
 }
 
 struct CopyFrame {
@@ -217,6 +221,7 @@ struct CopyFrame {
       next @14 :Data;
       entries @15 :List(RaftEntry);
       number @19 :UInt64;
+      baseLeaseExtension @25 :UInt16;
     }
     patchRequest :group {  # from protocol 13 on
       partition @20 :UInt64;

@@ -14,6 +14,8 @@ namespace {
 constexpr std::size_t held_notes_max = 64;
 // Voters that stand early do so one after the other, so that they do not split the votes.
 constexpr std::chrono::milliseconds standing_distance{20};
+// A longer measurement comes from a pause, and says little about the next round.
+constexpr std::chrono::milliseconds counted_round_trip_max{2000}, counted_write_time_max{5000};
 
 std::ptrdiff_t voters_only_in(const replica_set& these, const replica_set& others) {
   return std::count_if(these.begin(), these.end(),
@@ -58,9 +60,15 @@ void consensus::wait_at_least(time least) {
   deadline_ = now_ + least + time{static_cast<time::rep>(next_random(random_) % spread)};
 }
 
-// Elections that fail get more and more time, since slow disks may be the reason.
+void consensus::set_round_trip(time measured) noexcept {
+  round_trip_ = std::min(measured, counted_round_trip_max);
+  core_.set_election_timeout(settings_.election_timeout + round_trip_);
+}
+
+// The pause grows with each failed election, so that rivals get further apart.
 consensus::time consensus::election_pause() const noexcept {
-  return backoff_delay(settings_.heartbeat, election_count_, 32 * settings_.heartbeat);
+  return backoff_delay(settings_.heartbeat + round_trip_, election_count_,
+                       32 * settings_.heartbeat + round_trip_);
 }
 
 void consensus::stand_soon(store_id lost) {
@@ -189,7 +197,7 @@ void consensus::write(group_write change) {
   const bool holds = change.replaces_log || change.marks.term != marks_written_.term ||
                      change.marks.vote != marks_written_.vote;
   marks_written_ = change.marks;
-  pending_.push_back({last_index(), holds});
+  pending_.push_back({last_index(), holds, now_});
   if (holds) ++holding_count_;
   effects_.writes.push_back(std::move(change));
 }
@@ -208,10 +216,15 @@ void consensus::on_written(time now) {
   set_time(now);
   auto done = std::move(pending_.front());
   pending_.pop_front();
+  write_time_ = std::min(now - done.begun_at, counted_write_time_max);
   if (done.holds_notes) {
     --holding_count_;
     // The others hear of the election only now.
-    if (core_.is_candidate()) wait_at_least(election_pause());
+    if (core_.is_candidate()) {
+      wait_at_least(election_pause());
+    } else if (election_count_ > 0) {
+      deadline_ = std::max(deadline_, now + settings_.election_timeout + round_trip_);
+    }
   }
   for (auto& note : done.held) effects_.notes.push_back(std::move(note));
   absorb(core_.on_stored(done.last_index));
@@ -271,7 +284,10 @@ void consensus::on_election_note(const raft_note& note) {
   const bool has_led = leads();
   const auto before = core_.marks();
   auto made = core_.receive(note);
-  if (made.first_new != 0) store(made.first_new, {std::make_shared<const group_entry>(group_entry{term()})});
+  if (made.first_new != 0) {
+    const group_entry first{.term = term(), .lease_extension = extension_at(last_index())};
+    store(made.first_new, {std::make_shared<const group_entry>(first)});
+  }
   absorb(std::move(made));
   const auto after = core_.marks();
   if (leads()) {
@@ -376,7 +392,7 @@ void consensus::compact(std::uint64_t index, std::string data) {
   expects(can_compact(index), "a snapshot has only what is committed and stored");
   replicas_.erase(replicas_.begin(), std::prev(replicas_.upper_bound(index)));
   snapshot_ = std::make_shared<const group_snapshot>(
-      group_snapshot{index, term_of(index), replicas_.begin()->second, std::move(data)});
+      group_snapshot{index, term_of(index), replicas_.begin()->second, std::move(data), extension_at(index)});
   const auto trailing = settings_.has_store ? static_cast<unsigned>(index - offset_) : settings_.trailing_max;
   core_.compact(index, trailing);
   while (offset_ + trailing < index) forget_first();
@@ -394,7 +410,8 @@ void consensus::begin_term() {
   if (is_in_doubt()) end_doubt();
 }
 
-void consensus::append_own(group_entry entry) {
+void consensus::append_own(group_entry entry, std::optional<std::uint16_t> lease_extension) {
+  entry.lease_extension = lease_extension.value_or(extension_at(last_index()));
   store(last_index() + 1, {std::make_shared<const group_entry>(std::move(entry))});
   absorb(core_.append_one());
 }

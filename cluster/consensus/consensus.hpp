@@ -63,10 +63,14 @@ public:
   // A connection to another replica has opened or closed, so an election need not wait for the timeout.
   void on_reached(time now);
   void on_lost(store_id other, time now);
+  // The timeouts of elections grow by the round trip to a majority.
+  void set_round_trip(time measured) noexcept;
+  // Returns that round trip plus the time of this replica's last write.
+  [[nodiscard]] time round_time() const noexcept { return round_trip_ + write_time_; }
 
   [[nodiscard]] bool can_submit() const noexcept;
   void submit(std::string data, time now);
-  // The entry gets the leader's term.
+  // The entry gets the leader's term, and the lease extension of the entry before it.
   void submit_entry(group_entry entry, time now);
   [[nodiscard]] bool can_change_replicas() const noexcept;
   // Adds or removes at most one voter. The leader cannot be removed: it must transfer leadership first.
@@ -86,6 +90,9 @@ public:
   void feed(store_id to, std::size_t window, bool is_far = false);
   // Discards the entries before `index`, as far as the snapshot covers them.
   void trim(std::uint64_t index);
+  void submit_lease_extension(time extension, time now);
+  // The index must be that of the snapshot, or a later one.
+  [[nodiscard]] time lease_extension_at(std::uint64_t index) const { return time{extension_at(index)}; }
   void hand_over_to(store_id voter, time now);
   void cancel_hand_over() noexcept { core_.cancel_hand_over(); }
   void learn_commit(std::uint64_t index) noexcept { core_.learn_commit(std::min(index, last_index())); }
@@ -144,6 +151,7 @@ private:
   struct pending_write {
     std::uint64_t last_index = 0;  // the write makes the log durable up to this index
     bool holds_notes = false;      // it contains a term, a vote or a leader's snapshot
+    time begun_at{0};
     std::vector<raft_note> held{};
   };
   struct download {
@@ -170,7 +178,8 @@ private:
   void send(raft_note note);
   void fill_append(raft_note& note);
   void begin_term();
-  void append_own(group_entry entry);
+  void append_own(group_entry entry, std::optional<std::uint16_t> lease_extension = std::nullopt);
+  [[nodiscard]] std::uint16_t extension_at(std::uint64_t index) const;
   void on_append(raft_note note);
   void on_election_note(const raft_note& note);
   void on_piece(raft_note note);
@@ -205,6 +214,7 @@ private:
 
   std::uint64_t random_;
   time now_, deadline_{0}, leader_heard_at_{0};
+  time round_trip_{0}, write_time_{0};
   unsigned election_count_ = 0;  // votes cast, also for itself, since it last knew a leader
   std::map<store_id, follower> followers_;
   std::optional<download> download_;

@@ -66,6 +66,18 @@ void consensus::trim(std::uint64_t index) {
   while (first_index() < index) forget_first();
 }
 
+std::uint16_t consensus::extension_at(std::uint64_t index) const {
+  return index == snapshot_->index ? snapshot_->lease_extension
+                                   : entries_.at(index - offset_ - 1)->lease_extension;
+}
+
+void consensus::submit_lease_extension(time extension, time now) {
+  expects(can_submit() && std::in_range<std::uint16_t>(extension.count()),
+          "a leader logs a lease that fits an entry");
+  set_time(now);
+  append_own({term()}, static_cast<std::uint16_t>(extension.count()));
+}
+
 void consensus::hand_over_to(store_id voter, time now) {
   expects(leads() && !core_.is_handing_over(), "a leader hands over to one voter at a time");
   set_time(now);

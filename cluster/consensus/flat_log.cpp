@@ -49,6 +49,7 @@ tailed_message flat_log::encode(const std::vector<record>& records) {
       to.setCommit(change.marks.commit);
       to.setSnapshotIndex(snapshot.index);
       to.setSnapshotTerm(snapshot.term);
+      to.setSnapshotLeaseExtension(snapshot.lease_extension);
       to.setSnapshotChecksum(snapshot.checksum);
       to_wire(snapshot.replicas, to.initSnapshotReplicas(list_size(snapshot.replicas)));
       to.setReplacesLog(change.replaces_log);
@@ -79,7 +80,7 @@ result<std::vector<flat_log::record>> flat_log::decode(std::string_view content,
                         .entries = from_wire(from.getEntries(), tail)};
           one.is_carried = from.getCarried();
           one.snapshot = {from.getSnapshotIndex(), from.getSnapshotTerm(), from.getSnapshotChecksum(),
-                          from_wire(from.getSnapshotReplicas())};
+                          from_wire(from.getSnapshotReplicas()), from.getSnapshotLeaseExtension()};
         }
       });
   if (!read) return read.error();
@@ -252,7 +253,7 @@ result<std::vector<flat_log::record>> flat_log::write_snapshots(const std::vecto
     if (!made && made.error().code == errc::overloaded && !change.replaces_log) continue;
     if (!made) return made.error();
     records.back().snapshot = {snapshot->index, snapshot->term, log_checksum(snapshot->data, salt_),
-                               snapshot->replicas};
+                               snapshot->replicas, snapshot->lease_extension};
   }
   return records;
 }
@@ -340,8 +341,8 @@ result<group_state> flat_log::state_of(const record& head, const entries_by_inde
     if (!data) return corrupted(data.error().text);
     if (log_checksum(*data, salt_) != head.snapshot.checksum)
       return corrupted("the file " + name + " is damaged");
-    state.snapshot = std::make_shared<const group_snapshot>(
-        group_snapshot{last, head.snapshot.term, head.snapshot.replicas, std::move(*data)});
+    state.snapshot = std::make_shared<const group_snapshot>(group_snapshot{
+        last, head.snapshot.term, head.snapshot.replicas, std::move(*data), head.snapshot.lease_extension});
   }
   for (const auto& [index, one] : entries) {
     if (index != ++last) return corrupted("the log lacks entry " + std::to_string(last));

@@ -49,6 +49,7 @@ private:
   struct snapshot_name {
     std::uint64_t index = 0, term = 0, checksum = 0;
     replica_set replicas{};
+    std::uint16_t lease_extension = 0;
   };
   struct record {
     group_write change{};  // lacks its snapshot

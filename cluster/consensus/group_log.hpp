@@ -40,6 +40,8 @@ struct group_entry {
   replica_set replicas{};  // if not empty, the membership from this entry on
   entry_kind kind = entry_kind::own;
   std::uint64_t rest = 0;  // bytes of this change that follow in later entries
+  // No leader's lease is longer than the shortest one plus this many milliseconds, until a later entry is committed.
+  std::uint16_t lease_extension = 0;
 
   friend bool operator==(const group_entry&, const group_entry&) = default;
 };
@@ -50,6 +52,7 @@ struct group_snapshot {
   std::uint64_t index = 0, term = 0;
   replica_set replicas{};
   std::string data{};
+  std::uint16_t lease_extension = 0;  // of the entry at `index`
 };
 using group_snapshot_ptr = std::shared_ptr<const group_snapshot>;
 

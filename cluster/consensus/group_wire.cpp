@@ -68,6 +68,7 @@ void to_wire(const std::vector<group_entry_ptr>& entries, capnp::List<wire::Raft
     to[i].setTerm(entry.term);
     to[i].setKind(static_cast<std::uint8_t>(entry.kind));
     to[i].setRest(entry.rest);
+    to[i].setLeaseExtension(entry.lease_extension);
     if (tail != nullptr) {
       to[i].setTailSize(list_size(entry.data));
       tail->push_back(entry.data);
@@ -88,7 +89,8 @@ std::vector<group_entry_ptr> from_wire(capnp::List<wire::RaftEntry>::Reader from
     auto data =
         one.getTailSize() != 0 ? std::string{take_from(tail, one.getTailSize())} : octets_from(one.getData());
     entries.push_back(std::make_shared<const group_entry>(
-        group_entry{one.getTerm(), std::move(data), from_wire(one.getReplicas()), kind, one.getRest()}));
+        group_entry{one.getTerm(), std::move(data), from_wire(one.getReplicas()), kind, one.getRest(),
+                    one.getLeaseExtension()}));
   }
   return entries;
 }

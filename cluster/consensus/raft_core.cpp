@@ -129,6 +129,7 @@ raft_core::raft_core(store_id self, const group_state& from, std::chrono::millis
 
 raft_core::outcome raft_core::step(::raft_event& event) {
   const auto commit_before = raft_->commit_index;
+  const auto term_before = raft_->current_term;
   const bool has_followed = raft_->state == RAFT_FOLLOWER;
   event.time = static_cast<raft_time>(now_.count());
   raft_update update{};
@@ -140,6 +141,8 @@ raft_core::outcome raft_core::step(::raft_event& event) {
     ++raft_->current_term;
     raft_->voted_for = raft_->id;
   }
+  if (!is_candidate() || raft_->current_term != term_before) votes_.clear();
+  if (is_candidate() && !raft_->candidate_state.in_pre_vote) votes_.insert(raft_->id);
   outcome made;
   if ((update.flags & (RAFT_UPDATE_ENTRIES)) != 0) {
     made.first_new = update.entries.index;
@@ -150,6 +153,10 @@ raft_core::outcome raft_core::step(::raft_event& event) {
     if (message.server_id != 0) made.notes.push_back(note_of(message, raft_->current_term));
   }
   return made;
+}
+
+void raft_core::set_election_timeout(std::chrono::milliseconds timeout) noexcept {
+  raft_->election_timeout = static_cast<unsigned>(timeout.count());
 }
 
 void raft_core::set_replicas(const replica_set& replicas) {
@@ -255,7 +262,22 @@ raft_core::outcome raft_core::on_ask_vote(const raft_note& note) {
   return made;
 }
 
+// Guard 12: a vote also counts after the candidate has begun its next pre-vote, so an election ends with any disk.
+void raft_core::resume_candidacy() noexcept {
+  auto& state = raft_->candidate_state;
+  state.in_pre_vote = false;
+  for (unsigned i = 0, voter = 0; i < raft_->configuration.n; ++i) {
+    const auto& server = raft_->configuration.servers[i];
+    if (server.role == RAFT_VOTER) state.votes[voter++].grant = votes_.contains(server.id);
+  }
+}
+
 raft_core::outcome raft_core::on_vote(const raft_note& note) {
+  if (is_candidate() && !votes_.empty() && !note.is_trial && note.is_granted &&
+      note.term == raft_->current_term) {
+    resume_candidacy();
+    votes_.insert(note.peer.value);
+  }
   // The library reads the state of a candidate before it looks whether it is one.
   if (!is_candidate() || note.is_trial != raft_->candidate_state.in_pre_vote) return {};
   if (note.is_granted && note.term != raft_->current_term + (note.is_trial ? 1 : 0)) return {};

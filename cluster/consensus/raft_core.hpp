@@ -8,6 +8,7 @@
 #include <chrono>
 #include <memory>
 #include <optional>
+#include <set>
 #include <vector>
 
 struct raft;
@@ -29,6 +30,7 @@ public:
             unsigned in_flight_max);
 
   void set_time(std::chrono::milliseconds now) noexcept { now_ = now; }
+  void set_election_timeout(std::chrono::milliseconds timeout) noexcept;
   void set_replicas(const replica_set& replicas);
   void forget_leader() noexcept;
 
@@ -71,10 +73,13 @@ private:
   outcome on_appended(const raft_note& note);
   outcome on_ask_vote(const raft_note& note);
   outcome on_vote(const raft_note& note);
+  void resume_candidacy() noexcept;
   [[nodiscard]] std::optional<unsigned> progress_of(store_id other) const noexcept;
 
   std::unique_ptr<::raft, closer> raft_;
   std::chrono::milliseconds now_{0};
+  // The votes for this candidate in its current term, including its own. Empty unless it has asked for them.
+  std::set<std::uint64_t> votes_;
 };
 
 }  // namespace posthorn::cluster

@@ -31,6 +31,15 @@ void note_replaced_voters(consensus& raft, const member_table& table,
   }
 }
 
+std::chrono::milliseconds nearest_voter_round_trip(const links& network, const replica_set& replicas) {
+  auto shortest = std::chrono::microseconds::max();
+  for (const auto& one : network.figures()) {
+    if (one.is_connected && votes_in(replicas, one.peer.store)) shortest = std::min(shortest, one.round_trip);
+  }
+  if (shortest == std::chrono::microseconds::max()) return {};
+  return std::chrono::duration_cast<std::chrono::milliseconds>(shortest);
+}
+
 }  // namespace
 
 schema_replica::schema_replica(parts with, directory_writer writer, std::uint64_t seed,
@@ -273,10 +282,13 @@ bool schema_replica::is_quiet() {
 
 void schema_replica::on_tick() {
   const error silence{errc::unreachable, "no majority of the cluster's nodes has responded for five seconds"};
-  for (const auto ticket : proposals_.expire(now())) with_.machine.on_unanswered(ticket, silence);
-  answer_removals([this](const removal& one) { return now() >= one.give_up_at; }, silence);
+  // A change may have to wait for an election, and then takes two rounds.
+  const auto overdue = now() - (group() != nullptr ? 4 * group()->round_time() : time{0});
+  for (const auto ticket : proposals_.expire(overdue)) with_.machine.on_unanswered(ticket, silence);
+  answer_removals([overdue](const removal& one) { return overdue >= one.give_up_at; }, silence);
   for (const auto& [store, peer] : peers_) introduce(store);
   if (auto* raft = std::get_if<consensus>(&phase_)) {
+    raft->set_round_trip(nearest_voter_round_trip(with_.network, raft->replicas()));
     raft->keep_commit();
     if (settings_.slows_when_quiet) raft->beat_early(now());
     fault_site("raft.tick", "the metadata");

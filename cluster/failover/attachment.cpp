@@ -1,5 +1,6 @@
 #include "cluster/failover/attachment.hpp"
 
+#include "cluster/groups/group_peers.hpp"
 #include "cluster/queues/call_translation.hpp"
 
 #include <algorithm>
@@ -39,6 +40,7 @@ void attachment::end() {
   is_seated_ = is_probing_ = false;
   gathered_ = {};
   end_permit_at(0);
+  watch_permit(false);
 }
 
 // --- calls --------------------------------------------------------------------------------------------------------
@@ -75,7 +77,7 @@ void attachment::send(lead_step step, traffic what) {
   what.lead.epoch = epoch_;
   what.lead.attachment = number_;
   what.lead.step = step;
-  what.lead.time = way_.node.now();
+  what.lead.time = sent_at_ = way_.node.now();
   way_.send(*leader_, std::move(what));
 }
 
@@ -102,10 +104,27 @@ void attachment::probe() {
 }
 
 void attachment::renew(std::int64_t end) {
-  is_probing_ = false;
+  const bool was_probing = std::exchange(is_probing_, false);
   // A later end was computed from a time that this node sent before the cluster set its time back.
-  end_permit_at(end <= way_.node.now() + permit_time_max.count() ? end : 0);
+  const auto now = way_.node.now();
+  const auto span_max = permit_time_max.count() + (now < sent_at_ ? 0 : lease_time_max.count());
+  end_permit_at(end <= now + span_max ? std::min(end, now + permit_time_max.count()) : 0);
+  watch_permit(was_probing && end <= now);
   if (!waiting_.empty()) wake_waiting();
+}
+
+void attachment::watch_permit(bool is_missing) {
+  if (!is_missing && !unpermitted_since_) return;
+  const auto now = way_.network.now(), since = unpermitted_since_.value_or(now);
+  unpermitted_since_ = is_missing ? std::optional{since} : std::nullopt;
+  if (now - since < stall_time) return;
+  auto& node = way_.node;
+  const auto path = "/cluster/groups/" + std::to_string(group_.value) + "/deliveries";
+  if (!is_missing || !leader_) return node.problems.end(problem_kind::stalled, path);
+  node.problems.begin(problem_kind::stalled, path,
+                      "nothing is delivered to this node's clients, because the link to the leader '" +
+                          node.others->name_of(*leader_) + "' is too slow",
+                      node.clock.date());
 }
 
 void attachment::wake_waiting() {

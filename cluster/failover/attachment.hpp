@@ -59,6 +59,7 @@ private:
   void make_permit();
   void end_permit_at(std::int64_t time);
   void wake_waiting();
+  void watch_permit(bool is_missing);
   void send(lead_step step, traffic what);
 
   failover_transport& way_;
@@ -68,6 +69,8 @@ private:
   std::uint64_t epoch_ = 0, number_ = 0;
   bool is_seated_ = false, is_probing_ = false;
   traffic gathered_;
+  std::int64_t sent_at_ = 0;
+  std::optional<std::chrono::milliseconds> unpermitted_since_;
 
   // The following fields survive a leader change.
   holder_set seating_;

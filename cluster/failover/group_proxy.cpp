@@ -13,7 +13,8 @@ namespace {
 constexpr std::chrono::milliseconds proxy_tick{50};
 // A node takes the time of an election to miss the majority. With these ticks, a publish is still refused within 2 s.
 constexpr std::uint64_t ticks_without_majority_max = 6;
-constexpr std::uint64_t ticks_without_leader_max = std::chrono::seconds{8} / proxy_tick;
+// A failover takes about six rounds in addition: the votes, the first entry, the lease and the claims.
+constexpr std::chrono::seconds leader_wait_time{8};
 // A forgotten actor recognises a publish that is sent again only for a while.
 constexpr auto resend_age_max = forget_timer::replicated_retention / 2;
 // A split takes longer than an election, if its shard has many actors.
@@ -325,8 +326,9 @@ void group_proxy::on_tick() {
 }
 
 bool group_proxy::refuses() const {
+  const auto overdue = static_cast<std::int64_t>(ticks_without_leader_) * proxy_tick - leader_wait_time;
   if (ticks_without_majority_ < ticks_without_majority_max &&
-      ticks_without_leader_ < ticks_without_leader_max)
+      (overdue.count() < 0 || overdue < 6 * way_.groups.pace().round()))
     return false;
   return !awaits_split() || std::max(ticks_without_majority_, ticks_without_leader_) >= ticks_in_split_max;
 }

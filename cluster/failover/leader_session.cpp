@@ -18,8 +18,8 @@ constexpr auto permit_time = group_silence_max - quiet_tick - group_tick;
 static_assert(permit_time <= permit_time_max);
 // The clocks of two nodes drift apart by less than one part in so many.
 constexpr int clock_drift_parts = 1000;
-// The leader may be the one that is cut off. This outlasts the lease that it has then, so it takes nobody's seat.
-constexpr std::chrono::milliseconds refusal_wait_max{200};
+// The leader may be the one that is cut off. It waits this long beyond its lease, so that it takes nobody's seat.
+constexpr std::chrono::milliseconds refusal_margin{50};
 constexpr std::chrono::seconds kind_wait_max{8};
 
 }  // namespace
@@ -91,7 +91,7 @@ void leader_session::take(queue_call& call) {
   // Nothing would bound the messages for which nobody waits.
   if (queue || !is_for_actor || std::holds_alternative<arrived>(call.what)) return pass_on(call, queue);
   auto& early = early_[call.to.name];
-  if (!stands_behind) early.until = way_.network.now() + kind_wait_max;
+  if (!stands_behind) early.until = way_.network.now() + kind_wait_max + 4 * way_.groups.pace().round();
   early.calls.push_back(std::move(call));
 }
 
@@ -160,8 +160,9 @@ void leader_session::tell(client_news news) {
 }
 
 void leader_session::on_refused() {
-  if (!std::exchange(is_refused_, true))
-    permit_end_ = std::max(permit_end_, way_.network.now() + refusal_wait_max);
+  if (std::exchange(is_refused_, true)) return;
+  const auto lease_end = std::max(way_.network.now() + lease_time_min, way_.groups.lease_end(head_.group));
+  permit_end_ = std::max(permit_end_, lease_end + refusal_margin);
 }
 
 bool leader_session::is_given_up() const {
@@ -175,9 +176,12 @@ void leader_session::send_gathered() {
   out.lead.step = lead_step::news;
   const auto lease_end = way_.groups.lease_end(head_.group);
   if (!is_refused_ && way_.network.now() < lease_end) {
-    permit_end_ =
+    auto end =
         node_ == way_.node.number ? lease_end : std::min(lease_end + permit_grace, own_time_ + permit_time);
-    const auto span = (permit_end_ - own_time_).count();
+    // Every successor waits for the end of an extended lease, also after a transfer.
+    if (lease_end - way_.network.now() > lease_time_min) end = std::max(end, lease_end);
+    permit_end_ = std::max(permit_end_, end);
+    const auto span = (end - own_time_).count();
     out.lead.time = its_time_ + span - span / clock_drift_parts;
     out.lead.seated = std::exchange(untold_seating_, std::nullopt);
     out.items = std::exchange(news_, {});

@@ -9,7 +9,7 @@ namespace {
 
 // Claims are awaited for the time of an election. It is counted in looks, so that a leader which is busy blames nobody.
 constexpr std::chrono::milliseconds claims_look_pause{10};
-constexpr std::uint64_t claims_look_count_max = 100;
+constexpr std::chrono::milliseconds claims_wait_time{1000};
 constexpr std::chrono::milliseconds early_calls_pause{20};
 
 }  // namespace
@@ -18,6 +18,8 @@ leader_sessions::leader_sessions(failover_transport& way, group_id group, std::u
     : way_{way},
       group_{group},
       epoch_{epoch},
+      look_count_max_{
+          static_cast<std::uint64_t>((claims_wait_time + way.groups.pace().round_trip) / claims_look_pause)},
       news_{std::make_shared<intake<heard_news>>(way.network, [this](auto& all) { on_news(all); })} {}
 
 leader_session* leader_sessions::find(node_number node, std::uint64_t attachment) {
@@ -118,14 +120,17 @@ void leader_sessions::await_claims() {
   way_.network.after(claims_look_pause, [weak = weak_from_this()] {
     const auto self = weak.lock();
     if (!self || !self->gathering_) return;
-    if (++self->gathering_->look_count < claims_look_count_max) self->await_claims();
+    ++self->gathering_->look_count;
+    if (self->awaits_claims()) self->await_claims();
     self->open_if_ready();
   });
 }
 
+bool leader_sessions::awaits_claims() const { return gathering_->look_count < look_count_max_; }
+
 void leader_sessions::open_if_ready() {
   if (way_.groups.lease_end(group_) <= way_.network.now()) return way_.groups.request_lease(group_);
-  const bool is_patient = gathering_->look_count < claims_look_count_max;
+  const bool is_patient = awaits_claims();
   for (const auto& [node, guest] : guests_) {
     if (gathering_->shown.contains(node)) continue;
     if (node == way_.node.number || way_.gate.holds_back(node) || (is_patient && way_.groups.hears(node)))

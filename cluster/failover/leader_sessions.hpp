@@ -52,6 +52,7 @@ private:
   void dismiss(node_number node);
   void on_claim(node_number from, leader_session& guest, lead_part& claim);
   void retry_later();
+  [[nodiscard]] bool awaits_claims() const;
   void open_if_ready();
   void open(const gathering& all);
   void on_news(std::vector<heard_news>& all);
@@ -60,7 +61,7 @@ private:
 
   failover_transport& way_;
   const group_id group_;
-  const std::uint64_t epoch_;
+  const std::uint64_t epoch_, look_count_max_;
   const std::shared_ptr<intake<heard_news>> news_;
 
   std::map<node_number, leader_session> guests_;

@@ -24,6 +24,8 @@ frame to_frame(const groups_frame& sent) {
   return joined(make_tailed<wire::GroupsFrame>([&sent](wire::GroupsFrame::Builder root, wire_tail* tail) {
     root.setMissesReceiver(sent.misses_receiver);
     root.setSentAt(sent.sent_at);
+    root.setEcho(sent.echo);
+    root.setWriteTime(static_cast<std::uint32_t>(sent.write_time.count()));
     root.setStoreBehind(sent.condition.is_store_behind);
     root.setStoreFull(sent.condition.is_store_full);
     root.setLogShort(sent.condition.is_log_short);
@@ -73,6 +75,8 @@ result<groups_frame> read_groups_frame(const frame& from, store_id sender) {
   const auto fill = [&made, sender](wire::GroupsFrame::Reader root, std::string_view* tail) {
     made.misses_receiver = root.getMissesReceiver();
     made.sent_at = root.getSentAt();
+    made.echo = root.getEcho();
+    made.write_time = std::chrono::milliseconds{root.getWriteTime()};
     made.condition = {root.getStoreBehind(), root.getStoreFull(), root.getLogShort(), root.getUnfit(),
                       root.getLeaving()};
     for (const auto one : root.getNotes()) made.notes.push_back(from_wire(one, sender, tail));
@@ -131,6 +135,7 @@ frame to_frame(const copy_frame& sent) {
     to.setOutcome(static_cast<std::uint8_t>(piece.how));
     to.setBaseIndex(piece.base.index);
     to.setBaseTerm(piece.base.term);
+    to.setBaseLeaseExtension(piece.base.lease_extension);
     to_wire(piece.base.replicas, to.initBaseReplicas(list_size(piece.base.replicas)));
     to.setSize(piece.data.size());
     to.setRest(piece.rest);
@@ -172,7 +177,11 @@ result<copy_frame> read_copy_frame(const frame& from) {
     const auto one = root.getPiece();
     copy_piece piece{.how = static_cast<copy_piece::outcome>(one.getOutcome()),
                      .rest = one.getRest(),
-                     .base = {one.getBaseIndex(), one.getBaseTerm(), from_wire(one.getBaseReplicas())},
+                     .base = {one.getBaseIndex(),
+                              one.getBaseTerm(),
+                              from_wire(one.getBaseReplicas()),
+                              {},
+                              one.getBaseLeaseExtension()},
                      .next = octets_from(one.getNext()),
                      .entries = from_wire(one.getEntries(), tail),
                      .number = one.getNumber()};

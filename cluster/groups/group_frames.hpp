@@ -49,6 +49,10 @@ struct groups_frame {
   // An older version neither sends nor reads these two.
   std::vector<group_id> damaged{};      // the sender's replicas of these groups are damaged
   std::vector<replica_check> checks{};  // each is sent once
+  // These two are 0 before protocol 19. The first is the `sent_at` of the receiver's last frame, plus the time
+  // since that frame arrived.
+  std::uint64_t echo = 0;
+  std::chrono::milliseconds write_time{0};  // of the sender's log
 };
 
 // A replica without content asks its leader for the next piece of a copy.

@@ -5,9 +5,8 @@
 namespace posthorn::cluster {
 namespace {
 
-// The margin covers clocks that differ in pace, and that count whole milliseconds.
-constexpr std::chrono::milliseconds lease_time{150}, lease_margin{5};
 // A successor has the first to catch up, while the lead goes on, and then the second to stand for election.
+// Both grow with the time of a round.
 constexpr std::chrono::milliseconds catch_up_time_max{2000}, take_over_time_max{500};
 // A leader waits so long before it hands over by itself once more.
 constexpr std::chrono::milliseconds hand_over_rest{2000};
@@ -39,12 +38,8 @@ group_leader::group_leader(group_context& node, const group_definition& group, c
       epoch_{raft.last_index()},
       begun_at_{node.nodes.awake_time()},
       trailing_max_{node.settings.trailing_size_max} {
-  // Every lead that ever had a lease has its first entry in this log.
-  const auto before = raft.entry(epoch_ - 1);
-  const bool is_free = epoch_ == 2 || (before && before->kind == entry_kind::release);
-  if (!is_free && !node.has_defect("no_lease_wait"))
-    earlier_leases_end_ = node.network.now() + lease_time + lease_margin;
-  if (!is_free) node.network.after(lease_time + lease_margin, [&node, id = group.id] { node.wake(id); });
+  progress_at_ = begun_at_;
+  await_earlier_leases();
 }
 
 // --- events ---
@@ -60,6 +55,15 @@ void group_leader::on_appended(const raft_note& note) {
   one.echo = std::max(one.echo, time{static_cast<time::rep>(note.echo)});
   one.lacks_store = note.lacks_store;
   advance(one, raft_.match_of(note.peer));
+}
+
+void group_leader::on_tick(std::size_t trailing_max) {
+  trailing_max_ = trailing_max;
+  is_plan_due_ = true;
+  choose_lease_extension();
+  const auto done = std::min(raft_.commit_index(), raft_.written_index());
+  if (std::exchange(commit_at_tick_, done) != done || done == raft_.last_index())
+    progress_at_ = node_.nodes.awake_time();
 }
 
 void group_leader::on_request(store_id from, std::uint64_t serial, copy_request asked) {
@@ -123,6 +127,7 @@ void group_leader::work() {
   if (std::exchange(is_plan_due_, false)) follow_roster();
   if (is_handing_over()) pass_lead_on();
   if (phase_ != phase::leading) return;
+  log_lease_extension();
   renew_lease();
   append_waiting();
   const bool is_full_now = is_full();
@@ -134,6 +139,8 @@ void group_leader::work() {
 
 void group_leader::end() {
   lease_end_ = {};
+  // Other nodes may deliver until an extended lease ends, so it cannot be released early.
+  earlier_leases_end_ = std::max(earlier_leases_end_, extended_lease_end_);
   waiting_.clear();
   appended_size_ = 0;
   if (std::exchange(phase_, phase::released) == phase::leading)
@@ -147,26 +154,34 @@ void group_leader::begin_anew() {
   phase_ = phase::starting;
 }
 
-void group_leader::request_lease() {
-  const auto now = node_.network.now();
-  if (now < std::max(lease_end_, next_lease_request_)) return;
-  next_lease_request_ = now + group_tick;
-  raft_.beat(node_.nodes.awake_time());
-  node_.wake(group_.id);
-}
-
-void group_leader::renew_lease() {
-  const auto now = node_.network.now();
-  if (now < earlier_leases_end_) return;
-  std::vector<time> answered;
-  for (const auto& one : raft_.replicas()) {
-    if (one.votes) answered.push_back(one.store == node_.nodes.self() ? now : followers_[one.store].echo);
+std::string group_leader::obstacle() const {
+  auto& nodes = node_.nodes;
+  const auto long_ago = nodes.awake_time() - stall_time;
+  const bool lacks_commit = progress_at_ < long_ago;
+  if (!lacks_commit && lease_wanted_since_.value_or(long_ago) >= long_ago) return {};
+  std::string out =
+      lacks_commit ? "the leader cannot commit" : "the leader gets no lease, so nothing is delivered";
+  for (const auto& [store, votes] : raft_.replicas()) {
+    const bool is_self = store == nodes.self();
+    const auto written = is_self ? raft_.written_index() : raft_.match_of(store);
+    if (!votes || (lacks_commit ? written > commit_at_tick_ : is_self)) continue;
+    const auto name = "'" + nodes.name_of(store) + "'";
+    if (!nodes.reaches(store)) {
+      out += "; node " + name + " is unreachable";
+    } else if (!lacks_commit) {
+      out += "; the link to " + name + " is too slow";
+    } else if (gets_copy(store)) {
+      out += "; node " + name + " is still receiving its snapshot";
+    } else if (const auto its = nodes.condition_of(store); its.is_full()) {
+      out += "; the disk of " + name + " is full";
+    } else if (its.is_store_behind || nodes.write_time_of(store) > stall_time / 2) {
+      out += "; the disk of " + name + " does not finish its writes";
+    } else {
+      out += "; node " + name + " does not acknowledge its entries";
+    }
   }
-  std::sort(answered.begin(), answered.end(), std::greater{});
-  const auto sent_at = std::min(now, answered[answered.size() / 2]);
-  if (sent_at == time{0} || sent_at + lease_time <= std::max(now, lease_end_)) return;
-  lease_end_ = sent_at + lease_time;
-  node_.tell(&journal_groups::listener::on_lease, group_.id);
+  if (!lacks_commit && !node_.may_extend_leases()) out += "; a longer lease needs all members to be upgraded";
+  return out;
 }
 
 // --- entries ---
@@ -195,7 +210,8 @@ bool group_leader::can_submit() const {
     const follower& one = entry.second;
     return one.position >= raft_.first_index() &&
            raft_.size_between(one.position, raft_.commit_index()) > trailing_max_ / 4 * 3 &&
-           node_.nodes.awake_time() - one.advanced_at < laggard_wait_max &&
+           node_.nodes.awake_time() - one.advanced_at <
+               laggard_wait_max + node_.nodes.round_trip_to(entry.first) &&
            !node_.nodes.is_standby(entry.first);
   };
   const bool can = is_current() && phase_ == phase::leading && waiting_.empty() && has_log_room() &&
@@ -319,7 +335,7 @@ result<void> group_leader::hand_over(store_id to) {
   if (!could_lead(to))
     return overloaded("that node is down, stopping, or still receiving its snapshot: try again later");
   successor_ = to;
-  give_up_at_ = node_.nodes.awake_time() + catch_up_time_max;
+  give_up_at_ = node_.nodes.awake_time() + catch_up_time_max + lease_time() + 2 * node_.nodes.pace().round();
   node_.wake(group_.id);
   return {};
 }
@@ -336,15 +352,18 @@ void group_leader::pass_lead_on() {
     rests_until_ = now + hand_over_rest;
     return;
   }
+  // Raft abandons a transfer after an election timeout, which is too early for a slow disk.
+  if (phase_ == phase::released && raft_.can_submit()) raft_.hand_over_to(successor_, now);
   // The release also speaks for the leads before this one.
   if (phase_ == phase::released || node_.network.now() < earlier_leases_end_) return;
   const auto lag = raft_.size_between(raft_.match_of(successor_), raft_.commit_index());
   if (lag > node_.settings.entry_size_max || !takes_entries(successor_)) return;
   end();
-  // Without room for the release, the successor waits as after a crash.
-  if (raft_.can_submit()) raft_.submit_entry({.kind = entry_kind::release}, now);
+  // Without a release, the successor waits as after a crash.
+  if (raft_.can_submit() && node_.network.now() >= earlier_leases_end_)
+    raft_.submit_entry({.kind = entry_kind::release}, now);
   raft_.hand_over_to(successor_, now);
-  give_up_at_ = now + take_over_time_max;
+  give_up_at_ = now + take_over_time_max + 3 * node_.nodes.pace().round();
 }
 
 // --- replicas ---

@@ -31,10 +31,7 @@ public:
   void request_lease();
   // New changes are held back so that a replica that is making progress does not lag by more than
   // `trailing_max` bytes.
-  void on_tick(std::size_t trailing_max) noexcept {
-    trailing_max_ = trailing_max;
-    is_plan_due_ = true;
-  }
+  void on_tick(std::size_t trailing_max);
   void work();
   // Sends each replica as many entries as its window allows.
   void feed();
@@ -56,6 +53,9 @@ public:
   [[nodiscard]] bool can_submit() const;
   [[nodiscard]] bool is_full() const;
   [[nodiscard]] time lease_end() const noexcept { return is_current() ? lease_end_ : time{0}; }
+  [[nodiscard]] time lease_time() const;
+  // Names the nodes, links or disks that have held up a commit or the lease for `stall_time`, or is empty.
+  [[nodiscard]] std::string obstacle() const;
   [[nodiscard]] std::uint64_t needed_from() const;
   [[nodiscard]] bool gets_copy(store_id other) const;
   // Moves out the change whose first piece is at this index, if this leader split a change into entries
@@ -74,6 +74,10 @@ private:
   void advance(follower& one, std::uint64_t position);
   void append_waiting();
   void begin_anew();
+  // These four are defined in group_leader_lease.cpp.
+  void await_earlier_leases();
+  void choose_lease_extension();
+  void log_lease_extension();
   void renew_lease();
   void pass_lead_on();
   void follow_roster();
@@ -92,6 +96,11 @@ private:
   consensus& raft_;
   std::uint64_t term_;
   time earlier_leases_end_{0}, next_lease_request_{0};
+  time wanted_extension_{0}, extended_lease_end_{0};
+  // These go by `awake_time`.
+  time extension_needed_at_{0}, progress_at_{0};
+  std::optional<time> lease_wanted_since_;
+  std::uint64_t commit_at_tick_ = 0;
 
   phase phase_ = phase::starting;
   std::uint64_t epoch_;

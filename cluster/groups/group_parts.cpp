@@ -16,8 +16,8 @@ using namespace std::chrono_literals;
 constexpr auto retire_time_max = 450ms, vacate_time_max = 5000ms;
 // A node that has given up its replicas and is still a member after this time takes replicas again.
 constexpr auto vacancy_time = 30'000ms;
-// A node whose log takes longer for one write lets others lead.
-constexpr auto write_time_max = 1000ms;
+// A node lets others lead if a write of its log or its store takes this much longer than their disks suggest.
+constexpr auto write_time_max = 1000ms, store_time_max = 8000ms;
 // A compaction waits so long for another write to share its sync, and a log without room looks for some so often.
 constexpr auto upkeep_interval = 1000ms;
 constexpr std::size_t early_asks_max = 256;
@@ -133,8 +133,7 @@ public:
   }
 
   void request_lease(group_id group) override {
-    auto* leader = node_.settings.slows_when_quiet ? leading(group) : nullptr;
-    if (leader != nullptr) guard(group, [leader] { leader->request_lease(); });
+    if (auto* leader = leading(group)) guard(group, [leader] { leader->request_lease(); });
   }
 
   void keep_leases() override { ticker_.hurry(); }
@@ -233,6 +232,8 @@ public:
     const auto all = node_.members();
     return (other == all->self || !all->is_standby(other)) && node_.nodes.hears(other);
   }
+
+  cluster_pace pace() const override { return node_.nodes.pace(); }
 
   std::vector<group_position> positions() const override {
     std::vector<group_position> all;
@@ -636,6 +637,7 @@ private:
     written_at_ = now;
     ++write_count_;
     std::function<void()> done = [this, all = std::move(writers)] {
+      write_time_ = std::max(node_.nodes.awake_time() - writing_since_.front(), write_time_ / 2);
       writing_since_.pop_front();
       for (const auto id : all) {
         with_replica(id, [](group_replica& one) { one.on_written(); });
@@ -650,7 +652,10 @@ private:
 
   void tell_others() {
     const auto now = node_.nodes.awake_time();
-    const bool is_stuck = !writing_since_.empty() && now - writing_since_.front() > write_time_max;
+    const auto writing_for = writing_since_.empty() ? 0ms : now - writing_since_.front();
+    node_.nodes.set_write_time(std::max(writing_for, write_time_));
+    const auto lateness = std::max(writing_for - write_time_max, node_.store.stalled_for() - store_time_max);
+    const bool is_stuck = lateness > 0ms && lateness > 3 * pace().write_time;
     const bool has_changed = node_.nodes.set_condition({!node_.store.has_room(), node_.store.is_full(),
                                                         node_.directory->is_short(), is_retired_ || is_stuck,
                                                         now < leaves_until_});
@@ -704,6 +709,7 @@ private:
   // These go by the clock of `awake_time`.
   time alarm_at_ = time::max(), leaves_until_{0}, written_at_{0};
   std::deque<time> writing_since_;
+  time write_time_{0};  // of the recent writes
 
   mutable std::mutex figures_mutex_;
   std::vector<group_figures> figures_;

@@ -14,7 +14,7 @@ struct group_settings {
   std::size_t trailing_size_max = std::size_t{64} << 20U;
   // A deliberate bug, with which tests show that their checkers can fail: forget_vote, count_before_write,
   // elect_short_log, membership_hole, wiped_voter (each start loses the groups' logs and content, and keeps
-  // the id), no_lease_wait.
+  // the id), no_lease_wait, fixed_lease, short_lease_wait.
   std::string defect{};
   // Leaders and replicas are rebalanced when the members have not changed for this long. If nullopt, only
   // when an operator asks.
@@ -40,6 +40,8 @@ struct group_parts {
   std::function<std::size_t(group_id)> queue_count{};
   // A standby holds a committed change back while this returns true.
   std::function<bool(group_id, const std::shared_ptr<const std::string>&)> awaits_causes{};
+  // Returns true once every member waits for an extended lease.
+  std::function<bool()> may_extend_leases = [] { return true; };
 };
 
 // Registers listeners with the links, so call it before the cluster thread starts or on that thread, and

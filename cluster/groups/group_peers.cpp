@@ -71,8 +71,58 @@ bool group_peers::on_frame(node_number from, const groups_frame& what) {
   one.misses_us = what.misses_receiver;
   one.last_sent_at = what.sent_at;
   one.damaged = what.damaged;
+  one.write_time = what.write_time;
+  one.arrived_at = network_.now();
+  if (const auto now = static_cast<std::uint64_t>(one.arrived_at.count()); what.echo != 0)
+    one.measure(time{static_cast<time::rep>(now - std::min(now, what.echo))}, one.arrived_at);
   const bool was_lost = std::exchange(one.is_lost, false);
   return std::exchange(one.condition, what.condition) != what.condition || was_lost;
+}
+
+// The frames that have piled up during a pause give only one sample.
+void group_peers::neighbour::measure(time sample, time now) {
+  if (now - measured_at < 4 * group_tick) return;
+  measured_at = now;
+  std::rotate(round_trips.begin(), round_trips.begin() + 1, round_trips.end());
+  round_trips.back() = sample;
+  auto sorted = round_trips;
+  std::sort(sorted.begin(), sorted.end());
+  round_trip = sorted[sorted.size() / 2];
+}
+
+group_peers::time group_peers::round_trip_to(store_id store) const {
+  const auto* one = find(store);
+  return one != nullptr && !one->is_lost && !one->misses_us ? one->round_trip : time{0};
+}
+
+group_peers::time group_peers::round_trip_to_majority(const replica_set& replicas) const {
+  std::vector<time> reached;
+  std::size_t voters = 0;
+  for (const auto& one : replicas) {
+    if (!one.votes) continue;
+    ++voters;
+    if (reaches(one.store)) reached.push_back(round_trip_to(one.store));
+  }
+  std::sort(reached.begin(), reached.end());
+  return reached.size() > voters / 2 ? reached[voters / 2] : time{0};
+}
+
+group_peers::time group_peers::write_time_of(store_id store) const {
+  if (store == self_) return write_time_;
+  const auto* one = find(store);
+  return one != nullptr ? one->write_time : time{0};
+}
+
+cluster_pace group_peers::pace() const {
+  // No timeout waits for a node that is slower.
+  constexpr cluster_pace slowest{time{2000}, time{4000}};
+  cluster_pace out;
+  for (const auto& [number, one] : up_) {
+    if (one.is_lost || one.misses_us || roster_->is_standby(number)) continue;
+    out.round_trip = std::clamp(one.round_trip, out.round_trip, slowest.round_trip);
+    out.write_time = std::clamp(one.write_time, out.write_time, slowest.write_time);
+  }
+  return out;
 }
 
 void group_peers::lose(node_number node) {
@@ -162,10 +212,12 @@ void group_peers::flush(const std::optional<std::vector<leader_claim>>& claims) 
   for (auto& [number, one] : up_) {
     if (one.waiting.empty() && !claims) continue;
     const auto now = static_cast<std::uint64_t>(network_.now().count());
-    network_.send(
-        number, topic::groups,
-        to_frame(groups_frame{now, own_, std::exchange(one.waiting, {}), claims, one.is_lost,
-                              std::exchange(one.orders, {}), own_damaged_, std::exchange(one.checks, {})}));
+    const auto held = now - static_cast<std::uint64_t>(one.arrived_at.count());
+    const auto echo = one.last_sent_at != 0 ? one.last_sent_at + held : 0;
+    network_.send(number, topic::groups,
+                  to_frame(groups_frame{now, own_, std::exchange(one.waiting, {}), claims, one.is_lost,
+                                        std::exchange(one.orders, {}), own_damaged_,
+                                        std::exchange(one.checks, {}), echo, write_time_}));
   }
 }
 

@@ -6,7 +6,9 @@
 
 #include "cluster/consensus/schema_group.hpp"
 #include "cluster/groups/group_frames.hpp"
+#include "cluster/groups/journal_groups.hpp"
 
+#include <array>
 #include <map>
 #include <set>
 
@@ -14,6 +16,10 @@ namespace posthorn::cluster {
 
 // All groups of a node send their heartbeats on the same tick, three times per lease unless it is quiet.
 inline constexpr std::chrono::milliseconds group_tick{50}, group_silence_max{1000};
+// A leader's lease has the first length on a fast network, and in all releases before protocol 19.
+inline constexpr std::chrono::milliseconds lease_time_min{150}, lease_time_max{5000};
+// Work that has waited this long for other nodes is listed as a problem.
+inline constexpr std::chrono::seconds stall_time{20};
 
 class group_peers {
 public:
@@ -67,6 +73,16 @@ public:
   // Returns true if the condition has changed.
   bool set_condition(node_condition own) { return std::exchange(own_, own) != own; }
 
+  // Returns the median of the last measurements, so a single pause does not count. It is 0 for a node that is not
+  // reached, or that runs an older release.
+  [[nodiscard]] time round_trip_to(store_id store) const;
+  [[nodiscard]] time round_trip_to_majority(const replica_set& replicas) const;
+  // Returns how long the node's log has recently taken for a write.
+  [[nodiscard]] time write_time_of(store_id store) const;
+  void set_write_time(time own) noexcept { write_time_ = own; }
+  // Returns the times of the slowest other members that are reached, except for standbys.
+  [[nodiscard]] cluster_pace pace() const;
+
   // Every frame names the groups whose replicas are damaged on its sender.
   void set_damaged(std::vector<group_id> own) { own_damaged_ = std::move(own); }
   [[nodiscard]] bool is_damaged(store_id store, group_id group) const;
@@ -92,6 +108,11 @@ private:
     spread_orders orders{};
     std::vector<group_id> damaged{};
     std::vector<replica_check> checks{};  // wait to be sent
+    time arrived_at{0}, measured_at{0};   // by `links::now`
+    std::array<time, 7> round_trips{};
+    time round_trip{0}, write_time{0};
+
+    void measure(time sample, time now);
   };
   [[nodiscard]] const neighbour* find(store_id store) const;
 
@@ -101,6 +122,7 @@ private:
   std::map<node_number, neighbour> up_;
   std::set<node_number> met_;  // these have come up since `back_at_`
   node_condition own_;
+  time write_time_{0};
   std::vector<group_id> own_damaged_;
   std::map<node_number, node_standing> standings_;
   time looked_at_{0}, awake_{0}, back_at_{0}, tick_ = group_tick;

@@ -162,6 +162,7 @@ void group_replica::on_tick(std::size_t trailing_max) {
   if (raft_.is_in_doubt()) {
     for (const auto store : node_.nodes.members().removed) raft_.on_gone(store);
   }
+  raft_.set_round_trip(node_.nodes.round_trip_to_majority(raft_.replicas()));
   raft_.beat(node_.nodes.awake_time());
   fault_site("raft.tick", role());
   if (leader_) leader_->on_tick(trailing_max);
@@ -192,7 +193,8 @@ void group_replica::hand_over(store_id to, group_context::outcome done) {
   if (leading() == nullptr)
     return node_.answer(std::move(done), overloaded("this node does not lead the group: ask its leader"));
   if (auto begun = leader_->hand_over(to); !begun) return node_.answer(std::move(done), std::move(begun));
-  hand_overs_.push_back({to, node_.nodes.awake_time() + hand_over_time_max, std::move(done)});
+  hand_overs_.push_back(
+      {to, node_.nodes.awake_time() + hand_over_time_max + 6 * node_.nodes.pace().round(), std::move(done)});
 }
 
 // --- a turn ---
@@ -402,7 +404,11 @@ group_figures group_replica::figures() const {
                      std::max(raft_.commit_index(), claim_.commit),
                      copy_ ? 0 : raft_.snapshot().index,
                      {}};
-  made.has_heir = leading() != nullptr && leader_->has_heir();
+  if (leading() != nullptr) {
+    made.has_heir = leader_->has_heir();
+    made.lease_time = leader_->lease_time();
+    made.obstacle = leader_->obstacle();
+  }
   if (is_among(claim_.replicas, node_.nodes.self())) made.held = copy_ ? 0 : carried_;
   for (const auto& [store, votes] : claim_.replicas) {
     const auto number = node_.nodes.number_of(store);

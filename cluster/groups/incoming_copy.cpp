@@ -86,7 +86,7 @@ void incoming_copy::ask() {
 
 void incoming_copy::ask_for_more() {
   phase_ = phase::asking;
-  ask_at_ = node_.nodes.awake_time() + copy_piece_wait_max;
+  ask_at_ = node_.nodes.awake_time() + copy_piece_wait_max + 4 * node_.nodes.pace().round();
   node_.nodes.send(source_, {group_, serial_.value(), next_request()});
 }
 

@@ -41,6 +41,16 @@ struct group_figures {
   // This node is a replica, and has the entries up to this index. 0 while it receives a copy, and nullopt if
   // it is not a replica.
   std::optional<std::uint64_t> held{};
+  std::chrono::milliseconds lease_time{0};  // 0 unless this node leads
+  std::string obstacle{};  // Says what this leader has been waiting for. Empty while it makes progress.
+};
+
+// The measured speed of the other members. Timeouts grow with it.
+struct cluster_pace {
+  std::chrono::milliseconds round_trip{0}, write_time{0};
+
+  // Returns the time of one commit or vote.
+  [[nodiscard]] std::chrono::milliseconds round() const noexcept { return round_trip + write_time; }
 };
 
 // This node's position in a group's log.
@@ -153,6 +163,7 @@ public:
   // Returns false if the other node's process has exited, or if nothing has arrived from it for an election
   // timeout of this node's running time. Also returns false for a standby, because no node waits for one.
   [[nodiscard]] virtual bool hears(node_number other) const = 0;
+  [[nodiscard]] virtual cluster_pace pace() const { return {}; }
   [[nodiscard]] virtual std::vector<group_position> positions() const = 0;
   // Returns the entry that `on_begun` or `on_committed` reports. Call it only from these.
   [[nodiscard]] virtual log_position applied_position(group_id group) const = 0;

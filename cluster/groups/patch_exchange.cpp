@@ -56,7 +56,7 @@ void patch_exchange::on_step(const patch_progress& progress) {
   }
   if (sources_.empty()) return;
   if (progress.at == checking) return step({});
-  due_at_ = now + patch_response_wait_max;
+  due_at_ = now + patch_response_wait_max + 4 * node_.nodes.pace().round();
   // After all sources have failed, one wait passes without a request.
   const auto source = progress.failure_count % (sources_.size() + 1);
   if (source == sources_.size()) return;

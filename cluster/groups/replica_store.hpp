@@ -62,6 +62,8 @@ public:
   [[nodiscard]] virtual bool has_room() const = 0;
   // Returns true if the disk has no space for new messages.
   [[nodiscard]] virtual bool is_full() const = 0;
+  // Returns how long requests have been waiting since the store last finished one.
+  [[nodiscard]] virtual std::chrono::milliseconds stalled_for() const { return {}; }
   // `told` is called when a stored index has grown, or `has_room` or `is_full` may have changed.
   virtual void on_progress(std::function<void()> told) = 0;
 

@@ -13,6 +13,8 @@ namespace {
 
 constexpr std::size_t handshake_size_max = std::size_t{64} << 10U;
 constexpr std::chrono::seconds handshake_time_max{5};
+// A faulty path may pass handshakes and nothing else. Its tunnel then still works for most of the time.
+constexpr std::chrono::seconds tunnel_time_min{5};
 // A smaller transfer is not worth two thread switches. Lending the others takes about two fifths off the cluster
 // thread's time for a replicated message of 1 KiB.
 constexpr std::size_t lent_size_min = std::size_t{64} << 10U;
@@ -71,6 +73,26 @@ void connection::begin() {
   guarded(direction::reading, [this] { begin_handshake(); });
 }
 
+void connection::begin_in_tunnel(std::function<std::size_t(std::string_view)> send) {
+  tunnel_ = std::move(send);
+  guarded(direction::reading, [this] { hand_on(decode({})); });
+}
+
+void connection::on_tunnel_data(std::span<const std::byte> wire) {
+  if (!is_closed() && !wire.empty()) guarded(direction::reading, [&] { on_received(wire); });
+}
+
+void connection::on_tunnel_room() {
+  if (will_flush_) guarded(direction::writing, [this] { flush(); });
+}
+
+void connection::leave_tunnel() {
+  const auto self = shared_from_this();
+  fail({errc::unreachable, "its tunnel was closed"});
+}
+
+bool connection::yields_to_direct() const noexcept { return is_in_tunnel() && age_ >= tunnel_time_min; }
+
 void connection::begin_handshake() {
   boost::system::error_code failure;
   socket_.non_blocking(true, failure);
@@ -114,8 +136,12 @@ void connection::receive() {
                                 ? "it closed the connection without a response: is that its --cluster port?"
                                 : "the connection was closed"});
   }
+  on_received(std::span{context_.wire}.first(size));
+}
+
+void connection::on_received(std::span<const std::byte> wire) {
   silence_ = {};
-  const auto wire = std::span{context_.wire}.first(size);
+  const auto size = wire.size();
   if (phase_ == phase::carrying) {
     counted_->received += size;
     if (size >= lent_size_min) size_checks_left_ = size_check_count;
@@ -234,7 +260,7 @@ void connection::flush() {
          tls_.output().size() + size < connection_context::transfer_size)
     size += lane_->write(std::span{*plain_}.subspan(size, tls_stream::record_size_max), now);
   if (lane_ != nullptr) fault_site("link.writing", other().node.name);
-  if (size >= lent_size_min && context_.link_threads) return lend(direction::writing, size);
+  if (size >= lent_size_min && context_.link_threads && !tunnel_) return lend(direction::writing, size);
   on_sent(encrypt_and_send(socket_.native_handle(), size));
 }
 
@@ -245,6 +271,7 @@ connection::transferred connection::encrypt_and_send(int descriptor, std::size_t
     if (!written) return {.tls = std::move(written)};
   }
   const auto rest = std::string_view{tls_.output()}.substr(output_sent_);
+  if (tunnel_) return {.wire_size = tunnel_(rest)};
   const auto sent =
       rest.empty() ? 0 : ::send(descriptor, rest.data(), rest.size(), MSG_DONTWAIT | MSG_NOSIGNAL);
   if (sent < 0) return {.is_broken = !would_block()};
@@ -260,6 +287,7 @@ void connection::on_sent(const transferred& done) {
   if (counted_ != nullptr) counted_->sent += done.wire_size;
   output_sent_ += done.wire_size;
   if (output_sent_ < output.size()) {
+    if (tunnel_) return;
     socket_.async_wait(tcp::socket::wait_write, [self = shared_from_this()](boost::system::error_code) {
       self->guarded(direction::writing, [&] { self->flush(); });
     });
@@ -311,6 +339,7 @@ void connection::pass_time(std::chrono::microseconds passed, std::chrono::micros
   silence_ += passed;
   // The other side is not judged by what this side has not read yet.
   if (is_lent_) return;
+  if (tunnel_) silence_max *= 2;  // It has two hops.
   if (silence_ > silence_max && has_begun_) guarded(direction::reading, [this] { receive(); });
   if (silence_ > silence_max || (is_shaking_hands() && age_ > handshake_time_max))
     fail({errc::unreachable, "it does not respond"});

@@ -1,4 +1,4 @@
-// One TCP connection to another node.
+// One connection to another node, over TCP or through a tunnel (cluster/links/tunnels.hpp).
 //
 //   securing --TLS is complete--> agreeing --carry--> carrying --close--> closed
 //   securing or agreeing --linger--> lingering --the other side closes, or time is up--> closed
@@ -72,6 +72,16 @@ public:
   void dial(const tcp::endpoint& to);
   void begin();
 
+  // A connection through a tunnel has no open socket. `send` returns the number of bytes that it has taken.
+  void begin_in_tunnel(std::function<std::size_t(std::string_view)> send);
+  void on_tunnel_data(std::span<const std::byte> wire);
+  void on_tunnel_room();
+  void leave_tunnel();
+  [[nodiscard]] bool is_in_tunnel() const noexcept { return tunnel_ != nullptr; }
+  // Returns true if a direct connection should replace this one.
+  [[nodiscard]] bool yields_to_direct() const noexcept;
+  [[nodiscard]] bool is_closed() const noexcept { return phase_ == phase::closed; }
+
   [[nodiscard]] bool is_shaking_hands() const noexcept { return phase_ <= phase::lingering; }
   [[nodiscard]] std::size_t lane_index() const noexcept {
     return lane_wanted_.value_or(other_ ? other_->lane_index : small_lane);
@@ -110,6 +120,7 @@ private:
   void wait_for_octets();
   void on_readable();
   void receive();
+  void on_received(std::span<const std::byte> wire);
   void on_decrypted(const transferred& done);
   void hand_on(const result<void>& decoded);
   bool turns_stranger_away(std::span<const std::byte> first);
@@ -127,6 +138,7 @@ private:
 
   connection_context& context_;
   tcp::socket socket_;
+  std::function<std::size_t(std::string_view)> tunnel_;
   const std::optional<std::size_t> lane_wanted_;
   outcome_handler on_outcome_;
   tls_stream tls_;

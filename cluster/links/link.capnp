@@ -37,3 +37,15 @@ struct LinkNotice {  # A frame of a session that the links read themselves.
   service @1 :UInt8;   # 0: the sender does not serve the receiver yet; 1: it does; 2: it does no longer
   farewell @2 :UInt8;  # The sender stops. Each bit names a lane on which nothing more is to be waited for.
 }
+
+struct TunnelFrame {  # Bytes of a connection that a third node relays. Releases before 0.5 ignore it.
+  source @0 :UInt64;    # the store that has sent it
+  target @1 :UInt64;
+  tunnel @2 :UInt64;    # is chosen by the node that opens it
+  opens @3 :Bool;
+  closes @4 :Bool;
+  lane @5 :UInt8;
+  offset @6 :UInt64;    # the source has sent this many bytes before `data`
+  received @7 :UInt64;  # and has received this many
+  data @8 :Data;
+}

@@ -70,6 +70,7 @@ struct link_figures {
   bool is_connected = false;  // false: the session waits for new connections
   std::chrono::microseconds round_trip{0};
   std::uint64_t bytes_sent = 0, bytes_received = 0, bytes_unacknowledged = 0, reconnects = 0;
+  std::string relayed_by{};  // the name of a third node, while there is no direct connection
 };
 
 // A quiet node sends all its heartbeats at this interval (docs/adr/0017-journal-groups.md).

@@ -33,7 +33,10 @@ peer* peers::find(store_id store) {
 }
 
 bool peers::lacks_connection(store_id store, std::size_t lane_index) {
-  if (const auto* known = find(store)) return known->now.connections.at(lane_index) == nullptr;
+  if (const auto* known = find(store)) {
+    const auto& carrier = known->now.connections.at(lane_index);
+    return carrier == nullptr || carrier->yields_to_direct();
+  }
   return lane_index == small_lane && store != self_.node.store && !is_closing_;
 }
 
@@ -62,6 +65,9 @@ void peers::on_hello(connection& from) {
   }
   if (is_closing_ && !known.shared.is_open())
     return from.linger(error{errc::unreachable, "this node is stopping"});
+  if (const auto carrier = known.now.connections.at(from.lane_index());
+      carrier && carrier->yields_to_direct() && !from.is_in_tunnel())
+    carrier->leave_tunnel();
   if (self_.node.store > store) from.say(known.shared.offer_for(from.lane_index()));
 }
 

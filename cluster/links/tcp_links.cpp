@@ -8,6 +8,7 @@
 #include "cluster/links/link.capnp.h"
 #include "cluster/links/link_listener.hpp"
 #include "cluster/links/peers.hpp"
+#include "cluster/links/tunnels.hpp"
 
 #include <pthread.h>
 #include <boost/asio/ip/host_name.hpp>
@@ -23,7 +24,7 @@ namespace {
 
 using namespace std::chrono_literals;
 
-// The channels between these two are the topics.
+// The channels between these two are the topics, and that of the tunnels.
 constexpr std::uint8_t peer_channel = 0, notice_channel = 255;
 constexpr unsigned all_lanes = (1U << lane_count) - 1;
 // A node that stops gives up on its bulk after the first, and on everything after the second.
@@ -97,6 +98,7 @@ public:
     if (told->port == 0) told->port = *port;
     self_.node.address = told->text();
     link_thread_count_ = settings.link_threads;
+    relays_ = settings.relays;
     return {};
   }
 
@@ -196,7 +198,8 @@ public:
       out.push_back({one.who.node,
                      one.now.connections[small_lane] != nullptr && one.now.connections[bulk_lane] != nullptr,
                      small.round_trip(), one.counted.sent, one.counted.received,
-                     small.size_unacknowledged() + bulk.size_unacknowledged(), one.reconnects});
+                     small.size_unacknowledged() + bulk.size_unacknowledged(), one.reconnects,
+                     tunnels_.relay_to(store)});
     }
     return out;
   }
@@ -247,6 +250,7 @@ private:
         fault_site("timer.tick", "the links");
         dialer_.pass_time(passed, peers_.silence_max());
         door_.pass_time(passed, down_after_);
+        if (relays_) tunnels_.pass_time(passed, members_);
       } catch (...) {
         contain_exception("a timer of the links is skipped once");
       }
@@ -319,6 +323,11 @@ private:
 
   void on_frame(peer& from, addressed_frame& what) {
     if (what.channel == notice_channel) return on_notice(from, what.content);
+    if (what.channel == tunnels::channel && relays_) {
+      if (const auto taken = tunnels_.on_frame(from, std::move(what.content)); !taken)
+        peers_.end_for_fault(from, taken.error().text);
+      return;
+    }
     if (what.channel == peer_channel) {
       if (peer_listener_.on_frame) peer_listener_.on_frame(from.who.node.store, std::move(what.content));
       return;
@@ -408,6 +417,7 @@ private:
   connection_context context_;
   link_listener door_;
   dialer dialer_;
+  tunnels tunnels_{loop_, context_, peers_, self_};
   std::atomic<std::int64_t> certificate_expires_at_{context_.proof.expires_at};
 
   failure_listener failure_listener_;
@@ -416,7 +426,7 @@ private:
   std::vector<numbered_store> members_;
   std::map<node_number, peer*> up_;
   unsigned link_thread_count_ = 0;
-  bool is_serving_ = false, is_stopping_ = false;
+  bool is_serving_ = false, is_stopping_ = false, relays_ = true;
   std::mutex stop_mutex_;
 };
 

@@ -74,6 +74,7 @@ public:
   }
   [[nodiscard]] bool has_room() const override { return writer_.waiting_size() < limits_.waiting_max; }
   [[nodiscard]] bool is_full() const override { return node_.disk_low || writer_.is_short_of_room(); }
+  [[nodiscard]] std::chrono::milliseconds stalled_for() const override { return stalled_for_; }
   void on_progress(std::function<void()> told) override { listeners_.push_back(std::move(told)); }
 
   void carry_out(group_id group, std::uint64_t index, std::shared_ptr<const std::string> change) override {
@@ -228,8 +229,14 @@ private:
   template <class Work, class Then>
   void ask(Work work, Then then) {
     is_serving_ = true;
+    ++open_request_count_;
+    auto on_done = [this, then = std::move(then)](auto& outcome) mutable {
+      --open_request_count_;
+      stalled_for_ = {};
+      then(outcome);
+    };
     node_.to_committer(write_replicas{
-        [&node = node_, back = back_, work = std::move(work), then = std::move(then)]() mutable {
+        [&node = node_, back = back_, work = std::move(work), then = std::move(on_done)]() mutable {
           auto made = work(node);
           if (!made && made.error().code == errc::corrupted)
             return node.on_store_failure("cannot keep the replicas in the store: " + made.error().text);
@@ -287,6 +294,7 @@ private:
   void on_tick() {
     network_.after(std::max(limits_.delay / 2, std::chrono::milliseconds{1}), [this] { on_tick(); });
     if (was_full_ != is_full()) tell();
+    if (open_request_count_ != 0) stalled_for_ += limits_.delay / 2;
     const auto older = std::exchange(at_tick_, last_);
     if (++ticks_ % 2 != 0 || (!is_serving_ && last_ == 0)) return;
     due_ = std::max(due_, older);
@@ -365,7 +373,8 @@ private:
   // `last_` had these values at the last tick, when `passed_size_` began, and when the last flush was asked for.
   change_serial at_tick_ = 0, at_size_ = 0, tried_ = 0;
   std::size_t passed_size_ = 0;  // counts the octets that are carried out
-  unsigned ticks_ = 0;
+  unsigned ticks_ = 0, open_request_count_ = 0;
+  std::chrono::milliseconds stalled_for_{0};  // counted in ticks, so that a pause of the process adds little
   bool is_scrubbing_ = false;
   bool is_serving_ = false;  // the committer was asked before, so it exists
   bool is_flushing_ = false, is_time_ = false, was_full_ = false;

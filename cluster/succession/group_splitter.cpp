@@ -81,6 +81,8 @@ void group_splitter::close_and_seal(const access_registry& access, group_id grou
   if (lead == state::open) return with_.groups.lead_anew(group);
   if (lead != state::closed || now < next_seal_) return;
   if (!with_.leads.has_empty_outboxes(group)) return;
+  // The successors wait for no lease, so those of earlier leaders must have ended.
+  if (with_.groups.lease_end(group) == time{0}) return with_.groups.request_lease(group);
   next_seal_ = now + seal_repeat_pause;
   fault_site("split.sealing");
   with_.leads.seal(group);

@@ -207,6 +207,10 @@ function tellOfNode(problem: Problem): ToldProblem {
         href: '/transactions',
         look: 'See the transactions',
       };
+    case 'stalled':
+      return { ...seen, title: 'Replicated work stands still', detail };
+    case 'link_relayed':
+      return { ...seen, title: 'A link between two nodes is cut', detail };
     case 'topic_setting':
       return { ...inQueue, title: 'A topic setting has no effect', href: link('topics', vhost, path) };
     case 'journal':

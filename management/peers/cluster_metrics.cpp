@@ -26,6 +26,10 @@ void add_group_metrics(const http::cluster_summary& cluster, metrics_text& out) 
   out.gauge("posthorn_cluster_group_terms", "Increases with each leader election in a Raft group.", terms);
   out.gauge("posthorn_cluster_replica_lag_max",
             "Entries that the slowest replica lacks, in the groups that this node leads.", lag_max);
+  double lease = 0;
+  for (const auto& group : cluster.groups) lease = std::max(lease, group.lease_seconds);
+  out.begin("posthorn_cluster_lease_seconds", "gauge", "Longest lease of the groups that this node leads.");
+  out.add_fraction(lease, {});
 }
 
 }  // namespace

@@ -12,6 +12,7 @@ std::vector<http::group_summary> group_summaries(cluster::cluster_node& part,
   std::vector<http::group_summary> out;
   for (const auto& group : part.groups().figures()) {
     auto& shown = out.emplace_back(http::group_summary{group.id, group.leader, group.term, group.committed});
+    shown.lease_seconds = std::chrono::duration<double>{group.lease_time}.count();
     const bool leads = group.leader == roster->self;
     for (const auto& one : group.replicas) {
       const auto* const member = roster->find(one.node);

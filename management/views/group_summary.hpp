@@ -27,6 +27,7 @@ struct group_summary {
   std::optional<node_number> leader{};
   std::uint64_t term = 0, committed = 0;
   std::vector<replica_summary> replicas{};
+  double lease_seconds = 0;  // only on the leader
 
   // Returns true if the voters that satisfy `fits` are a majority.
   template <class Fits>

@@ -140,6 +140,7 @@ std::optional<cluster_settings> cluster_settings_of(const settings& chosen) {
   wanted.link_threads = static_cast<unsigned>(chosen.threads_links);
   if (chosen.cluster_zone != "none") wanted.zone = chosen.cluster_zone;
   wanted.spreads = chosen.cluster_spread;
+  wanted.relays = chosen.cluster_relay;
   wanted.spread_after = chosen.cluster_spread_after;
   wanted.busy_above = chosen.cluster_busy_above;
   return wanted;

@@ -381,6 +381,8 @@ std::span<const setting> setting_table() {
        "Raft groups for replicated queues", &settings::cluster_groups_per_node, 1, 16},
       {"cluster", "zone", "--cluster-zone", "NAME", "none", "zone of this node, for replica placement",
        &settings::cluster_zone},
+      {"cluster", "relay", "--cluster-relay", "BOOL", "true", "bridge a cut link through a third node",
+       &settings::cluster_relay},
       {"cluster", "spread", "--cluster-spread", "BOOL", "true", "rebalance automatically",
        &settings::cluster_spread},
       {"cluster", "spread_after", "--cluster-spread-after", "TIME", "30 s", "stable time before rebalancing",

@@ -400,6 +400,7 @@ struct settings {
   std::uint64_t cluster_groups_per_node = 0;
   std::string cluster_zone;
   bool cluster_spread = true;
+  bool cluster_relay = true;
   std::chrono::milliseconds cluster_spread_after{};
   std::uint64_t cluster_busy_above = 0;
 
