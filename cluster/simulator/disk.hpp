@@ -16,6 +16,7 @@ struct disk {
   std::shared_ptr<folder> log = std::make_shared<folder>();
   static constexpr std::size_t sync_time_usual = 2;
   std::size_t sync_time_max = sync_time_usual;  // milliseconds
+  ms sync_delay{0};                             // is added to each sync of the log
   ms log_stands_until{0}, store_stands_until{0};
 };
 

@@ -180,7 +180,8 @@ void node_links::drop(node_number, const std::string& reason) {
 std::vector<link_figures> node_links::figures() const {
   std::vector<link_figures> out;
   for (std::size_t with = 0; with < sessions_.size(); ++with) {
-    if (sessions_[with].in) out.push_back({sessions_[with].peer, other_end(with) != nullptr});
+    if (sessions_[with].in)
+      out.push_back({sessions_[with].peer, other_end(with) != nullptr, 2 * all_.delay_between(place_, with)});
   }
   return out;
 }
@@ -222,7 +223,8 @@ void node_links::carry(std::size_t to, bool by_bulk, packet what) {
   auto& way = (*sessions_[to].out)[by_bulk];
   what.size = what.what.head.asBytes().size();
   for (const auto& one : what.what.envelopes) what.size += one->footprint();
-  what.arrival = time.now + time.chance.up_to(has_mishap() ? 250 : all_.delay_max);
+  what.arrival =
+      time.now + all_.delay_between(place_, to) + time.chance.up_to(has_mishap() ? 250 : all_.delay_max);
   way.size += what.size;
   way.is_full = way.is_full || way.size > all_.window_size;
   if (auto* other = other_end(to))

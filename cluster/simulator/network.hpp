@@ -25,6 +25,13 @@ struct network {
   std::size_t mishap_odds = 0;
   // A fixed scenario steers elections by this.
   std::function<void(std::size_t from, std::size_t to, frame&)> on_groups_frame{};
+  // Each frame between these two takes this much longer. The lower place comes first.
+  std::map<std::pair<std::size_t, std::size_t>, ms> delays{};
+
+  [[nodiscard]] ms delay_between(std::size_t one, std::size_t other) const {
+    const auto found = delays.find(std::minmax(one, other));
+    return found != delays.end() ? found->second : 0ms;
+  }
 
   [[nodiscard]] bool passes(std::size_t one, std::size_t other) const {
     return cuts.empty() || (!cuts.contains({one, other}) && !cuts.contains({other, one}));

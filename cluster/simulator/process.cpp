@@ -184,7 +184,7 @@ directory_writer process::start_writer(std::shared_ptr<cluster_directory>, links
 
 void process::sync_later(ms pause) {
   const auto& drive = *all_.machines[place].drive;
-  wires->after(pause + all_.time.chance.up_to(drive.sync_time_max), [this, &drive] {
+  wires->after(pause + drive.sync_delay + all_.time.chance.up_to(drive.sync_time_max), [this, &drive] {
     if (drive.log_stands_until > all_.time.now) return sync_later(20ms);
     if (const auto written = directory_->write(turns_.front().what); !written) {
       if (written.error().code != errc::overloaded) all_.time.fail("no node gives up", written.error().text);

@@ -308,6 +308,8 @@ void raw_test_cluster::check(bool holds, std::string_view what) const {
 
 void raw_test_cluster::check_node(int node) const { (void)impl_->place_of(node); }
 
+cluster::simulated::world& raw_test_cluster::machines() noexcept { return impl_->all; }
+
 std::uint64_t raw_test_cluster::seed() const noexcept { return impl_->seed; }
 
 std::uint64_t raw_test_cluster::fingerprint() const noexcept { return impl_->all.time.fingerprint; }

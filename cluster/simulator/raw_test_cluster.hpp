@@ -19,6 +19,10 @@
 #include <string_view>
 #include <vector>
 
+namespace posthorn::cluster::simulated {
+class world;
+}
+
 namespace posthorn {
 
 // The settings of a test cluster.
@@ -144,6 +148,8 @@ protected:
   void wait_raw(const test_outcome& outcome);
   // Returns the committed state of an actor, which is empty if it has none.
   [[nodiscard]] std::vector<std::byte> stored(std::string_view name);
+  // The simulated machines, for Posthorn's own tests.
+  [[nodiscard]] cluster::simulated::world& machines() noexcept;
 
 private:
   class impl;

@@ -157,12 +157,13 @@ void world::mend() {
   time.say("== everything is mended");
   heal();
   net.mishap_odds = 0;
+  net.delays.clear();
   net.on_groups_frame = nullptr;
   for (std::size_t place = 0; place < machines.size(); ++place) {
     auto& drive = *machines[place].drive;
     drive.log->is_full = false;
     drive.sync_time_max = disk::sync_time_usual;
-    drive.log_stands_until = drive.store_stands_until = 0ms;
+    drive.sync_delay = drive.log_stands_until = drive.store_stands_until = 0ms;
     freeze(place, false);
   }
   start_all();
@@ -192,10 +193,11 @@ bool world::is_connected(const process& one) const {
 
 void world::note_troubles() {
   for (const auto& [drive, one, is_blank] : machines) {
-    if (drive->log->is_full || drive->sync_time_max > disk::sync_time_usual ||
+    if (drive->log->is_full || drive->sync_delay != 0ms || drive->sync_time_max > disk::sync_time_usual ||
         std::max(drive->log_stands_until, drive->store_stands_until) > time.now)
       unquiet_at = disks_troubled_at = time.now;
-    if (one == nullptr || net.mishap_odds != 0 || one->actors_stand_until > time.now) unquiet_at = time.now;
+    if (one == nullptr || net.mishap_odds != 0 || !net.delays.empty() || one->actors_stand_until > time.now)
+      unquiet_at = time.now;
     if (one == nullptr) continue;
     const bool is_troubled = !is_connected(*one);
     if (is_troubled) unquiet_at = one->troubled_at = time.now;

@@ -38,6 +38,7 @@ public:
   [[nodiscard]] ms next_work_of_actors() const;
   void step_actors();
   void set_clock();
+  void set_wall_clock(ms by) { actors_.set_wall_clock(by); }
 
   result<std::shared_ptr<cluster_directory>> open_directory(const std::filesystem::path&,
                                                             const std::string& name) override;

@@ -46,11 +46,15 @@ void commit_without_second(group_world& at, std::size_t sync_time_max = 2) {
   at.kill(0);
 }
 
+void delay_all(group_world& at, ms one_way) {
+  for (auto& one : at.hosts) one.send_delay = one_way;
+}
+
 void disturb_groups(group_world& at) {
   const auto place = at.chance.below(at.hosts.size()), other = at.chance.below(at.hosts.size());
   auto& one = at.hosts[place];
   const bool runs = one.running && !one.running->frozen;
-  switch (at.chance.below(16)) {
+  switch (at.chance.below(18)) {
     case 0:
     case 1: return at.kill(place);
     case 2: return at.freeze(place, at.chance.up_to(2000));
@@ -68,6 +72,8 @@ void disturb_groups(group_world& at) {
       return;
     case 11:
     case 12: return at.cuts.clear();
+    case 13: one.send_delay = at.chance.one_in(2) ? ms{0} : at.chance.up_to(600); return;
+    case 14: return delay_all(at, at.chance.one_in(3) ? ms{0} : at.chance.up_to(250));
     default:
       for (const auto& any : at.hosts) at.start(any.place);
   }
@@ -79,11 +85,18 @@ void play_random_faults(group_world& at) {
   at.found({1}, count);
   for (int round = 0; round < 2; ++round) {
     at.load_interval = ms{20};
+    if (at.chance.one_in(2)) {
+      // The faults find a lease that is long, or about to shrink.
+      delay_all(at, ms{40} + at.chance.up_to(210));
+      at.run_for(ms{3000});
+      if (at.chance.one_in(3)) delay_all(at, ms{0});
+    }
     for (int step = 0; step < 20; ++step) {
       disturb_groups(at);
       at.run_for(at.chance.up_to(at.chance.one_in(2) ? 20 : 900));
     }
     at.cuts.clear();
+    delay_all(at, ms{0});
     for (auto& one : at.hosts) {
       one.sync_time_max = 2;
       one.disk.is_full = one.files->is_full = false;
@@ -112,6 +125,24 @@ TEST_CASE("a leader that does not wait for the old lease is noticed", "[groups]"
     at.run_for(ms{500});
   };
   CHECK(broken_only_by("no_lease_wait", 3, play) == "no two leases at once");
+}
+
+TEST_CASE("a restarted replica that does not wait for an extended lease is noticed", "[groups]") {
+  const auto play = [](group_world& at) {
+    at.found({0, 1, 2});
+    delay_all(at, ms{250});
+    at.run_for(ms{10'000});
+    const auto leader = at.leader().value_or(0);
+    demand(at.has_lease(leader), "a slow group has a lease");
+    at.isolate(leader);
+    delay_all(at, ms{0});
+    for (const auto step : {1U, 2U}) {
+      at.kill((leader + step) % 3);
+      at.start((leader + step) % 3);
+    }
+    demand(at.another_leads_within(leader, ms{3000}), "a successor gets a lease");
+  };
+  CHECK(broken_only_by("short_lease_wait", 3, play) == "no two leases at once");
 }
 
 TEST_CASE("a group's leader without the longest log is noticed", "[groups]") {

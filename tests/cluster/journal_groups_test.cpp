@@ -179,6 +179,32 @@ TEST_CASE("nodes that stood still together keep their leader", "[groups]") {
   CHECK(at.histories[at.first].lease_ends.size() == 1);
 }
 
+TEST_CASE("a lease follows the round trip, and failover is quick again afterwards", "[groups]") {
+  quiet_group at{GENERATE(range(0U, 3U))};
+  for (auto& one : at.hosts) one.send_delay = ms{250};
+  at.run_for(ms{3000});
+  CHECK(!at.lease_expires_within(ms{3000}));
+  for (auto& one : at.hosts) one.send_delay = {};
+  at.run_for(ms{10'000});
+  at.kill(0);
+  CHECK(at.another_leads_within(0, ms{300}));
+}
+
+TEST_CASE("leadership passes on with slow disks and links", "[groups]") {
+  busy_group at{GENERATE(range(0U, 5U))};
+  at.load_interval = ms{100};
+  for (auto& one : at.hosts) {
+    one.send_delay = ms{250};
+    one.sync_time_max = 2000;
+  }
+  at.run_for(ms{8000});
+  REQUIRE(at.run_until(ms{20'000}, [&at] { return at.leader().has_value(); }));
+  const auto leader = at.leader().value_or(0);
+  SECTION("after a kill") { at.kill(leader); }
+  SECTION("on request") { at[leader].groups->hand_over(at.first, std::nullopt, at.asker()); }
+  CHECK(at.another_leads_within(leader, ms{20'000}));
+}
+
 TEST_CASE("a hand-over needs no wait for the lease", "[groups]") {
   busy_group at{GENERATE(range(0U, 5U))};
   SECTION("on request") { at[0].groups->hand_over(at.first, node_number{2}, at.asker()); }

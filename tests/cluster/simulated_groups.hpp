@@ -29,6 +29,7 @@ public:
     std::size_t sync_time_max = 2;
     std::shared_ptr<roster> members{};
     std::shared_ptr<process> running{};
+    ms send_delay{0};  // of each frame
   };
 
   // One run of a node's process. It is also that node's links.
@@ -60,7 +61,7 @@ public:
 
     struct session {
       std::weak_ptr<process> with;
-      std::map<topic, std::deque<frame>> coming{};
+      std::map<topic, std::deque<std::pair<ms, frame>>> coming{};  // with the earliest arrival of each
     };
     struct lead {
       std::uint64_t epoch = 0;
@@ -365,12 +366,19 @@ private:
     node.groups->listen({on_begun, on_lease, on_committed, {}, on_ended});
   }
 
+  // A read under a lease sees all that an earlier read saw, on whichever node that was.
+  void check_read(const process& node, group_id group) {
+    const auto index = node.groups->applied_position(group).index;
+    demand(std::exchange(last_reads_[group], index) <= index, "no read is stale");
+  }
+
   void keep_loading() {
     at(load_interval != ms{0} ? load_interval : ms{20}, [this] { keep_loading(); });
     for (auto& one : hosts) {
       if (!one.running) continue;
       for (const auto& group : one.running->groups->figures()) {
         if (group.leader != one.self.number) continue;
+        if (has_lease(one.place, group.id)) check_read(*one.running, group.id);
         demand(
             histories[group.id].leaders.try_emplace(group.term, *group.leader).first->second == *group.leader,
             "a term has one leader");
@@ -403,19 +411,21 @@ private:
     if (!receiver) return;
     ++frame_count;
     const auto sender = from.home.self.number;
-    receiver->sessions[sender].coming[which].push_back(std::move(what));
-    receiver->after(chance.up_to(1), [this, node = receiver.get(), sender, place = from.home.place] {
-      if (cuts.contains({place, node->home.place})) return;
-      for (auto& [lane, frames] : node->sessions[sender].coming) {
-        for (; !frames.empty(); frames.pop_front())
-          node->told[lane].on_frame(sender, std::move(frames.front()));
-      }
-    });
+    receiver->sessions[sender].coming[which].emplace_back(now + from.home.send_delay, std::move(what));
+    receiver->after(from.home.send_delay + chance.up_to(1),
+                    [this, node = receiver.get(), sender, place = from.home.place] {
+                      if (cuts.contains({place, node->home.place})) return;
+                      for (auto& [lane, frames] : node->sessions[sender].coming) {
+                        for (; !frames.empty() && frames.front().first <= now; frames.pop_front())
+                          node->told[lane].on_frame(sender, std::move(frames.front().second));
+                      }
+                    });
   }
 
   group_settings settings_;
   std::multimap<ms, task> events_;
   std::vector<store_id> removed_;
+  std::map<group_id, std::uint64_t> last_reads_;
   std::uint64_t member_count_ = 0;
 };
 

@@ -174,7 +174,8 @@ void ledger::watch() {
   for (const auto id : unsettled_) {
     const auto& one = published_[id];
     if (one.to == target::plain) continue;
-    demand(!one.by->alone_since || now - std::max(one.at, *one.by->alone_since) <= 2s,
+    demand(!one.by->alone_since ||
+               now - std::max(one.at, *one.by->alone_since) <= (all_.net.delays.empty() ? 2s : 4s),
            "a minority refuses within 2 s", one.to, id);
     demand(!pause_max || now - one.at <= *pause_max || is_excused(*one.by, one.at), "a pause is short",
            one.to, id);

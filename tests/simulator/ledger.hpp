@@ -59,6 +59,11 @@ public:
   [[nodiscard]] std::string missing() const;
   void check_order();
   [[nodiscard]] sequence stream_end() const;
+  [[nodiscard]] std::uint64_t next_id() const { return published_.size(); }
+  [[nodiscard]] bool is_confirmed_and_delivered(std::uint64_t id) const {
+    const auto book = books_.find(published_.at(id).to);
+    return published_[id].is_confirmed && book != books_.end() && book->second.entries.contains(id);
+  }
   [[nodiscard]] std::size_t unsettled_count() const { return unsettled_.size(); }
 
 private:

@@ -2,6 +2,8 @@
 #include "bank.capnp.h"
 #include "posthorn/slim/test_cluster.hpp"
 #include "posthorn/slim/workflow_kind.hpp"
+#include "tests/simulator/lasting_faults.hpp"
+#include "tests/simulator/seeded_runs.hpp"
 
 #include <catch2/catch_test_macros.hpp>
 #include <catch2/generators/catch_generators.hpp>
@@ -68,6 +70,40 @@ booking_reply ask_booking(posthorn::test_cluster& c, std::int64_t number) {
 
 bool has_ended(const booking_reply& reply) {
   return reply.confirmed() || reply.reason().find("declined") != std::string::npos;
+}
+
+struct open_cluster : posthorn::test_cluster {
+  using test_cluster::machines;
+  using test_cluster::test_cluster;
+};
+
+TEST_CASE("runs end while faults last", "[progress]") {
+  namespace simulated = posthorn::cluster::simulated;
+  simulated::seeded::check_seeds(6, [](std::uint64_t seed) {
+    open_cluster c{{.nodes = 3, .seed = seed, .trace = std::getenv("SIMULATOR_TRACE") != nullptr}};
+    c.add_program(tickets(1));
+    simulated::lasting_faults faults{c.machines()};
+    faults.begin();
+    const auto places = faults.healthy_places();
+    const auto ask = [&](std::int64_t number) {
+      return c.via(static_cast<int>(places[static_cast<std::size_t>(number) % places.size()]) + 1)
+          .ask_later<bank::Deposit, bank::Balance>(
+              "booking/" + std::to_string(number), [number](auto wish) { wish.setAmount(number); },
+              faults.time_for(6));
+    };
+    std::map<std::int64_t, booking_reply> replies;
+    for (const auto number : {1, 2, 3}) replies.emplace(number, ask(number));
+    const auto have_ended = [&] {
+      for (auto& [number, reply] : replies) {
+        if (!reply.is_open() && !has_ended(reply)) reply = ask(number);
+      }
+      return std::all_of(replies.begin(), replies.end(),
+                         [](const auto& one) { return has_ended(one.second); });
+    };
+    CHECK(c.run_until(have_ended, faults.time_for(6) + faults.time_for(16)));
+    for (const auto& [number, reply] : replies) CHECK(reply.confirmed() == !is_declined(number));
+    return c.machines().time;
+  });
 }
 
 TEST_CASE("each run of a workflow ends once in a storm with a rollout", "[test_cluster]") {
