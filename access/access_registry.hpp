@@ -219,6 +219,17 @@ struct put_shard_rules {
 struct forget_kinds {
   node_number home{};
 };
+// Counts the promotions, restores and recoveries of a cluster. Actors check their waits after each (docs/recovery.md).
+struct data_losses {
+  std::int64_t count = 0;
+  // The number of the last loss that was *torn*: it may have lost messages between actors. 0 if there was none.
+  std::int64_t last_torn = 0;
+  bool is_complete_backup = false;  // The restore of this store is not torn.
+};
+struct note_data_loss {
+  bool is_torn = false;
+};
+struct mark_complete_backup {};
 // Replaces the wrapped keys of virtual hosts: broker/catalog/vhost_keys.hpp.
 struct edit_keys {
   std::function<result<wrapped_key>(const wrapped_key* present)> edit;  // gets null if there is none yet
@@ -231,7 +242,7 @@ using access_command =
                  remove_policy, put_vhost_limit, put_user_limit, put_parameter, import_definitions,
                  keep_unread, begin_passes, end_passes, claim_kind, forget_kinds, claim_kinds,
                  put_shard_rules, edit_keys, put_release, select_release, remove_service, use_builtin,
-                 edit_definition>;
+                 edit_definition, note_data_loss, mark_complete_backup>;
 
 // A command that succeeds has made, changed or removed something.
 enum class access_answer : std::uint8_t { created, changed, removed };
@@ -323,6 +334,9 @@ public:
   // The journal groups of the cluster come by id. Only its schema writes their records.
   [[nodiscard]] std::vector<std::shared_ptr<const group_record>> groups() const;
 
+  [[nodiscard]] const data_losses& losses() const noexcept { return losses_; }
+  [[nodiscard]] bool has_replicated_kinds() const noexcept { return !placements_.empty(); }
+
   // The services whose handlers run in workers. The map keeps its address in all copies until a service changes.
   [[nodiscard]] const service_map& services() const noexcept { return *services_; }
   // These two return null if there is none. The result lives until this value changes.
@@ -382,6 +396,8 @@ private:
   result<access_answer> apply(const end_passes& c, touched& out);
   result<access_answer> apply(const claim_kind& c, touched& out);
   result<access_answer> apply(const forget_kinds& c, touched& out);
+  result<access_answer> apply(const note_data_loss& c, touched& out);
+  result<access_answer> apply(const mark_complete_backup& c, touched& out);
   result<access_answer> apply(const claim_kinds& c, touched& out);
   result<access_answer> apply(const put_shard_rules& c, touched& out);
   result<access_answer> apply(const edit_keys& c, touched& out);
@@ -429,6 +445,7 @@ private:
   persistent_map<std::string> kind_services_;  // derived from the services
   persistent_map<std::shared_ptr<const service_manifest>> deleted_kinds_;
   builtin_map builtins_;
+  data_losses losses_;
   boost::json::array global_parameters_;
   std::shared_ptr<const boost::json::object> unread_ = std::make_shared<const boost::json::object>();
   std::shared_ptr<const session_token_registry> passes_ = std::make_shared<const session_token_registry>();

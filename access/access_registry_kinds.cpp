@@ -81,6 +81,21 @@ result<access_answer> access_registry::apply(const forget_kinds& c, touched& out
   return access_answer::removed;
 }
 
+result<access_answer> access_registry::apply(const note_data_loss& c, touched& out) {
+  ++losses_.count;
+  if (c.is_torn) losses_.last_torn = losses_.count;
+  losses_.is_complete_backup = false;
+  out.insert(record_name(record_kind::node, ""));
+  return access_answer::changed;
+}
+
+result<access_answer> access_registry::apply(const mark_complete_backup&, touched& out) {
+  if (placements_.empty()) return access_answer::changed;
+  losses_.is_complete_backup = true;
+  out.insert(record_name(record_kind::node, ""));
+  return access_answer::changed;
+}
+
 result<void> access_registry::check_shard_key(const std::string& kind, const shard_rule& rule) const {
   const auto key = rule.key;
   const auto* const placed = placement_of(kind);

@@ -6,6 +6,7 @@
 #include "access/links/federation_policy.hpp"
 #include "access/links/vhost_links.hpp"
 #include "access/shard_json.hpp"
+#include "base/answer_field.hpp"
 #include "base/json_text.hpp"
 #include "base/readable_text.hpp"
 
@@ -26,7 +27,8 @@ namespace json = boost::json;
 constexpr std::string_view closing_key = "posthorn-closing", unread_key = "posthorn-unread",
                            later_key = "posthorn-later", passes_key = "posthorn-passes",
                            kinds_key = "posthorn-kinds", shards_key = "posthorn-shards",
-                           links_key = "posthorn-links", identity_key = "posthorn-identity";
+                           links_key = "posthorn-links", identity_key = "posthorn-identity",
+                           losses_key = "posthorn-losses";
 
 // Takes out what the versions before this would call damage: policies with keys, and users with hashes, that mean nothing
 // here. The record has them as a text under a name that those versions pass over, and they open the store as ever.
@@ -221,6 +223,11 @@ std::optional<std::string> access_registry::record(std::string_view name) const 
     });
     out.emplace(shards_key, json_text(rules));
   }
+  if (name.front() == record_kind::node && (losses_.count != 0 || losses_.is_complete_backup)) {
+    out.emplace(losses_key, json_text(json::object{{"count", losses_.count},
+                                                   {"torn", losses_.last_torn},
+                                                   {"complete", losses_.is_complete_backup}}));
+  }
   if (!later.policies.empty() || !later.users.empty()) out.emplace(later_key, json_text(to_json(later, "")));
   return json_text(out);
 }
@@ -291,6 +298,7 @@ result<void> access_registry::restore(std::string_view name, std::string_view te
   const auto homes = taken_text(fields, kinds_key);
   const auto shards = taken_text(fields, shards_key);
   const auto links = taken_text(fields, links_key);
+  const json::value losses = taken_text(fields, losses_key);
   const auto wrapped = take_wrapped_key(fields);
   if (!wrapped) return damaged(wrapped.error().text);
   auto content = definitions_in(fields);
@@ -314,6 +322,7 @@ result<void> access_registry::restore(std::string_view name, std::string_view te
   if (kind == record_kind::node) {
     global_parameters_ = content.global_parameters;
     last_vhost_identity_ = identity;
+    losses_ = {integer_at(losses, "count"), integer_at(losses, "torn"), part(losses, "complete") == true};
     kind_homes_ = {};
     for (const auto& [its_kind, home] : homes) {
       if (!home.is_int64()) return damaged("the owner node of a kind is not a number");

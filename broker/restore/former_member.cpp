@@ -49,6 +49,22 @@ result<access_registry> registry_in(const recovered_store& recovered) {
   return out;
 }
 
+result<void> note_restore(store& in, recovered_store& recovered) {
+  auto& records = recovered.access;
+  if (std::ranges::none_of(records, [](const auto& one) { return one.name.starts_with(record_kind::group); }))
+    return {};
+  auto access = registry_in(recovered);
+  if (!access) return access.error();
+  if (!access->has_replicated_kinds()) return {};
+  access_registry::touched touched;
+  if (auto r = access->on(note_data_loss{!access->losses().is_complete_backup}, touched); !r)
+    return r.error();
+  const access_record noted{*touched.begin(), access->record(*touched.begin())};
+  std::erase_if(records, [&noted](const auto& one) { return one.name == noted.name; });
+  records.push_back(noted);
+  return in.commit({.access = {&noted, 1}});
+}
+
 // The founder of the next cluster claims the kinds that it has actors of.
 result<void> forget_homes_of_kinds(store& in, recovered_store& recovered) {
   const auto record = std::find_if(recovered.access.begin(), recovered.access.end(), [](const auto& one) {
@@ -100,6 +116,7 @@ result<bool> leave_cluster_behind(
             " had arrived, and " + std::to_string(done->for_nobody) +
             " were for deleted queues or for clients");
   }
+  if (auto r = note_restore(in, recovered); !r) return r.error();
   if (auto r = forget_groups(in, recovered); !r) return r.error();
   if (auto r = forget_homes_of_kinds(in, recovered); !r) return r.error();
   auto& writer = in.replicas().writer();

@@ -52,6 +52,7 @@ std::string_view to_string(problem_kind what) noexcept {
     case problem_kind::certificate: return "certificate";
     case problem_kind::poison_message: return "poison_message";
     case problem_kind::workflow_stopped: return "workflow_stopped";
+    case problem_kind::reply_lost: return "reply_lost";
     case problem_kind::compensation_failed: return "compensation_failed";
     case problem_kind::link: return "link";
     case problem_kind::stalled: return "stalled";
@@ -127,6 +128,9 @@ std::string remedy_of(const problem& which) {
     case problem_kind::poison_message: return "fix the handler, then send the dead letter back or delete it";
     case problem_kind::workflow_stopped:
       return "start a program whose code fits this run, or end it with `posthorn workflows cancel`";
+    case problem_kind::reply_lost:
+      return "check whether the receiver has handled the request, then send it again with `posthorn "
+             "workflows retry`, or cancel the run";
     case problem_kind::compensation_failed:
       return "fix the cause and use `posthorn workflows retry`, or undo the step by hand and use `posthorn "
              "workflows skip`";

@@ -62,6 +62,7 @@ enum class problem_kind : std::uint8_t {
   limit_paused,          // calls wait for a call limit that is paused
   schedule_failing,      // a schedule cannot send, or its receiver has refused the last message
   transaction,           // a transaction is open or in doubt for too long, or has lost a part
+  reply_lost,            // a run waits for a reply that a promotion, restore or recovery may have lost
   link_relayed,          // this node reaches a member only through a third one
 };
 inline constexpr std::array all_problem_kinds{problem_kind::journal,
@@ -103,6 +104,7 @@ inline constexpr std::array all_problem_kinds{problem_kind::journal,
                                               problem_kind::limit_paused,
                                               problem_kind::schedule_failing,
                                               problem_kind::transaction,
+                                              problem_kind::reply_lost,
                                               problem_kind::link_relayed};
 // Returns the enumerator's name, such as "given_up".
 [[nodiscard]] std::string_view to_string(problem_kind) noexcept;

@@ -1,5 +1,7 @@
 #include "cli/cluster/cluster_backup.hpp"
 
+#include "access/access_record.hpp"
+#include "access/access_registry.hpp"
 #include "base/answer_field.hpp"
 #include "base/json_parse.hpp"
 #include "cli/cluster/backup_plan.hpp"
@@ -245,6 +247,19 @@ error refusal_of_gaps(const std::vector<std::string>& gaps) {
   return refused(text + "start the nodes that are down, or skip their data with --partial");
 }
 
+result<void> mark_as_complete(std::vector<access_record>& records) {
+  access_registry access;
+  for (const auto& one : records) {
+    if (!one.name.starts_with(record_kind::node) && !one.name.starts_with(record_kind::group)) continue;
+    if (auto r = access.replace(one.name, one.text); !r) return r;
+  }
+  access_registry::touched touched;
+  if (auto r = access.on(mark_complete_backup{}, touched); !r) return r.error();
+  std::erase_if(records, [&touched](const auto& one) { return touched.contains(one.name); });
+  for (const auto& name : touched) records.push_back({name, access.record(name)});
+  return {};
+}
+
 result<cluster_copy> try_cluster_backup(const cluster_backup_request& request,
                                         const std::function<void(std::uint64_t)>& on_progress) {
   const auto merged = merged_store::begin(request.to / "copying");
@@ -256,6 +271,9 @@ result<cluster_copy> try_cluster_backup(const cluster_backup_request& request,
   cluster_copy out{static_cast<std::size_t>(std::count_if(members.begin(), members.end(),
                                                           [](const auto& one) { return one.has_snapshot; })),
                    moment->plan.group_count, 0, moment->spread, moment->plan.gaps};
+  if (moment->plan.gaps.empty()) {
+    if (auto r = mark_as_complete(moment->definitions.access); !r) return r.error();
+  }
   (*merged)->expect(moment->definitions);
   if (auto r = fetch_all(*moment, **merged, request.rate_max, on_progress); !r) return r.error();
   out.message_count = (*merged)->message_count();

@@ -111,6 +111,7 @@ struct RosterCommand {  # The replicas of the same entry say who votes, and who 
     standby @2 :MemberStart;    # is a kind of its own, since an older version would let the node vote
     promotion @3 :MemberStart;  # the node is the only member from here on, and inherits from all others
   }
+  isTorn @4 :Bool;  # The replicas of the promoted node may not be consistent with each other.
 }
 
 struct RosterSnapshot {  # member_table. The snapshot of the state machine follows this message.

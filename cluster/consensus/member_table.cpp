@@ -38,8 +38,11 @@ std::string member_table::command(const member_start& start) {
       [&start](auto root) { to_wire(start, start.is_standby ? root.initStandby() : root.initStart()); });
 }
 
-std::string member_table::promotion(const member_start& start) {
-  return make_flat<wire::RosterCommand>([&start](auto root) { to_wire(start, root.initPromotion()); });
+std::string member_table::promotion(const member_start& start, bool is_torn) {
+  return make_flat<wire::RosterCommand>([&start, is_torn](auto root) {
+    to_wire(start, root.initPromotion());
+    root.setIsTorn(is_torn);
+  });
 }
 
 std::string member_table::command(const proposal_batch& batch) {
@@ -55,6 +58,7 @@ result<member_table::events> member_table::apply(const group_entry& entry) {
       if (root.isStart()) on_start(from_wire(root.getStart()), entry.replicas, made);
       if (root.isStandby()) on_start(from_wire(root.getStandby()), entry.replicas, made);
       if (root.isPromotion()) on_promotion(from_wire(root.getPromotion()), made);
+      if (made.started) made.started->is_torn = root.getIsTorn();
       if (root.isBatch()) on_batch(from_wire(root.getBatch()), made);
     });
     if (!read) return read.error();

@@ -32,7 +32,7 @@ public:
   // These functions encode the data of log entries.
   [[nodiscard]] static std::string command(const member_start& start);
   [[nodiscard]] static std::string command(const proposal_batch& batch);
-  [[nodiscard]] static std::string promotion(const member_start& start);
+  [[nodiscard]] static std::string promotion(const member_start& start, bool is_torn = false);
 
   [[nodiscard]] result<events> apply(const group_entry& entry);
   [[nodiscard]] std::string snapshot() const;

@@ -30,6 +30,7 @@ struct member {
   bool is_standby = false;
   // Set only in `on_started`: all other members are removed, and it has their replicas.
   bool is_promoted = false;
+  bool is_torn = false;  // The replicas of that promoted node may not be consistent with each other.
 };
 
 // The cluster as this node knows it. Right after a restart, this is the last state that the node knew.

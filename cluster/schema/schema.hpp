@@ -176,7 +176,8 @@ public:
   schema_effects apply(std::uint64_t index, const schema_change& change, node_number from);
   // Removes what the node's earlier incarnation owned. A promoted node has a replica of every group, so no
   // group is lost when the other members are removed next.
-  schema_effects on_started(std::uint64_t index, node_number who, schema_member as, bool is_promoted = false);
+  schema_effects on_started(std::uint64_t index, node_number who, schema_member as, bool is_promoted = false,
+                            bool is_torn = false);
   // Removes what the node's incarnation owned, and also its queues and claims. Its durable queues are
   // recreated on the successor. A group and its content stay, unless the group can only have existed on that
   // node.
@@ -245,6 +246,7 @@ private:
   bool keep_rest(const recovery_change::mailbox& asked, group_record& old, group_record& made,
                  schema_effects& out);
   bool take_report(const recovery_change::mailbox& told, node_number from, group_record& old) const;
+  void note_loss(bool is_torn, schema_effects& out);
   void await_no_more(node_number who, schema_effects& out);
   void end_group(const group_record& group, schema_effects& out);
   [[nodiscard]] std::optional<group_record> find_group(group_id id) const;

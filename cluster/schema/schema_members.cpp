@@ -60,12 +60,14 @@ void schema::change(const serving_change& asked, node_number from, schema_effect
   }
 }
 
-schema_effects schema::on_started(std::uint64_t index, node_number who, schema_member as, bool is_promoted) {
+schema_effects schema::on_started(std::uint64_t index, node_number who, schema_member as, bool is_promoted,
+                                  bool is_torn) {
   schema_effects out;
   image_.index = index;
   image_.members[who] = as;
   note_growth(out);
   if (is_promoted) {
+    note_loss(is_torn, out);
     for (const auto& group : access_.groups()) note_spread(*group, out);
   }
   for (auto& [name, in] : image_.vhosts) {

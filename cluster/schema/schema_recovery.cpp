@@ -60,6 +60,14 @@ void schema::change(const recovery_change& asked, node_number from, schema_effec
   }
   if (!made.fills.empty()) keep_group(made, out);
   if (has_changed) keep_group(*old, out);
+  if (has_changed && asked.what == recovery_change::step::replace && !old->has_partitions)
+    note_loss(/*is_torn=*/false, out);
+}
+
+void schema::note_loss(bool is_torn, schema_effects& out) {
+  constexpr std::uint16_t wait_check_protocol = 19;
+  if (image_.protocol >= wait_check_protocol && access_.has_replicated_kinds())
+    administrate(note_data_loss{is_torn}, out);
 }
 
 bool schema::replace_queue(const recovery_change::mailbox& asked, group_record& old, group_record& made,

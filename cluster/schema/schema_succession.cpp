@@ -92,6 +92,7 @@ bool schema::replace_group(const group_record& group, schema_effects& out) {
     next.range = piece_of(group.range, index, count);
     keep_group(next, out);
   }
+  if (group.survivor) note_loss(/*is_torn=*/true, out);
   return true;
 }
 

@@ -270,7 +270,7 @@ public:
     may_replicate_more_ = true;
     keeper_->absences().on_heard(who.number);
     follow(truth_.on_started(index, who.number, {who.keeps_queues, who.store.value, who.is_standby},
-                             who.is_promoted),
+                             who.is_promoted, who.is_torn),
            role_without_asker());
   }
 

@@ -47,7 +47,7 @@ std::optional<log_stamp> stamp_in(group_id group, const change_ptr& change) {
   return std::nullopt;
 }
 
-void cut_to_causes(std::map<group_id, received_log>& all, std::uint64_t cluster,
+bool cut_to_causes(std::map<group_id, received_log>& all, std::uint64_t cluster,
                    std::uint64_t metadata_index) {
   const auto is_missing = [&all](const auto& cause) {
     const auto found = all.find(cause.first);
@@ -58,6 +58,12 @@ void cut_to_causes(std::map<group_id, received_log>& all, std::uint64_t cluster,
            (stamp->metadata_index > metadata_index || std::ranges::any_of(stamp->groups, is_missing));
   };
   for (auto& [group, one] : all) one.log.entries.resize(count_before_waiting(group, one, must_wait));
+  return std::ranges::none_of(all, [&must_wait](const auto& entry) {
+    const auto& one = entry.second;
+    const bool is_empty =
+        one.log.marks.lacks_store || snapshot_index_of(one.log) + one.log.entries.size() == 0;
+    return one.is_used && (is_empty || must_wait(one.stored_stamp));
+  });
 }
 
 }  // namespace posthorn::cluster

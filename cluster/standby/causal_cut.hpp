@@ -26,8 +26,8 @@ struct received_log {
 };
 
 // Cuts each log before its first change that lacks a cause. No change waits for a group that is removed, unused or
-// being copied.
-void cut_to_causes(std::map<group_id, received_log>& all, std::uint64_t cluster,
+// being copied. Returns false if a used group has no content, or has stored a change without its causes.
+bool cut_to_causes(std::map<group_id, received_log>& all, std::uint64_t cluster,
                    std::uint64_t metadata_index);
 
 }  // namespace posthorn::cluster

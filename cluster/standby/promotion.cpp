@@ -36,7 +36,7 @@ result<void> replay_entry(const group_entry& entry, replayed_schema& into) {
   if (const auto& who = events->started) {
     successor = who->number;
     into.value.on_started(index++, who->number, {who->keeps_queues, who->store.value, who->is_standby},
-                          who->is_promoted);
+                          who->is_promoted, who->is_torn);
   }
   for (const auto& gone : events->removed) into.value.on_removed(index++, gone.number, successor);
   for (const auto& bytes : events->changes) {
@@ -165,13 +165,14 @@ result<void> take_over(cluster_directory& directory, const cluster_settings& set
 
   const member_start start{standing.store,       standing.name, own->start.address,
                            standing.incarnation, draw_id(),     settings.keeps_queues};
-  std::vector<group_write> writes{
-      with_last_entry(schema_group_id, log, {.data = member_table::promotion(start), .replicas = alone})};
   const auto streams = streams_by_group(replayed->value.image());
   auto logs = take_group_logs(directory, replayed->value.image(), replicas);
   if (!logs) return logs.error();
   // An ordinary member has applied its changes without waiting for their causes.
-  if (own->start.is_standby) cut_to_causes(*logs, standing.cluster.value, replayed->value.image().index);
+  const bool is_torn =
+      !own->start.is_standby || !cut_to_causes(*logs, standing.cluster.value, replayed->value.image().index);
+  std::vector<group_write> writes{with_last_entry(
+      schema_group_id, log, {.data = member_table::promotion(start, is_torn), .replicas = alone})};
   for (const auto& [group, received] : *logs) {
     auto write = take_group_over(group, received.log, alone, replicas);
     if (!write) return write.error();
