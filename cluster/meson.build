@@ -65,6 +65,7 @@ cluster_cold = static_library('cluster_cold',
   'actors/remote_children.cpp', 'actors/remote_watches.cpp', 'actors/singleton_host.cpp', 'actors/singleton_orders.cpp',
   'adoption/adoptions.cpp', 'clock/clock_watch.cpp', 'queues/stalled_outboxes.cpp', 'recovery/group_filler.cpp',
   'recovery/recoveries.cpp', 'schema/key_reports.cpp', 'schema/replaced_outboxes.cpp', 'schema/schema_follower.cpp',
+  'standby/ack_barrier.cpp',
   'standby/promotion.cpp', 'standby/standby_watch.cpp', 'succession/group_splitter.cpp', 'succession/successions.cpp',
   'recovery/last_decisions.cpp', cluster_schema_headers,
   override_options: cold_code, cpp_pch: small_pch['broker'], kwargs: cluster_settings)

@@ -1,7 +1,8 @@
 // Orders the changes of different Raft groups, so that a promoted standby has no part of a transaction without
 // the parts that caused it. Each message of a commit carries a stamp, which is a vector clock over the groups' logs.
 //
-// Stamps make the groups of a standby wait for each other. So they are off until a transaction spans two journals.
+// Stamps make the groups of a standby wait for each other. So they are off until a transaction spans two journals,
+// or a cluster with a standby has durable actors.
 //
 // Threads   any.
 #pragma once

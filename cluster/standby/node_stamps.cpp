@@ -1,5 +1,7 @@
 #include "cluster/standby/node_stamps.hpp"
 
+#include "access/group_record.hpp"
+#include "broker/interfaces/catalog_port.hpp"
 #include "mailbox/message/outbox_ids.hpp"
 #include "persist/replicas/replicas.hpp"
 
@@ -76,7 +78,15 @@ void node_stamps::on_lead_begun(group_id group) {
   on_committed(group);
 }
 
+bool node_stamps::has_actors(group_id group) const {
+  if (!with_.node.access) return false;
+  const auto access = with_.node.access->snapshot();
+  const auto* const record = access->find_group(group);
+  return record != nullptr && !record->kinds.empty() && with_.node.members_support_0_4();
+}
+
 void node_stamps::on_committed(group_id group) {
+  if (has_standby_ && heard_count_ == 0 && has_actors(group)) enable();
   const auto position = with_.groups.applied_position(group);
   const std::lock_guard guard{mutex_};
   clock_.metadata_index = std::max(clock_.metadata_index, with_.schema.known_index());

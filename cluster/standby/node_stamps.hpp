@@ -41,6 +41,7 @@ private:
   void follow_metadata();
   void on_lead_begun(group_id group);
   void on_committed(group_id group);
+  [[nodiscard]] bool has_actors(group_id group) const;
   void merge(const log_stamp& other);
 
   const parts with_;

@@ -20,4 +20,5 @@ struct StandbyFrame {
     answerTo @4 :Int64;  # the question's `sentAt`
     promoted @5 :UInt64;  # The standby with this number was promoted. An older version ignores this.
   }
+  barrier @6 :UInt64;  # A question requests the ack barrier with this id. An answer reports that it has passed. 0: none.
 }

@@ -2,7 +2,9 @@
 
 #include "broker/broker.hpp"
 #include "broker/queues/ack_linger.hpp"
+#include "cluster/consensus/cluster_directory.hpp"
 #include "cluster/links/periodic_work.hpp"
+#include "cluster/standby/ack_barrier.hpp"
 #include "cluster/standby/node_stamps.hpp"
 #include "cluster/standby/standby.capnp.h"
 #include "persist/lmdb/file_system.hpp"
@@ -19,8 +21,8 @@ using namespace std::chrono_literals;
 constexpr auto question_interval = 100ms, keep_interval = 1000ms, judge_interval = 20ms;
 // A site that has just failed is still heard for a second. One that runs has so long to bring a standby up to the order.
 constexpr auto silence_wait_max = 1500ms, catch_up_wait_max = 10'000ms;
-// Acks are not confirmed, so a queue may still hold some after its consumers have stopped. A planned switch gives
-// the queue this much time to end its wait and commit them.
+// A member before this protocol has no ack barrier, and gets a fixed time to commit the last acks instead.
+constexpr std::uint16_t ack_barrier_protocol = 19;
 constexpr auto last_acks_time = std::chrono::milliseconds{ack_linger::long_time} + 800ms;
 // A group that holds the recovery point back for so long may be one that has lost its majority, and has no queues any more.
 constexpr auto unused_after = 2s;
@@ -102,7 +104,7 @@ void standby_watch::on_frame(node_number from, const frame& what) {
     positions told;
     for (const auto one : root.getPositions()) told[{one.getGroupId()}] = one.getIndex();
     if (root.isQuestion()) {
-      answer(from, root.getSentAt());
+      answer(from, root.getSentAt(), root.getBarrier());
       // The first questions of a session tell nothing, since the standby does not know this node's clock yet.
       if (told.empty()) return;
       report its{std::move(told)};
@@ -113,6 +115,7 @@ void standby_watch::on_frame(node_number from, const frame& what) {
     } else if (root.isAnswerTo()) {
       const auto now = with_.network.now();
       clocks_ahead_[from] = told_time(root.getSentAt()) - now;
+      if (barrier_ != 0 && root.getBarrier() == barrier_) barrier_passed_at_.try_emplace(from, now);
       for (const auto& [group, index] : told)
         point_.on_mark(group, index, std::min(now, told_time(root.getAnswerTo())));
       const std::lock_guard guard{mutex_};
@@ -122,7 +125,10 @@ void standby_watch::on_frame(node_number from, const frame& what) {
   if (!read) with_.network.drop(from, read.error().text);
 }
 
-void standby_watch::answer(node_number to, std::int64_t asked_at) {
+void standby_watch::answer(node_number to, std::int64_t asked_at, std::uint64_t barrier) {
+  const bool has_passed =
+      barrier != 0 && broker_ != nullptr && !is_standby() &&
+      barriers_.try_emplace(to, std::make_shared<ack_barrier>()).first->second->poll(*broker_, barrier);
   positions committed;
   const auto all = with_.group.members();
   if (all->leader == all->self && with_.schema.known_index() != 0 && hears_majority())
@@ -135,6 +141,7 @@ void standby_watch::answer(node_number to, std::int64_t asked_at) {
                        root.setSentAt(with_.network.now().count());
                        put_positions(root, committed);
                        root.setAnswerTo(asked_at);
+                       if (has_passed) root.setBarrier(barrier);
                      }));
 }
 
@@ -142,6 +149,7 @@ void standby_watch::ask(node_number whom, const report& own) {
   const auto ahead = clocks_ahead_.find(whom);
   with_.network.send(whom, topic::standby, make_frame<wire::StandbyFrame>([&](auto root) {
                        root.setSentAt(with_.network.now().count());
+                       root.setBarrier(barrier_);
                        auto question = root.initQuestion();
                        if (ahead == clocks_ahead_.end()) return;
                        put_positions(root, *own.held);
@@ -280,15 +288,31 @@ bool standby_watch::hears_majority() const {
 }
 
 void standby_watch::judge_promotion(bool is_forced, verdict_taker done) {
-  with_.network.post(
-      [this, is_forced, told = std::move(done)] { judge(is_forced, with_.network.now(), told); });
+  with_.network.post([this, is_forced, told = std::move(done)] {
+    barrier_ = is_forced ? draw_id() | 1U : 0;
+    barrier_passed_at_.clear();
+    judge(is_forced, with_.network.now(), [this, told](const result<promotion_verdict>& verdict) {
+      barrier_ = 0;
+      told(verdict);
+    });
+  });
+}
+
+bool standby_watch::is_after_barrier(time point, time ordered_at) const {
+  const auto all = with_.group.members();
+  return point > ordered_at && std::ranges::all_of(all->members, [&](const member& one) {
+           if (one.is_standby || !with_.network.is_up(one.number)) return true;
+           if (one.protocol < ack_barrier_protocol) return point > ordered_at + last_acks_time;
+           const auto passed = barrier_passed_at_.find(one.number);
+           return passed != barrier_passed_at_.end() && point > passed->second;
+         });
 }
 
 void standby_watch::judge(bool is_forced, time ordered_at, const verdict_taker& done) {
   const bool follows = is_standby(), is_planned = follows && is_forced;
   const auto point = follows ? measure().point : std::nullopt;
   promotion_verdict verdict{lag_of(with_.group.members()->self),
-                            point && *point > ordered_at + last_acks_time};
+                            is_planned && point && hears_majority() && is_after_barrier(*point, ordered_at)};
   if (hears_majority() && !(is_planned && verdict.has_caught_up)) {
     if (with_.network.now() - ordered_at < (is_planned ? catch_up_wait_max : silence_wait_max))
       return with_.network.after(judge_interval,

@@ -24,6 +24,8 @@
 
 namespace posthorn::cluster {
 
+class ack_barrier;
+
 struct standby_lag {
   std::optional<std::uint64_t> entries{};  // nullopt if the standby has not reported since this node started
   // The standby has everything that was committed this long ago. nullopt if it has not reported, or has no
@@ -96,13 +98,14 @@ private:
   void keep_promoted() const;
   [[nodiscard]] std::vector<member> promoted_standbys() const;
   void on_tick();
-  void answer(node_number to, std::int64_t asked_at);
+  void answer(node_number to, std::int64_t asked_at, std::uint64_t barrier);
   void ask(node_number whom, const report& own);
   report measure();
   [[nodiscard]] bool lacks_causes(const std::optional<log_stamp>& stamp, std::uint64_t metadata_index);
   const std::set<group_id>& unused_groups();
   void keep(time point);
   void judge(bool is_forced, time ordered_at, const verdict_taker& done);
+  [[nodiscard]] bool is_after_barrier(time point, time ordered_at) const;
   [[nodiscard]] bool hears_majority() const;
 
   parts with_;
@@ -116,6 +119,10 @@ private:
   // For each member, a lower bound on how far its clock is ahead of this node's.
   std::map<node_number, time> clocks_ahead_;
   time kept_ = time::min();
+
+  std::map<node_number, std::shared_ptr<ack_barrier>> barriers_;  // on the main site, one for each standby
+  std::uint64_t barrier_ = 0;  // on a standby; 0 unless a planned switchover waits
+  std::map<node_number, time> barrier_passed_at_;
 
   mutable std::mutex mutex_;  // is held to change the three below, and by other threads to read them
   std::map<node_number, report> reports_;
