@@ -88,7 +88,7 @@ void actor_registry::find_problems(std::vector<problem>& out) const {
     for (auto& one : threads->overdue()) out.push_back(std::move(one));
   }
   for (auto& one : find_poison_problems(node_, *crashes_)) out.push_back(std::move(one));
-  workflows::find_failed_compensations(node_, out);
+  workflows::find_run_problems(node_, out);
   workers_->find_problems(out);
   for (const auto& feature : control::builtin_features()) {
     if (feature.find_problems != nullptr && has_kind(feature.kind)) feature.find_problems(node_, out);

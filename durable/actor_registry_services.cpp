@@ -55,6 +55,7 @@ void actor_registry::follow_services() {
   const auto access = node_.access->snapshot();
   const auto before = std::exchange(followed_, access);
   follow_builtins(before.get(), *access);
+  if (before && before->losses().count != access->losses().count) reminders_->post(leads_changed{});
   if (before && access->has_same_services(*before)) return;
   if (before) log_service_changes(node_, *before, *access);
   set_service_types(this, posthorn::workers::stored_schemas(*access));

@@ -65,6 +65,8 @@ struct Run {  # The state of a run's actor.
   # durable/workflows/run_senders.hpp describes senders. An earlier version neither writes nor keeps them.
   starter @39 :Text;        # The sender of its start, unless that is its parent.
   joiners @40 :List(Text);  # The first other senders that have waited for its result.
+
+  lostSteps @41 :List(UInt32);  # Open steps whose request or reply may be lost, and which are not safe to repeat.
 }
 
 struct Attribute {
@@ -148,6 +150,7 @@ struct WorkerCall {  # An entry of the map "calls".
   timeoutAt @10 :Int64;     # These two end the open attempt, by the node's clock for durations. 0: never.
   heartbeatDue @11 :Int64;
   permit @12 :UInt8;  # 0: none; 1: the call waits for one; 2: its attempt has one.
+  mayBeLost @13 :Bool;  # Its attempt was recalled after a loss of data, and the queue has not confirmed that yet.
 }
 
 struct LimitedCall {  # An entry of the map "limited": a call that has left its mailbox to wait for a permit.

@@ -42,8 +42,12 @@ std::exception_ptr describe_current_exception() {
 }  // namespace
 
 std::string name_of_call(const envelope& message) {
-  return std::to_string(lasting_hash(correlation_id_of(message.properties()).value_or(""))) + '.' +
-         std::to_string(lasting_hash(reply_to_of(message.properties()).value_or("")));
+  return name_of_call(reply_to_of(message.properties()).value_or(""),
+                      correlation_id_of(message.properties()).value_or(""));
+}
+
+std::string name_of_call(std::string_view caller, std::string_view correlation) {
+  return std::to_string(lasting_hash(correlation)) + '.' + std::to_string(lasting_hash(caller));
 }
 
 std::int64_t end_of_wait(std::int64_t cancelled_at, std::chrono::milliseconds time_limit) {

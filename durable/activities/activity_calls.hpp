@@ -56,6 +56,7 @@ class crash_log;
 
 // Returns a short name for a call or its cancellation, made from the sender and the correlation id.
 [[nodiscard]] std::string name_of_call(const envelope& message);
+[[nodiscard]] std::string name_of_call(std::string_view caller, std::string_view correlation);
 // Returns when a run stops waiting for a call that it has cancelled.
 [[nodiscard]] std::int64_t end_of_wait(std::int64_t cancelled_at, std::chrono::milliseconds time_limit);
 // Returns the same in the turn of a cancellation. Tells the run, if its program knows another time limit or none.

@@ -67,6 +67,12 @@ std::optional<limited_call> stored_calls::find_named(const std::string& name) co
   return limited_call_in(found.front().key.substr(limited_call_key().size()), found.front().value);
 }
 
+std::optional<limited_call> stored_calls::first_after(std::string_view ticket) const {
+  const auto found = entries_.page(limited_call_key(), limited_call_key(ticket) + '\0', 1);
+  if (found.empty()) return std::nullopt;
+  return limited_call_in(found.front().key.substr(limited_call_key().size()), found.front().value);
+}
+
 std::string stored_calls::progress_of(const std::string& idempotency_key) const {
   const auto found = has_progress() ? entries_.get(call_progress_key(idempotency_key)) : std::nullopt;
   return found ? std::string{reinterpret_cast<const char*>(found->data()), found->size()} : std::string{};

@@ -32,6 +32,7 @@ public:
   [[nodiscard]] std::optional<limited_call> find(std::string_view ticket) const;
   // Returns the first call that has this `name_of_call`.
   [[nodiscard]] std::optional<limited_call> find_named(const std::string& name) const;
+  [[nodiscard]] std::optional<limited_call> first_after(std::string_view ticket) const;
 
   [[nodiscard]] std::string progress_of(const std::string& idempotency_key) const;
   void set_progress(const std::string& idempotency_key, std::string_view progress);

@@ -8,8 +8,10 @@
 #include "durable/activities/activity_calls.hpp"
 #include "durable/encoding/flat_records.hpp"
 #include "durable/encoding/known_types.hpp"
+#include "durable/limits/limit_messages.hpp"
 #include "durable/turns/json_bodies.hpp"
 #include "durable/turns/message_handler.hpp"
+#include "durable/turns/wait_checks.hpp"
 #include "durable/workflow.capnp.h"
 #include "mailbox/message/outbox_ids.hpp"
 #include "mailbox/message/properties.hpp"
@@ -46,6 +48,7 @@ struct worker_call {
   std::string progress{};
   std::int64_t timeout_at = 0, heartbeat_due = 0;
   worker_permit permit = worker_permit::none;
+  bool may_be_lost = false;
 };
 
 class worker_turn {
@@ -86,10 +89,7 @@ public:
   }
 
   void on_reply() {
-    const auto rest =
-        requests::rest_of(turn_.correlation_id().value_or(""), turn_.self(), requests::step_prefix);
-    key_ = rest.substr(0, std::min(rest.find('.'), key_size_max));
-    const bool is_open = !key_.empty() && load();
+    const bool is_open = load_own(turn_.correlation_id().value_or(""));
     const auto& reply = turn_.message();
     const auto type = is_dropped_request(reply)
                           ? dropped_type
@@ -97,9 +97,11 @@ public:
     const bool is_current = turn_.correlation_id() == correlation();
     if (type == requests::heartbeat_type)
       return on_heartbeat(is_open && is_current && !call_.waits_for_retry && !call_.is_cancelled);
-    if (!is_open) return;
     if (const auto offer = permits::offer_in(reply)) return on_offer(*offer);
+    if (!is_open) return;
     if (call_.is_cancelled) return on_reply_to_cancelled(type, is_current);
+    if (type == recalled_requests::removed_type || type == recalled_requests::absent_type)
+      return on_recalled(type);
     if (type == requests::due_type) return is_current ? on_due() : void();
     if (type == error_reply_type) {
       note_failure(error_in(reply));
@@ -116,8 +118,47 @@ public:
     if (is_current && !call_.waits_for_retry) retry(why);
   }
 
+  // --- after a loss of data ---
+
+  // A queue answers no probe. The attempt is therefore recalled, and published again once no worker has it.
+  void check(const std::string& key, bool is_torn) {
+    key_ = key;
+    if (!load() || call_.is_cancelled) return;
+    if (call_.permit == worker_permit::awaited && is_torn)
+      wait_checks::probe(turn_, {permits::actor_of_limit(options_.limit_or(policy_.queue)), ticket()});
+    if (call_.waits_for_retry || call_.timeout_at != 0 || call_.heartbeat_due != 0) return;
+    call_.may_be_lost = true;
+    recall();
+    store();
+  }
+
+  // A limit asks for its permit, and a run for its call.
+  bool has(const open_wait& wait) {
+    if (load_own(wait.correlation)) return call_.permit != worker_permit::none;
+    key_ = key_of_step({wait.peer, wait.correlation});
+    return load();
+  }
+
+  void on_wait_lost(const open_wait& wait) {
+    if (!load_own(wait.correlation) || call_.permit != worker_permit::awaited) return;
+    permits::wait(turn_, options_.limit_or(policy_.queue), options_.limit_key, ticket(),
+                  permits::tenure::lasting);
+  }
+
 private:
   static constexpr std::size_t key_size_max = 32;
+
+  void on_recalled(std::string_view type) {
+    const bool is_gone = std::exchange(call_.may_be_lost, false) || type == recalled_requests::removed_type;
+    is_gone && !call_.waits_for_retry ? publish() : store();
+  }
+
+  // Loads the call that one of this actor's correlation ids belongs to.
+  bool load_own(std::string_view id) {
+    const auto rest = requests::rest_of(id, turn_.self(), requests::step_prefix);
+    key_ = rest.substr(0, std::min(rest.find('.'), key_size_max));
+    return !key_.empty() && load();
+  }
 
   static bool is_step_of(const reply_address& sender) {
     return requests::is_step(sender.to, sender.correlation);
@@ -176,6 +217,9 @@ private:
   }
 
   void on_offer(const permits::offer& offer) {
+    // After a loss of data, the limit may have a call that this actor does not know.
+    if (call_.permit == worker_permit::none && offer.number != 0 && permits::is_limited(node(), offer.limit))
+      permits::leave(turn_, offer.limit, ticket());
     if (call_.permit != worker_permit::awaited) return;
     call_.permit = offer.number == 0 ? worker_permit::none : worker_permit::held;
     offer.number == 0 ? begin_attempt() : publish();
@@ -350,7 +394,8 @@ private:
              text_string(in.getProgress()),
              in.getTimeoutAt(),
              in.getHeartbeatDue(),
-             static_cast<worker_permit>(in.getPermit())};
+             static_cast<worker_permit>(in.getPermit()),
+             in.getMayBeLost()};
     if (!call_.properties.empty()) options_ = call_options::of(call_.properties);
     return true;
   }
@@ -369,6 +414,7 @@ private:
       if (!call_.progress.empty()) out.setProgress(call_.progress);
       out.setTimeoutAt(call_.timeout_at);
       out.setHeartbeatDue(call_.heartbeat_due);
+      out.setMayBeLost(call_.may_be_lost);
       out.setPermit(static_cast<std::uint8_t>(call_.permit));
     });
     turn_.map_put(calls_map, key_, {type_text(capnp::typeId<stored_workflow::WorkerCall>()), flat});
@@ -387,6 +433,26 @@ private:
   call_options options_;
 };
 
+class worker_waits final : public wait_checker {
+public:
+  explicit worker_waits(std::shared_ptr<const worker_policy> policy) : policy_{std::move(policy)} {}
+
+  std::string start(raw_turn& turn, bool is_torn, const std::string& after) const override {
+    const auto page = turn.map_page(calls_map, after, page_size);
+    for (const auto& one : page) worker_turn{turn, *policy_}.check(one.key, is_torn);
+    return page.empty() ? "" : page.back().key;
+  }
+  [[nodiscard]] request_state find(raw_turn& turn, const open_wait& wait) const override {
+    return worker_turn{turn, *policy_}.has(wait) ? request_state::present : request_state::absent;
+  }
+  void on_answer(raw_turn& turn, const open_wait& wait, request_state state) const override {
+    if (state != request_state::present) worker_turn{turn, *policy_}.on_wait_lost(wait);
+  }
+
+private:
+  std::shared_ptr<const worker_policy> policy_;
+};
+
 }  // namespace
 
 actor_kind::handler serve_by_workers(actor_kind& kind, capnp::StructSchema request,
@@ -402,6 +468,7 @@ actor_kind::handler serve_by_workers(actor_kind& kind, capnp::StructSchema reque
   kind.handlers[std::string{requests::cancel_type}] = [policy](raw_turn& turn, bytes, body_format) {
     worker_turn{turn, *policy}.on_cancel();
   };
+  kind.waits = std::make_shared<worker_waits>(policy);
   kind.activity.worker_retries = kind.rules.delivery_limit.value_or(0);
   kind.activity.worker_back_off = kind.supervision.back_off;
   // The policy is for the workers. These turns fail only if the node has a problem.

@@ -182,6 +182,7 @@ private:
   answer forget_by_order(const delivery& message, outgoing& sent, const occasion& when);
   answer end_if_unborn(outgoing& sent, const occasion& when);
   answer refresh(outgoing& sent, const occasion& when);
+  answer check_waits(const order_text& order, const delivery& message, outgoing& sent, const occasion& when);
   void plan_removal(outgoing& sent, std::int64_t now, std::int64_t retention = 0);
   [[nodiscard]] timer_write no_deadline(std::string_view question) const;
   [[nodiscard]] std::chrono::milliseconds forget_after() const;

@@ -151,7 +151,10 @@ message_handler::answer actor_handler::with_own_turn(request& asked,
   } catch (const std::exception& e) {
     return of(verdict::failed, e.what());
   }
-  return commit(asked, turn, /*has_changed_directly=*/false);
+  auto out = commit(asked, turn, /*has_changed_directly=*/false);
+  if (out.what != verdict::done) return out;
+  for (const auto event : turn.run_events()) figures_.on_run(event);
+  return out;
 }
 
 }  // namespace posthorn

@@ -1,6 +1,7 @@
 // The part of a durable actor that forgets it, and follows the orders of its node.
 #include "broker/node_context.hpp"
 #include "broker/queues/vhost.hpp"
+#include "durable/activities/call_waits.hpp"
 #include "durable/handler/actor_handler.hpp"
 #include "durable/state/history.hpp"
 #include "durable/turns/derived_data.hpp"
@@ -74,6 +75,8 @@ message_handler::answer actor_handler::end_if_unborn(outgoing& sent, const occas
 message_handler::answer actor_handler::take_order(const order_text& order, const delivery& message,
                                                   outgoing& sent, const occasion& when) {
   using verb = order_text::verb;
+  if (order.what >= verb::check_queue_waits && order.what <= verb::continue_check)
+    return check_waits(order, message, sent, when);
   if (order.what == verb::expire_keys) {
     replies_.erase_expired(sent.writes, when.now);
     return end_if_unborn(sent, when);
@@ -99,6 +102,28 @@ message_handler::answer actor_handler::take_order(const order_text& order, const
   end_.repeat(sent.writes, when.now + (left > 0 ? left : forget_after().count()),
               {verb::expire, forget_after()});
   return {};
+}
+
+message_handler::answer actor_handler::check_waits(const order_text& order, const delivery& message,
+                                                   outgoing& sent, const occasion& when) {
+  using verb = order_text::verb;
+  const auto* const checker = calls_ ? &call_wait_checker() : kind_->waits.get();
+  request asked{message, sent, when};
+  // The sweep's command bypasses the mailbox, so it must not change a state that a worker is using.
+  if (order.what != verb::continue_check) {
+    if (checker == nullptr || !exists() || !checker->may_wait(state_.state)) return without_effect();
+    return only_send(asked, [&order](raw_turn& turn) {
+      wait_checks::start_later(turn, order.what == verb::check_all_waits);
+    });
+  }
+  const auto next = wait_checks::message::in(*message.message);
+  if (next && next->what == wait_checks::message::step::probe)
+    return only_send(asked, [&](raw_turn& turn) { wait_checks::answer_probe(turn, checker, *next); });
+  if (!next || checker == nullptr || !exists()) return end_if_unborn(sent, when);
+  return with_own_turn(asked, [&](raw_turn& turn) {
+    wait_checks::take(turn, *checker, *next);
+    derive(turn);
+  });
 }
 
 message_handler::answer actor_handler::forget_by_order(const delivery& message, outgoing& sent,

@@ -58,7 +58,10 @@ bool actor_handler::update_kind() {
 message_handler::answer actor_handler::take_remote(const delivery& message, outgoing& sent,
                                                    const occasion& when) {
   const auto order = order_text::in(*message.message);
-  if (order && order->what == order_text::verb::refresh) return take_order(*order, message, sent, when);
+  using verb = order_text::verb;
+  if (order && (order->what == verb::refresh || order->what == verb::check_queue_waits ||
+                order->what == verb::check_all_waits))
+    return take_order(*order, message, sent, when);
   if (!order && is_kind_removed_) return {.what = verdict::pending, .why = {}, .changed = false};
   was_asked_ = was_asked_ || !order;
   request asked{message, sent, when};

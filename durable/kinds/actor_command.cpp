@@ -15,19 +15,21 @@ namespace {
 
 // No client can declare an exchange with this name, so none can send an order.
 constexpr std::string_view order_exchange = "amq.posthorn.actors";
-constexpr std::array<std::string_view, 5> order_types{
-    "posthorn.forget", "posthorn.refresh", "posthorn.expire", "posthorn.remove", "posthorn.expire_keys"};
+constexpr std::array<std::string_view, 8> order_types{
+    "posthorn.forget",          "posthorn.refresh",       "posthorn.expire",
+    "posthorn.remove",          "posthorn.expire_keys",   "posthorn.check_queue_waits",
+    "posthorn.check_all_waits", "posthorn.continue_check"};
 
 }  // namespace
 
-envelope_ptr order_text::as_message(std::string_view actor) const {
+envelope_ptr order_text::as_message(std::string_view actor, std::string_view details) const {
   basic_properties properties;
   properties.content_type = "application/json";
   properties.delivery_mode = std::uint8_t{2};
   properties.type = std::string{order_types.at(static_cast<std::size_t>(what))};
   std::string encoded;
   encode_properties(properties, encoded);
-  const auto body = std::to_string(idle_time.count());
+  const auto body = std::to_string(idle_time.count()).append(details);
   return make_envelope(order_exchange, actor, std::as_bytes(std::span{encoded}), true,
                        std::as_bytes(std::span{body}));
 }

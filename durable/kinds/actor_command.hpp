@@ -26,11 +26,16 @@ struct order_text {
     expire = 2,       // the actor has had no turn for `idle_time`
     remove = 3,       // the records of a forgotten actor are no longer needed
     expire_keys = 4,  // some recorded replies have expired
+    // durable/turns/wait_checks.hpp explains these.
+    check_queue_waits = 5,
+    check_all_waits = 6,
+    continue_check = 7,
   };
   verb what = verb::refresh;
   std::chrono::milliseconds idle_time{0};
 
-  [[nodiscard]] envelope_ptr as_message(std::string_view actor) const;
+  // `details` follow the time in the body.
+  [[nodiscard]] envelope_ptr as_message(std::string_view actor, std::string_view details = {}) const;
   // Returns nullopt for an ordinary message.
   [[nodiscard]] static std::optional<order_text> in(const envelope& message);
 };

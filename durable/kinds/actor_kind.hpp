@@ -36,6 +36,7 @@ namespace posthorn {
 class raw_turn;
 class remote_calls;
 class remote_turns;
+class wait_checker;
 struct remote_context;
 struct running_call;
 struct served_kind;
@@ -175,6 +176,7 @@ struct actor_kind {
   // The keys of `handlers` that a run keeps for its code. It answers the second.
   std::set<std::string, std::less<>> signals{}, updates{};
   std::shared_ptr<const workflows::workflow_definition> workflow{};  // null unless `is_workflow`
+  std::shared_ptr<const wait_checker> waits{};  // null if the node keeps no waits for its actors
 
   [[nodiscard]] bool is_activity() const noexcept { return activity.run || worker_queue; }
   // Returns true for a kind of the TypeScript or Python SDK, whose handlers cannot read Cap'n Proto.

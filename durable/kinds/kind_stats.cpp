@@ -59,8 +59,9 @@ void kind_stats::add_run_counters(caf::actor_system& system, const std::string& 
   auto* incidents = registry.counter_family(
       "posthorn", "workflow-incidents", {"kind", "incident"},
       "Starts, steps, signals and compensations that did not go as planned.", "1", true);
-  for (const std::string what : {"compensation_failed", "compensation_skipped", "unknown_outcome",
-                                 "unread_signal", "other_input", "cleanup_failed", "reset"})
+  for (const std::string what :
+       {"compensation_failed", "compensation_skipped", "unknown_outcome", "unread_signal", "other_input",
+        "cleanup_failed", "reset", "asked_again", "reply_lost"})
     *counter++ = incidents->get_or_add({{"kind", kind}, {"incident", what}});
   auto* updates = registry.counter_family("posthorn", "workflow-updates", {"kind", "outcome"},
                                           "Updates that runs have received.", "1", true);

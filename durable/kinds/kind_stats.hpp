@@ -35,6 +35,8 @@ enum class run_event : std::uint8_t {
   other_input,
   cleanup_failed,
   reset,
+  asked_again,
+  reply_lost,
   // These are the outcomes of updates.
   update_answered,
   update_refused,
@@ -94,7 +96,7 @@ private:
   caf::telemetry::int_counter* dropped_replies_;
   caf::telemetry::int_counter* repeated_requests_;
   caf::telemetry::int_counter* erased_replies_;
-  std::array<caf::telemetry::int_counter*, 15> runs_{};    // by run_event
+  std::array<caf::telemetry::int_counter*, 17> runs_{};    // by run_event
   std::array<caf::telemetry::int_counter*, 2> queries_{};  // answered, and failed
   std::array<caf::telemetry::int_counter*, 4> deaths_{};   // by death_reason
 };

@@ -28,8 +28,21 @@ std::string sweep_item(const actor_kind& kind, const std::string& index) {
   return index + '@' + std::to_string(kind.schema_version);
 }
 
+constexpr std::string_view loss_item = "loss ", torn_loss_item = "torn loss ";
+
+bool checks_waits(const actor_kind& kind) { return kind.waits || kind.is_activity(); }
+
+std::string item_of_loss(std::string_view prefix, std::int64_t number) {
+  return std::string{prefix} + std::to_string(number);
+}
+
 std::set<std::string> wanted_items(const node_context& node, const actor_kind& kind) {
   std::set<std::string> out;
+  if (checks_waits(kind) && node.members_support_0_5()) {
+    const auto losses = node.access->snapshot()->losses();
+    if (losses.count != 0) out.insert(item_of_loss(loss_item, losses.count));
+    if (losses.last_torn != 0) out.insert(item_of_loss(torn_loss_item, losses.last_torn));
+  }
   for (const auto& [name, indexer] : kind.indexes) out.insert(sweep_item(kind, name));
   if (kind.is_workflow && node.members_support_controls()) out.emplace(run_index_name);
   if (kind.forget_after.count() != 0) out.insert("forget_after");
@@ -61,8 +74,27 @@ struct kind_sweeps::sweep {
   [[nodiscard]] bool lacks_run_index() const {
     return kind->is_workflow && !wanted.contains(std::string{run_index_name});
   }
-  void repeat() {
-    wanted.emplace(run_index_name);
+  [[nodiscard]] bool lacks_loss(std::int64_t number) const {
+    return number != 0 && checks_waits(*kind) && !wanted.contains(item_of_loss(loss_item, number));
+  }
+  // Returns the commands that each actor needs.
+  [[nodiscard]] std::set<order_text::verb> commands() const {
+    using verb = order_text::verb;
+    std::set<verb> out;
+    for (const auto& item : wanted) {
+      if (complete.contains(item)) continue;
+      const bool is_index = item.find('@') != std::string::npos;
+      out.insert(!is_index && item.starts_with(torn_loss_item) ? verb::check_all_waits
+                 : !is_index && item.starts_with(loss_item)    ? verb::check_queue_waits
+                                                               : verb::refresh);
+    }
+    if (out.contains(verb::check_all_waits)) out.erase(verb::check_queue_waits);
+    // An index was removed.
+    if (out.empty()) out.insert(verb::refresh);
+    return out;
+  }
+  void repeat(std::set<std::string> items) {
+    wanted = std::move(items);
     after.clear();
     open_count = 0;
     is_done = false;
@@ -127,12 +159,15 @@ void kind_sweeps::write(const sweep& one, const std::string& text, std::function
 bool kind_sweeps::go_on() {
   std::vector<std::shared_ptr<sweep>> due;
   bool some_wait = false;
+  const auto loss = node_.access->snapshot()->losses().count;
   {
     const std::lock_guard guard{mutex_};
     for (const auto& [key, one] : sweeps_) {
       const std::lock_guard own{one->mutex};
-      if (one->is_done && one->lacks_run_index() && node_.members_support_controls()) one->repeat();
-      some_wait = some_wait || one->lacks_run_index();
+      const bool is_outdated = (one->lacks_run_index() && node_.members_support_controls()) ||
+                               (one->lacks_loss(loss) && node_.members_support_0_5());
+      if (one->is_done && is_outdated) one->repeat(wanted_items(node_, *one->kind));
+      some_wait = some_wait || one->lacks_run_index() || one->lacks_loss(loss);
       if (one->is_done || one->is_paused || one->open_count != 0) continue;
       const bool waits = node_.now() < one->retry_at || !supports_orders(node_);
       if (!waits) due.push_back(one);
@@ -150,7 +185,8 @@ void kind_sweeps::step(const std::shared_ptr<sweep>& one) {
                                                 .count_max = swept_at_once_max,
                                                 .accepts = node_.actors->is_in({one->group})});
   if (!paths) node_.on_store_failure("cannot read the actors from the store: " + paths.error().text);
-  one->open_count = std::max<std::size_t>(paths->size(), 1);
+  const auto commands = one->commands();
+  one->open_count = std::max<std::size_t>(paths->size() * commands.size(), 1);
   one->retry_at = 0;
   if (!paths->empty()) one->next_after = paths->back();
   held.unlock();
@@ -183,8 +219,10 @@ void kind_sweeps::step(const std::shared_ptr<sweep>& one) {
     guard.unlock();
     node.on_reminders();
   };
-  for (const auto& path : *paths)
-    node_.actors->order(actor_registry::name_of(path), order_text::verb::refresh, on_refreshed);
+  for (const auto& path : *paths) {
+    for (const auto command : commands)
+      node_.actors->order(actor_registry::name_of(path), command, on_refreshed);
+  }
 }
 
 result<void> kind_sweeps::check_complete(const actor_kind& kind, group_id group,

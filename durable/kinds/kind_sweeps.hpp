@@ -1,4 +1,5 @@
 // Applies a kind's new indexes and its `forget_after` to the actors that existed before, in the background.
+// After a loss of data, it also makes them check their waits (durable/turns/wait_checks.hpp).
 //
 // Each journal has one record per kind, which lists what holds for all of its actors. A program that lacks an
 // index removes it from the record before its first turn, because that turn would not update the index.

@@ -9,6 +9,7 @@
 #include "durable/limits/limit_messages.hpp"
 #include "durable/limits/limit_queue.hpp"
 #include "durable/limits/permits.hpp"
+#include "durable/turns/wait_checks.hpp"
 
 namespace posthorn::permits {
 namespace {
@@ -20,6 +21,12 @@ public:
   // A correlation id may have any bytes, which JSON cannot store.
   static std::string address_of(const reply_address& caller, const std::string& limit) {
     return percent_encode(caller.to) + ' ' + percent_encode(caller.correlation) + ' ' + limit;
+  }
+
+  static open_wait call_at(const std::string& address) {
+    const auto space = address.find(' '), last_space = address.rfind(' ');
+    return {percent_decode(address.substr(0, space)).value(),
+            percent_decode(address.substr(space + 1, last_space - space - 1)).value()};
   }
 
   [[nodiscard]] boost::json::value get(std::string_view table, const std::string& key) const override {
@@ -41,15 +48,14 @@ public:
 
   // One call whose kind is missing must not fail the turn, because that would stop all others.
   bool send_offer(const waiting_call& call, std::int64_t number) override {
-    const auto space = call.address.find(' '), last_space = call.address.rfind(' ');
-    const auto actor = percent_decode(call.address.substr(0, space)).value();
+    const auto [actor, correlation, since] = call_at(call.address);
     const auto port = turn_.context().node.actors->find(actor);
     if (!port) return false;
     const auto message = control::envelope_of(
         {actor,
          std::string{offer_type},
-         {{"limit", call.address.substr(last_space + 1)}, {"number", number}}},
-        {}, percent_decode(call.address.substr(space + 1, last_space - space - 1)).value());
+         {{"limit", call.address.substr(call.address.rfind(' ') + 1)}, {"number", number}}},
+        {}, correlation);
     try {
       turn_.send_to({&port, 1}, message);
       return true;
@@ -126,15 +132,36 @@ public:
     control::reply_with_json(turn_, reply);
   }
 
+  [[nodiscard]] bool is_waiting(const open_wait& call) const { return queue_.is_waiting(id_of(call)); }
+
+  // A lasting permit does not expire, so a lost `leave` would block its place for ever.
+  std::string probe_holders(const std::string& after) {
+    const auto rows = queue_.permit_rows(after, wait_checker::page_size);
+    for (const auto& row : rows) {
+      if (const auto address = text_at(row.second, "address"); !address.empty())
+        wait_checks::probe(turn_, limit_maps::call_at(address));
+    }
+    return rows.size() < wait_checker::page_size ? "" : rows.back().first;
+  }
+
+  void on_holder_lost(const open_wait& call) {
+    queue_.leave(id_of(call));
+    finish();
+  }
+
 private:
   static boost::json::object counts_of(const usage& use) {
     return {{"running", use.running}, {"waiting", use.waiting + use.offered}};
   }
 
-  [[nodiscard]] std::string call_id() const {
+  static std::string id_of(const open_wait& call) {
     constexpr std::size_t id_size = 32;
+    return requests::scoped_digest(call.peer, call.correlation).substr(0, id_size);
+  }
+
+  [[nodiscard]] std::string call_id() const {
     const auto caller = turn_.caller();
-    return requests::scoped_digest(caller.to, caller.correlation).substr(0, id_size);
+    return id_of({caller.to, caller.correlation});
   }
 
   void finish() {
@@ -161,9 +188,23 @@ private:
   limit_queue queue_{state_, maps_, now_};
 };
 
+class limit_waits final : public wait_checker {
+public:
+  std::string start(raw_turn& turn, bool is_torn, const std::string& after) const override {
+    return is_torn ? limit_turn{turn}.probe_holders(after) : "";
+  }
+  [[nodiscard]] request_state find(raw_turn& turn, const open_wait& wait) const override {
+    return limit_turn{turn}.is_waiting(wait) ? request_state::present : request_state::absent;
+  }
+  void on_answer(raw_turn& turn, const open_wait& wait, request_state state) const override {
+    if (state != request_state::present) limit_turn{turn}.on_holder_lost(wait);
+  }
+};
+
 }  // namespace
 
 void add_limit_handlers(actor_kind& kind) {
+  kind.waits = std::make_shared<limit_waits>();
   const auto add = [&kind](std::string_view type, void (limit_turn::*take)(const boost::json::value&)) {
     kind.handlers[std::string{type}] = [take](raw_turn& turn, std::span<const std::byte> body, body_format) {
       (limit_turn{turn}.*take)(control::object_in(body));

@@ -151,7 +151,16 @@ void limit_queue::leave(const std::string& call_id) {
   store_key(key);
 }
 
+bool limit_queue::is_waiting(const std::string& call_id) const {
+  const auto known = host_.get(calls_table, call_id);
+  return !known.is_null() && integer_at(known, "permit") == 0;
+}
+
 // --- permits ---
+
+std::vector<limit_host::row> limit_queue::permit_rows(const std::string& after, std::size_t count_max) const {
+  return host_.page(permits_table, after, count_max);
+}
 
 bool limit_queue::hold(std::int64_t number, std::int64_t holder, std::int64_t lease_min) {
   expects(holder != 0, "a lease has a holder");
@@ -313,7 +322,9 @@ void limit_queue::offer_first_call(key_record& key) {
   }
   if (!state_.rule) return;
   host_.put(calls_table, call.id, {{"position", key.last_served}, {"permit", number}});
-  put_permit(number, {{"key", call.key}, {"call", call.id}}, call.is_lasting ? 0 : now_ + offer_lifetime);
+  boost::json::object permit{{"key", call.key}, {"call", call.id}};
+  if (call.is_lasting) permit["address"] = call.address;
+  put_permit(number, std::move(permit), call.is_lasting ? 0 : now_ + offer_lifetime);
   if (call.is_lasting) return count_start(key);
   ++key.use.offered;
   ++state_.total.offered;

@@ -60,6 +60,11 @@ public:
 
   [[nodiscard]] std::vector<std::pair<std::string, usage>> keys(const std::optional<std::string>& after,
                                                                 std::size_t count_max) const;
+  // Returns false if the call is unknown, or has got its offer.
+  [[nodiscard]] bool is_waiting(const std::string& call_id) const;
+  // The row of a lasting permit has the `address` of its call.
+  [[nodiscard]] std::vector<limit_host::row> permit_rows(const std::string& after,
+                                                         std::size_t count_max) const;
 
 private:
   struct key_record;

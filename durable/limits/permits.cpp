@@ -7,6 +7,7 @@
 #include "durable/control/builtin_feature.hpp"
 #include "durable/limits/limit_messages.hpp"
 #include "durable/limits/permit_keeper.hpp"
+#include "durable/turns/wait_checks.hpp"
 #include "mailbox/message/properties.hpp"
 
 namespace posthorn::permits {
@@ -22,6 +23,7 @@ bool is_limited(const node_context& node, std::string_view limit) {
 
 void wait(raw_turn& turn, std::string_view limit, std::string_view key, std::string_view correlation,
           tenure how) {
+  wait_checks::cancel(turn, {actor_of_limit(limit), std::string{correlation}});
   control::post_to_builtin(
       turn,
       {actor_of_limit(limit),

@@ -6,6 +6,7 @@
 #include "base/stack_trace.hpp"
 #include "broker/node_context.hpp"
 #include "durable/schedules/schedule_state.hpp"
+#include "durable/schedules/schedule_waits.hpp"
 #include "durable/turns/key_epochs.hpp"
 #include "mailbox/message/properties.hpp"
 
@@ -205,6 +206,7 @@ void add_schedule_handlers(actor_kind& kind) {
   add(requests::step_reply_type, &schedule_turn::on_reply);
   add(run_now_type, &schedule_turn::on_run_now);
   add(status_type, &schedule_turn::on_status);
+  kind.waits = make_schedule_waits();
   kind.queries.emplace(status_type);
   kind.indexes[std::string{failing_index}] = [](std::span<const std::byte> state) {
     return schedule_state::of(control::object_in(state)).problem().empty()

@@ -24,10 +24,15 @@ bool has_run_ended(std::span<const std::byte> record) {
                                 stored_workflow::Run::State::COMPLETED;
 }
 
+bool has_lost_steps(std::span<const std::byte> record) {
+  return !record.empty() && workflows::record_reader(record).getRoot<stored_workflow::Run>().hasLostSteps();
+}
+
 bool are_indexed_alike(std::span<const std::byte> one, std::span<const std::byte> other) {
   const auto run = facts_of_run(one);
   // A failed compensation hides the state, which has an index of its own.
-  return run.state != indexed_run_states.size() - 1 && run == facts_of_run(other);
+  return run.state != indexed_run_states.size() - 1 && run == facts_of_run(other) &&
+         has_lost_steps(one) == has_lost_steps(other);
 }
 
 void update_run_index(const run_facts& run, actor_entries& entries) {

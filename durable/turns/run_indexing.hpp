@@ -27,6 +27,7 @@ struct run_facts {
 
 [[nodiscard]] run_facts facts_of_run(std::span<const std::byte> record);
 [[nodiscard]] bool has_run_ended(std::span<const std::byte> record);
+[[nodiscard]] bool has_lost_steps(std::span<const std::byte> record);
 // Returns true if both records have the same values in all indexes of a workflow.
 [[nodiscard]] bool are_indexed_alike(std::span<const std::byte> one, std::span<const std::byte> other);
 // Writes nothing if the entry is up to date.

@@ -41,8 +41,7 @@ void add_status(attempt_record& to, const attempt_status& status) {
   to.has_overdue = status.has_overdue;
 }
 
-// It names the limit of each function that waits for an offer. The keys are the correlation ids of the offers.
-constexpr std::string_view awaited_limits = "limits";
+constexpr auto awaited_limits = run_steps::awaited_limits;
 
 std::string ticket_of(const std::string& id) { return id + std::string{run_steps::attempt_suffix}; }
 

@@ -265,6 +265,11 @@ void run_turn::on_retry() {
     return turn_.retry_stopped();
   }
   const auto entries = history_.read();
+  if (!run_.lost_steps.empty()) {
+    const auto steps = states_of(entries);
+    for (const auto step : std::exchange(run_.lost_steps, {})) steps_.send_again(*steps.at(step - 1).start);
+    return history_.save();
+  }
   const bool owes_undo = std::ranges::any_of(states_of(entries), &step_state::is_failed_compensation);
   if (run_.state != run_state::failed && !(run_.state == run_state::cancelled && owes_undo))
     return refuse("the run is " + std::string{to_string(run_.state)} +

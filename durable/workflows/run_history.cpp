@@ -286,6 +286,7 @@ run_record record_in(std::span<const std::byte> stored_record) {
   record.retried_at = in.getRetriedAt();
   record.release = text_string(in.getRelease());
   record.starter = text_string(in.getStarter());
+  for (const auto step : in.getLostSteps()) record.lost_steps.push_back(step);
   for (const auto sender : in.getJoiners()) record.joiners.push_back(text_string(sender));
   decode_controls(in, record);
   return record;
@@ -404,6 +405,8 @@ void run_history::save() {
     out.setUnsentCount(record.unsent_count);
     out.setClosingCount(record.closing_count);
     out.setHasFailedCompensation(record.has_failed_compensation);
+    if (const auto& lost = record.lost_steps; !lost.empty())
+      out.setLostSteps(kj::arrayPtr(lost.data(), lost.size()));
     if (!record.warning.empty()) out.setWarning(record.warning);
     out.setRestart(static_cast<std::uint8_t>(record.restart));
     if (record.next_input) set_value(out.initNextInput(), *record.next_input);
@@ -440,6 +443,7 @@ void run_history::append(const history_entry& entry) {
                       std::to_string(size_max >> 20U) + " MiB: use continue_as_new, or smaller messages"};
   }
   ++record.entry_count;
+  std::erase(record.lost_steps, entry.step);
   if (entry.what == history_entry::event::started) record.step_count = entry.step;
   if (record.tail.size() + bytes.size() > tail_size_max) {
     auto chunk = flat_tail(record);
@@ -461,6 +465,7 @@ void run_history::clear() {
   if (!record.release.empty()) turn_.map_clear(attempt_map);
   record.chunk_count = record.entry_count = record.step_count = record.unpacked_tail_size = 0;
   record.history_size = 0;
+  record.lost_steps.clear();
   record.tail.clear();
 }
 

@@ -60,6 +60,7 @@ struct run_record {
   std::uint32_t unpacked_tail_size = 0;
   std::string starter{};
   std::vector<std::string> joiners{};
+  std::vector<std::uint32_t> lost_steps{};
 
   [[nodiscard]] bool has_ended() const noexcept { return state >= run_state::completed; }
   [[nodiscard]] bool is_cleaning_up() const noexcept {

@@ -1,4 +1,4 @@
-// Lists the runs whose compensations have failed. They come from an index, because such a run is not in memory.
+// Lists the runs with a failed compensation or a lost reply. They come from an index, because such a run is not in memory.
 //
 // Threads   any.
 #pragma once
@@ -13,7 +13,8 @@ struct node_context;
 
 namespace posthorn::workflows {
 
-// Adds one problem for each workflow, which counts up to 1,000 of the runs that this node leads.
-void find_failed_compensations(const node_context& node, std::vector<problem>& out);
+// Adds one problem of each kind for each workflow, which counts up to 1,000 of the runs that this node leads.
+void find_run_problems(const node_context& node, std::vector<problem>& out);
+inline constexpr auto& find_failed_compensations = find_run_problems;  // the name in 0.4
 
 }  // namespace posthorn::workflows

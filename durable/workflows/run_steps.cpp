@@ -250,6 +250,14 @@ void run_steps::cancel(const history_entry& ended) {
                      .is_urgent = true});
 }
 
+void run_steps::cancel_again(const history_entry& start) {
+  auto ended = start;
+  ended.spec.started_at = start.at;
+  ended.is_closing = history_.closing.erase(start.step);
+  expects(ended.is_closing, "only a closing step is cancelled again");
+  cancel(ended);
+}
+
 void run_steps::withdraw_all(const std::vector<history_entry>& entries, bool keeps_cleanup) {
   for (const auto& step : states_of(entries)) {
     if (keeps_cleanup && step.start->spec.kind == step_kind::on_cancel) continue;

@@ -28,10 +28,13 @@ public:
   static constexpr std::string_view overdue_suffix = ".overdue";
   // It follows that of a function in the message by which the run starts or checks its attempts.
   static constexpr std::string_view attempt_suffix = ".attempt";
+  // This map names the limit of each function that waits for an offer. The keys are the correlation ids of the offers.
+  static constexpr std::string_view awaited_limits = "limits";
 
   run_steps(raw_turn& turn, run_history& history) : turn_{turn}, history_{history} {}
 
   [[nodiscard]] std::string correlation_of(std::uint32_t step) const;
+  [[nodiscard]] std::string receiver_of(const step_spec& spec) const;
   // Gives a step its time and its receiver, and a call id unless it has one.
   void address(history_entry& start) const;
   // Sends a step that is recorded. `is_retry` makes a child that has failed retry itself.
@@ -50,6 +53,10 @@ public:
   // The turn of the message with `resend_id`. Throws if the first unsent step still cannot be sent.
   void resend();
 
+  // These repeat a message that a loss of data has dropped.
+  void send_again(const history_entry& start) { post(start, start.at == history_.record.retried_at); }
+  void cancel_again(const history_entry& start);
+
   // Sends the message with `attempt_suffix`, at once or by a reminder.
   void ask_for_attempt(std::uint32_t step, std::chrono::milliseconds after = {});
   // No attempt of this function is running, so its end needs no cancellation.
@@ -67,7 +74,6 @@ private:
   void ask_for_resend();
   void name_child(step_spec& spec) const;
   void add_child_headers(const step_spec& spec, bool is_retry, field_table& to) const;
-  [[nodiscard]] std::string receiver_of(const step_spec& spec) const;
 
   raw_turn& turn_;
   run_history& history_;

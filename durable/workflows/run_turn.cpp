@@ -209,10 +209,12 @@ void run_turn::on_late_reply(const history_entry& closing, bool is_overdue) {
   if (type == requests::pending_type)
     return steps_.wait_for_closing(closing.step, requests::options::of(properties).deadline);
   if (is_overdue) {
-    return close_step(closing, {step_end::unknown, nullptr,
-                                closing.spec.kind == step_kind::call
-                                    ? "it had not ended when the activity's time limit passed"
-                                    : "it had not ended a minute after it was withdrawn"});
+    return close_step(
+        closing,
+        {step_end::unknown, nullptr,
+         closing.spec.kind == step_kind::call    ? "it had not ended when the activity's time limit passed"
+         : closing.spec.kind == step_kind::child ? "a promotion, restore or recovery has lost the child"
+                                                 : "it had not ended a minute after it was withdrawn"});
   }
   close_step(closing, type == requests::withdrawn_type ? step_outcome{step_end::withdrawn}
                                                        : outcome_of_reply(closing.spec));

@@ -4,9 +4,11 @@
 #include "broker/interfaces/requests.hpp"
 #include "durable/encoding/flat_records.hpp"
 #include "durable/turns/json_bodies.hpp"
+#include "durable/turns/run_indexing.hpp"
 #include "durable/workflow.capnp.h"
 #include "durable/workflows/run_export.hpp"
 #include "durable/workflows/run_report.hpp"
+#include "durable/workflows/run_waits.hpp"
 
 #include <capnp/dynamic.h>
 
@@ -63,12 +65,14 @@ void add_run_handlers(actor_kind& kind, const std::shared_ptr<const workflow_def
     return state == run_state::none ? std::nullopt : std::optional{std::string{to_string(state)}};
   };
   kind.indexes[std::string{requests::run_problem_index}] = [](bytes record) {
+    if (has_lost_steps(record)) return std::optional{std::string{reply_lost}};
     return has_failed_compensation(record) ? std::optional{std::string{requests::compensation_failed}}
                                            : std::nullopt;
   };
   kind.journal.same_state = [](bytes a, bytes b) { return std::ranges::equal(a, b); };
   kind.is_workflow = true;
   kind.workflow = workflow;
+  kind.waits = make_run_waits();
   add_history_query(kind);
   // A run that lost a reply to the dead letters would wait for ever. Deliveries are counted only up to 65535.
   kind.rules.delivery_limit = 100'000;
