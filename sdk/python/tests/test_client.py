@@ -237,3 +237,13 @@ def test_a_turn_may_only_query_and_workflow_code_may_not_use_a_client(posthorn_n
         node.call(Clerk.add, "1")
     assert node.call(Clerk.look, "1") == Total(0)
     assert "cannot use a client" in node.start(audit, "1").describe().problem
+
+
+def test_a_timeout_has_the_reason_that_the_node_has_given():
+    node = Script()
+    replies = [node.start(timeout=time) for time in (1000, 2000, 3000)]
+    node.calls.receive({"t": "waiting", "id": 1, "text": "no worker"})
+    for notice in ({}, {"text": "an alarm"}, {}):
+        node.calls.receive({"t": "blocked", **notice})
+        node.tick(1000)
+    assert [str(one.exception()).partition(": ")[2] for one in replies] == ["no worker", "an alarm", ""]

@@ -6,14 +6,15 @@ import os
 import random
 import ssl
 from contextlib import asynccontextmanager
-from socket import create_server
+from socket import AF_INET, SOCK_STREAM, create_connection, create_server
 
 import pytest
 import websockets
 
 from posthorn import RefusedError, TooLargeError, UnavailableError
+from posthorn._wire.addresses import open_socket
 from posthorn._wire.frames import FrameWriter, parse_frame
-from posthorn._wire.settings import login_of, urls_of
+from posthorn._wire.settings import first_attempt_of, login_of, urls_of
 from posthorn._wire.socket_transport import SocketTransport
 
 WELCOME = {"t": "welcome", "frameMax": 10_000, "bodyMax": 1000, "silenceMax": 0}
@@ -176,3 +177,21 @@ def test_the_first_connection_has_a_time_limit():
             assert (error, is_final) == (UnavailableError, True) and text.startswith("cannot connect to ws://")
 
     asyncio.run(main())
+
+
+def test_a_silent_address_is_passed_and_each_round_begins_at_the_next(monkeypatch):
+    loopback = ("127.0.0.1", 0)
+    with create_server(loopback, backlog=0) as full, create_server(loopback) as one, create_server(loopback) as two:
+        found = [(AF_INET, SOCK_STREAM, 0, "", each.getsockname()) for each in (full, one, two)]
+        with create_connection(full.getsockname()):
+            monkeypatch.setattr("socket.getaddrinfo", lambda *_, **__: found)
+            for first, expected in ((0, one), (5, two)):
+                with asyncio.run(open_socket("localhost", 1, first)) as opened:
+                    assert opened.getpeername() == expected.getsockname()
+
+
+def test_spreading_is_an_option(monkeypatch):
+    assert first_attempt_of({}) == 0
+    monkeypatch.setenv("POSTHORN_SPREAD", "1")
+    assert {first_attempt_of({}) % 3 for _ in range(200)} == {0, 1, 2}
+    assert first_attempt_of({"spread": False}) == 0

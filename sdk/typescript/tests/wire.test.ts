@@ -1,4 +1,5 @@
 import assert from 'node:assert/strict';
+import dns from 'node:dns';
 import { once } from 'node:events';
 import type { AddressInfo } from 'node:net';
 import { type TestContext, test } from 'node:test';
@@ -6,6 +7,7 @@ import { connect } from 'posthorn';
 import { type WebSocket, WebSocketServer } from 'ws';
 import { FrameWriter, parseFrame } from '#internal/wire/frames.js';
 import type { Item } from '#internal/wire/items.js';
+import { firstAttemptOf } from '#internal/wire/settings.js';
 import { limits } from './scripted-node.js';
 
 function framesOf(items: Item[], settings = {}): Buffer[] {
@@ -94,4 +96,23 @@ test('connect fails after its timeout, and at once for wrong settings', async t 
   await assert.rejects(connect({ url: url.replace('ws', 'amqp') }), /invalid URL '…@127/);
   await assert.rejects(connect({ url, tls: {} }), /needs wss/);
   await assert.rejects(connect({ url, username: 'anna' } as never), /no option 'username'/);
+});
+
+test('a client that is sent away tries the next address of its host', async t => {
+  const { server, url } = await listen(t, 0, (_, socket) => socket.close());
+  const other = new WebSocketServer({ host: '127.0.0.2', port: (server.address() as AddressInfo).port });
+  t.after(() => other.close());
+  const found = ['127.0.0.1', '127.0.0.2'].map(address => ({ address, family: 4 }));
+  await once(other, 'listening');
+  other.on('connection', socket => socket.send(framesOf([{ t: 'error', text: 'the second', retry: false }])[0]!));
+  t.mock.method(dns, 'lookup', (_host: string, _options: object, done: () => void) =>
+    process.nextTick(done, null, found),
+  );
+  await using client = await connect({ url: url.replace('127.0.0.1', 'localhost'), log: () => {} });
+  await assert.rejects(client.send('queue', 'a'), /the second/);
+});
+
+test('spreading is an option', () => {
+  assert.equal(firstAttemptOf({}), 0);
+  assert.equal(new Set(Array.from({ length: 200 }, () => firstAttemptOf({ spread: true }) % 3)).size, 3);
 });

@@ -197,6 +197,11 @@ export class Calls {
   #receive(item: Item): void {
     if (item.t === 'reply') {
       this.#onReply(item);
+    } else if (item.t === 'waiting') {
+      const call = this.#open.get(item.id);
+      if (call) call.lastFailure = String(item.text);
+    } else if (item.t === 'blocked') {
+      this.#outage = item.text as string | undefined;
     } else if (item.t === 'welcome') {
       this.#welcome = item as Welcome;
       this.#outage = undefined;

@@ -21,12 +21,12 @@ export class Connection {
 
   constructor(
     url: URL,
-    tls: object | undefined,
+    socketOptions: object | undefined,
     hello: Item,
     private readonly receive: (item: Item) => void,
   ) {
     this.#socket = new WebSocket(url.origin + url.pathname + url.search, 'posthorn.v1', {
-      ...tls,
+      ...socketOptions,
       perMessageDeflate: false,
       handshakeTimeout: upgradeTimeout,
       maxPayload: 2 ** 31 - 1,

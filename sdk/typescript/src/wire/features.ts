@@ -4,7 +4,7 @@ import type { Item, Welcome } from './items.js';
 const controls = 'workflow-controls';
 
 /** The features of the protocol that this package names in its `hello`. */
-export const features = [controls, 'activities'];
+export const features = [controls, 'activities', 'wait-reasons'];
 
 export function needsControls(call: Item): boolean {
   return call.do === 'control' || call.type === 'posthorn.start' || call.type === 'posthorn.reset';

@@ -1,5 +1,6 @@
 // The addresses, the login and the certificates of a connection, from options and from the environment.
 
+import { randomInt } from 'node:crypto';
 import { readFileSync } from 'node:fs';
 import type { Duration } from '../duration.js';
 import type { Log } from '../log.js';
@@ -7,6 +8,8 @@ import type { Log } from '../log.js';
 export interface ConnectionOptions {
   /** One or more nodes, which are tried in turn. Default: `POSTHORN_URL`, or `ws://127.0.0.1:5672`. */
   url?: string | readonly string[];
+  /** Begins at a random URL and address. Default: true if `POSTHORN_SPREAD` is 1. */
+  spread?: boolean;
   /** Default: the user in the URL, `POSTHORN_USER`, or `guest`. */
   user?: string;
   /** Default: the password in the URL, `POSTHORN_PASSWORD`, the file `POSTHORN_PASSWORD_FILE`, or `guest`. */
@@ -33,6 +36,11 @@ export function urlsOf({ url = process.env.POSTHORN_URL || 'ws://127.0.0.1:5672'
   const urls = typeof url === 'string' ? url.split(',') : url;
   if (urls.length === 0) throw new TypeError('the list of URLs is empty');
   return urls.map(one => parseUrl(one.trim()));
+}
+
+/** Attempt N uses URL N modulo their number. Each round through the URLs begins at the next address of a host. */
+export function firstAttemptOf({ spread = process.env.POSTHORN_SPREAD === '1' }: ConnectionOptions): number {
+  return spread ? randomInt(2 ** 24) : 0;
 }
 
 function parseUrl(text: string): URL {

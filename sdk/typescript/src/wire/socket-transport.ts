@@ -4,9 +4,10 @@ import { checkNoOthers } from '../arguments.js';
 import { milliseconds } from '../duration.js';
 import { PosthornError } from '../errors.js';
 import { type Log, logToStderr } from '../log.js';
+import { addressOptions } from './addresses.js';
 import { Connection } from './connection.js';
 import type { Item } from './items.js';
-import { type ConnectionOptions, loginOf, tlsOf, urlsOf } from './settings.js';
+import { type ConnectionOptions, firstAttemptOf, loginOf, tlsOf, urlsOf } from './settings.js';
 import type { Receiver, Transport } from './transport.js';
 
 const retryMin = 25;
@@ -24,7 +25,7 @@ export class SocketTransport implements Transport {
   #connectTimer: NodeJS.Timeout | undefined;
 
   constructor(options: ConnectionOptions) {
-    const { url, user, password, token, tls, name, connectTimeout, log, ...others } = options;
+    const { url, spread, user, password, token, tls, name, connectTimeout, log, ...others } = options;
     checkNoOthers(others, 'a connection');
     this.#options = options;
     this.#urls = urlsOf(options);
@@ -60,10 +61,10 @@ export class SocketTransport implements Transport {
 
   async #stayConnected(hello: Item, receiver: Receiver): Promise<void> {
     const { signal } = this.#closing;
-    for (let attempt = 0, delay = retryMin; !signal.aborted; attempt++) {
+    for (let attempt = firstAttemptOf(this.#options), delay = retryMin; !signal.aborted; attempt++) {
       const url = this.#urls[attempt % this.#urls.length]!;
       const startedAt = performance.now();
-      const error = await this.#connect(url, hello, receiver).catch(
+      const error = await this.#connect(url, Math.floor(attempt / this.#urls.length), hello, receiver).catch(
         cause => new PosthornError('unavailable', String(cause)),
       );
       if (signal.aborted) return;
@@ -78,10 +79,11 @@ export class SocketTransport implements Transport {
   }
 
   /** Returns when the connection has ended. */
-  async #connect(url: URL, hello: Item, receiver: Receiver): Promise<PosthornError> {
+  async #connect(url: URL, firstAddress: number, hello: Item, receiver: Receiver): Promise<PosthornError> {
     const login = await loginOf(this.#options, url);
     this.#closing.signal.throwIfAborted();
-    this.#connection = new Connection(url, tlsOf(this.#options, url), { ...hello, ...login }, item => {
+    const socketOptions = { ...tlsOf(this.#options, url), ...addressOptions(firstAddress) };
+    this.#connection = new Connection(url, socketOptions, { ...hello, ...login }, item => {
       if (item.t === 'welcome') this.#onWelcome(url);
       receiver.receive(item);
     });

@@ -115,6 +115,10 @@ class Calls:
             self._repeat()
         elif item["t"] == "reply" and (call := self._open.get(item["id"])):
             self._on_reply(call, item)
+        elif item["t"] == "waiting" and (call := self._open.get(item["id"])):
+            call.last_failure = item["text"]
+        elif item["t"] == "blocked":
+            self._outage = item.get("text")
 
     def lost(self, error: PosthornError, is_final: bool) -> None:
         self._welcome, self._outage = None, str(error)

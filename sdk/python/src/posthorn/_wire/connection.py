@@ -12,6 +12,7 @@ from websockets.frames import Frame, Opcode
 from websockets.uri import parse_uri
 
 from ..errors import ClosedError, PosthornError, RefusedError, UnavailableError
+from .addresses import open_socket
 from .frames import FrameWriter, parse_frame
 from .items import Item
 from .settings import Url
@@ -46,12 +47,14 @@ class Connection(asyncio.Protocol):
         self._reason: PosthornError | None = None
         self._ended = asyncio.Event()
 
-    async def run(self, tls: SSLContext | None, server_hostname: str | None) -> PosthornError:
+    async def run(self, tls: SSLContext | None, server_hostname: str | None, first_address: int) -> PosthornError:
         """Returns the reason for the end. It is a `RefusedError` if the same `hello` would fail again."""
         host, port = self._uri.host, self._uri.port
+        tls_name = (host if server_hostname is None else server_hostname) if tls else None
         try:
             async with asyncio.timeout(_UPGRADE_SECONDS):
-                await self._loop.create_connection(lambda: self, host, port, ssl=tls, server_hostname=server_hostname)
+                opened = await open_socket(host, port, first_address)
+                await self._loop.create_connection(lambda: self, sock=opened, ssl=tls, server_hostname=tls_name)
             await self._ended.wait()
         except OSError as error:
             self._fail(str(error) or "no answer")

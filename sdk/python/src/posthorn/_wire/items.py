@@ -12,7 +12,7 @@ A frame omits the item's own fields that are `None`. In nested objects, `None` i
 
 CONTROLS = "workflow-controls"
 ACTIVITIES = "activities"
-FEATURES = [CONTROLS, ACTIVITIES]
+FEATURES = [CONTROLS, ACTIVITIES, "wait-reasons"]
 
 
 def body_at(item: Item, index: int | None) -> bytes | None:

@@ -20,6 +20,7 @@ class ConnectionOptions(TypedDict, total=False):
 
     Attributes:
         url: One or more nodes, which are tried in turn. Default: `POSTHORN_URL`, or `ws://127.0.0.1:5672`.
+        spread: Begins at a random URL and address. Default: true if `POSTHORN_SPREAD` is 1.
         user: Default: the user in the URL, `POSTHORN_USER`, or `guest`.
         password: Default: the password in the URL, `POSTHORN_PASSWORD`, the file `POSTHORN_PASSWORD_FILE`, or `guest`.
         token: An OAuth 2 token, or a function that is called for each connection.
@@ -32,6 +33,7 @@ class ConnectionOptions(TypedDict, total=False):
     """
 
     url: str | Sequence[str] | None
+    spread: bool | None
     user: str | None
     password: str | None
     token: str | Callable[[], str | Awaitable[str]] | None
@@ -65,6 +67,14 @@ def urls_of(options: ConnectionOptions) -> list[Url]:
     if (options.get("ssl") or options.get("server_hostname")) and not all(url.is_secure for url in urls):
         raise ValueError("the options 'ssl' and 'server_hostname' need wss:// URLs")
     return urls
+
+
+def first_attempt_of(options: ConnectionOptions) -> int:
+    """Attempt N uses URL N modulo their number. Each round through the URLs begins at the next address of a host."""
+    spread = options.get("spread")
+    if spread is None:
+        spread = os.environ.get("POSTHORN_SPREAD") == "1"
+    return int.from_bytes(os.urandom(3)) if spread else 0
 
 
 def _parse_url(text: str) -> Url:

@@ -1,7 +1,6 @@
 """Keeps a WebSocket to one of the nodes, and moves to the next when it ends."""
 
 import asyncio
-import itertools
 import logging
 import os
 import socket
@@ -13,7 +12,7 @@ from .._environment import REAL_ENVIRONMENT
 from ..errors import PosthornError, RefusedError, UnavailableError
 from .connection import Connection
 from .items import Item
-from .settings import ConnectionOptions, Url, login_of, tls_of, urls_of
+from .settings import ConnectionOptions, Url, first_attempt_of, login_of, tls_of, urls_of
 from .transport import Receiver
 
 _RETRY_SECONDS_MIN = 0.025
@@ -28,6 +27,7 @@ class SocketTransport:
         timeout = options.get("connect_timeout")
         self._options = options
         self._urls = urls_of(options)
+        self._attempt = first_attempt_of(options)
         self._connect_seconds = None if timeout is None else seconds(timeout)
         # These are the failures since the last `welcome`, so that each is logged once.
         self._failures: dict[Url, str] = {}
@@ -63,12 +63,13 @@ class SocketTransport:
             receiver.lost(error, True)
 
     async def _stay_connected(self, hello: Item, receiver: Receiver, deadline: asyncio.Timeout) -> PosthornError:
-        urls, delay = itertools.cycle(self._urls), _RETRY_SECONDS_MIN
+        delay = _RETRY_SECONDS_MIN
         while True:
-            url, started_at = next(urls), time.monotonic()
+            url, started_at = self._urls[self._attempt % len(self._urls)], time.monotonic()
             error = await self._connect(url, hello, receiver, deadline)
             if self._is_closed or isinstance(error, RefusedError):
                 return error
+            self._attempt += 1
             receiver.lost(error, False)
             if self._failures.get(url) != str(error):
                 logger.warning("no connection to %s: %s; trying again", url.origin, error)
@@ -90,7 +91,8 @@ class SocketTransport:
 
         try:
             self._connection = Connection(url, hello | await login_of(self._options, url), receive)
-            return await self._connection.run(tls_of(self._options, url), self._options.get("server_hostname"))
+            tls, first_address = tls_of(self._options, url), self._attempt // len(self._urls)
+            return await self._connection.run(tls, self._options.get("server_hostname"), first_address)
         except Exception as error:
             # A token's provider or a file with a secret may be available at the next attempt.
             return UnavailableError(f"{type(error).__name__}: {error}")
