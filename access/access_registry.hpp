@@ -221,9 +221,9 @@ struct forget_kinds {
 };
 // Counts the promotions, restores and recoveries of a cluster. Actors check their waits after each (docs/recovery.md).
 struct data_losses {
-  std::int64_t count = 0;
+  std::uint64_t count = 0;
   // The number of the last loss that was *torn*: it may have lost messages between actors. 0 if there was none.
-  std::int64_t last_torn = 0;
+  std::uint64_t last_torn = 0;
   bool is_complete_backup = false;  // The restore of this store is not torn.
 };
 struct note_data_loss {

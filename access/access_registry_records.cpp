@@ -322,7 +322,7 @@ result<void> access_registry::restore(std::string_view name, std::string_view te
   if (kind == record_kind::node) {
     global_parameters_ = content.global_parameters;
     last_vhost_identity_ = identity;
-    losses_ = {integer_at(losses, "count"), integer_at(losses, "torn"), part(losses, "complete") == true};
+    losses_ = {number_at(losses, "count"), number_at(losses, "torn"), part(losses, "complete") == true};
     kind_homes_ = {};
     for (const auto& [its_kind, home] : homes) {
       if (!home.is_int64()) return damaged("the owner node of a kind is not a number");

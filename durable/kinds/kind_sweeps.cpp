@@ -32,7 +32,7 @@ constexpr std::string_view loss_item = "loss ", torn_loss_item = "torn loss ";
 
 bool checks_waits(const actor_kind& kind) { return kind.waits || kind.is_activity(); }
 
-std::string item_of_loss(std::string_view prefix, std::int64_t number) {
+std::string item_of_loss(std::string_view prefix, std::uint64_t number) {
   return std::string{prefix} + std::to_string(number);
 }
 
@@ -74,7 +74,7 @@ struct kind_sweeps::sweep {
   [[nodiscard]] bool lacks_run_index() const {
     return kind->is_workflow && !wanted.contains(std::string{run_index_name});
   }
-  [[nodiscard]] bool lacks_loss(std::int64_t number) const {
+  [[nodiscard]] bool lacks_loss(std::uint64_t number) const {
     return number != 0 && checks_waits(*kind) && !wanted.contains(item_of_loss(loss_item, number));
   }
   // Returns the commands that each actor needs.
