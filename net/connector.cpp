@@ -98,8 +98,8 @@ private:
   void on_resolved(const lookup& found) {
     if (!found) return finish(connect_failure{found.error(), true});
     addresses_ = *found;
-    std::ranges::rotate(addresses_,
-                        addresses_.begin() + static_cast<std::ptrdiff_t>(first_address_ % addresses_.size()));
+    const auto first = static_cast<std::ptrdiff_t>(first_address_ % addresses_.size());
+    std::rotate(addresses_.begin(), addresses_.begin() + first, addresses_.end());
     try_next();
   }
 
