@@ -8,7 +8,8 @@
         mq3.freeze(); mq3.thaw(); mq3.terminate(); mq3.restart()
 
 With `relayed=True`, nodes reach each other through relays.py: `group.relays.cut(mq1, mq2, "swallow", one_way=True)`,
-`group.relays.isolate(mq1)`, `group.relays.mend()`. All ends with the test, and a failure prints the end of every node's log.
+`group.relays.isolate(mq1)`, `group.relays.mend()`. The nodes bridge a cut link through a third node only with `bridges=True`.
+All ends with the test, and a failure prints the end of every node's log.
 """
 import base64
 import http.client
@@ -38,6 +39,7 @@ class member(harness.node):
     """A node of a cluster. `listed`, `secret_file`, `is_clustered` and `options` may be changed for its next start."""
 
     installed_command = None
+    unbridged_programs = ()
 
     def __init__(self, binary, directory, name, secret_file, **arguments):
         super().__init__(binary, directory, **arguments)
@@ -53,7 +55,8 @@ class member(harness.node):
         given = {"--node-name": self.name}
         if self.is_clustered:
             given.update({"--cluster": self.listen, "--cluster-advertise": self.address != self.listen and self.address,
-                          "--cluster-nodes": ",".join(self.listed), "--cluster-secret-file": self.secret_file})
+                          "--cluster-nodes": ",".join(self.listed), "--cluster-secret-file": self.secret_file,
+                          "--cluster-relay": self.binary in self.unbridged_programs and "false"})
         return super().command() + [word for pair in given.items() if pair[1] for word in pair]
 
     def is_running(self):
@@ -127,13 +130,14 @@ class cluster:
 
     member_type = member
 
-    def __init__(self, t, count=3, options=(), environment=None, down_after=None, relayed=False, start=True, label="cluster", listeners=()):
+    def __init__(self, t, count=3, options=(), environment=None, down_after=None, relayed=False, start=True, label="cluster", listeners=(),
+                 bridges=False):
         if t.suite.peer:
             raise skip("needs nodes of its own")
         self.t, self.directory, self.nodes = t, os.path.join(t.directory, label), []
         self.options = [*options, *(["--cluster-down-after", f"{round(down_after * 1000)}ms"] if down_after else [])]
         self.environment, self.secret_file = environment, write_secret(self.directory)
-        self.listeners = listeners
+        self.listeners, self.bridges = listeners, bridges
         self.relays = relays(t.random.random()) if relayed else None
         if relayed:
             t.on_exit(self.relays.close)
@@ -158,6 +162,8 @@ class cluster:
         made.installed_command = os.path.join(os.path.dirname(self.t.suite.posthornd), "posthorn")
         if self.relays:
             made.address = f"127.0.0.1:{self.relays.before(made)}"
+            if not self.bridges:
+                made.unbridged_programs = (self.t.suite.posthornd, self.t.suite.options.faulty_node)
         self.nodes.append(made)
         self.t.nodes.append(made)
         made.listed = [each.address for each in self.nodes]
