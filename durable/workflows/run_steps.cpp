@@ -218,6 +218,8 @@ void run_steps::cancel(const history_entry& ended) {
                           ended.at,
                           {spec.kind, spec.name, nullptr, spec.result_type}});
   if (spec.kind == step_kind::child) {
+    const auto& lost = history_.record.lost_steps;
+    if (std::ranges::find(lost, ended.step) != lost.end()) wait_for_closing(ended.step, turn_.now());
     // The child confirms with its reply to the step.
     constexpr std::string_view body = R"({"reason":"its parent no longer waits for it"})";
     return turn_.post_raw(

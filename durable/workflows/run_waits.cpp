@@ -116,10 +116,11 @@ private:
     return kind && kind->is_query(input.json_type.empty() ? type_text(input.type) : input.json_type);
   }
 
-  // A step with a timeout needs no operator.
+  // A step with a timeout needs no operator. A lost child must be known, because it confirms no cancellation.
   void list(const history_entry& start) {
     auto& lost = history_.record.lost_steps;
-    if (start.spec.limit.count() > 0 || std::ranges::find(lost, start.step) != lost.end()) return;
+    const bool ends_itself = start.spec.limit.count() > 0 && start.spec.kind != step_kind::child;
+    if (ends_itself || std::ranges::find(lost, start.step) != lost.end()) return;
     lost.push_back(start.step);
     turn_.count(run_event::reply_lost);
   }
