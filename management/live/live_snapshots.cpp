@@ -25,9 +25,9 @@ constexpr std::int64_t clients_interval = 950, clients_age_max = 5000;
 
 // Those that stop or endanger work are bad; others are being tried again.
 std::string_view severity_of(std::string_view code) {
-  constexpr std::array<std::string_view, 11> bad{"disk_hangs", "no_majority", "no_leader", "node_down",
-                                                 "journal",    "memory",      "disk",      "damaged",
-                                                 "given_up",   "unable",      "no_worker"};
+  constexpr std::array<std::string_view, 12> bad{"stalled",   "disk_hangs", "no_majority", "no_leader",
+                                                 "node_down", "journal",    "memory",      "disk",
+                                                 "damaged",   "given_up",   "unable",      "no_worker"};
   return std::find(bad.begin(), bad.end(), code) == bad.end() ? "trying" : "bad";
 }
 
