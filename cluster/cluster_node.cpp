@@ -5,6 +5,7 @@
 #include "base/master_keys.hpp"
 #include "broker/broker.hpp"
 #include "broker/interfaces/causal_stamps.hpp"
+#include "broker/interfaces/metadata_log.hpp"
 #include "broker/telemetry/connection_failures.hpp"
 #include "cluster/actors/remote_actors.hpp"
 #include "cluster/adoption/adoptions.hpp"
