@@ -76,7 +76,7 @@ def test_a_leader_with_a_wrong_clock_fires_by_the_date_of_the_majority(t):
 
     def check_as_leader():
         wait_whole(group)
-        order = {"group": other.api("GET", "actors/shards?name=posthorn.schedule")[0]["group"], "to": odd.name}
+        order = {"group": other.api("GET", "actors/shards?name=posthorn.schedule")[0]["id"], "to": odd.name}
         poll("the node leads the schedules", lambda: request(odd.http_port, "/api/cluster/transfer", order)[0] == 204, WITHIN, 0.1)
         wait_fired(other)
         wait_fired(other)
