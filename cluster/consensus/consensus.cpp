@@ -219,9 +219,9 @@ void consensus::on_written(time now) {
   write_time_ = std::min(now - done.begun_at, counted_write_time_max);
   if (done.holds_notes) {
     --holding_count_;
-    // The others hear of the election only now.
+    // The others hear of the election only now. Each may have to finish a write before it can write its vote.
     if (core_.is_candidate()) {
-      wait_at_least(election_pause());
+      wait_at_least(election_pause() + 2 * write_time_);
     } else if (election_count_ > 0) {
       deadline_ = std::max(deadline_, now + settings_.election_timeout + round_trip_);
     }
@@ -278,6 +278,8 @@ void consensus::on_election_note(const raft_note& note) {
   if (is_in_doubt() && !passes_doubt(note)) return;
   if (note.what != raft_note::kind::ask_vote) {
     if (!may_stand() || (has_yielded_ && note.is_trial && note.is_granted)) return;
+  } else if (note.is_trial && holding_count_ > 0) {
+    return;  // The answer would wait for the disk, and then disrupt the winner of the election that is under way.
   } else if (settings_.has_store && note.is_trial) {
     on_rival(note);
   }

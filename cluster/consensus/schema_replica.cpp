@@ -283,7 +283,9 @@ bool schema_replica::is_quiet() {
 void schema_replica::on_tick() {
   const error silence{errc::unreachable, "no majority of the cluster's nodes has responded for five seconds"};
   // A change may have to wait for an election, and then takes two rounds.
-  const auto overdue = now() - (group() != nullptr ? 4 * group()->round_time() : time{0});
+  const auto overdue =
+      now() -
+      (group() != nullptr ? std::chrono::floor<std::chrono::seconds>(4 * group()->round_time()) : time{0});
   for (const auto ticket : proposals_.expire(overdue)) with_.machine.on_unanswered(ticket, silence);
   answer_removals([overdue](const removal& one) { return overdue >= one.give_up_at; }, silence);
   for (const auto& [store, peer] : peers_) introduce(store);

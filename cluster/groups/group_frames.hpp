@@ -8,7 +8,7 @@ namespace posthorn::cluster {
 
 struct node_condition {
   bool is_store_behind = false, is_store_full = false, is_log_short = false;
-  bool is_unfit = false;  // it is stopping, or its disk does not respond
+  bool is_unfit = false;  // it is stopping, it lacks CPU time, or its disk does not respond
   bool is_leaving = false;
 
   [[nodiscard]] bool is_full() const noexcept { return is_store_full || is_log_short; }

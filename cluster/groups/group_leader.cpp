@@ -311,7 +311,7 @@ store_id group_leader::best_successor(bool heirs_only) const {
   const auto rank = [this](store_id other) {
     const auto its = node_.nodes.condition_of(other);
     return std::tuple{!its.is_leaving, !its.is_full(), !node_.nodes.standing_of(other).is_drained,
-                      raft_.match_of(other)};
+                      node_.nodes.write_time_of(other) < take_over_time_max, raft_.match_of(other)};
   };
   store_id best{};
   const auto& all = raft_.replicas();
@@ -335,14 +335,19 @@ result<void> group_leader::hand_over(store_id to) {
   if (!could_lead(to))
     return overloaded("that node is down, stopping, or still receiving its snapshot: try again later");
   successor_ = to;
-  give_up_at_ = node_.nodes.awake_time() + catch_up_time_max + lease_time() + 2 * node_.nodes.pace().round();
+  give_up_at_ = node_.nodes.awake_time() + catch_up_time_max + lease_time();
   node_.wake(group_.id);
   return {};
 }
 
 void group_leader::pass_lead_on() {
   const auto now = node_.nodes.awake_time();
-  if (now >= give_up_at_ || !could_lead(successor_)) {
+  // A successor that stands for election answers nothing until it has written its vote.
+  const bool may_succeed =
+      phase_ == phase::released ? node_.nodes.reaches(successor_) : could_lead(successor_);
+  const auto round = node_.nodes.round_trip_to(successor_) +
+                     std::min(node_.nodes.write_time_of(successor_), node_.nodes.pace().write_time);
+  if (now >= give_up_at_ + 3 * round || !may_succeed) {
     raft_.cancel_hand_over();
     if (phase_ == phase::released) {
       if (!raft_.can_submit()) return;
@@ -363,7 +368,7 @@ void group_leader::pass_lead_on() {
   if (raft_.can_submit() && node_.network.now() >= earlier_leases_end_)
     raft_.submit_entry({.kind = entry_kind::release}, now);
   raft_.hand_over_to(successor_, now);
-  give_up_at_ = now + take_over_time_max + 3 * node_.nodes.pace().round();
+  give_up_at_ = now + take_over_time_max;
 }
 
 // --- replicas ---

@@ -40,8 +40,9 @@ void group_leader::await_earlier_leases() {
 // The reserve and the delay keep a varying round trip from filling the log.
 void group_leader::choose_lease_extension() {
   const auto now = node_.nodes.awake_time();
-  const auto needed =
-      needed_extension(node_.nodes.round_trip_to_majority(raft_.replicas()), node_.nodes.pace().round_trip);
+  const auto answers = [&](store_id store) { return raft_.answers(store, now); };
+  const auto needed = needed_extension(node_.nodes.round_trip_to_majority(raft_.replicas(), answers),
+                                       node_.nodes.pace().round_trip);
   if (2 * needed >= wanted_extension_) extension_needed_at_ = now;
   const bool grows =
       needed > wanted_extension_ && node_.may_extend_leases() && !node_.has_defect("fixed_lease");

@@ -655,7 +655,7 @@ private:
     const auto writing_for = writing_since_.empty() ? 0ms : now - writing_since_.front();
     node_.nodes.set_write_time(std::max(writing_for, write_time_));
     const auto lateness = std::max(writing_for - write_time_max, node_.store.stalled_for() - store_time_max);
-    const bool is_stuck = lateness > 0ms && lateness > 3 * pace().write_time;
+    const bool is_stuck = (lateness > 0ms && lateness > 3 * pace().write_time) || node_.nodes.is_starved();
     const bool has_changed = node_.nodes.set_condition({!node_.store.has_room(), node_.store.is_full(),
                                                         node_.directory->is_short(), is_retired_ || is_stuck,
                                                         now < leaves_until_});

@@ -7,11 +7,16 @@ namespace posthorn::cluster {
 group_peers::time group_peers::awake_time() {
   const auto now = network_.now(), passed = now - std::exchange(looked_at_, now);
   awake_ += std::min(passed, tick_ + 2 * group_tick);
+  if (passed >= group_silence_max - quiet_tick) pause_ends_ = {pause_ends_[1], pause_ends_[2], now};
   if (passed >= group_silence_max) {
     back_at_ = awake_;
     met_.clear();
   }
   return awake_;
+}
+
+bool group_peers::is_starved() const {
+  return pause_ends_.front() != time{0} && looked_at_ - pause_ends_.front() < std::chrono::seconds{10};
 }
 
 group_peers::time group_peers::back_at() {
@@ -95,13 +100,14 @@ group_peers::time group_peers::round_trip_to(store_id store) const {
   return one != nullptr && !one->is_lost && !one->misses_us ? one->round_trip : time{0};
 }
 
-group_peers::time group_peers::round_trip_to_majority(const replica_set& replicas) const {
+group_peers::time group_peers::round_trip_to_majority(const replica_set& replicas,
+                                                      const std::function<bool(store_id)>& answers) const {
   std::vector<time> reached;
   std::size_t voters = 0;
   for (const auto& one : replicas) {
     if (!one.votes) continue;
     ++voters;
-    if (reaches(one.store)) reached.push_back(round_trip_to(one.store));
+    if (reaches(one.store) && (!answers || answers(one.store))) reached.push_back(round_trip_to(one.store));
   }
   std::sort(reached.begin(), reached.end());
   return reached.size() > voters / 2 ? reached[voters / 2] : time{0};
@@ -144,6 +150,8 @@ bool group_peers::is_any_overdue() {
 }
 
 void group_peers::excuse_silence() {
+  awake_time();
+  pause_ends_ = {};
   for (auto& [number, one] : up_) {
     one.heard_at = awake_time();
     met_.insert(number);

@@ -32,6 +32,8 @@ public:
   // Returns the `awake_time` at which the node started, or last resumed after a pause of at least an election
   // timeout.
   time back_at();
+  // Returns true if the node has had three long pauses in the last ten seconds.
+  [[nodiscard]] bool is_starved() const;
   // The node may sleep this long without being paused.
   void set_tick(time interval) noexcept { tick_ = interval; }
 
@@ -76,7 +78,9 @@ public:
   // Returns the median of the last measurements, so a single pause does not count. It is 0 for a node that is not
   // reached, or that runs an older release.
   [[nodiscard]] time round_trip_to(store_id store) const;
-  [[nodiscard]] time round_trip_to_majority(const replica_set& replicas) const;
+  // Leaves out the voters that are not reached, and those for which `answers` returns false.
+  [[nodiscard]] time round_trip_to_majority(const replica_set& replicas,
+                                            const std::function<bool(store_id)>& answers = {}) const;
   // Returns how long the node's log has recently taken for a write.
   [[nodiscard]] time write_time_of(store_id store) const;
   void set_write_time(time own) noexcept { write_time_ = own; }
@@ -123,6 +127,7 @@ private:
   std::set<node_number> met_;  // these have come up since `back_at_`
   node_condition own_;
   time write_time_{0};
+  std::array<time, 3> pause_ends_{};  // by `links::now`; the oldest comes first
   std::vector<group_id> own_damaged_;
   std::map<node_number, node_standing> standings_;
   time looked_at_{0}, awake_{0}, back_at_{0}, tick_ = group_tick;

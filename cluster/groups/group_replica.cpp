@@ -8,7 +8,7 @@ namespace posthorn::cluster {
 namespace {
 
 constexpr std::chrono::seconds hand_over_time_max{4};
-// A drained node stands for election so much later, by when another voter has won if one can.
+// A drained or unfit node stands for election so much later, by when another voter has won if one can.
 constexpr std::chrono::milliseconds drained_reluctance{100};
 // A standby keeps at most this many bytes of a group's log behind a change that waits for its causes.
 constexpr std::size_t held_back_size_max = std::size_t{16} << 20U;
@@ -362,8 +362,9 @@ bool group_replica::is_steady() const {
 
 group_replica::time group_replica::stands_at() const {
   const auto due = raft_.deadline();
-  const bool holds_back =
-      node_.nodes.standing_of(node_.nodes.self()).is_drained && due < time::max() - drained_reluctance;
+  const bool holds_back = (node_.nodes.standing_of(node_.nodes.self()).is_drained ||
+                           node_.nodes.condition_of(node_.nodes.self()).is_unfit) &&
+                          due < time::max() - drained_reluctance;
   return holds_back ? due + drained_reluctance : due;
 }
 

@@ -241,6 +241,7 @@ void node_links::receive(std::size_t from, bool by_bulk) {
     auto come = std::move(way.packets.front());
     way.packets.pop_front();
     way.size -= come.size;
+    known.silence = 0ms;
     if (auto* other = other_end(from); other != nullptr && way.is_full)
       other->post([other, to = place_, by_bulk] { other->on_room(to, by_bulk); });
     if (come.notice != service::not_yet) {

@@ -210,7 +210,8 @@ TEST_CASE("journal groups keep their invariants under random faults", "[groups][
       if (count == 1) at.trace = [](severity, const std::string& line) { std::cout << line << '\n'; };
       play_random_faults(at);
     };
-    CHECK(broken_in({seed, 3 + seed % 3}, play) == "");
+    const char* const defect = std::getenv("SIMULATOR_DEFECT");
+    CHECK(broken_in({seed, 3 + seed % 3, defect != nullptr ? defect : ""}, play) == "");
   }
 }
 

@@ -33,6 +33,7 @@ public:
   void end() {
     *lasts_ = false;
     all_.mend();
+    keep_leases(all_);
   }
 
   // The promise holds for the clients of these nodes.
@@ -47,6 +48,13 @@ public:
   [[nodiscard]] ms time_for(int commit_count) const { return 15s + (10 + 2 * commit_count) * round_; }
 
 private:
+  // The final checks look for a moment in which all groups have leases, and quiet nodes may have none.
+  static void keep_leases(world& all) {
+    for (const auto& one : all.machines) {
+      if (one.running != nullptr && one.running->is_ready) one.running->part->groups().keep_leases();
+    }
+    all.after(1s, [&all] { keep_leases(all); });
+  }
   std::size_t any_place() { return chance_.below(all_.machines.size()); }
   void say(std::size_t place, const std::string& what) const {
     all_.time.say("== " + name_at(place) + " " + what);

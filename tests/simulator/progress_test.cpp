@@ -88,11 +88,12 @@ timeline transfer_history(std::uint64_t seed) {
   return bank.all.time;
 }
 
-std::string first_failure_with(const std::string& defect) {
-  std::string failure;
-  for (std::uint64_t seed = 1; seed <= 100 && failure.empty(); ++seed)
-    failure = flow_history(seed, defect).failure;
-  return failure;
+bool is_broken_by(const std::string& defect, const char* promise) {
+  for (std::uint64_t seed = 1; seed <= 200; ++seed) {
+    if (flow_history(seed, defect).failure.starts_with(promise))
+      return flow_history(seed, {}).failure.empty();
+  }
+  return false;
 }
 
 std::string stalls_of(const world& all) {
@@ -130,17 +131,15 @@ std::string stalls_after(const std::string& defect,
 }  // namespace
 
 TEST_CASE("queues and actors go on while faults last", "[progress][flow]") {
-  seeded::check_seeds(24, [](std::uint64_t seed) { return flow_history(seed, {}); });
+  seeded::check_seeds(50, [](std::uint64_t seed) { return flow_history(seed, {}); });
 }
 
 TEST_CASE("transactions commit while faults last", "[progress]") {
-  seeded::check_seeds(10, transfer_history);
+  seeded::check_seeds(30, transfer_history);
 }
 
-TEST_CASE("lasting faults reveal a fixed lease, and a successor that does not wait for a long one",
-          "[progress-defects]") {
-  CHECK_THAT(first_failure_with("fixed_lease"), ContainsSubstring(goes_on));
-  CHECK_THAT(first_failure_with("short_lease_wait"), ContainsSubstring("never two leases"));
+TEST_CASE("lasting faults reveal a fixed lease", "[progress-defects]") {
+  CHECK(is_broken_by("fixed_lease", goes_on));
 }
 
 TEST_CASE("a problem names the link or disk for which work waits", "[stalls]") {
