@@ -48,7 +48,7 @@ durable = static_library('durable',
   cpp_pch: small_pch['broker'], kwargs: durable_settings)
 durable_cold = static_library('durable_cold',
   'workflows/export_format.cpp', 'workflows/replay_check.cpp', 'workflows/run_export.cpp',
-  'actor_registry_services.cpp', 'served/stored_kinds.cpp', 'workers/service_commands.cpp', 'workers/wait_reasons.cpp',
+  'actor_registry_services.cpp', 'served/stored_kinds.cpp', 'workers/service_commands.cpp', 'wait_reasons.cpp',
   'kinds/poison_problems.cpp', 'testing/test_node.cpp', 'workflows/retry_plan.cpp', 'workflows/run_problems.cpp',
   'workflows/reset_plan.cpp', 'workflows/run_cleanup.cpp', 'workflows/run_reset.cpp',
   'activities/call_waits.cpp', 'turns/wait_checks.cpp', 'workflows/run_waits.cpp',

@@ -14,7 +14,7 @@
 #include "durable/control/control_hub.hpp"
 #include "durable/encoding/known_types.hpp"
 #include "durable/encoding/message_tree.hpp"
-#include "durable/workers/wait_reasons.hpp"
+#include "durable/wait_reasons.hpp"
 #include "mailbox/message/properties.hpp"
 #include "mailbox/routing/queue_arguments.hpp"
 #include "mailbox/routing/topic_arguments.hpp"

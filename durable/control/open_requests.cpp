@@ -8,7 +8,7 @@
 #include "durable/turns/actor_port.hpp"
 #include "durable/turns/key_epochs.hpp"
 #include "durable/turns/message_handler.hpp"
-#include "durable/workers/wait_reasons.hpp"
+#include "durable/wait_reasons.hpp"
 #include "mailbox/message/properties.hpp"
 
 #include <caf/action.hpp>

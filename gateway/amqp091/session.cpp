@@ -2,7 +2,7 @@
 #include "gateway/amqp091/session.hpp"
 
 #include "base/readable_text.hpp"
-#include "durable/workers/wait_reasons.hpp"
+#include "durable/wait_reasons.hpp"
 #include "gateway/amqp091/connection.hpp"
 #include "gateway/amqp091/wait_probe.hpp"
 

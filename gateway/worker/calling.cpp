@@ -6,7 +6,7 @@
 #include "durable/actor_registry.hpp"
 #include "durable/control/control_hub.hpp"
 #include "durable/kinds/workflow_kinds.hpp"
-#include "durable/workers/wait_reasons.hpp"
+#include "durable/wait_reasons.hpp"
 #include "gateway/worker/effect_rights.hpp"
 
 #include <algorithm>

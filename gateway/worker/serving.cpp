@@ -4,8 +4,8 @@
 #include "broker/interfaces/catalog_port.hpp"
 #include "broker/interfaces/replication.hpp"
 #include "durable/actor_registry.hpp"
+#include "durable/wait_reasons.hpp"
 #include "durable/workers/service_commands.hpp"
-#include "durable/workers/wait_reasons.hpp"
 #include "gateway/worker/effect_rights.hpp"
 
 #include <deque>

@@ -1,4 +1,4 @@
-#include "durable/workers/wait_reasons.hpp"
+#include "durable/wait_reasons.hpp"
 
 #include "base/readable_text.hpp"
 #include "broker/interfaces/catalog_port.hpp"
