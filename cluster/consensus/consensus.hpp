@@ -95,6 +95,7 @@ public:
   [[nodiscard]] time lease_extension_at(std::uint64_t index) const { return time{extension_at(index)}; }
   void hand_over_to(store_id voter, time now);
   void cancel_hand_over() noexcept { core_.cancel_hand_over(); }
+  void resign() { core_.resign(); }
   void learn_commit(std::uint64_t index) noexcept { core_.learn_commit(std::min(index, last_index())); }
   void stand_at(time at) noexcept { deadline_ = at; }
   void stand_no_more() noexcept { is_retired_ = true; }

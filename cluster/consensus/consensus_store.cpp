@@ -88,7 +88,7 @@ void consensus::hand_over_to(store_id voter, time now) {
 void consensus::on_rival(const raft_note& trial) {
   if (leader() != store_id{}) return;
   if (std::pair{term_of(last_index()), last_index()} > std::pair{trial.index_term, trial.index}) {
-    if (election_count_ == 0) deadline_ = now_;
+    if (election_count_ == 0) deadline_ = std::min(deadline_, now_);
   } else if (trial.peer < self_ && trial.term > term()) {
     has_yielded_ = true;
   }

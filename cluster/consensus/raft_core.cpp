@@ -6,6 +6,7 @@
 
 extern "C" {
 #include <raft.h>
+#include <src/convert.h>
 #include <src/progress.h>
 }
 
@@ -346,6 +347,14 @@ void raft_core::cancel_hand_over() noexcept {
   if (!leads()) return;
   raft_->leader_state.transferee = 0;
   raft_->leader_state.transferring = false;
+}
+
+void raft_core::resign() {
+  expects(leads(), "only a leader resigns");
+  raft_update ignored{};
+  auto* const before = std::exchange(raft_->update, &ignored);
+  convertToFollower(raft_.get());
+  raft_->update = before;
 }
 
 void raft_core::learn_commit(std::uint64_t index) noexcept {

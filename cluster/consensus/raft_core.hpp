@@ -44,6 +44,7 @@ public:
   outcome install(store_id leader, std::uint64_t index, std::uint64_t index_term);
   outcome hand_over(store_id to);
   void cancel_hand_over() noexcept;
+  void resign();
   void learn_commit(std::uint64_t index) noexcept;
   // The other replica gets entries from this index on, without a probe.
   void flow_from(store_id other, std::uint64_t next) noexcept;

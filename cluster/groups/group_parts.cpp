@@ -368,7 +368,7 @@ private:
     });
   }
 
-  // Raft has no way to resign, so a leader restarts from its log, and stops then.
+  // A leader restarts from its log, and stops then.
   void stop(group_id group) {
     with_replica(group, [&](group_replica& one) {
       if (!one.can_halt()) return restart_soon(group);

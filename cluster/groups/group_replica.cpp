@@ -8,7 +8,7 @@ namespace posthorn::cluster {
 namespace {
 
 constexpr std::chrono::seconds hand_over_time_max{4};
-// A drained or unfit node stands for election so much later, by when another voter has won if one can.
+// A drained node stands for election so much later, by when another voter has won if one can.
 constexpr std::chrono::milliseconds drained_reluctance{100};
 // A standby keeps at most this many bytes of a group's log behind a change that waits for its causes.
 constexpr std::size_t held_back_size_max = std::size_t{16} << 20U;
@@ -20,6 +20,16 @@ consensus_settings raft_settings_of(const group_context& node) {
           .piece_size = node.settings.entry_size_max,
           .changes_replicas_in_own_term = !node.has_defect("membership_hole"),
           .has_store = true};
+}
+
+bool can_others_elect(const group_peers& nodes, const replica_set& replicas) {
+  int surplus = 0;
+  for (const auto& [store, votes] : replicas) {
+    const auto its = nodes.condition_of(store);
+    if (votes)
+      surplus += store != nodes.self() && nodes.hears(store) && !its.is_unfit && !its.is_full() ? 1 : -1;
+  }
+  return surplus > 0;
 }
 
 }  // namespace
@@ -161,6 +171,12 @@ void group_replica::on_tick(std::size_t trailing_max) {
   trailing_max_ = trailing_max;
   if (raft_.is_in_doubt()) {
     for (const auto store : node_.nodes.members().removed) raft_.on_gone(store);
+  }
+  // A starved leader is too slow for a transfer, but its heartbeats would interrupt every election.
+  if (raft_.leads() && node_.nodes.is_starved() && can_others_elect(node_.nodes, raft_.replicas())) {
+    node_.say(severity::warning, group_.id,
+              "this node resigns, because it keeps pausing: check its CPU and memory");
+    raft_.resign();
   }
   raft_.set_round_trip(node_.nodes.round_trip_to_majority(raft_.replicas()));
   raft_.beat(node_.nodes.awake_time());
@@ -362,10 +378,11 @@ bool group_replica::is_steady() const {
 
 group_replica::time group_replica::stands_at() const {
   const auto due = raft_.deadline();
-  const bool holds_back = (node_.nodes.standing_of(node_.nodes.self()).is_drained ||
-                           node_.nodes.condition_of(node_.nodes.self()).is_unfit) &&
-                          due < time::max() - drained_reluctance;
-  return holds_back ? due + drained_reluctance : due;
+  const auto& nodes = node_.nodes;
+  auto delay = nodes.standing_of(nodes.self()).is_drained ? drained_reluctance : time{0};
+  if (nodes.condition_of(nodes.self()).is_unfit && can_others_elect(nodes, raft_.replicas()))
+    delay = group_silence_max + 4 * nodes.pace().round();
+  return due < time::max() - delay ? due + delay : due;
 }
 
 group_replica::time group_replica::deadline() const {

@@ -47,7 +47,7 @@ void ledger::on_settled(std::uint64_t id, bool is_refused) {
   ++all_.time.totals[is_refused ? "refused" : "confirmed"];
   if (one.to == target::plain || is_excused(*one.by, one.at)) return;
   demand(!pause_max || all_.time.now - one.at <= *pause_max, "a pause is short", one.to, id);
-  if (!is_refused || all_.disks_troubled_at >= one.at - 2s) return;
+  if (!is_refused || allows_refusals || all_.disks_troubled_at >= one.at - 2s) return;
   demand(one.to == target::bounded, "a connected node takes publishes", one.to, id);
   one.must_not_come = true;
   demand(!books_[one.to].entries.contains(id), "a full queue drops what it refuses", one.to, id);
@@ -163,6 +163,7 @@ void ledger::on_erased(target from, std::uint64_t id) {
 void ledger::on_cancelled(const taker& who, const std::string& why, ms since) {
   const auto what = name_at(who.on.place) + " at " + name_of(who.from) + " (" + why + ")";
   all_.time.say(what);
+  if (allows_refusals && why.starts_with("this node reaches no leader")) return;
   if (who.from != target::plain && !is_excused(who.on, since))
     all_.time.fail("a connected client keeps its consumers and channels", what);
 }

@@ -40,6 +40,7 @@ public:
 
   std::map<target, group_id> groups;
   bool is_plain_wiped = false;
+  bool allows_refusals = false;  // A slow failover may outlast the patience of a connected node.
   std::vector<const taker*> takers;
   // While this is set, a connected client waits no longer for a confirm, or for the message from the stream.
   std::optional<ms> pause_max;

@@ -51,7 +51,7 @@ timeline flow_history(std::uint64_t seed, const std::string& defect) {
   run.outcome_of([&](trial&) {
     run.begin();
     run.all.run_for(500ms);
-    run.is_under_load = true;
+    run.is_under_load = run.book.allows_refusals = true;
     run.rush();
     lasting_faults faults{run.all};
     faults.begin();

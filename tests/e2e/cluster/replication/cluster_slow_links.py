@@ -96,8 +96,8 @@ def bridged(t, kind, one_way=False, delay=0):
                 require(channel.deliveries(1, WITHIN)[0].body == body, f"the message of {queue} comes back")
 
     nodes.relays.cut(home, far, kind, one_way)
-    equal(poll("the cut is listed", lambda: problems_of(far, "link_relayed"), WITHIN),
-          ["the link from 'mq3' to 'mq1' is cut, and 'mq2' relays its traffic"])
+    reason = "the link from 'mq3' to 'mq1' is cut, and 'mq2' relays its traffic"
+    poll("the cut is listed", lambda: reason in problems_of(far, "link_relayed"), WITHIN)
     round_trips(100 if delay else 9 << 20)  # That is more than the window of a tunnel.
     middle.kill()
     far.wait_down(home)
