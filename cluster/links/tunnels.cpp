@@ -1,11 +1,15 @@
 #include "cluster/links/tunnels.hpp"
 
+#include "base/backoff.hpp"
+
 #include <algorithm>
 
 namespace posthorn::cluster::linking {
 namespace {
 
 constexpr std::size_t tunnel_count_max = 256;
+// Each attempt costs a handshake, which an overloaded node can least afford.
+constexpr std::chrono::milliseconds tunnel_delay_min{500}, tunnel_delay_max{2000};
 
 }  // namespace
 
@@ -45,8 +49,9 @@ void tunnels::pass_time(std::chrono::microseconds passed, const std::vector<link
         return one.second.is_ours && one.first.first == member.store && one.second.out.lane_index == index;
       };
       its.waited += passed;
-      if (its.waited < peers_.silence_max() / 2 || std::any_of(open_.begin(), open_.end(), is_attempt))
-        continue;
+      const auto delay =
+          backoff_delay(tunnel_delay_min, static_cast<std::uint32_t>(its.attempt_count), tunnel_delay_max);
+      if (its.waited < delay || std::any_of(open_.begin(), open_.end(), is_attempt)) continue;
       its.waited = {};
       open(member.store, index, its.attempt_count++);
     }
