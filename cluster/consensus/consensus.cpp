@@ -60,9 +60,9 @@ void consensus::wait_at_least(time least) {
   deadline_ = now_ + least + time{static_cast<time::rep>(next_random(random_) % spread)};
 }
 
-void consensus::set_round_trip(time measured) noexcept {
-  round_trip_ = std::min(measured, counted_round_trip_max);
-  core_.set_election_timeout(settings_.election_timeout + round_trip_);
+void consensus::set_pace(time round_trip, time others_write_time) noexcept {
+  round_trip_ = std::min(round_trip, counted_round_trip_max);
+  core_.set_election_timeout(settings_.election_timeout + round_trip_ + 2 * others_write_time);
 }
 
 // The pause grows with each failed election, so that rivals get further apart.

@@ -63,8 +63,9 @@ public:
   // A connection to another replica has opened or closed, so an election need not wait for the timeout.
   void on_reached(time now);
   void on_lost(store_id other, time now);
-  // The timeouts of elections grow by the round trip to a majority.
-  void set_round_trip(time measured) noexcept;
+  // The timeouts of elections grow by the round trip to a majority. A leader also waits for the writes of its
+  // followers before it steps down, because they answer only when they have written its term.
+  void set_pace(time round_trip, time others_write_time = {}) noexcept;
   // Returns that round trip plus the time of this replica's last write.
   [[nodiscard]] time round_time() const noexcept { return round_trip_ + write_time_; }
 

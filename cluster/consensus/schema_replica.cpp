@@ -290,7 +290,7 @@ void schema_replica::on_tick() {
   answer_removals([overdue](const removal& one) { return overdue >= one.give_up_at; }, silence);
   for (const auto& [store, peer] : peers_) introduce(store);
   if (auto* raft = std::get_if<consensus>(&phase_)) {
-    raft->set_round_trip(nearest_voter_round_trip(with_.network, raft->replicas()));
+    raft->set_pace(nearest_voter_round_trip(with_.network, raft->replicas()));
     raft->keep_commit();
     if (settings_.slows_when_quiet) raft->beat_early(now());
     fault_site("raft.tick", "the metadata");

@@ -178,7 +178,7 @@ void group_replica::on_tick(std::size_t trailing_max) {
               "this node resigns, because it keeps pausing: check its CPU and memory");
     raft_.resign();
   }
-  raft_.set_round_trip(node_.nodes.round_trip_to_majority(raft_.replicas()));
+  raft_.set_pace(node_.nodes.round_trip_to_majority(raft_.replicas()), node_.nodes.pace().write_time);
   raft_.beat(node_.nodes.awake_time());
   fault_site("raft.tick", role());
   if (leader_) leader_->on_tick(trailing_max);
