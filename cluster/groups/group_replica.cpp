@@ -418,7 +418,7 @@ replica_end group_replica::end() const {
 group_figures group_replica::figures() const {
   group_figures made{group_.id,
                      node_.nodes.number_of(leader()),
-                     std::max(raft_.term(), claim_.term),
+                     raft_.leads() ? raft_.term() : std::max(raft_.term(), claim_.term),
                      std::max(raft_.commit_index(), claim_.commit),
                      copy_ ? 0 : raft_.snapshot().index,
                      {}};

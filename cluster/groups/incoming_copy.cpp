@@ -164,6 +164,7 @@ void incoming_copy::on_written(const copy_piece& piece) {
     if (entry->rest != 0) continue;
     reached.index = so_far_.received;
     reached.term = entry->term;
+    reached.lease_extension = entry->lease_extension;
     if (!entry->replicas.empty()) reached.replicas = entry->replicas;
     node_.store.carry_out(group_, reached.index, std::move(change));
   }

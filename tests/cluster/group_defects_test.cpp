@@ -197,6 +197,11 @@ TEST_CASE("a group's leader that changes the voters too early is noticed", "[gro
   CHECK(broken_only_by("membership_hole", 4, play) == "entries at equal committed indices are equal");
 }
 
+TEST_CASE("a copy takes along a lease extension that is logged meanwhile", "[groups]") {
+  for (const auto seed : {1958U, 3117U, 3823U, 3888U})
+    CHECK(broken_in({seed, 3 + seed % 3}, play_random_faults).empty());
+}
+
 TEST_CASE("journal groups keep their invariants under random faults", "[groups][group-faults]") {
   const char* const given_seed = std::getenv("SIMULATOR_SEED");
   const char* const given_count = std::getenv("SIMULATOR_COUNT");
