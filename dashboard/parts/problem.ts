@@ -71,6 +71,8 @@ export function tell(problem: Problem): ToldProblem {
   const groups = counted(problem.count ?? 1, 'Raft group');
   if (problem.code === 'no_leader') return { ...inCluster, title: `No leader for ${groups}` };
   if (problem.code === 'few_replicas') return { ...inCluster, title: `Replicas are missing in ${groups}` };
+  if (problem.code === 'stalled') return { ...inCluster, title: 'Replicated work stands still' };
+  if (problem.code === 'link_relayed') return { ...inCluster, title: 'A link between two nodes is cut' };
   const told = tellOfNode(problem);
   if (!problem.node || problem.vhost) return told;
   // Several nodes may have an actor with this path.
@@ -207,10 +209,10 @@ function tellOfNode(problem: Problem): ToldProblem {
         href: '/transactions',
         look: 'See the transactions',
       };
-    case 'stalled':
-      return { ...seen, title: 'Replicated work stands still', detail };
-    case 'link_relayed':
-      return { ...seen, title: 'A link between two nodes is cut', detail };
+    case 'disk_hangs':
+      return { ...seen, title: 'The disk hangs', detail };
+    case 'reply_lost':
+      return { ...seen, title: 'A run may have lost a reply', detail };
     case 'topic_setting':
       return { ...inQueue, title: 'A topic setting has no effect', href: link('topics', vhost, path) };
     case 'journal':
