@@ -7,8 +7,8 @@
 #include "client/worker_loop.hpp"
 #include "durable/encoding/known_types.hpp"
 #include "durable/kinds/actor_kind.hpp"
-#include "durable/runners/service_description.hpp"
-#include "durable/runners/task_runner.hpp"
+#include "durable/workers/worker_side/service_description.hpp"
+#include "durable/workers/worker_side/task_runner.hpp"
 
 #include <atomic>
 #include <csignal>

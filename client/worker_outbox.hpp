@@ -4,7 +4,7 @@
 // Errors    the constructor throws `std::system_error`.
 #pragma once
 
-#include "durable/workers/frame.hpp"
+#include "durable/workers/protocol/frame.hpp"
 
 #include <mutex>
 

@@ -5,7 +5,7 @@
 #pragma once
 
 #include "client/worker_login.hpp"
-#include "durable/workers/frame.hpp"
+#include "durable/workers/protocol/frame.hpp"
 #include "net/websocket.hpp"
 
 namespace posthorn::workers {

@@ -7,7 +7,7 @@
 #pragma once
 
 #include "client/worker_outbox.hpp"
-#include "durable/runners/worker_task.hpp"
+#include "durable/workers/worker_side/worker_task.hpp"
 
 #include <chrono>
 #include <condition_variable>

@@ -29,7 +29,7 @@
 #include "cluster/store/stored_replicas.hpp"
 #include "cluster/succession/successions.hpp"
 #include "durable/actor_registry.hpp"
-#include "durable/workers/worker_hub.hpp"
+#include "durable/workers/dispatcher/worker_hub.hpp"
 #include "persist/lmdb/file_system.hpp"
 #include "persist/replicas/replicas.hpp"
 

@@ -9,7 +9,7 @@
 #include "durable/kinds/kind_metrics.hpp"
 #include "durable/kinds/poison_problems.hpp"
 #include "durable/search/run_gauges.hpp"
-#include "durable/workers/worker_hub.hpp"
+#include "durable/workers/dispatcher/worker_hub.hpp"
 #include "durable/workflows/run_problems.hpp"
 
 #include <utility>

@@ -23,7 +23,7 @@
 #include "durable/turns/failed_attempts.hpp"
 #include "durable/turns/json_bodies.hpp"
 #include "durable/turns/key_epochs.hpp"
-#include "durable/workers/worker_hub.hpp"
+#include "durable/workers/dispatcher/worker_hub.hpp"
 #include "mailbox/message/outbox_ids.hpp"
 
 #include <algorithm>

@@ -8,9 +8,9 @@
 #include "durable/encoding/known_types.hpp"
 #include "durable/kinds/kind_sweeps.hpp"
 #include "durable/limits/permit_keeper.hpp"
-#include "durable/served/stored_kinds.hpp"
 #include "durable/timers/reminders.hpp"
-#include "durable/workers/worker_hub.hpp"
+#include "durable/workers/dispatcher/worker_hub.hpp"
+#include "durable/workers/node_side/stored_kinds.hpp"
 
 #include <algorithm>
 

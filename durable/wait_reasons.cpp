@@ -5,7 +5,7 @@
 #include "broker/interfaces/replication.hpp"
 #include "broker/queues/vhost.hpp"
 #include "durable/actor_registry.hpp"
-#include "durable/workers/worker_hub.hpp"
+#include "durable/workers/dispatcher/worker_hub.hpp"
 #include "persist/lmdb/disk_write.hpp"
 
 namespace posthorn {

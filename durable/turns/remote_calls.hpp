@@ -1,4 +1,4 @@
-// The attempts of one queue of an activity, if workers run its function. durable/served/ implements this.
+// The attempts of one queue of an activity, if workers run its function. durable/workers/node_side/ implements this.
 //
 // Ownership   the actor's handler owns it.
 // Threads     the actor's.

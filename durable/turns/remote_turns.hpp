@@ -1,4 +1,4 @@
-// The code of one durable actor, if workers run it. durable/served/ implements this (ADR 41).
+// The code of one durable actor, if workers run it. durable/workers/node_side/ implements this (ADR 41).
 //
 // The actor takes its messages as any other. A turn that lacks a worker's result leaves no trace, and runs again when
 // the result has come. So a worker never decides whether a message needs a turn.

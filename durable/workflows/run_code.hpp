@@ -1,4 +1,4 @@
-// The code of one run, as its turns see it. `execution` runs coroutines in this process, and durable/served/ asks a worker.
+// The code of one run, as its turns see it. `execution` runs coroutines in this process, and durable/workers/node_side/ asks a worker.
 // Outcomes go in, and new history entries come out.
 //
 // Threads   the handler's.

@@ -1,4 +1,4 @@
-// The turn of a run reaches its workers through this interface. durable/served/ implements it.
+// The turn of a run reaches its workers through this interface. durable/workers/node_side/ implements it.
 //
 // Threads   the handler's. Times are in milliseconds.
 #pragma once

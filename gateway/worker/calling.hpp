@@ -8,7 +8,7 @@
 // Limits    see the constants. The broker session limits unconfirmed messages.
 #pragma once
 
-#include "durable/workers/calls.hpp"
+#include "durable/workers/dispatcher/calls.hpp"
 #include "gateway/worker/actor_searches.hpp"
 #include "gateway/worker/item_output.hpp"
 

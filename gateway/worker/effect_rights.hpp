@@ -3,7 +3,7 @@
 // Threads   its connection's. It is valid for one event.
 #pragma once
 
-#include "durable/workers/item.hpp"
+#include "durable/workers/protocol/item.hpp"
 #include "gateway/core/broker_session.hpp"
 
 namespace posthorn::worker_gateway {

@@ -1,7 +1,7 @@
 #include "gateway/worker/item_output.hpp"
 
 #include "base/readable_text.hpp"
-#include "durable/workers/calls.hpp"
+#include "durable/workers/dispatcher/calls.hpp"
 
 namespace posthorn::worker_gateway {
 

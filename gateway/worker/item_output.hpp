@@ -3,7 +3,7 @@
 // Threads   its connection's, within an event.
 #pragma once
 
-#include "durable/workers/frame.hpp"
+#include "durable/workers/protocol/frame.hpp"
 #include "gateway/core/connection.hpp"
 
 namespace posthorn::worker_gateway {

@@ -5,7 +5,7 @@
 #include "broker/interfaces/replication.hpp"
 #include "durable/actor_registry.hpp"
 #include "durable/wait_reasons.hpp"
-#include "durable/workers/service_commands.hpp"
+#include "durable/workers/dispatcher/service_commands.hpp"
 #include "gateway/worker/effect_rights.hpp"
 
 #include <deque>

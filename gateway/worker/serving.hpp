@@ -6,7 +6,7 @@
 //           the answers to reads.
 #pragma once
 
-#include "durable/workers/worker_hub.hpp"
+#include "durable/workers/dispatcher/worker_hub.hpp"
 #include "gateway/worker/item_output.hpp"
 #include "gateway/worker/worker_tree.hpp"
 

@@ -17,7 +17,7 @@
 #include "durable/state/history.hpp"
 #include "durable/turns/failed_attempts.hpp"
 #include "durable/wait_reasons.hpp"
-#include "durable/workers/service_commands.hpp"
+#include "durable/workers/dispatcher/service_commands.hpp"
 #include "durable/workflows/run_history.hpp"
 #include "mailbox/message/properties.hpp"
 #include "management/local/node_status.hpp"

@@ -7,7 +7,7 @@
 #include "broker/queues/working_port.hpp"
 #include "broker/telemetry/client_flow.hpp"
 #include "durable/actor_registry.hpp"
-#include "durable/workers/worker_hub.hpp"
+#include "durable/workers/dispatcher/worker_hub.hpp"
 #include "gateway/core/client_report.hpp"
 #include "mailbox/kafka/feed.hpp"
 #include "mailbox/routing/topic_definition.hpp"

@@ -245,7 +245,7 @@ public:
 
   // Returns null while the node starts.
   [[nodiscard]] virtual std::shared_ptr<const workers::worker_hub> hub() const = 0;
-  // See durable/workers/service_commands.hpp.
+  // See durable/workers/dispatcher/service_commands.hpp.
   using service_outcome = std::function<void(const result<void>&)>;
   virtual void use_release(std::string service, std::string release, service_outcome done) = 0;
   virtual void delete_service(std::string service, service_outcome done) = 0;

@@ -7,7 +7,7 @@
 #include "broker/interfaces/requests.hpp"
 #include "durable/actor_registry.hpp"
 #include "durable/control/control_hub.hpp"
-#include "durable/workers/calls.hpp"
+#include "durable/workers/dispatcher/calls.hpp"
 #include "mailbox/message/properties.hpp"
 
 #include <algorithm>

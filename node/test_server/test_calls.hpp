@@ -4,7 +4,7 @@
 // Errors    `invalid_item`.
 #pragma once
 
-#include "durable/workers/item.hpp"
+#include "durable/workers/protocol/item.hpp"
 #include "node/test_server/simulated_nodes.hpp"
 
 namespace posthorn::test_server {

@@ -2,8 +2,8 @@
 
 #include "broker/broker.hpp"
 #include "durable/actor_registry.hpp"
-#include "durable/workers/calls.hpp"
-#include "durable/workers/service_commands.hpp"
+#include "durable/workers/dispatcher/calls.hpp"
+#include "durable/workers/dispatcher/service_commands.hpp"
 
 namespace posthorn::test_server {
 

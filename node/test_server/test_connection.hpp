@@ -4,7 +4,7 @@
 // Threads     the test server's.
 #pragma once
 
-#include "durable/workers/worker_hub.hpp"
+#include "durable/workers/dispatcher/worker_hub.hpp"
 #include "node/test_server/test_calls.hpp"
 
 #include <list>

@@ -1,6 +1,6 @@
 #include "node/test_server/test_server.hpp"
 
-#include "durable/workers/frame.hpp"
+#include "durable/workers/protocol/frame.hpp"
 #include "node/test_server/test_session.hpp"
 
 #include <unistd.h>

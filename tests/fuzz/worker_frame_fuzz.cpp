@@ -1,7 +1,7 @@
 // Frames of the worker protocol. A frame must decode alike however it is split, and survive being encoded again.
-#include "durable/runners/run_entries.hpp"
-#include "durable/served/run_items.hpp"
-#include "durable/workers/frame.hpp"
+#include "durable/workers/node_side/run_items.hpp"
+#include "durable/workers/protocol/frame.hpp"
+#include "durable/workers/worker_side/run_entries.hpp"
 
 #include <cstdlib>
 

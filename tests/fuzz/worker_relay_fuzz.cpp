@@ -1,5 +1,5 @@
 // The messages that nodes exchange about workers: any bytes are decoded or rejected, and survive a round trip.
-#include "durable/workers/hub_message.hpp"
+#include "durable/workers/dispatcher/hub_message.hpp"
 
 using namespace posthorn;
 using namespace posthorn::workers;

@@ -1,5 +1,5 @@
 // Runs the table of scenarios with handlers in process and in a C++ worker. The SDKs run the same table: tests/scenarios/README.md.
-#include "durable/workers/calls.hpp"
+#include "durable/workers/dispatcher/calls.hpp"
 #include "posthorn/slim/testing.hpp"
 #include "tests/scenarios/scenario_kinds.hpp"
 #include "tests/simulated_worker/simulated_worker.hpp"

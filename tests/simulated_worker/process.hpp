@@ -4,7 +4,7 @@
 #include "actors/simulation.hpp"
 #include "broker/node_context.hpp"
 #include "durable/actor_registry.hpp"
-#include "durable/workers/worker_hub.hpp"
+#include "durable/workers/dispatcher/worker_hub.hpp"
 #include "tests/simulated_worker/simulated_worker.hpp"
 #include "tests/simulated_worker/task.hpp"
 

@@ -2,9 +2,9 @@
 
 #include "broker/interfaces/catalog_port.hpp"
 #include "broker/interfaces/metadata_log.hpp"
-#include "durable/runners/service_description.hpp"
 #include "durable/testing/kind_host.hpp"
-#include "durable/workers/service_commands.hpp"
+#include "durable/workers/dispatcher/service_commands.hpp"
+#include "durable/workers/worker_side/service_description.hpp"
 #include "mailbox/message/outbox_ids.hpp"
 #include "tests/simulated_worker/process.hpp"
 

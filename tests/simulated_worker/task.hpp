@@ -1,9 +1,9 @@
 // One task in a simulated worker. Its thread runs only while the test's thread waits for it, so a seed repeats.
 #pragma once
 
-#include "durable/runners/task_runner.hpp"
 #include "durable/turns/turn.hpp"
-#include "durable/workers/frame.hpp"
+#include "durable/workers/protocol/frame.hpp"
+#include "durable/workers/worker_side/task_runner.hpp"
 
 #include <condition_variable>
 #include <mutex>

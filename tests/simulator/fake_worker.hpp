@@ -4,8 +4,8 @@
 
 #include "access/service_manifest.hpp"
 #include "durable/actor_registry.hpp"
-#include "durable/workers/service_commands.hpp"
-#include "durable/workers/worker_hub.hpp"
+#include "durable/workers/dispatcher/service_commands.hpp"
+#include "durable/workers/dispatcher/worker_hub.hpp"
 #include "tests/simulator/worker_accounts.hpp"
 #include "tests/simulator/worker_sites.hpp"
 

@@ -3,7 +3,7 @@
 #pragma once
 
 #include "base/json_parse.hpp"
-#include "durable/workers/item.hpp"
+#include "durable/workers/protocol/item.hpp"
 
 #include <boost/json/serialize.hpp>
 

@@ -3,7 +3,7 @@
 #include "base/answer_field.hpp"
 #include "base/json_parse.hpp"
 #include "base/readable_text.hpp"
-#include "durable/workers/worker_hub.hpp"
+#include "durable/workers/dispatcher/worker_hub.hpp"
 #include "management/api/core/handlers.hpp"
 #include "management/api/core/json_answer.hpp"
 #include "management/api/core/other_nodes.hpp"

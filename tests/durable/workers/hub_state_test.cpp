@@ -1,12 +1,12 @@
 // The policy of the worker hub, on three nodes whose messages pass through the codec.
-#include "durable/workers/hub_state.hpp"
+#include "durable/workers/dispatcher/hub_state.hpp"
 
 #include <catch2/catch_test_macros.hpp>
 
 #include "base/random.hpp"
 #include "broker/interfaces/journal.hpp"
 #include "broker/telemetry/problems.hpp"
-#include "durable/workers/hub_reports.hpp"
+#include "durable/workers/dispatcher/hub_reports.hpp"
 
 namespace posthorn::workers::hub_test {
 

@@ -1,12 +1,12 @@
 // With RECORD_TURNS=1, the handlers of all actors in this test program run on a `turn_recorder`, and `play_turn` applies the
 // result. Tests with the tag [in-process] need what only a turn in the node can do.
-#include "durable/workers/turn_recorder.hpp"
+#include "durable/workers/protocol/turn_recorder.hpp"
 
 #include "bank.capnp.h"
 #include "base/random.hpp"
 #include "broker/interfaces/internal_actors.hpp"
 #include "durable/kinds/kind_hook.hpp"
-#include "durable/workers/turn_player.hpp"
+#include "durable/workers/protocol/turn_player.hpp"
 #include "posthorn/testing.hpp"
 
 #include <catch2/catch_test_macros.hpp>

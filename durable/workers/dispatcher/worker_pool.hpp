@@ -1,0 +1,104 @@
+// The workers that are connected to this node, and the tasks that they run for the leaders of the whole cluster.
+//
+// Threads   a plain value. Times are in milliseconds.
+#pragma once
+
+#include <optional>
+#include <unordered_map>
+
+#include "durable/workers/dispatcher/admission.hpp"
+#include "durable/workers/dispatcher/hub_effects.hpp"
+
+namespace posthorn::workers {
+
+struct stuck_report {
+  std::string service{};
+  worker_id worker = 0;
+  std::size_t tasks = 0;
+  std::int64_t since = 0;
+};
+
+class worker_pool {
+public:
+  static constexpr std::size_t reads_max = 256;  // unanswered ones of a task
+  // A task that goes on this long after its abort is stuck, and its credit returns.
+  static constexpr std::int64_t stuck_after = 60'000;
+  // A worker with this many stuck tasks is disconnected.
+  static constexpr std::size_t stuck_max = 1000;
+
+  // `peers` are the other nodes that are up.
+  worker_pool(hub_effects& out, const std::set<node_number>& peers) : out_{out}, peers_{peers} {}
+
+  void attach(worker_id id, worker_info info, std::shared_ptr<worker_connection> connection);
+  [[nodiscard]] result<void> receive(worker_id from, std::vector<item> items);
+  void detach(worker_id id, bool is_to_blame);
+  void lift_timeouts() { has_timeouts_ = false; }
+
+  // Takes a claim, start, value, abort or release.
+  void on_message(node_number from, hub_message message);
+  void offer_all(node_number to);
+  void on_leader_lost(node_number leader);
+  void on_time();
+  [[nodiscard]] std::int64_t next_due() const;
+
+  // Only `idle_for` depends on `now`.
+  [[nodiscard]] std::vector<worker_report> reports(std::int64_t now = 0) const;
+  [[nodiscard]] std::vector<stuck_report> stuck() const;
+
+private:
+  struct task {
+    enum class phase : std::uint8_t { claimed, started, ended };
+    credit_claim claim{};
+    phase is = phase::claimed;
+    bool is_aborted = false, is_released = false;
+    std::uint64_t results = 0, reads = 0;
+    std::int64_t timeout_at = never_due, stuck_at = never_due;
+    std::int64_t trial_end = never_due;               // a call then no longer counts for isolation
+    std::int64_t check_at = never_due;                // its entry in `checks_`, which is not after `next_due`
+    std::optional<std::int64_t> heartbeat_timeout{};  // nullopt if it may send no heartbeats; 0: none
+    std::int64_t silent_at = never_due;
+    // The leader gets the last heartbeat at `progress_at`. The item is empty if none waits.
+    item progress{};
+    std::int64_t progress_at = 0;
+
+    [[nodiscard]] std::int64_t next_due() const;
+  };
+  struct worker {
+    worker_report report;
+    std::shared_ptr<worker_connection> connection;
+    admission gate;
+    std::unordered_map<grant_id, task> tasks{};
+    std::size_t stuck = 0;
+    std::int64_t stuck_since = 0;
+  };
+
+  void on_claim(worker& at, node_number from, const hub_message& message);
+  void on_start(worker& at, task& which, item content);
+  void on_value(worker& at, task& which, item content);
+  void on_item(worker& from, item next);
+  void on_read(worker& from, task& which, item read);
+  void on_result(worker& from, task& which, item outcome);
+  void on_progress(worker& from, task& which, const fields& given);
+  void report_progress(const worker& at, task& which);
+  void on_check(worker& at, task& which);
+  void abort(worker& at, task& which);
+  // These three may erase the task.
+  void release(worker& at, task& which);
+  void end(worker& at, task& which);
+  void erase(worker& at, task& which);
+
+  void admit(worker& at);
+  void expect_end(const worker& at, task& which);
+  void check_at(const worker& at, task& which, std::int64_t time);
+  void report(const worker& at, const task& which, hub_verb verb, item content = {});
+  void broadcast(const hub_message& message);
+  [[nodiscard]] service_counters& counters_of(const worker& which);
+
+  hub_effects& out_;
+  const std::set<node_number>& peers_;
+  std::map<worker_id, worker> workers_;
+  std::set<std::tuple<std::int64_t, worker_id, grant_id>> checks_;
+  bool has_timeouts_ = true;
+};
+
+}  // namespace posthorn::workers

@@ -1,0 +1,118 @@
+#include "durable/workers/node_side/remote_execution.hpp"
+
+#include "base/readable_text.hpp"
+#include "durable/turns/remote_turns.hpp"
+#include "durable/workflows/step_states.hpp"
+
+#include <algorithm>
+
+namespace posthorn::workers {
+
+using workflows::history_entry;
+
+void remote_execution::replay(std::vector<history_entry> history, std::int64_t now) {
+  if (!try_replay(std::move(history), now)) throw turn_waits{};
+}
+
+bool remote_execution::try_replay(std::vector<history_entry> history, std::int64_t now) {
+  std::uint64_t fingerprint = is_probe_ ? 1 : 0;
+  for (const auto& entry : history) fingerprint = fingerprint_of(fingerprint, entry);
+  const auto entries = std::make_shared<const std::vector<history_entry>>(std::move(history));
+  const auto* const answer = ask_({fingerprint, entries, is_probe_});
+  if (answer == nullptr) return false;
+  for (const auto& step : workflows::states_of(*entries)) {
+    now_.step_count = step.start->step;
+    if (step.is_open()) open_.emplace(step.start->step, step.start->spec);
+  }
+  matched_ = std::min(answer->result.matched.value_or(SIZE_MAX), entries->size());
+  take(*answer, now);
+  return true;
+}
+
+void remote_execution::deliver(std::uint32_t step, workflows::step_outcome outcome, std::int64_t now,
+                               bool resumes_losers) {
+  if (!try_deliver(step, std::move(outcome), now, resumes_losers)) throw turn_waits{};
+}
+
+bool remote_execution::try_deliver(std::uint32_t step, workflows::step_outcome outcome, std::int64_t now,
+                                   bool resumes_losers) {
+  history_entry event{history_entry::event::ended, step, now, {}, std::move(outcome)};
+  event.resumes_losers = resumes_losers;
+  // Code that has ended may still wait for its sends to leave.
+  if (now_.has_ended) {
+    add(std::move(event));
+    return true;
+  }
+  const auto* const answer =
+      ask_({.fingerprint = fingerprint_of(now_.place.grant, event), .event = &event, .previous = now_.place});
+  if (answer == nullptr) return false;
+  // The code has not seen the event, so its message has to stay.
+  if (answer->result.matched) throw_stopped(answer->result.stop_reason);
+  add(std::move(event));
+  take(*answer, now);
+  return true;
+}
+
+void remote_execution::take(run_answer answer, std::int64_t now) {
+  auto& result = answer.result;
+  now_.place = std::move(answer.place);
+  now_.ending = std::move(result.ending);
+  now_.continuation = std::move(result.continuation);
+  now_.has_ended = result.has_ended;
+  if (result.progress) now_.progress = std::move(result.progress);
+  for (auto& [name, text] : result.attributes) now_.attributes[name] = std::move(text);
+  for (auto& entry : result.entries) {
+    if (entry.at == 0) entry.at = now;
+    add(std::move(entry));
+  }
+  if (!result.stop_reason.empty()) stop(result.stop_reason);
+}
+
+void remote_execution::add(history_entry entry) {
+  const bool is_start = entry.what == history_entry::event::started;
+  if (is_start ? entry.step != now_.step_count + 1 : !open_.contains(entry.step))
+    stop("the worker's result is invalid: it cannot " + std::string{is_start ? "start" : "withdraw"} +
+         " step " + std::to_string(entry.step));
+  if (is_start) {
+    ++now_.step_count;
+    entry.spec.started_at = entry.at;
+    if (has_outcome(entry.spec.kind)) open_.emplace(entry.step, entry.spec);
+  } else {
+    entry.spec = closed_.insert(open_.extract(entry.step)).position->second;
+  }
+  new_entries_.push_back(std::move(entry));
+}
+
+workflows::step_spec* remote_execution::find_open(std::uint32_t step) {
+  const auto found = open_.find(step);
+  return found == open_.end() ? nullptr : &found->second;
+}
+
+std::uint32_t remote_execution::first_open(
+    const std::function<bool(const workflows::step_spec&)>& matches) const {
+  const auto found = std::ranges::find_if(open_, matches, &step_map::value_type::second);
+  return found == open_.end() ? 0 : found->first;
+}
+
+void remote_execution::stop(const std::string& why) {
+  has_stopped_ = true;
+  throw_stopped(why);
+}
+
+void remote_execution::throw_stopped(const std::string& why) const {
+  throw run_stopped{"the run " + in_quotes(name_) + " has stopped: " + why};
+}
+
+void remote_execution::set_checkpoint() {
+  checkpoint_ = now_;
+  closed_.clear();
+}
+
+void remote_execution::restore_checkpoint() {
+  now_ = checkpoint_;
+  open_.merge(closed_);
+  open_.erase(open_.upper_bound(now_.step_count), open_.end());
+  new_entries_.clear();
+}
+
+}  // namespace posthorn::workers

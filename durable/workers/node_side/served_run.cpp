@@ -1,0 +1,269 @@
+#include "durable/workers/node_side/served_run.hpp"
+
+#include "broker/interfaces/requests.hpp"
+#include "durable/encoding/known_types.hpp"
+#include "durable/kinds/served_kind.hpp"
+#include "durable/workers/node_side/actor_items.hpp"
+#include "durable/workers/node_side/function_attempts.hpp"
+#include "durable/workers/node_side/run_questions.hpp"
+#include "durable/workflows/workflow_handlers.hpp"
+#include "mailbox/message/outbox_ids.hpp"
+#include "mailbox/message/properties.hpp"
+
+#include <algorithm>
+#include <charconv>
+
+namespace posthorn::workers {
+
+namespace {
+
+static_assert(workflows::run_host::value_size_max == body_size_max);
+
+// A message without a body is an empty object.
+workflows::value input_in(const envelope& message, std::string_view type) {
+  static constexpr std::string_view no_fields = "{}";
+  if (const auto why = why_too_large(message); !why.empty()) throw unreadable_message{why};
+  const auto body = message.body().empty() ? std::as_bytes(std::span{no_fields}) : message.body();
+  if (!is_json_body(body))
+    throw unreadable_message{"the body of the message '" + std::string{type} + "' is not valid JSON"};
+  return workflows::json_value_of(type, body);
+}
+
+// Two structs may have the same name, so an id counts first.
+capnp::StructSchema schema_of_message(const actor_kind& kind, const std::string& type) {
+  std::uint64_t id = 0;
+  if (type.starts_with("0x")) std::from_chars(type.data() + 2, type.data() + type.size(), id, 16);
+  const auto& named = *kind.forms.at(kind.type_names.at(type)).schema;
+  return id == named.getProto().getId() ? named : find_type(kind, id).value_or(named);
+}
+
+// Runs the handler that the kind would have in the node's program.
+void run_capnp_turn(raw_turn& turn, const actor_kind& kind, std::string_view type,
+                    workflows::run_host& host) {
+  const auto workflow = std::make_shared<workflows::workflow_definition>(*kind.workflow);
+  workflow->host = &host;
+  const auto body = turn.message().body();
+  if (take_run_command(turn, *workflow, type, body)) return;
+  const auto make_handler = kind.updates.contains(type)   ? workflows::update_handler
+                            : kind.signals.contains(type) ? workflows::signal_handler
+                                                          : workflows::start_handler;
+  make_handler(workflow, schema_of_message(kind, std::string{type}))(turn, body, turn.format());
+}
+
+class served_run final : public remote_turns, workflows::run_host {
+public:
+  explicit served_run(const remote_context& context) : channel_{context} {}
+
+  news poll() override {
+    attempts_.check_permits();
+    for (auto& event : channel_.take_events()) {
+      // One replay then serves all parallel steps. Each would otherwise replay the history for itself.
+      if (attempts_.misses_execution(event, last_grant_) && !questions_.is_open()) actor_.memory.reset();
+      if (attempts_.on_event(event)) {
+        if (auto ahead = attempts_.take_advance()) take_advance(std::move(*ahead), event);
+        continue;
+      }
+      news_.has_any = true;
+      event.grant == watch_ ? retry_stopped() : questions_.on_event(event);
+    }
+    if (!behind_code_.empty() && !questions_.is_slow()) {
+      news_.unparked.insert(news_.unparked.end(), behind_code_.begin(), behind_code_.end());
+      behind_code_.clear();
+      news_.keeps_order = true;
+    }
+    std::ranges::sort(news_.unparked, {}, &sequence_range::first);
+    return std::exchange(news_, {});
+  }
+
+  void run(raw_turn& turn) override {
+    const auto& message = turn.message();
+    const auto type = requests::is_step(actor_.name, turn.correlation_id().value_or(""))
+                          ? requests::step_reply_type
+                          : text_property(message.properties(), property::type).value_or("");
+    if (actor_.kind->is_query(type))
+      return (*actor_.kind->find_handler(type))(turn, message.body(), turn.format());
+    now_ = {.turn = &turn, .time = turn.context().message.at == timed_ ? time_ : turn.now()};
+    questions_.begin_turn();
+    if (!actor_.kind->reads_only_json()) return run_capnp_turn(turn, *actor_.kind, type, *this);
+    const workflows::workflow_definition workflow{
+        lasting_hash(kind_manifest::start_type),
+        {},
+        std::chrono::milliseconds{channel_.kind().manifest.retention},
+        this,
+        channel_.kind().manifest.reuse};
+    if (take_run_command(turn, workflow, type, message.body())) return;
+    workflows::run_turn own{turn, workflow};
+    if (type == kind_manifest::start_type) return own.on_start(input_in(message, type));
+    actor_.kind->updates.contains(type) ? own.on_update(input_in(message, type))
+                                        : own.on_signal(input_in(message, type));
+  }
+
+  [[nodiscard]] std::optional<turn_waits> wait_of_turn() const override { return now_.waits; }
+
+  void on_taken(const delivery& message, const message_handler::answer& how) override {
+    using verdict = message_handler::verdict;
+    const auto ended = std::exchange(now_, {});
+    is_pending_ = how.what == verdict::pending;
+    if (is_pending_) return;
+    if (how.what == verdict::parked && !ended.awaits_attempt)
+      return behind_code_.push_back({message.at, message.at});
+    if (ended.turn != nullptr && questions_.was_answered() && !questions_.is_open()) {
+      is_poison_ = questions_.is_poison();
+      questions_.clear();
+    }
+    if (message.at == timed_) timed_ = {};
+    if (how.what == verdict::unknown && how.problem == problem_kind::workflow_stopped) return on_stopped();
+    if (how.what != verdict::done) return;
+    if (!ended.dropped.empty()) attempts_.drop_result(ended.dropped);
+    if (!ended.forgotten.empty()) attempts_.forget(ended.forgotten);
+    if (how.retries_unknown || how.is_forgotten) channel_.finish(watch_);
+    if (!how.is_forgotten) return;
+    questions_.clear();
+    attempts_.clear();
+  }
+
+  // An answer counts only for the same question, so its task can go on.
+  void interrupt() override { is_pending_ = false; }
+  void close() override {
+    attempts_.drop_permits();
+    channel_.close();
+  }
+  void on_new_release() override {
+    if (watch_ != 0 || is_poison_) retry_stopped();
+  }
+  [[nodiscard]] bool at_rest() const override { return channel_.empty(); }
+  [[nodiscard]] bool delays_queries() const override { return actor_.state.state.empty() && is_pending_; }
+
+private:
+  // It lasts while one turn runs.
+  struct current_turn {
+    raw_turn* turn = nullptr;
+    workflows::run_history* history = nullptr;
+    std::int64_t time = 0;
+    std::optional<turn_waits> waits{};
+    bool awaits_attempt = false;
+    std::string dropped{}, forgotten{};
+  };
+
+  [[nodiscard]] sequence at() const { return now_.turn->context().message.at; }
+
+  // --- the code ---
+
+  void begin_turn(workflows::run_history& history) override { now_.history = &history; }
+  std::unique_ptr<workflows::run_code> make_code(bool is_probe) override {
+    return std::make_unique<remote_execution>(
+        actor_.name, [this](const run_question& question) { return ask(question); }, is_probe);
+  }
+  [[nodiscard]] std::int64_t event_time() const override { return now_.time; }
+  void keep_order() const override {
+    if (questions_.is_slow()) throw turn_waits{message_handler::verdict::parked};
+  }
+  [[nodiscard]] bool is_waiting() const override { return now_.waits.has_value(); }
+  void leave_code() override {
+    questions_.clear();
+    advance_.reset();
+    if (const auto worker = std::exchange(last_worker_, 0); worker != 0 && actor_.kind->reads_only_json())
+      channel_.router->drop_execution(worker, last_grant_, actor_.name);
+  }
+
+  const run_answer* ask(const run_question& question) {
+    if (!generation_) generation_ = channel_.router->generation(channel_.kind().service);
+    auto& run = now_.history->record;
+    if (const auto* const answer = questions_.ask(question, *now_.history, own_release())) {
+      if (!answer->result.matched && !question.is_probe) run.release = answer->place.release;
+      last_grant_ = answer->place.grant;
+      last_worker_ = answer->result.has_ended ? 0 : answer->place.worker;
+      return answer;
+    }
+    if (questions_.is_slow()) throw turn_waits{message_handler::verdict::parked};
+    timed_ = at();
+    time_ = now_.time;
+    now_.waits = turn_waits{};
+    return nullptr;
+  }
+
+  // The worker has answered the question that the step's turn will ask, unless another event comes first.
+  void take_advance(function_attempts::advance ahead, const task_event& result) {
+    if (ahead.previous == last_grant_ && questions_.add_answer(ahead.fingerprint, result))
+      advance_ = std::move(ahead);
+  }
+
+  // Returns an empty text for the current release.
+  [[nodiscard]] std::string own_release() {
+    const auto& recorded = now_.history->record.release;
+    return tried_release_ = recorded == failed_release_ ? "" : recorded;
+  }
+
+  // The current release may fix what has stopped the run in its own. After that, the run waits for other workers.
+  void on_stopped() {
+    attempts_.drop_stopped();
+    if (watch_ != 0 || news_.retries_stopped) return;
+    failed_release_ = std::exchange(tried_release_, {});
+    if (!failed_release_.empty() && failed_release_ != channel_.kind().release) return retry_stopped();
+    // Each restart of the worker would kill it again.
+    if (!is_poison_)
+      watch_ = channel_.watch(generation_.value_or(channel_.router->generation(channel_.kind().service)));
+  }
+
+  void retry_stopped() {
+    channel_.finish(watch_);
+    actor_.memory.reset();
+    generation_.reset();
+    is_poison_ = false;
+    news_.retries_stopped = true;
+  }
+
+  // --- functions ---
+
+  workflows::attempt_status attempts_of(const std::string& id, bool had_overdue) override {
+    if (advance_ && advance_->id == id) {
+      // The history has to get the time that the code has seen.
+      if (advance_->previous == last_grant_) now_.time = advance_->at;
+      advance_.reset();
+    }
+    return attempts_.status_of(id, at(), had_overdue);
+  }
+  void start_attempt(const std::string& id, const workflows::step_spec& spec, std::uint32_t earlier,
+                     const workflows::run_code* code) override {
+    if (!generation_) generation_ = channel_.router->generation(channel_.kind().service);
+    auto place = code != nullptr ? static_cast<const remote_execution*>(code)->place()
+                                 : execution_place{.release = own_release()};
+    attempts_.start(id, {spec, earlier, std::move(place), *now_.history, *now_.turn});
+  }
+  permits::permit::state claim_permit(const std::string& id) override {
+    return attempts_.claim_permit(id, now_.turn->message());
+  }
+  void abort_attempt(const std::string& id) override { attempts_.abort(id); }
+  void await_attempts(const std::string& id) override {
+    attempts_.park(id, at());
+    now_.awaits_attempt = true;
+    now_.waits = turn_waits{message_handler::verdict::parked};
+  }
+  void drop_result(const std::string& id) override { now_.dropped = id; }
+  void forget_attempts(const std::string& id) override { now_.forgotten = id; }
+
+  task_channel channel_;
+  const remote_context& actor_ = channel_.actor;
+  news news_;
+  run_questions questions_{channel_};
+  function_attempts attempts_{channel_, news_.unparked};
+  current_turn now_;
+  std::optional<function_attempts::advance> advance_;
+  std::vector<sequence_range> behind_code_;  // these messages are parked until a slow question is answered
+  sequence timed_{};                         // a worker has got `time_` for the events of this message
+  std::int64_t time_ = 0;
+  grant_id watch_ = 0, last_grant_ = 0;
+  worker_id last_worker_ = 0;                // may keep an execution under `last_grant_`
+  std::optional<std::uint64_t> generation_;  // of the workers, before the first task since the last stop
+  std::string tried_release_, failed_release_;
+  bool is_poison_ = false, is_pending_ = false;
+};
+
+}  // namespace
+
+std::unique_ptr<remote_turns> make_served_run(const remote_context& context) {
+  expects(context.epochs != nullptr, "a run in workers has key epochs");
+  return std::make_unique<served_run>(context);
+}
+
+}  // namespace posthorn::workers

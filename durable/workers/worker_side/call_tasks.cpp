@@ -1,0 +1,132 @@
+#include "durable/workers/worker_side/call_tasks.hpp"
+
+#include "base/exception_text.hpp"
+#include "durable/activities/activity_calls.hpp"
+#include "durable/state/state_loading.hpp"
+#include "durable/turns/turn.hpp"
+#include "durable/workers/protocol/binary_text.hpp"
+
+#include <capnp/any.h>
+#include <capnp/message.h>
+
+#include <algorithm>
+#include <utility>
+
+namespace posthorn::workers {
+
+namespace {
+
+// This class sends only the last heartbeat of each interval. Any thread may add one, also after `close`.
+class heartbeat_sender {
+public:
+  heartbeat_sender(worker_task& task, std::int64_t timeout)
+      : task_{&task}, interval_{timeout == 0 ? interval_max : std::min(timeout / 4, interval_max)} {}
+
+  void add(std::optional<std::string_view> progress) {
+    const std::lock_guard guard{mutex_};
+    if (task_ == nullptr) return;
+    if (progress) progress_ = *progress;
+    const bool was_unsent = std::exchange(is_unsent_, true);
+    if (next_at_ <= clock::now()) return send();
+    if (!timer_.joinable())
+      timer_ = std::jthread{[this](const std::stop_token& until) { send_later(until); }};
+    if (!was_unsent) news_.notify_one();
+  }
+
+  // Call it before the result, so that the next attempt gets the last progress.
+  void close() {
+    const std::lock_guard guard{mutex_};
+    send();
+    task_ = nullptr;
+  }
+
+private:
+  using clock = std::chrono::steady_clock;
+  static constexpr std::int64_t interval_max = 200;
+
+  // The caller holds the lock.
+  void send() {
+    if (!std::exchange(is_unsent_, false)) return;
+    item out;
+    out.head["t"] = "progress";
+    if (progress_) out.head["body"] = out.add_body(std::as_bytes(std::span{*progress_}));
+    progress_.reset();
+    next_at_ = clock::now() + interval_;
+    task_->send(std::move(out), /*is_last=*/false);
+  }
+
+  void send_later(const std::stop_token& until) {
+    std::unique_lock lock{mutex_};
+    while (news_.wait(lock, until, [this] { return is_unsent_; })) {
+      const auto due = next_at_;
+      news_.wait_until(lock, until, due, [] { return false; });
+      send();
+    }
+  }
+
+  std::mutex mutex_;   // guards all fields
+  worker_task* task_;  // null after `close`
+  const std::chrono::milliseconds interval_;
+  clock::time_point next_at_{};
+  std::optional<std::string> progress_;
+  bool is_unsent_ = false;
+  std::condition_variable_any news_;
+  std::jthread timer_;
+};
+
+std::shared_ptr<running_call> running_call_in(const fields& task) {
+  auto call = std::make_shared<running_call>();
+  call->request.message =
+      make_envelope("", task.text("actor"), task.body("properties"), /*persistent=*/true, task.body("body"));
+  call->request.attempts = static_cast<std::uint16_t>(task.number_or("attempts"));
+  call->format = body_format_of(*call->request.message);
+  call->idempotency_key = task.text("key");
+  if (task.has("progress")) {
+    const auto progress = task.body("progress");
+    call->earlier_progress.assign(reinterpret_cast<const char*>(progress.data()), progress.size());
+  }
+  return call;
+}
+
+item result_of_call(const actor_kind& kind, running_call& call) {
+  try {
+    capnp::MallocMessageBuilder made, compact;
+    kind.activity.compute(call, call.request.message->body(), call.format, made);
+    compact.setRoot(made.getRoot<capnp::AnyPointer>().asReader());
+    const auto flat = flat_bytes(compact);
+    if (flat.size() > body_size_max) {
+      throw turn_error{"the result has " + std::to_string(flat.size()) +
+                       " bytes, and a worker may send at most " + std::to_string(body_size_max)};
+    }
+    item out{.head = {{"t", "result"}, {"verdict", "done"}}};
+    out.head["body"] = out.add_body(flat);
+    return out;
+  } catch (const unreadable_message& unreadable) {
+    return result_with_reason("rejected", unreadable.what());
+  } catch (const permanent_failure& failure) {
+    return result_with_reason("rejected", failure.what());
+  } catch (...) {
+    return result_with_reason("failed", current_exception_text());
+  }
+}
+
+}  // namespace
+
+void run_call_task(const actor_kind& kind, worker_task& task) {
+  const fields given{task.content()};
+  if (!kind.activity.compute || kind.find_handler(given.text("type")) == nullptr)
+    throw invalid_item{"its activity '" + kind.name + "' has no function for this type of request"};
+  const auto call = running_call_in(given);
+  const auto heartbeats = std::make_shared<heartbeat_sender>(task, given.number_or("heartbeatTimeout"));
+  call->send_heartbeat = [heartbeats](std::optional<std::string_view> progress) {
+    heartbeats->add(progress);
+  };
+  const std::stop_callback on_abort{task.abort_token(), [&call] { call->stop.request_stop(); }};
+  if (call->stop.stop_requested()) return;
+  auto result = result_of_call(kind, *call);
+  heartbeats->close();
+  // A function that was asked to stop may return before its work is complete.
+  if (!call->stop.stop_requested()) task.send(std::move(result), /*is_last=*/true);
+}
+
+}  // namespace posthorn::workers

@@ -1,0 +1,133 @@
+#include "durable/workers/worker_side/run_entries.hpp"
+
+#include "base/readable_text.hpp"
+#include "base/time_span.hpp"
+#include "durable/workers/protocol/binary_text.hpp"
+#include "durable/workers/protocol/run_fields.hpp"
+
+#include <algorithm>
+
+namespace posthorn::workers {
+
+using workflows::history_entry, workflows::step_end;
+
+namespace {
+
+workflows::step_spec recorded_start_in(const fields& entry) {
+  workflows::step_spec out{step_kind_in(entry), std::string{entry.text_or("name")}};
+  if (records_value(out.kind)) {
+    out.input = recorded_value_in(entry);
+  } else if (entry.has("typeId")) {
+    out.input = std::make_shared<const workflows::value>(workflows::value{type_id_in(entry, "typeId")});
+  }
+  out.result_type = type_id_in(entry, "resultTypeId");
+  out.limit = std::chrono::milliseconds{entry.number_or("within")};
+  out.until = entry.number_or("until");
+  return out;
+}
+
+workflows::step_outcome recorded_outcome_in(const fields& entry) {
+  for (const auto end : {step_end::done, step_end::failed, step_end::timed_out, step_end::withdrawn}) {
+    if (entry.text("end") != to_string(end)) continue;
+    return {end, entry.has("body") ? flat_message_in(entry) : nullptr, std::string{entry.text_or("reason")},
+            entry.flag("rejected")};
+  }
+  throw invalid_item{"this version does not know how a step has ended"};
+}
+
+void add_run_value(const workflows::value_ptr& value, boost::json::object& part, item& whole) {
+  if (!value) return;
+  part["typeId"] = std::to_string(value->type);
+  part["body"] = whole.add_body(value->body);
+}
+
+boost::json::object step_policy_fields(const call_options& options, item& to) {
+  boost::json::object out;
+  if (options.attempts != 0) out["attempts"] = options.attempts;
+  if (options.retry_min != 0) out["retryMin"] = options.retry_min;
+  if (options.retry_max != 0) out["retryMax"] = options.retry_max;
+  if (options.timeout != 0) out["timeout"] = options.timeout;
+  if (options.heartbeat_timeout != 0) out["heartbeatTimeout"] = options.heartbeat_timeout;
+  if (!options.limit.empty()) out["limit"] = text_value(to, options.limit);
+  if (!options.limit_key.empty()) out["limitKey"] = text_value(to, options.limit_key);
+  return out;
+}
+
+boost::json::object new_entry_fields(const history_entry& entry, item& to) {
+  boost::json::object out(8);
+  out["step"] = entry.step;
+  if (entry.what == history_entry::event::ended) {
+    out["e"] = "ended";
+    out["end"] = to_string(entry.outcome.end);
+    return out;
+  }
+  const auto& spec = entry.spec;
+  out["e"] = "started";
+  out["kind"] = to_string(spec.kind);
+  out["name"] = text_value(to, spec.name);
+  add_run_value(spec.input, out, to);
+  if (is_resumable(spec.kind)) out["at"] = entry.at;
+  if (spec.result_type != 0) out["resultTypeId"] = std::to_string(spec.result_type);
+  if (spec.limit.count() != 0) out["within"] = std::min(spec.limit, time_span::longest).count();
+  if (spec.until != 0) out["until"] = spec.until;
+  if (!spec.routing_key.empty()) out["routingKey"] = text_value(to, spec.routing_key);
+  if (spec.options != call_options{}) out["policy"] = step_policy_fields(spec.options, to);
+  if (spec.reuse) out["reuse"] = to_string(*spec.reuse);
+  if (spec.answers != 0) out["answers"] = spec.answers;
+  if (!spec.refusal.empty()) out["reason"] = text_value(to, spec.refusal);
+  return out;
+}
+
+}  // namespace
+
+history_entry history_entry_in(const fields& entry) {
+  history_entry out{.step = static_cast<std::uint32_t>(entry.number_or("step")),
+                    .at = entry.number("at"),
+                    .resumes_losers = entry.flag("resumesLosers")};
+  if (const auto what = entry.text("e"); what == "begun") {
+    out.spec.input = flat_message_in(entry);
+  } else if (what == "started") {
+    out.what = history_entry::event::started;
+    out.spec = recorded_start_in(entry);
+  } else if (what == "ended") {
+    out.what = history_entry::event::ended;
+    out.outcome = recorded_outcome_in(entry);
+  } else {
+    throw invalid_item{"this version knows no entry " + in_quotes(cut_between_characters(what, 100))};
+  }
+  return out;
+}
+
+void add_run_changes(workflows::run_code& code, item& to) {
+  boost::json::array entries;
+  for (const auto& entry : code.take_new_entries()) {
+    if (!entry.is_delivery()) entries.emplace_back(new_entry_fields(entry, to));
+  }
+  to.head["entries"] = std::move(entries);
+  if (const auto progress = code.take_progress()) {
+    to.head["progressTypeId"] = std::to_string(progress->type);
+    to.head["progress"] = to.add_body(progress->body);
+  }
+  boost::json::object attributes;
+  for (const auto& [name, text] : code.take_attributes()) {
+    auto& field = attributes[name];
+    if (text) field = text_value(to, *text);
+  }
+  if (!attributes.empty()) to.head["attributes"] = std::move(attributes);
+}
+
+void add_run_verdict(workflows::run_code& code, item& to) {
+  const auto ending = code.ending();
+  if (!ending) {
+    to.head["verdict"] = code.continuation() ? "continued" : "waiting";
+    add_run_value(code.continuation(), to.head, to);
+  } else if (ending->end == step_end::done) {
+    to.head["verdict"] = "done";
+    add_run_value(ending->result, to.head, to);
+  } else {
+    to.head["verdict"] = "failed";
+    to.head["reason"] = text_value(to, ending->reason);
+  }
+}
+
+}  // namespace posthorn::workers
