@@ -1,5 +1,5 @@
 // The definitions of schedules and call limits, as the catalog stores them. Each belongs to one actor of a built-in kind
-// (durable/control/builtin_feature.hpp), and only that kind knows what its fields mean.
+// (durable/controls/core/builtin_feature.hpp), and only that kind knows what its fields mean.
 //
 // Threads   plain values.
 #pragma once

@@ -5,10 +5,10 @@
 #include "broker/telemetry/metrics_text.hpp"
 #include "durable/activities/activity_calls.hpp"
 #include "durable/actor_registry.hpp"
-#include "durable/control/builtin_feature.hpp"
+#include "durable/controls/core/builtin_feature.hpp"
+#include "durable/controls/search/run_gauges.hpp"
 #include "durable/kinds/kind_metrics.hpp"
 #include "durable/kinds/poison_problems.hpp"
-#include "durable/search/run_gauges.hpp"
 #include "durable/workers/dispatcher/worker_hub.hpp"
 #include "durable/workflows/run_problems.hpp"
 

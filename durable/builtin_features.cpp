@@ -1,9 +1,9 @@
 // The list of the features that the node implements with durable actors of its own.
 #include "broker/interfaces/actor_directory.hpp"
-#include "durable/control/builtin_feature.hpp"
-#include "durable/limits/limit_feature.hpp"
-#include "durable/schedules/schedule_feature.hpp"
-#include "durable/search/search_feature.hpp"
+#include "durable/controls/core/builtin_feature.hpp"
+#include "durable/controls/limits/limit_feature.hpp"
+#include "durable/controls/schedules/schedule_feature.hpp"
+#include "durable/controls/search/search_feature.hpp"
 
 namespace posthorn {
 

@@ -9,7 +9,7 @@ inline constexpr std::string_view mqtt_kind = "amq.mqtt", link_kind_name = "amq.
 // Routes and reports show the connected MQTT subscribers as a queue of this name.
 inline constexpr std::string_view mqtt_subscribers_queue = "amq.mqtt.subscribers";
 
-// durable/control/builtin_feature.hpp describes these kinds.
+// durable/controls/core/builtin_feature.hpp describes these kinds.
 inline constexpr std::string_view schedule_kind = "posthorn.schedule", limit_kind = "posthorn.limit",
                                   job_kind = "posthorn.job";
 

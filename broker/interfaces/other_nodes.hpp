@@ -71,7 +71,7 @@ public:
   [[nodiscard]] virtual result<std::vector<std::string>> select_actors(const actor_selection&) {
     return error{errc::unreachable, "this node cannot reach the actors of other nodes yet"};
   }
-  // Has another node search the runs that it leads (durable/search/run_search.hpp). It does not block, and calls
+  // Has another node search the runs that it leads (durable/controls/search/run_search.hpp). It does not block, and calls
   // `done` on any thread.
   virtual void search_runs(node_number, const std::string& /*query*/,
                            const std::function<void(result<std::string>)>& done) {

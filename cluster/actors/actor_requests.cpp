@@ -1,8 +1,8 @@
 #include "cluster/actors/actor_requests.hpp"
 
 #include "durable/actor_registry.hpp"
+#include "durable/controls/search/run_search.hpp"
 #include "durable/kinds/forgetting.hpp"
-#include "durable/search/run_search.hpp"
 #include "durable/state/history.hpp"
 
 #include <boost/asio/post.hpp>

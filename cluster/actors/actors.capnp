@@ -97,7 +97,7 @@ struct PlainFrame {
     singletonEnded @50 :PlainReason;  # It has ended by itself, or did not start. A move is not reported.
     dropSingleton @51 :Void;
 
-    # This needs protocol 15. The answer has a page in `state`. Both are JSON: see durable/search/run_query.hpp.
+    # This needs protocol 15. The answer has a page in `state`. Both are JSON: see durable/controls/search/run_query.hpp.
     askRuns @52 :Data;
   }
 

@@ -17,9 +17,9 @@
 #include "broker/telemetry/problems.hpp"
 #include "durable/activities/call_heartbeat.hpp"
 #include "durable/activities/stored_calls.hpp"
+#include "durable/controls/limits/permits.hpp"
 #include "durable/kinds/actor_kind.hpp"
 #include "durable/kinds/call_options.hpp"
-#include "durable/limits/permits.hpp"
 #include "durable/turns/remote_calls.hpp"
 
 #include <boost/asio/thread_pool.hpp>

@@ -1,8 +1,8 @@
 #include "durable/activities/call_waits.hpp"
 
 #include "durable/activities/activity_calls.hpp"
-#include "durable/limits/limit_messages.hpp"
-#include "durable/limits/permits.hpp"
+#include "durable/controls/limits/limit_messages.hpp"
+#include "durable/controls/limits/permits.hpp"
 
 namespace posthorn {
 namespace {

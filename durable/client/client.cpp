@@ -11,7 +11,7 @@
 #include "durable/actor_registry.hpp"
 #include "durable/client/blocked_publishes.hpp"
 #include "durable/client/reply_mailbox.hpp"
-#include "durable/control/control_hub.hpp"
+#include "durable/controls/core/control_hub.hpp"
 #include "durable/encoding/known_types.hpp"
 #include "durable/encoding/message_tree.hpp"
 #include "durable/wait_reasons.hpp"

@@ -60,7 +60,7 @@ public:
                                                  const field_table& arguments = {});
   // One message of a queue, acknowledged; null: it is empty.
   [[nodiscard]] std::future<result<envelope_ptr>> take(std::string_view queue);
-  // Makes a control call (durable/control/control_call.hpp). Its arguments and its result are JSON objects.
+  // Makes a control call (durable/controls/core/control_call.hpp). Its arguments and its result are JSON objects.
   [[nodiscard]] std::future<result<std::string>> control(std::string_view operation,
                                                          std::string_view arguments);
 

@@ -3,9 +3,9 @@
 #include "broker/node_context.hpp"
 #include "broker/queues/salvaged_state.hpp"
 #include "broker/queues/vhost.hpp"
+#include "durable/controls/limits/permits.hpp"
 #include "durable/handler/actor_handler.hpp"
 #include "durable/kinds/crash_log.hpp"
-#include "durable/limits/permits.hpp"
 #include "durable/turns/key_epochs.hpp"
 #include "mailbox/message/properties.hpp"
 

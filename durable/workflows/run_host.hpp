@@ -4,7 +4,7 @@
 #pragma once
 
 #include "durable/activities/call_heartbeat.hpp"
-#include "durable/limits/permits.hpp"
+#include "durable/controls/limits/permits.hpp"
 #include "durable/workflows/run_code.hpp"
 
 namespace posthorn::workflows {

@@ -4,7 +4,7 @@
 #include "base/readable_text.hpp"
 #include "broker/interfaces/requests.hpp"
 #include "durable/actor_registry.hpp"
-#include "durable/control/control_hub.hpp"
+#include "durable/controls/core/control_hub.hpp"
 #include "durable/kinds/workflow_kinds.hpp"
 #include "durable/wait_reasons.hpp"
 #include "gateway/worker/effect_rights.hpp"

@@ -8,7 +8,7 @@
 #include "broker/queues/queue_port.hpp"
 #include "broker/telemetry/metrics_text.hpp"
 #include "durable/actor_registry.hpp"
-#include "durable/control/control_hub.hpp"
+#include "durable/controls/core/control_hub.hpp"
 #include "durable/encoding/known_types.hpp"
 #include "durable/encoding/schema_fields.hpp"
 #include "durable/kinds/forgetting.hpp"

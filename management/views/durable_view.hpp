@@ -249,7 +249,7 @@ public:
   using service_outcome = std::function<void(const result<void>&)>;
   virtual void use_release(std::string service, std::string release, service_outcome done) = 0;
   virtual void delete_service(std::string service, service_outcome done) = 0;
-  // See durable/control/control_hub.hpp.
+  // See durable/controls/core/control_hub.hpp.
   virtual void run_control(const control::control_call& call,
                            std::function<void(control::call_outcome)> done) = 0;
 };

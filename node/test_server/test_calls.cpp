@@ -6,7 +6,7 @@
 #include "broker/interfaces/catalog_port.hpp"
 #include "broker/interfaces/requests.hpp"
 #include "durable/actor_registry.hpp"
-#include "durable/control/control_hub.hpp"
+#include "durable/controls/core/control_hub.hpp"
 #include "durable/workers/dispatcher/calls.hpp"
 #include "mailbox/message/properties.hpp"
 

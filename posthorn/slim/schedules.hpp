@@ -11,7 +11,7 @@
 #include "posthorn/standard.hpp"
 
 #include "base/time_span.hpp"
-#include "durable/schedules/schedule_policies.hpp"
+#include "durable/controls/schedules/schedule_policies.hpp"
 #include "posthorn/slim/turn.hpp"
 
 #include <chrono>

@@ -21,9 +21,8 @@ LAYERS = {
     "net": ["http"],
     "broker": ["interfaces", "telemetry", "limits", "auth", "otlp", "queues", "journal", "kafka", "publishing", "transactions", "catalog",
                "monitoring", "restore"],
-    "durable": ["encoding", "kinds", "state", "timers", "turns", "control", "schedules", "limits",
-                "activities", "handler", "workflows", "workers",
-                "search", "client", "testing"],
+    "durable": ["encoding", "kinds", "state", "timers", "turns", "controls", "activities", "handler", "workflows", "workers", "client",
+                "testing"],
     "cluster": ["links", "consensus", "groups", "store", "schema", "actors", "queues", "leads", "failover", "adoption",
                 "recovery", "succession", "standby", "discovery", "clock", "calls", "simulator"],
     "dashboard": [],
@@ -36,6 +35,7 @@ LAYERS = {
 }
 # The children of each folder that has any. A layer is a child of "".
 CHILDREN = {"": list(LAYERS), **LAYERS,
+            "durable/controls": ["core", "schedules", "limits", "search"],
             "durable/workers": ["protocol", "dispatcher", "node_side", "worker_side"],
             "management/api": ["core", "cluster", "access", "messaging", "definitions", "topics", "durable", "monitoring"]}
 # No protocol includes another, whatever their order. What they share is in gateway/core.

@@ -87,7 +87,7 @@ fuzz_libraries = {
     'durable/workers/node_side/run_items.cpp', 'durable/workers/protocol/run_fields.cpp', 'durable/workflows/step.cpp']},
   'request': {'sources': ['broker/interfaces/requests.cpp', 'durable/encoding/direct_json.cpp'], 'packages': ['capnp-json']},
   'export': {'sources': ['durable/workflows/export_format.cpp']},
-  'search': {'sources': ['durable/control/control_call.cpp', 'durable/search/run_query.cpp'], 'libraries': ['access']},
+  'search': {'sources': ['durable/controls/core/control_call.cpp', 'durable/controls/search/run_query.cpp'], 'libraries': ['access']},
   'stubs': {'sources': ['cli/types/python_stubs.cpp', 'cli/types/stub_model.cpp', 'cli/types/stub_text.cpp',
     'cli/types/typescript_stubs.cpp']},
   'commit': {'sources': ['broker/transactions/commit_messages.cpp']},

@@ -1,7 +1,7 @@
 // A search and its result are either rejected, or mean the same after they were sent to another node.
 #include "base/json_parse.hpp"
 #include "base/json_text.hpp"
-#include "durable/search/run_query.hpp"
+#include "durable/controls/search/run_query.hpp"
 
 namespace {
 

@@ -5,7 +5,7 @@
 // Errors    `invalid_item` if an item is invalid.
 #pragma once
 
-#include "durable/control/control_call.hpp"
+#include "durable/controls/core/control_call.hpp"
 #include "durable/workers/dispatcher/worker_hub.hpp"
 #include "mailbox/message/envelope.hpp"
 #include "persist/tables/actor_records.hpp"

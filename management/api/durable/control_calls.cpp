@@ -3,7 +3,7 @@
 #include "access/definitions/definitions_entry.hpp"
 #include "base/json_text.hpp"
 #include "base/readable_text.hpp"
-#include "durable/control/control_call.hpp"
+#include "durable/controls/core/control_call.hpp"
 #include "management/api/core/handlers.hpp"
 #include "management/api/core/json_answer.hpp"
 #include "management/views/durable_view.hpp"

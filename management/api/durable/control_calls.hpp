@@ -1,4 +1,4 @@
-// Answers HTTP requests with control calls (durable/control/control_call.hpp), on any node.
+// Answers HTTP requests with control calls (durable/controls/core/control_call.hpp), on any node.
 #pragma once
 
 #include "management/api/core/call.hpp"

@@ -1,0 +1,55 @@
+// The requests that a node makes of actors on its own behalf. A change of leader can lose a request or its reply, so each is
+// repeated until it is answered or its time is over.
+//
+// Threads   any. Completions are called without a lock.
+#pragma once
+
+#include "broker/node_context.hpp"
+#include "durable/controls/core/builtin_feature.hpp"
+
+#include <mutex>
+
+namespace posthorn::control {
+
+class open_requests : public std::enable_shared_from_this<open_requests> {
+public:
+  explicit open_requests(node_context& node) : node_{node} {}
+
+  void ask(const builtin_request& request, completion done, std::chrono::milliseconds within);
+  // Drops the open requests. Later ones fail.
+  void stop();
+
+private:
+  static constexpr std::size_t count_max = 10'000;
+  // Times are milliseconds of the node's clock.
+  static constexpr std::int64_t tick_interval = 100, first_delay = 500, delay_max = 2000;
+
+  struct entry {
+    envelope_ptr message;
+    completion done;
+    std::int64_t deadline = 0, repeat_at = 0, delay = first_delay;
+  };
+
+  void open_mailbox();
+  void send(const envelope_ptr& message);
+  void on_reply(const envelope& reply);
+  void arm_timer();
+  void on_timer();
+
+  node_context& node_;
+  std::once_flag opened_;  // sets the next three
+  connection_id id_{};
+  std::string address_;
+  connection_actor confirms_;
+
+  std::mutex timer_mutex_;  // is held while the timer runs, so that `stop` waits for it
+  std::mutex order_mutex_;  // makes the numbers of publishes arrive in order
+  std::uint64_t last_number_ = 0;
+
+  std::mutex mutex_;                                // guards what follows
+  std::map<std::string, entry, std::less<>> open_;  // by correlation id
+  std::uint64_t last_request_ = 0;
+  bool is_armed_ = false, is_stopped_ = false;
+};
+
+}  // namespace posthorn::control
