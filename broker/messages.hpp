@@ -115,9 +115,10 @@ struct consume {
   consumer_spec consumer;
   bool exclusive = false;
   std::shared_ptr<const stream_reading> reading{};  // what only a stream looks at; null: the next messages
-  std::shared_ptr<channel_limit> limit{};      // that its channel has for all of its consumers; null: none
-  std::shared_ptr<const link_request> link{};  // Null unless it gets parcels: broker/queues/link_parcels.hpp.
-  report_request report{};                     // A claim repeats the request that is still pending.
+  std::shared_ptr<channel_limit> limit{};  // that its channel has for all of its consumers; null: none
+  std::shared_ptr<const link_request>
+      link{};               // Null unless it gets parcels: broker/queues/reservations/link_parcels.hpp.
+  report_request report{};  // A claim repeats the request that is still pending.
 
   // Those who keep this request for a rebuild or a failover keep it current with these two.
   void on_grant(const message_grant& grant) noexcept {
@@ -209,13 +210,13 @@ struct arrived {
 };
 // The rules in the queue's port have changed.
 struct change_rules {};
-// An operator asks something of an exchange that keeps messages: broker/queues/stateful_exchange.hpp.
+// An operator asks something of an exchange that keeps messages: broker/queues/topology/stateful_exchange.hpp.
 struct exchange_order;
 struct ask_exchange {
   std::shared_ptr<exchange_order> order;
 };
 
-// An operator looks into a mailbox, or takes messages out of it: broker/queues/repair_command.hpp.
+// An operator looks into a mailbox, or takes messages out of it: broker/queues/repair/repair_command.hpp.
 struct repair_command;
 struct repair {
   std::shared_ptr<repair_command> order;
@@ -233,13 +234,13 @@ struct call_mailbox {
   std::shared_ptr<mailbox_call> call;
 };
 
-// A transaction needs the queue, or has reached its outcome: broker/queues/transaction_hold.hpp.
+// A transaction needs the queue, or has reached its outcome: broker/queues/reservations/transaction_hold.hpp.
 struct transaction_hold;
 struct hold_changed {
   std::shared_ptr<transaction_hold> hold;
 };
 
-// Clients of an earlier leader go on with this one: broker/queues/claims.hpp.
+// Clients of an earlier leader go on with this one: broker/queues/clients/claims.hpp.
 struct claims;
 struct take_over {
   std::shared_ptr<claims> of;  // null: nobody claims anything

@@ -4,7 +4,7 @@
 #include "posthorn/standard.hpp"
 
 #include "broker/node_context.hpp"
-#include "broker/queues/outgoing.hpp"
+#include "broker/queues/writing/outgoing.hpp"
 #include "durable/encoding/message_tree.hpp"
 #include "durable/turns/message_handler.hpp"
 #include "durable/turns/turn.hpp"

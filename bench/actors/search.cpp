@@ -5,7 +5,7 @@
 // within 10,000 starts. The first customer's runs fail. Every search finds the same number of runs at each size.
 #include "broker/broker.hpp"
 #include "broker/node_context.hpp"
-#include "broker/queues/outgoing.hpp"
+#include "broker/queues/writing/outgoing.hpp"
 #include "counter.capnp.h"
 #include "durable/encoding/flat_records.hpp"
 #include "durable/turns/run_indexing.hpp"

@@ -6,8 +6,8 @@
 #include "broker/catalog/service_host.hpp"
 #include "broker/catalog/vhost_keys.hpp"
 #include "broker/limits/quota_registry.hpp"
-#include "broker/queues/broker_events.hpp"
-#include "broker/queues/snapshot_owner.hpp"
+#include "broker/queues/topology/broker_events.hpp"
+#include "broker/queues/topology/snapshot_owner.hpp"
 #include "broker/queues/vhost.hpp"
 #include "broker/telemetry/failure_streak.hpp"
 

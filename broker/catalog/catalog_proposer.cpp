@@ -4,7 +4,7 @@
 #include "base/fault_injection.hpp"
 #include "broker/catalog/vhost_keys.hpp"
 #include "broker/interfaces/metadata_log.hpp"
-#include "broker/queues/broker_events.hpp"
+#include "broker/queues/topology/broker_events.hpp"
 
 #include <utility>
 #include <variant>

@@ -25,7 +25,7 @@
 namespace posthorn {
 
 // A read throws this when the journal's lead is over, since the store may lack messages by then that the mailbox counts on.
-// broker/queues/leadership_guard.hpp catches it.
+// broker/queues/replication/leadership_guard.hpp catches it.
 struct lead_is_over {};
 
 class journal {

@@ -5,7 +5,7 @@
 
 #include "broker/journal/commit_share.hpp"
 #include "broker/messages.hpp"
-#include "broker/queues/outgoing.hpp"
+#include "broker/queues/writing/outgoing.hpp"
 #include "persist/tables/commit_request.hpp"
 #include "persist/tables/message_record.hpp"
 

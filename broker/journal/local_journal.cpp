@@ -1,7 +1,7 @@
 // The journal of this node: batches go to the committer, and messages are read from the store.
 #include "broker/journal/committer.hpp"
 
-#include "broker/queues/batch_encryption.hpp"
+#include "broker/queues/writing/batch_encryption.hpp"
 
 namespace posthorn {
 

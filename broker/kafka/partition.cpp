@@ -9,10 +9,10 @@
 #include "broker/kafka/partition_queries.hpp"
 #include "broker/kafka/partition_transactions.hpp"
 #include "broker/limits/quota_account.hpp"
-#include "broker/queues/leader_records.hpp"
 #include "broker/queues/removed_queue.hpp"
+#include "broker/queues/replication/leader_records.hpp"
+#include "broker/queues/replication/succession.hpp"
 #include "broker/queues/salvaged_state.hpp"
-#include "broker/queues/succession.hpp"
 #include "broker/queues/vhost.hpp"
 #include "persist/segments/segment_reader.hpp"
 
@@ -217,7 +217,7 @@ private:
     writer_.on_lead_lost();
   }
 
-  // A group adopts the partition: broker/queues/succession.hpp.
+  // A group adopts the partition: broker/queues/replication/succession.hpp.
   void retire() {
     parts_->consumers.cancel_all();
     if (!writer_.is_free() || !parts_->intake.empty() || !end_retirement(port_)) return;

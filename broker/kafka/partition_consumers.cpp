@@ -1,8 +1,8 @@
 #include "broker/kafka/partition_consumers.hpp"
 
-#include "broker/queues/claims.hpp"
-#include "broker/queues/link_parcels.hpp"
-#include "broker/queues/link_positions.hpp"
+#include "broker/queues/clients/claims.hpp"
+#include "broker/queues/reservations/link_parcels.hpp"
+#include "broker/queues/reservations/link_positions.hpp"
 #include "broker/queues/vhost.hpp"
 #include "mailbox/routing/topics.hpp"
 

@@ -4,7 +4,7 @@
 #pragma once
 
 #include "broker/kafka/record_cursor.hpp"
-#include "broker/queues/queue_peers.hpp"
+#include "broker/queues/clients/queue_peers.hpp"
 
 #include <map>
 #include <set>

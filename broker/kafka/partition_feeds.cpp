@@ -4,8 +4,8 @@
 #include "broker/interfaces/actor_directory.hpp"
 #include "broker/interfaces/internal_actors.hpp"
 #include "broker/queues/queue_port.hpp"
-#include "broker/queues/subscribed_actor.hpp"
-#include "broker/queues/target_capacity.hpp"
+#include "broker/queues/writing/subscribed_actor.hpp"
+#include "broker/queues/writing/target_capacity.hpp"
 #include "mailbox/kafka/feed.hpp"
 #include "mailbox/message/subscribed_message.hpp"
 

@@ -5,7 +5,7 @@
 #pragma once
 
 #include "broker/kafka/record_cursor.hpp"
-#include "broker/queues/outgoing.hpp"
+#include "broker/queues/writing/outgoing.hpp"
 
 #include <map>
 

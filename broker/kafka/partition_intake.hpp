@@ -7,7 +7,7 @@
 
 #include "broker/kafka/partition_call.hpp"
 #include "broker/kafka/partition_context.hpp"
-#include "broker/queues/batch_writer.hpp"
+#include "broker/queues/writing/batch_writer.hpp"
 #include "mailbox/kafka/log_change.hpp"
 #include "mailbox/kafka/unknown_producers.hpp"
 

@@ -1,9 +1,9 @@
 #include "broker/publishing/message_tracer.hpp"
 
 #include "base/stack_trace.hpp"
-#include "broker/queues/outgoing.hpp"
 #include "broker/queues/queue_port.hpp"
 #include "broker/queues/vhost.hpp"
+#include "broker/queues/writing/outgoing.hpp"
 #include "mailbox/message/encrypted_envelope.hpp"
 
 #include <caf/telemetry/metric_registry.hpp>

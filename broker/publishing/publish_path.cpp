@@ -2,9 +2,9 @@
 
 #include "broker/interfaces/actor_directory.hpp"
 #include "broker/interfaces/internal_actors.hpp"
-#include "broker/queues/outgoing.hpp"
 #include "broker/queues/queue_port.hpp"
-#include "broker/queues/scheduled_delivery.hpp"
+#include "broker/queues/topology/scheduled_delivery.hpp"
+#include "broker/queues/writing/outgoing.hpp"
 
 #include <utility>
 

@@ -6,7 +6,7 @@
 
 #include "access/permissions.hpp"
 #include "access/user.hpp"
-#include "broker/queues/guarded_receivers.hpp"
+#include "broker/queues/writing/guarded_receivers.hpp"
 #include "mailbox/message/envelope.hpp"
 #include "mailbox/routing/topology.hpp"
 

@@ -2,9 +2,9 @@
 
 #include "base/readable_text.hpp"
 #include "broker/interfaces/catalog_port.hpp"
-#include "broker/queues/subscribed_actor.hpp"
+#include "broker/queues/topology/vhost_topics.hpp"
 #include "broker/queues/vhost.hpp"
-#include "broker/queues/vhost_topics.hpp"
+#include "broker/queues/writing/subscribed_actor.hpp"
 #include "mailbox/kafka/feed.hpp"
 #include "mailbox/routing/id_pattern.hpp"
 

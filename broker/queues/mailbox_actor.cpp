@@ -1,12 +1,12 @@
 #include "broker/queues/mailbox_actor.hpp"
 
 #include "base/fault_injection.hpp"
-#include "broker/queues/batch_encryption.hpp"
-#include "broker/queues/channel_limit.hpp"
-#include "broker/queues/link_parcels.hpp"
-#include "broker/queues/queue_holds.hpp"
-#include "broker/queues/recalled_requests.hpp"
+#include "broker/queues/clients/channel_limit.hpp"
+#include "broker/queues/dead_letters/recalled_requests.hpp"
 #include "broker/queues/removed_queue.hpp"
+#include "broker/queues/reservations/link_parcels.hpp"
+#include "broker/queues/reservations/queue_holds.hpp"
+#include "broker/queues/writing/batch_encryption.hpp"
 #include "mailbox/queue/batch_annotations.hpp"
 #include "mailbox/queue/reserved_parcels.hpp"
 

@@ -3,12 +3,12 @@
 #include "actors/run_here.hpp"
 #include "actors/supervisor.hpp"
 #include "broker/interfaces/replication.hpp"
-#include "broker/queues/batch_encryption.hpp"
-#include "broker/queues/merged_messages.hpp"
-#include "broker/queues/outgoing.hpp"
 #include "broker/queues/removed_queue.hpp"
-#include "broker/queues/succession.hpp"
+#include "broker/queues/replication/succession.hpp"
 #include "broker/queues/vhost.hpp"
+#include "broker/queues/writing/batch_encryption.hpp"
+#include "broker/queues/writing/merged_messages.hpp"
+#include "broker/queues/writing/outgoing.hpp"
 
 namespace posthorn {
 

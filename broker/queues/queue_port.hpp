@@ -9,7 +9,7 @@
 #include "actors/worker.hpp"
 #include "broker/node_context.hpp"
 #include "broker/queues/queue_stats.hpp"
-#include "broker/queues/stream_fences.hpp"
+#include "broker/queues/reservations/stream_fences.hpp"
 #include "broker/telemetry/turn_stats.hpp"
 
 #include <atomic>
@@ -158,17 +158,17 @@ struct queue_port final : mailbox_port, std::enable_shared_from_this<queue_port>
   // False: there is nothing to do yet, and it has no actor. Changes once, by the first message.
   std::atomic<bool> is_wanted{true};
 
-  // The state of the answer to the batch under way: broker/queues/batch_writer.hpp.
+  // The state of the answer to the batch under way: broker/queues/writing/batch_writer.hpp.
   enum class answer_state : std::uint8_t { awaited, not_awaited, written };
   std::atomic<answer_state> answer{answer_state::awaited};
 
-  // The queue defers its next batch until this time; 0 if it does not. See broker/queues/deferred_writes.hpp.
+  // The queue defers its next batch until this time; 0 if it does not. See broker/queues/writing/deferred_writes.hpp.
   std::atomic<std::int64_t> write_due{0};
 
-  // The figures of a queue count its messages only if they are `known`: broker/queues/unread_queues.hpp.
+  // The figures of a queue count its messages only if they are `known`: broker/queues/loading/unread_queues.hpp.
   enum class content_state : std::uint8_t { known, unread, damaged };
   std::atomic<content_state> content{content_state::known};
-  // The mailbox rejects requests after repeated failures: broker/queues/rebuild.hpp.
+  // The mailbox rejects requests after repeated failures: broker/queues/loading/rebuild.hpp.
   std::atomic<bool> is_stopped{false};
 
   // fixed after construction
@@ -199,7 +199,7 @@ struct queue_port final : mailbox_port, std::enable_shared_from_this<queue_port>
   // The node on which the mailbox's actor runs now. Nothing: its group has no leader that this node knows.
   [[nodiscard]] std::optional<node_number> home() const;
 
-  // A queue that a group adopts gets a new port, and the old one retires: broker/queues/succession.hpp.
+  // A queue that a group adopts gets a new port, and the old one retires: broker/queues/replication/succession.hpp.
   std::shared_ptr<queue_port> predecessor;
   std::atomic<std::weak_ptr<queue_port>> successor;
   enum class retirement : std::uint8_t { none, announced, due, over };

@@ -2,8 +2,8 @@
 #pragma once
 
 #include "broker/messages.hpp"
-#include "broker/queues/repair_command.hpp"
-#include "broker/queues/transaction_hold.hpp"
+#include "broker/queues/repair/repair_command.hpp"
+#include "broker/queues/reservations/transaction_hold.hpp"
 
 #include <string>
 #include <string_view>

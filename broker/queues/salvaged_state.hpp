@@ -8,9 +8,9 @@
 #pragma once
 
 #include "broker/messages.hpp"
-#include "broker/queues/batch_writer.hpp"
-#include "broker/queues/claims.hpp"
-#include "broker/queues/outgoing.hpp"
+#include "broker/queues/clients/claims.hpp"
+#include "broker/queues/writing/batch_writer.hpp"
+#include "broker/queues/writing/outgoing.hpp"
 
 #include <cstdint>
 #include <optional>

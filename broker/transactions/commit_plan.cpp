@@ -5,7 +5,7 @@
 #include "broker/interfaces/leader_calls.hpp"
 #include "broker/publishing/publish_path.hpp"
 #include "broker/queues/queue_port.hpp"
-#include "broker/queues/scheduled_delivery.hpp"
+#include "broker/queues/topology/scheduled_delivery.hpp"
 
 #include <algorithm>
 #include <tuple>

@@ -2,9 +2,9 @@
 
 #include "broker/interfaces/causal_stamps.hpp"
 #include "broker/interfaces/other_nodes.hpp"
-#include "broker/queues/delivery_watch.hpp"
 #include "broker/queues/salvaged_state.hpp"
-#include "broker/queues/target_capacity.hpp"
+#include "broker/queues/writing/delivery_watch.hpp"
+#include "broker/queues/writing/target_capacity.hpp"
 
 #include <algorithm>
 

@@ -3,8 +3,8 @@
 // Threads   the executor's jobs, unless a function says otherwise.
 #pragma once
 
-#include "broker/queues/outgoing.hpp"
-#include "broker/queues/transaction_hold.hpp"
+#include "broker/queues/reservations/transaction_hold.hpp"
+#include "broker/queues/writing/outgoing.hpp"
 #include "broker/transactions/journal_calls.hpp"
 #include "broker/transactions/serial_executor.hpp"
 

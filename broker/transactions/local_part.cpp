@@ -1,6 +1,6 @@
 #include "broker/transactions/local_part.hpp"
 
-#include "broker/queues/target_capacity.hpp"
+#include "broker/queues/writing/target_capacity.hpp"
 
 #include <algorithm>
 #include <utility>

@@ -3,8 +3,8 @@
 #include "broker/interfaces/actor_names.hpp"
 #include "broker/interfaces/catalog_port.hpp"
 #include "broker/interfaces/leader_calls.hpp"
-#include "broker/queues/scheduled_delivery.hpp"
-#include "broker/queues/stateful_exchange.hpp"
+#include "broker/queues/topology/scheduled_delivery.hpp"
+#include "broker/queues/topology/stateful_exchange.hpp"
 #include "broker/transactions/client_commits.hpp"
 #include "broker/transactions/journal_transactions.hpp"
 

@@ -1,7 +1,7 @@
 #include "cluster/adoption/adoptions.hpp"
 
 #include "broker/broker.hpp"
-#include "broker/queues/succession.hpp"
+#include "broker/queues/replication/succession.hpp"
 #include "durable/actor_registry.hpp"
 
 #include <utility>

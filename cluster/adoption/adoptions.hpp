@@ -4,7 +4,7 @@
 //
 //   waiting    until the other nodes have applied the change, so that their clients publish to the new ports
 //   calming    until the old ports have received the last publishes and acks, or a short timeout expires
-//   retiring   until the old actors have written everything (broker/queues/succession.hpp)
+//   retiring   until the old actors have written everything (broker/queues/replication/succession.hpp)
 //
 // Then the store adopts the queues, or the actors of the group's kinds, and the group starts. After a restart
 // the owner node has old ports only for queues with prepared transactions. Other nodes only retire their outboxes.

@@ -9,7 +9,7 @@
 // Threads   the cluster's.
 #pragma once
 
-#include "broker/queues/delivery_lease.hpp"
+#include "broker/queues/clients/delivery_lease.hpp"
 #include "cluster/failover/failover_transport.hpp"
 
 #include <map>

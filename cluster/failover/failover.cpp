@@ -4,7 +4,7 @@
 #include "actors/run_here.hpp"
 #include "actors/woken_together.hpp"
 #include "broker/interfaces/catalog_port.hpp"
-#include "broker/queues/merged_messages.hpp"
+#include "broker/queues/writing/merged_messages.hpp"
 #include "cluster/failover/group_proxy.hpp"
 #include "cluster/failover/leader_sessions.hpp"
 #include "cluster/queues/guarded_forwarding.hpp"

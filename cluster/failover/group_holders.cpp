@@ -1,6 +1,6 @@
 #include "cluster/failover/group_holders.hpp"
 
-#include "broker/queues/channel_limit.hpp"
+#include "broker/queues/clients/channel_limit.hpp"
 #include "cluster/queues/call_translation.hpp"
 
 #include <algorithm>

@@ -7,7 +7,7 @@
 // Threads   the cluster's.
 #pragma once
 
-#include "broker/queues/claims.hpp"
+#include "broker/queues/clients/claims.hpp"
 #include "broker/queues/queue_port.hpp"
 
 #include <functional>

@@ -1,7 +1,7 @@
 #include "cluster/queues/call_translation.hpp"
 
 #include "broker/interfaces/other_nodes.hpp"
-#include "broker/queues/channel_limit.hpp"
+#include "broker/queues/clients/channel_limit.hpp"
 
 #include <caf/actor_companion.hpp>
 #include <caf/logger.hpp>

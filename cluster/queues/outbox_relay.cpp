@@ -4,7 +4,7 @@
 #include "broker/interfaces/catalog_port.hpp"
 #include "broker/interfaces/replication.hpp"
 #include "broker/kafka/reader_threads.hpp"
-#include "broker/queues/outgoing.hpp"
+#include "broker/queues/writing/outgoing.hpp"
 #include "durable/actor_registry.hpp"
 #include "durable/kinds/actor_owners.hpp"
 #include "mailbox/message/encrypted_envelope.hpp"

@@ -1,6 +1,6 @@
 #include "cluster/queues/proxies.hpp"
 
-#include "broker/queues/channel_limit.hpp"
+#include "broker/queues/clients/channel_limit.hpp"
 #include "broker/queues/removed_queue.hpp"
 #include "cluster/queues/call_translation.hpp"
 #include "cluster/queues/guarded_forwarding.hpp"

@@ -1,6 +1,6 @@
 #include "cluster/queues/remote_holders.hpp"
 
-#include "broker/queues/channel_limit.hpp"
+#include "broker/queues/clients/channel_limit.hpp"
 
 #include <algorithm>
 

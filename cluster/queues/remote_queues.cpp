@@ -4,7 +4,7 @@
 #include "actors/woken_together.hpp"
 #include "broker/broker.hpp"
 #include "broker/interfaces/causal_stamps.hpp"
-#include "broker/queues/outgoing.hpp"
+#include "broker/queues/writing/outgoing.hpp"
 #include "cluster/schema/shared_schema.hpp"
 #include "durable/actor_registry.hpp"
 

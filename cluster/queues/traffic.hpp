@@ -80,7 +80,7 @@ struct parcel {
 using traffic_item =
     std::variant<queue_call, client_gone, limit_answered, client_news, direct_reply, parcel, receipt>;
 
-// One node's report to a leader about one mailbox: see broker/queues/claims.hpp.
+// One node's report to a leader about one mailbox: see broker/queues/clients/claims.hpp.
 struct mailbox_claims {
   struct holder {
     queue_call as;  // holds a `consume`, and no address

@@ -1,6 +1,6 @@
 #include "cluster/schema/replaced_outboxes.hpp"
 
-#include "broker/queues/succession.hpp"
+#include "broker/queues/replication/succession.hpp"
 
 #include <map>
 #include <mutex>

@@ -1,7 +1,7 @@
 #include "cluster/standby/standby_watch.hpp"
 
 #include "broker/broker.hpp"
-#include "broker/queues/ack_linger.hpp"
+#include "broker/queues/replication/ack_linger.hpp"
 #include "cluster/consensus/cluster_directory.hpp"
 #include "cluster/links/periodic_work.hpp"
 #include "cluster/standby/ack_barrier.hpp"

@@ -5,7 +5,7 @@
 // failure, in its own format, however often a worker replies. The queue's dead letters go to the actor "NAME/0",
 // which reports each to the actor that published it.
 //
-// A cancellation recalls the attempts from the queue (broker/queues/recalled_requests.hpp). It is confirmed when the
+// A cancellation recalls the attempts from the queue (broker/queues/dead_letters/recalled_requests.hpp). It is confirmed when the
 // queue has none left, and the last attempt was removed or has ended.
 //
 // A heartbeat is a reply that leaves its attempt open. The answer to it tells the worker whether to go on.

@@ -2,7 +2,7 @@
 
 #include "broker/messages.hpp"
 #include "broker/node_context.hpp"
-#include "broker/queues/delivery_lease.hpp"
+#include "broker/queues/clients/delivery_lease.hpp"
 #include "broker/queues/queue_port.hpp"
 #include "broker/queues/vhost.hpp"
 #include "durable/actor_registry.hpp"

@@ -1,7 +1,7 @@
 #include "durable/kinds/kind_sweeps.hpp"
 
 #include "broker/interfaces/catalog_port.hpp"
-#include "broker/queues/outgoing.hpp"
+#include "broker/queues/writing/outgoing.hpp"
 #include "durable/actor_registry.hpp"
 #include "durable/kinds/actor_command.hpp"
 #include "mailbox/message/outbox_ids.hpp"

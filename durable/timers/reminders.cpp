@@ -1,7 +1,7 @@
 #include "durable/timers/reminders.hpp"
 
 #include "base/fault_injection.hpp"
-#include "broker/queues/outgoing.hpp"
+#include "broker/queues/writing/outgoing.hpp"
 #include "broker/telemetry/failure_streak.hpp"
 #include "durable/actor_registry.hpp"
 #include "durable/timers/date_review.hpp"

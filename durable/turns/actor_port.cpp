@@ -1,8 +1,8 @@
 #include "durable/turns/actor_port.hpp"
 
 #include "actors/supervisor.hpp"
-#include "broker/queues/leadership_guard.hpp"
-#include "broker/queues/rebuild.hpp"
+#include "broker/queues/loading/rebuild.hpp"
+#include "broker/queues/replication/leadership_guard.hpp"
 #include "durable/turns/actor_mailbox.hpp"
 #include "durable/turns/message_handler.hpp"
 #include "persist/replicas/replicas.hpp"

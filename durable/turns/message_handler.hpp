@@ -5,7 +5,7 @@
 #pragma once
 
 #include "base/ring.hpp"
-#include "broker/queues/outgoing.hpp"
+#include "broker/queues/writing/outgoing.hpp"
 #include "broker/telemetry/problems.hpp"
 #include "durable/kinds/kind_stats.hpp"
 #include "durable/timers/volatile_timers.hpp"

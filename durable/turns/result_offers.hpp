@@ -9,7 +9,7 @@
 // A run may still commit an offer that has expired. It then gets the reply twice, and ignores the second one.
 #pragma once
 
-#include "broker/queues/outgoing.hpp"
+#include "broker/queues/writing/outgoing.hpp"
 #include "mailbox/queue/mailbox.hpp"
 
 #include <atomic>

@@ -2,7 +2,7 @@
 
 #include "base/backoff.hpp"
 #include "broker/node_context.hpp"
-#include "broker/queues/outgoing.hpp"
+#include "broker/queues/writing/outgoing.hpp"
 #include "durable/actor_registry.hpp"
 #include "durable/state/actor_entries.hpp"
 #include "durable/turns/key_epochs.hpp"

@@ -3,7 +3,7 @@
 #include "base/readable_text.hpp"
 #include "broker/interfaces/requests.hpp"
 #include "broker/node_context.hpp"
-#include "broker/queues/outgoing.hpp"
+#include "broker/queues/writing/outgoing.hpp"
 #include "durable/activities/activity_calls.hpp"
 #include "durable/actor_registry.hpp"
 #include "durable/encoding/known_types.hpp"

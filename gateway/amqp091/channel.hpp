@@ -6,7 +6,7 @@
 // Threads   a plain value, owned by its connection.
 #pragma once
 
-#include "broker/queues/publish_budget.hpp"
+#include "broker/queues/clients/publish_budget.hpp"
 #include "gateway/core/session_channel.hpp"
 #include "gateway/core/transaction.hpp"
 #include "mailbox/message/envelope.hpp"

@@ -1,5 +1,5 @@
 // What only AMQP 0-9-1 reports of a client: its channels, and what it has negotiated.
-#include "broker/queues/broker_events.hpp"
+#include "broker/queues/topology/broker_events.hpp"
 #include "gateway/amqp091/session.hpp"
 
 #include <algorithm>

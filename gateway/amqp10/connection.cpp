@@ -2,7 +2,7 @@
 #include "gateway/amqp10/connection.hpp"
 
 #include "base/readable_text.hpp"
-#include "broker/queues/broker_events.hpp"
+#include "broker/queues/topology/broker_events.hpp"
 
 #include <algorithm>
 

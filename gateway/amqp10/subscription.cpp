@@ -1,7 +1,7 @@
 #include "gateway/amqp10/subscription.hpp"
 
 #include "base/url.hpp"
-#include "broker/queues/share_queues.hpp"
+#include "broker/queues/clients/share_queues.hpp"
 #include "gateway/core/activemq_names.hpp"
 #include "gateway/core/name_digest.hpp"
 #include "mailbox/message/envelope.hpp"

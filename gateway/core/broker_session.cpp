@@ -1,7 +1,7 @@
 // A session's login, its channels and its end.
 #include "gateway/core/broker_session.hpp"
 
-#include "broker/queues/broker_events.hpp"
+#include "broker/queues/topology/broker_events.hpp"
 #include "broker/telemetry/node_events.hpp"
 #include "gateway/core/session_activity.hpp"
 

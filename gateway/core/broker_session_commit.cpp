@@ -1,6 +1,6 @@
 // The commit of a transaction [amqp 27]. running_commit.hpp draws its phases.
-#include "broker/queues/subscribed_actor.hpp"
-#include "broker/queues/target_capacity.hpp"
+#include "broker/queues/writing/subscribed_actor.hpp"
+#include "broker/queues/writing/target_capacity.hpp"
 #include "broker/transactions/outcome_counters.hpp"
 #include "gateway/core/running_commit.hpp"
 #include "gateway/core/session_activity.hpp"

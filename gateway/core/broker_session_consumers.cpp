@@ -1,7 +1,7 @@
 // A session's consumers, the deliveries to them, and the client's answers.
 #include "base/fault_injection.hpp"
-#include "broker/queues/consumer_selection.hpp"
-#include "broker/queues/link_parcels.hpp"
+#include "broker/queues/clients/consumer_selection.hpp"
+#include "broker/queues/reservations/link_parcels.hpp"
 #include "gateway/core/session_activity.hpp"
 #include "mailbox/message/delivered_properties.hpp"
 #include "mailbox/message/link_parcel.hpp"

@@ -1,5 +1,5 @@
 // A session's publishes: admission, routing, forwarding and settlement.
-#include "broker/queues/scheduled_delivery.hpp"
+#include "broker/queues/topology/scheduled_delivery.hpp"
 #include "gateway/core/session_activity.hpp"
 #include "mailbox/message/carbon_copies.hpp"
 #include "mailbox/message/expiration.hpp"

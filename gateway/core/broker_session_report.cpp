@@ -1,6 +1,6 @@
 // A client as others see it: the management API lists connections, channels and consumers.
 #include "base/readable_text.hpp"
-#include "broker/queues/broker_events.hpp"
+#include "broker/queues/topology/broker_events.hpp"
 #include "broker/queues/working_port.hpp"
 #include "gateway/core/session_activity.hpp"
 #include "mailbox/routing/consumer_arguments.hpp"

@@ -1,7 +1,7 @@
 #include "gateway/core/queue_traffic.hpp"
 
 #include "actors/woken_together.hpp"
-#include "broker/queues/subscribed_actor.hpp"
+#include "broker/queues/writing/subscribed_actor.hpp"
 
 #include <algorithm>
 

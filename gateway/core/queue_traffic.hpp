@@ -14,8 +14,8 @@
 #pragma once
 
 #include "broker/messages.hpp"
-#include "broker/queues/channel_limit.hpp"
-#include "broker/queues/publish_budget.hpp"
+#include "broker/queues/clients/channel_limit.hpp"
+#include "broker/queues/clients/publish_budget.hpp"
 #include "broker/queues/queue.hpp"
 #include "gateway/core/consumer_credit.hpp"
 #include "gateway/core/ledgers.hpp"

@@ -13,7 +13,7 @@
 #pragma once
 
 #include "broker/messages.hpp"
-#include "broker/queues/outgoing.hpp"
+#include "broker/queues/writing/outgoing.hpp"
 #include "mailbox/message/envelope.hpp"
 #include "mailbox/message/ids.hpp"
 

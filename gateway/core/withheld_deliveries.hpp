@@ -6,7 +6,7 @@
 // Threads   a plain value, of one connection's thread.
 #pragma once
 
-#include "broker/queues/delivery_lease.hpp"
+#include "broker/queues/clients/delivery_lease.hpp"
 
 #include <algorithm>
 #include <iterator>

@@ -2,7 +2,7 @@
 
 #include "base/readable_text.hpp"
 #include "broker/interfaces/internal_actors.hpp"
-#include "broker/queues/share_queues.hpp"
+#include "broker/queues/clients/share_queues.hpp"
 #include "gateway/mqtt/message.hpp"
 #include "gateway/mqtt/topic.hpp"
 #include "mailbox/message/field_table.hpp"

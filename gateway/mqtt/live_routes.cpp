@@ -1,10 +1,10 @@
 #include "gateway/mqtt/live_routes.hpp"
 
 #include "broker/interfaces/internal_actors.hpp"
-#include "broker/queues/delivery_watch.hpp"
 #include "broker/queues/port_factory.hpp"
 #include "broker/queues/queue_port.hpp"
 #include "broker/queues/vhost.hpp"
+#include "broker/queues/writing/delivery_watch.hpp"
 #include "durable/kinds/actor_owners.hpp"
 #include "gateway/mqtt/hub.hpp"
 #include "gateway/mqtt/message.hpp"

@@ -1,7 +1,7 @@
 #include "gateway/mqtt/receiver.hpp"
 
-#include "broker/queues/scheduled_delivery.hpp"
-#include "broker/queues/subscribed_actor.hpp"
+#include "broker/queues/topology/scheduled_delivery.hpp"
+#include "broker/queues/writing/subscribed_actor.hpp"
 #include "gateway/mqtt/addresses.hpp"
 #include "gateway/mqtt/message.hpp"
 #include "gateway/mqtt/topic.hpp"

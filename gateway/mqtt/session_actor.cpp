@@ -1,7 +1,7 @@
 // The turn of a session's actor: it applies a request to the state, and carries out the effects.
 #include "broker/broker.hpp"
+#include "broker/queues/clients/share_queues.hpp"
 #include "broker/queues/queue_port.hpp"
-#include "broker/queues/share_queues.hpp"
 #include "broker/queues/vhost.hpp"
 #include "gateway/core/requester.hpp"
 #include "gateway/mqtt/addresses.hpp"

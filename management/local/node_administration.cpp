@@ -3,7 +3,7 @@
 #include "base/key_ring.hpp"
 #include "broker/catalog/vhost_keys.hpp"
 #include "broker/limits/quota_account.hpp"
-#include "broker/queues/stateful_exchange.hpp"
+#include "broker/queues/topology/stateful_exchange.hpp"
 #include "broker/queues/vhost.hpp"
 #include "broker/queues/working_port.hpp"
 #include "broker/telemetry/node_events.hpp"

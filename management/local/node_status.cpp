@@ -6,7 +6,7 @@
 #include "base/version.hpp"
 #include "broker/auth/auth_settings.hpp"
 #include "broker/monitoring/health_history.hpp"
-#include "broker/queues/broker_events.hpp"
+#include "broker/queues/topology/broker_events.hpp"
 #include "broker/queues/working_port.hpp"
 #include "broker/telemetry/metrics_text.hpp"
 #include "broker/telemetry/node_events.hpp"

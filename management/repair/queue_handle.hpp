@@ -4,7 +4,7 @@
 #pragma once
 
 #include "broker/broker.hpp"
-#include "broker/queues/repair_command.hpp"
+#include "broker/queues/repair/repair_command.hpp"
 #include "management/repair/background_jobs.hpp"
 
 #include <functional>

@@ -1,7 +1,7 @@
 #include "management/repair/undo_job.hpp"
 
-#include "broker/queues/outgoing.hpp"
 #include "broker/queues/vhost.hpp"
+#include "broker/queues/writing/outgoing.hpp"
 #include "mailbox/queue/deduplication.hpp"
 #include "management/repair/moved_copy.hpp"
 

@@ -35,6 +35,7 @@ LAYERS = {
 }
 # The children of each folder that has any. A layer is a child of "".
 CHILDREN = {"": list(LAYERS), **LAYERS,
+            "broker/queues": ["writing", "reservations", "clients", "dead_letters", "replication", "repair", "loading", "topology"],
             "durable/controls": ["core", "schedules", "limits", "search"],
             "durable/workers": ["protocol", "dispatcher", "node_side", "worker_side"],
             "management/api": ["core", "cluster", "access", "messaging", "definitions", "topics", "durable", "monitoring"]}

@@ -4,7 +4,7 @@
 
 #include "broker/interfaces/journal.hpp"
 #include "broker/node_context.hpp"
-#include "broker/queues/outgoing.hpp"
+#include "broker/queues/writing/outgoing.hpp"
 
 #include <cstddef>
 #include <deque>

@@ -1,5 +1,5 @@
 // The dialogue of a mailbox with its journal, for each answer that a journal gives.
-#include "broker/queues/batch_writer.hpp"
+#include "broker/queues/writing/batch_writer.hpp"
 
 #include "tests/broker/journal/fake_journal.hpp"
 #include "tests/broker/virtual_broker.hpp"

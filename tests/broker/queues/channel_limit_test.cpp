@@ -1,5 +1,5 @@
 // The limit that queues share for the consumers of one channel: nobody gets more than there is, and nobody waits for ever.
-#include "broker/queues/channel_limit.hpp"
+#include "broker/queues/clients/channel_limit.hpp"
 
 #include "broker/queues/queue.hpp"
 

@@ -1,6 +1,6 @@
-#include "broker/queues/deferred_writes.hpp"
+#include "broker/queues/writing/deferred_writes.hpp"
 
-#include "broker/queues/ack_linger.hpp"
+#include "broker/queues/replication/ack_linger.hpp"
 #include "mailbox/queue/write_deadlines.hpp"
 #include "tests/broker/virtual_broker.hpp"
 

@@ -1,4 +1,4 @@
-#include "broker/queues/early_encryption.hpp"
+#include "broker/queues/writing/early_encryption.hpp"
 
 #include "mailbox/message/encrypted_envelope.hpp"
 #include "tests/base/test_keys.hpp"

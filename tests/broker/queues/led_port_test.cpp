@@ -1,9 +1,9 @@
 // Queues and streams behind a led port, whose journal commits when the test says so.
-#include "broker/queues/channel_limit.hpp"
-#include "broker/queues/claims.hpp"
-#include "broker/queues/outgoing.hpp"
-#include "broker/queues/repair_command.hpp"
+#include "broker/queues/clients/channel_limit.hpp"
+#include "broker/queues/clients/claims.hpp"
+#include "broker/queues/repair/repair_command.hpp"
 #include "broker/queues/stream.hpp"
+#include "broker/queues/writing/outgoing.hpp"
 #include "mailbox/routing/stream_arguments.hpp"
 #include "tests/broker/virtual_broker.hpp"
 

@@ -1,4 +1,4 @@
-#include "broker/queues/merged_messages.hpp"
+#include "broker/queues/writing/merged_messages.hpp"
 
 #include <catch2/catch_test_macros.hpp>
 

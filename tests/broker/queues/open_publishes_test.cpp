@@ -1,4 +1,4 @@
-#include "broker/queues/open_publishes.hpp"
+#include "broker/queues/clients/open_publishes.hpp"
 
 #include <catch2/catch_test_macros.hpp>
 

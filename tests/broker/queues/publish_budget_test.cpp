@@ -1,4 +1,4 @@
-#include "broker/queues/publish_budget.hpp"
+#include "broker/queues/clients/publish_budget.hpp"
 
 #include <catch2/catch_test_macros.hpp>
 

@@ -1,6 +1,6 @@
 // These tests play the transaction manager.
-#include "broker/queues/outgoing.hpp"
-#include "broker/queues/transaction_hold.hpp"
+#include "broker/queues/reservations/transaction_hold.hpp"
+#include "broker/queues/writing/outgoing.hpp"
 #include "mailbox/message/outbox_ids.hpp"
 #include "tests/broker/journal/fake_journal.hpp"
 #include "tests/broker/queues/armed_site.hpp"

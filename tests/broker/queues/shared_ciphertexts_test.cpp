@@ -1,4 +1,4 @@
-#include "broker/queues/shared_ciphertexts.hpp"
+#include "broker/queues/writing/shared_ciphertexts.hpp"
 
 #include "tests/base/test_keys.hpp"
 

@@ -1,4 +1,4 @@
-#include "broker/queues/snapshot_owner.hpp"
+#include "broker/queues/topology/snapshot_owner.hpp"
 
 #include <catch2/catch_test_macros.hpp>
 

@@ -1,6 +1,6 @@
 // Exchanges that keep something, in virtual time and through crashes: what is delayed goes on exactly once and not early,
 // and what is published again is there once.
-#include "broker/queues/stateful_exchange.hpp"
+#include "broker/queues/topology/stateful_exchange.hpp"
 
 #include "bank.capnp.h"
 #include "broker/broker.hpp"

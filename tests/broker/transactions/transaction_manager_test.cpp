@@ -2,7 +2,7 @@
 #include "broker/transactions/transaction_manager.hpp"
 
 #include "actors/simulation.hpp"
-#include "broker/queues/scheduled_delivery.hpp"
+#include "broker/queues/topology/scheduled_delivery.hpp"
 #include "broker/transactions/client_commits.hpp"
 #include "broker/transactions/commit_plan.hpp"
 #include "tests/broker/virtual_broker.hpp"
