@@ -293,6 +293,7 @@ result<void> broker::prepare(const recovered_store& recovered) {
   node.limits.consumer_timeout = s.consumer_timeout;
   node.limits.dead_letter_retry = s.dead_letter_retry;
   node.transaction_times = s.transactions;
+  node.silence = s.silence;
   node.disk_free_min = s.disk_free_min;
   if (node.disk_free_min == 0) {
     node.disk_free_min = std::min(disk_free_default, store_->space(false).disk_size / 20);

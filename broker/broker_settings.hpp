@@ -6,6 +6,7 @@
 #include "base/result.hpp"
 #include "broker/fault_plan.hpp"
 #include "broker/log_severity.hpp"
+#include "broker/silence_limits.hpp"
 #include "broker/transaction_settings.hpp"
 
 #include <chrono>
@@ -84,6 +85,7 @@ struct broker_settings {
   // exchange: docs/access.md.
   bool strict_sends = false;
   transaction_settings transactions{};  // their timeouts
+  silence_limits silence{};             // of workers, and of other members
 };
 
 }  // namespace posthorn

@@ -17,6 +17,7 @@
 #include "broker/queues/repair/trash.hpp"
 #include "broker/queues/writing/deferred_writes.hpp"
 #include "broker/queues/writing/shared_ciphertexts.hpp"
+#include "broker/silence_limits.hpp"
 #include "broker/telemetry/discards.hpp"
 #include "broker/telemetry/flow_meter.hpp"
 #include "broker/telemetry/node_stats.hpp"
@@ -161,6 +162,7 @@ struct node_context {
   reader_threads* readers = nullptr;       // the same
   leader_calls* calls = nullptr;           // the same
   transaction_settings transaction_times;  // the same
+  silence_limits silence;                  // the same
   // The broker sets this before the first queue.
   transaction_service* transaction_manager = nullptr;
   // The committer sets this when more than one mailbox writes, or a vhost does. Then each hands over less at a time, so that

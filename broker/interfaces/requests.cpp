@@ -48,6 +48,8 @@ void set_option(options& out, std::string_view name, const option_value& value) 
   if (name == deadline_header) out.deadline = value.number;
   if (name == call_id_header) out.call_id = value.text;
   if (name == refused_header) out.is_refused = value.flag;
+  if (name == refused_repeat_header) out.is_refused_repeat = value.flag;
+  if (name == unconfirmed_header) out.is_unconfirmed = value.flag;
   if (name == retried_header) out.is_retried = value.flag;
   if (name == only_run_header) out.only_run = time;
   if (name == started_header) out.started_at = time;

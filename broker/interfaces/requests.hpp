@@ -67,6 +67,10 @@ inline constexpr std::string_view deadline_header = "x-deadline";
 inline constexpr std::string_view call_id_header = "x-call-id";
 // The error of a step has this header (true) if the receiver has refused the request, and no attempt is running.
 inline constexpr std::string_view refused_header = "x-refused";
+// It has this header (true) if an attempt has refused the request, but an earlier one may have had its effect.
+inline constexpr std::string_view refused_repeat_header = "x-refused-repeat";
+// `withdrawn_type` has this header (true) if an attempt was lost, so that its end is not confirmed.
+inline constexpr std::string_view unconfirmed_header = "x-unconfirmed";
 // The cancellation of a call has these two times if it wants a confirmation, and `deadline_header` for how long it waits.
 inline constexpr std::string_view started_header = "x-started-at", cancelled_header = "x-cancelled-at";
 // The start of a child has the time at which its parent was last compensated, and says whether the step is retried.
@@ -158,6 +162,7 @@ struct options {
   std::int64_t only_run = 0;     // 0: any
   std::int64_t waits_until = 0;  // 0: no receipt will come
   std::optional<std::string> received{};
+  bool is_refused_repeat = false, is_unconfirmed = false;
 
   [[nodiscard]] static options of(std::span<const std::byte> properties);
 };

@@ -128,7 +128,7 @@ private:
     if (rules_->single_active) [[unlikely]]
       peers_.report_active(self_, box_.active_consumer().value_or(consumer_id{}));
     if (!fx().deliveries.empty()) watch(fx().deliveries.front(), now);
-    export_deliveries();
+    prepare_deliveries();
     if (!fx().timeouts.empty()) [[unlikely]]
       late_ = std::exchange(fx().timeouts, {});
     if (fx().over_limit_count != 0 && rules_->has_default_delivery_limit) [[unlikely]] {
@@ -188,14 +188,17 @@ private:
     mailbox_actor::handle(message);
   }
 
-  void export_deliveries() {
+  void prepare_deliveries() {
+    if (recalls_) [[unlikely]] {
+      for (auto& d : fx().deliveries) recalls_->mark_if_redelivered(d);
+    }
     if (node_.exporter == nullptr) [[likely]]
       return;
     for (const auto& d : fx().deliveries) export_delivery(origin_, d, arrivals_);
   }
 
   void hand_over() override {
-    export_deliveries();
+    prepare_deliveries();
     if (records_) records_->answer(self_, fx().settlements, removed_);
     node_.counters.delivered->inc(static_cast<std::int64_t>(fx().deliveries.size()));
     peers_.send(self_, fx(), &port_.figures());
@@ -337,6 +340,7 @@ private:
     } else {
       answer.message = std::move(fx().deliveries.back());
       fx().deliveries.pop_back();
+      if (recalls_) recalls_->mark_if_redelivered(*answer.message);
       if (node_.exporter != nullptr) export_delivery(origin_, *answer.message, arrivals_);
       sample_wait(*answer.message, last_used_);
       node_.counters.delivered->inc();

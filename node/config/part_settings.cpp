@@ -108,6 +108,8 @@ broker_settings broker_settings_of(const settings& chosen, node_log& log) {
                                ? password_hash::scheme::sha256
                                : password_hash::scheme::argon2id;
   wanted.strict_sends = chosen.access_strict_sends;
+  wanted.silence = {chosen.workers_debug ? std::chrono::milliseconds{0} : chosen.workers_silence_timeout,
+                    chosen.cluster_down_after};
   wanted.transactions = {.timeout = chosen.transactions_timeout,
                          .kafka_timeout_max = chosen.kafka_transaction_timeout_max,
                          .warn_after = chosen.transactions_warn_after};

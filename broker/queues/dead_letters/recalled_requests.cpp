@@ -1,6 +1,7 @@
 #include "broker/queues/dead_letters/recalled_requests.hpp"
 
 #include "broker/interfaces/actor_directory.hpp"
+#include "broker/interfaces/requests.hpp"
 #include "broker/node_context.hpp"
 #include "mailbox/message/outbox_ids.hpp"
 #include "mailbox/message/properties.hpp"
@@ -122,6 +123,24 @@ bool recalled_requests::confirm(const std::string& correlation, const recall& do
   }
   queue_.letters.note(queue_.next, {});
   return true;
+}
+
+void recalled_requests::mark_if_redelivered(delivery& request) const {
+  // An older member would take the worker's replies for those of an earlier attempt.
+  if (!request.redelivered || !queue_.port.origin->node.members_support_0_5()) return;
+  auto properties = decode_properties(request.message->properties());
+  if (!properties || !properties->correlation_id ||
+      !requests::is_step(properties->reply_to.value_or(""), *properties->correlation_id) ||
+      !properties->reply_to->starts_with(queue_.port.origin->name + '/') ||
+      properties->correlation_id->ends_with(redelivered_suffix) ||
+      properties->correlation_id->size() >= envelope::name_size_max)
+    return;
+  properties->correlation_id->append(redelivered_suffix);
+  std::string encoded;
+  encode_properties(*properties, encoded);
+  auto marked = copy_envelope(*request.message, {.properties = std::as_bytes(std::span{encoded})});
+  marked->set_trace_mark(request.message->trace_mark());
+  request.message = std::move(marked);
 }
 
 void recalled_requests::add_record(outgoing& with) {

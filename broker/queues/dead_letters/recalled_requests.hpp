@@ -31,6 +31,9 @@ public:
   // The types of the reply: the last attempt was removed, or it had left the queue in another way.
   static constexpr std::string_view removed_type = "posthorn.removed", absent_type = "posthorn.absent";
 
+  // A request that is delivered again has this after its correlation id. Its first worker may have had an effect.
+  static constexpr std::string_view redelivered_suffix = "r";
+
   struct parts {
     queue_port& port;
     mailbox& box;
@@ -47,6 +50,8 @@ public:
   void rewind_to(sequence at) noexcept { next_ = std::min(next_, at); }
   // Call it before each dispatch.
   void remove_recalled(effects& fx);
+  // Adds `redelivered_suffix`, which the worker's reply then brings to the activity.
+  void mark_if_redelivered(delivery& request) const;
   // Adds the record to a batch, if it has changed.
   void add_record(outgoing& with);
 
