@@ -57,7 +57,7 @@ durable_cold = static_library('durable_cold',
   override_options: cold_code, cpp_pch: small_pch['broker'], kwargs: durable_settings)
 durable_controls = static_library('durable_controls',
   'controls/limits/held_leases.cpp', 'controls/limits/limit_actor.cpp', 'controls/limits/limit_feature.cpp', 'controls/limits/limit_queue.cpp', 'controls/limits/limit_reports.cpp',
-  'controls/limits/limit_rule.cpp', 'controls/limits/limit_state.cpp', 'controls/limits/permit_keeper.cpp',
+  'controls/limits/limit_rule.cpp', 'controls/limits/limit_scope.cpp', 'controls/limits/limit_state.cpp', 'controls/limits/permit_keeper.cpp',
   'controls/search/job_actor.cpp', 'controls/search/job_record.cpp', 'controls/search/job_turn.cpp', 'controls/search/led_runs.cpp', 'controls/search/run_query.cpp',
   'controls/search/run_search.cpp', 'controls/search/search_feature.cpp',
   'controls/schedules/schedule_actor.cpp', 'controls/schedules/schedule_feature.cpp', 'controls/schedules/schedule_spec.cpp', 'controls/schedules/schedule_state.cpp',
