@@ -65,7 +65,7 @@ calling::calling(gateway::connection& client, item_output& out, actor_searches& 
 bool calling::receive(const workers::item& call) {
   const workers::fields given{call};
   if (given.text("t") != "call")
-    throw workers::invalid_item{"a connection without a manifest can send only 'call' items"};
+    throw workers::invalid_item{"a connection without a manifest can send only 'call' items and tokens"};
   const auto id = given.number("id");
   if (!leaves_because_.empty()) return true;
   try {

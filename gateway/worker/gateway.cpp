@@ -26,8 +26,7 @@ public:
     tree_.stop();
   }
   [[nodiscard]] std::unique_ptr<gateway::protocol> make_protocol(gateway::connection& client) override {
-    return std::make_unique<session>(client, searches_, tree_,
-                                     config_.debug ? std::chrono::milliseconds{0} : config_.silence_timeout);
+    return std::make_unique<session>(client, searches_, tree_, config_);
   }
 
 private:

@@ -86,14 +86,16 @@ private:
   bool has_overflowed_ = false;
 };
 
-serving::serving(gateway::connection& client, item_output& out, worker_tree& tree, workers::worker_info info)
+serving::serving(gateway::connection& client, item_output& out, worker_tree& tree, workers::worker_info info,
+                 std::chrono::milliseconds silence_max)
     : client_{client},
       out_{out},
       tree_{tree},
       node_{client.server().node.context()},
       info_{std::move(info)},
       hub_{node_.actors->workers()},
-      outbox_{std::make_shared<outbox>(client.handle(), *this)} {}
+      outbox_{std::make_shared<outbox>(client.handle(), *this)},
+      worker_silence_max_{silence_max} {}
 
 void serving::start(std::function<void(workers::worker_id)> on_attached) {
   enforce_rights();
@@ -154,6 +156,26 @@ void serving::count_task(const workers::fields& task, flow_batch& flows) {
                           {flow_role::worker, info_.display_name()}});
 }
 
+void serving::apply_silence_max(workers::item& task) {
+  const std::chrono::milliseconds wanted{workers::fields{task}.number_or("silenceMax")};
+  if (wanted.count() == 0) return;
+  if (worker_silence_max_.count() != 0 && wanted >= worker_silence_max_) {
+    task.head.erase("silenceMax");
+    return;
+  }
+  worker_silence_max_ = wanted;
+  send_heartbeats(wanted);
+}
+
+// The session's own heartbeats follow this node's setting, which is too slow for a lowered limit.
+void serving::send_heartbeats(std::chrono::milliseconds silence_max) {
+  client_.call_after(std::chrono::microseconds{silence_max} / 4, [this, silence_max] {
+    if (silence_max != worker_silence_max_) return;  // A lower limit has its own timer.
+    if (!client_.is_write_blocked()) out_.end_frame();
+    send_heartbeats(silence_max);
+  });
+}
+
 void serving::enforce_rights() {
   auto& session = client_.session();
   const auto access = client_.server().node.access();
@@ -187,10 +209,13 @@ void serving::write_waiting() {
   bool has_added = false;
   flow_batch flows;
   while (!client_.is_congested()) {
-    const auto next = outbox_->pop();
+    auto next = outbox_->pop();
     if (!next) break;
+    if (const workers::fields sent{*next}; sent.text_or("t") == "task") {
+      count_task(sent, flows);
+      apply_silence_max(*next);
+    }
     out_.add(*next);
-    if (const workers::fields sent{*next}; sent.text_or("t") == "task") count_task(sent, flows);
     has_added = true;
   }
   flows.commit();

@@ -14,7 +14,8 @@ namespace posthorn::worker_gateway {
 
 class serving {
 public:
-  serving(gateway::connection& client, item_output& out, worker_tree& tree, workers::worker_info info);
+  serving(gateway::connection& client, item_output& out, worker_tree& tree, workers::worker_info info,
+          std::chrono::milliseconds silence_max);
 
   // Calls `on_attached` before the first task is written, or closes the connection.
   void start(std::function<void(workers::worker_id)> on_attached);
@@ -33,6 +34,9 @@ private:
   [[nodiscard]] bool is_registered() const;
   void join_tree();
   void count_task(const workers::fields& task, flow_batch& flows);
+  // Removes the task's `silenceMax`, unless it lowers the worker's limit.
+  void apply_silence_max(workers::item& task);
+  void send_heartbeats(std::chrono::milliseconds silence_max);
 
   gateway::connection& client_;
   item_output& out_;
@@ -43,6 +47,8 @@ private:
   const std::shared_ptr<outbox> outbox_;
   workers::worker_id id_ = 0;                    // 0 unless it is attached
   std::shared_ptr<worker_tree::entry> in_tree_;  // null unless it is attached
+  // The worker closes the connection after this long without a frame. 0: no limit.
+  std::chrono::milliseconds worker_silence_max_;
   bool is_draining_ = false;
 };
 

@@ -1,8 +1,8 @@
 #include "gateway/worker/session.hpp"
 
+#include "access/token_shape.hpp"
 #include "actors/woken_together.hpp"
-
-#include <algorithm>
+#include "base/json_text.hpp"
 
 #include <algorithm>
 
@@ -83,6 +83,7 @@ bool session::handle_items() {
     items_.erase(items_.begin());
     if (is_waiting_) return false;
   }
+  if (handled_count_ == 0) take_tokens();
   if (serving_) serving_->receive(std::exchange(items_, {}));
   while (handled_count_ < items_.size()) {
     if (client_.is_congested()) client_.stall();
@@ -132,14 +133,17 @@ void session::greet(const workers::item& hello) {
   info.address = client_.peer();
   info.started_at = process_started_at_;
   is_waiting_ = true;
-  serving_.emplace(client_, out_, tree_, std::move(info)).start([this](workers::worker_id id) {
+  serving_.emplace(client_, out_, tree_, std::move(info), silence_max_).start([this](workers::worker_id id) {
     welcome(id);
   });
 }
 
 void session::welcome(workers::worker_id id) {
   is_waiting_ = false;
-  out_.add(workers::welcome_item(client_.server().node.node_name(), id, silence_max_));
+  auto greeting = workers::welcome_item(client_.server().node.node_name(), id, silence_max_);
+  if (is_debugging_) greeting.head["debug"] = true;
+  add_expiry(greeting, "tokenExpiresIn");
+  out_.add(greeting);
   out_.end_frame();
   if (client_.server().node.context().others != nullptr) watch_outage();
 }
@@ -157,6 +161,46 @@ void session::watch_outage() {
     calling_->on_outage(has_seen_healthy_node_ && outage == outage_kind::disk_hangs);
   }
   client_.call_after(std::chrono::seconds{1}, [this] { watch_outage(); });
+}
+
+// --- tokens -------------------------------------------------------------------------------------------------------
+
+void session::add_expiry(workers::item& to, std::string_view field) const {
+  if (!client_.session().has_token()) return;
+  if (const auto left = client_.session().time_left()) to.head[field] = left->count();
+}
+
+void session::take_tokens() {
+  const auto is_token = [](const workers::item& one) { return workers::fields{one}.text_or("t") == "token"; };
+  const auto first = std::ranges::find_if(items_, is_token);
+  if (first == items_.end()) return;
+  for (auto one = first; one != items_.end(); ++one) {
+    if (is_token(*one)) renew_token(workers::fields{*one}.text("token"));
+  }
+  std::erase_if(items_, is_token);
+}
+
+void session::renew_token(std::string_view token) {
+  if (!client_.session().has_token()) return refuse_token("this connection has not logged in with a token");
+  if (is_checking_token_)
+    return refuse_token("the previous token is still being checked: wait for its answer");
+  if (token.size() > token_size_max)
+    return refuse_token("the new token has " + std::to_string(token.size()) + " bytes, and the limit is " +
+                        std::to_string(token_size_max));
+  is_checking_token_ = true;
+  client_.session().renew_token(std::string{token}, [this](const std::optional<gateway::open_refusal>& no) {
+    is_checking_token_ = false;
+    // The new permissions may have closed the connection.
+    if (client_.is_closing()) return;
+    if (no) return refuse_token(no->text);
+    workers::item accepted{boost::json::object{{"t", "token"}}};
+    add_expiry(accepted, "expiresIn");
+    out_.send(accepted);
+  });
+}
+
+void session::refuse_token(std::string_view why) {
+  out_.send({boost::json::object{{"t", "token"}, {"error", json_of_text(why)}}});
 }
 
 // --- heartbeats ---------------------------------------------------------------------------------------------------

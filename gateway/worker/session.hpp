@@ -1,4 +1,4 @@
-// One connection of the worker protocol: its frames, its login, and its heartbeats.
+// One connection of the worker protocol: its frames, its login and tokens, and its heartbeats.
 //
 //   log_in --> open --> greet --> serving or calling
 //
@@ -9,14 +9,19 @@
 
 #include "gateway/worker/calling.hpp"
 #include "gateway/worker/serving.hpp"
+#include "gateway/worker/settings.hpp"
 
 namespace posthorn::worker_gateway {
 
 class session final : public gateway::protocol {
 public:
-  session(gateway::connection& client, actor_searches& searches, worker_tree& tree,
-          std::chrono::milliseconds silence_max)
-      : client_{client}, searches_{searches}, tree_{tree}, silence_max_{silence_max}, out_{client} {}
+  session(gateway::connection& client, actor_searches& searches, worker_tree& tree, const settings& config)
+      : client_{client},
+        searches_{searches},
+        tree_{tree},
+        silence_max_{config.debug ? std::chrono::milliseconds{0} : config.silence_timeout},
+        is_debugging_{config.debug},
+        out_{client} {}
 
   std::size_t on_input(gateway::bytes input) override;
   void on_timer() override;
@@ -52,6 +57,12 @@ private:
   void open(broker::login verdict, const gateway::open_request& wanted);
   void greet(const workers::item& hello);
   void welcome(workers::worker_id id);
+  // Sets `field` to the time until the token expires. Does nothing if the login has no token that expires.
+  void add_expiry(workers::item& to, std::string_view field) const;
+  // Handles and removes the frame's `token` items, so that they do not wait for its blocked calls.
+  void take_tokens();
+  void renew_token(std::string_view token);
+  void refuse_token(std::string_view why);
   void arm_timer();
   void watch_outage();
   [[nodiscard]] bool is_greeted() const noexcept { return serving_ || calling_; }
@@ -60,6 +71,7 @@ private:
   actor_searches& searches_;
   worker_tree& tree_;
   const std::chrono::milliseconds silence_max_;  // 0: no limit
+  const bool is_debugging_;
   item_output out_;
 
   workers::frame_reader reader_{workers::body_size_max};
@@ -68,6 +80,7 @@ private:
   std::size_t handled_count_ = 0, frame_size_ = 0;
   std::int64_t process_started_at_ = 0;  // see `worker_info::started_at`
   bool is_waiting_ = false;              // for the login or the registration
+  bool is_checking_token_ = false;       // Other items go on meanwhile.
 
   // `greet` sets one of these.
   std::optional<serving> serving_;

@@ -14,6 +14,8 @@ public:
   explicit task_outlet(test_connection::sender send) : send_{std::move(send)} {}
 
   bool push(workers::item next) override {
+    // Time is virtual here, so the connection has no heartbeats.
+    next.head.erase("silenceMax");
     send_(std::move(next));
     return false;
   }
