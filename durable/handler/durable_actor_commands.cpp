@@ -2,6 +2,7 @@
 #include "broker/node_context.hpp"
 #include "broker/queues/vhost.hpp"
 #include "durable/activities/call_waits.hpp"
+#include "durable/activities/forgotten_calls.hpp"
 #include "durable/handler/actor_handler.hpp"
 #include "durable/state/history.hpp"
 #include "durable/turns/derived_data.hpp"
@@ -11,6 +12,25 @@
 #include <exception>
 
 namespace posthorn {
+
+namespace {
+
+// Notifies everything that waits for the actor. Returns false if that takes another turn.
+bool release_before_forgetting(raw_turn& turn) {
+  const auto& in = turn.context();
+  if (!in.exists || in.node.faults.in_workflows == "forget_silently") return true;
+  bool has_more = false;
+  wait_checks::try_release(turn, [&] {
+    if (in.kind.is_activity()) has_more = release_stored_calls(turn);
+    if (in.kind.waits) in.kind.waits->on_forget(turn);
+  });
+  if (has_more)
+    in.sent.writes.timers.push_back({{in.path, "release calls", in.when.now, 0,
+                                      order_text{order_text::verb::forget}.as_message(in.name)}});
+  return !has_more;
+}
+
+}  // namespace
 
 // The question is answered, and its time is no longer watched.
 timer_write actor_handler::no_deadline(std::string_view question) const {
@@ -137,6 +157,8 @@ message_handler::answer actor_handler::forget_by_order(const delivery& message, 
   }
   const auto where = vhost->snapshot();
   node_turn turn{parts_for(*where, message, sent, when)};
+  if (!release_before_forgetting(turn))
+    return commit({message, sent, when}, turn, /*has_changed_directly=*/false);
   try {
     turn.forget();
     derive(turn);

@@ -1,6 +1,7 @@
 #include "durable/turns/wait_checks.hpp"
 
 #include "base/backoff.hpp"
+#include "base/readable_text.hpp"
 #include "broker/node_context.hpp"
 #include "broker/queues/writing/outgoing.hpp"
 #include "durable/actor_registry.hpp"
@@ -157,6 +158,16 @@ void take(raw_turn& turn, const wait_checker& checker, const message& next) {
     return;
   cancel(turn, next.wait);
   checker.on_answer(turn, next.wait, next.state);
+}
+
+void try_release(raw_turn& turn, const std::function<void()>& release) {
+  try {
+    release();
+  } catch (const std::exception& e) {
+    if (auto& node = turn.context().node; node.deaths.take(node.now()))
+      node.log(log_severity::warning,
+               "others may still wait for the forgotten actor " + in_quotes(turn.self()) + ": " + e.what());
+  }
 }
 
 }  // namespace posthorn::wait_checks

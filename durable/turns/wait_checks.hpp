@@ -15,6 +15,7 @@
 #include "durable/turns/turn.hpp"
 
 #include <cstdint>
+#include <functional>
 #include <optional>
 #include <span>
 #include <string>
@@ -52,6 +53,8 @@ public:
   }
   // The wait may have ended since its probe.
   virtual void on_answer(raw_turn& turn, const open_wait& wait, request_state state) const = 0;
+  // An operator forgets the actor with this turn. Only the turn's messages take effect.
+  virtual void on_forget(raw_turn& /*turn*/) const {}
 };
 
 namespace wait_checks {
@@ -80,6 +83,10 @@ void cancel(raw_turn& turn, const open_wait& wait);
 void answer_probe(raw_turn& turn, const wait_checker* checker, const message& probe);
 // Handles all messages but probes.
 void take(raw_turn& turn, const wait_checker& checker, const message& next);
+
+// Runs `release` in the turn that forgets an actor. It logs an exception, because damaged data or a missing kind must
+// not make the actor impossible to forget.
+void try_release(raw_turn& turn, const std::function<void()>& release);
 
 }  // namespace wait_checks
 }  // namespace posthorn

@@ -135,7 +135,12 @@ void run_turn::begin_history(value_ptr input) {
 }
 
 void run_turn::on_reply() {
-  if (run_.state == run_state::none) return stop_reason(turn_).empty() ? turn_.forget() : void();
+  if (run_.state == run_state::none) {
+    // The offer would keep its place in the limit until it expires.
+    if (const auto offer = permits::offer_in(turn_.message()); offer && offer->number != 0)
+      permits::leave(turn_, offer->limit, turn_.correlation_id().value_or(""));
+    return stop_reason(turn_).empty() ? turn_.forget() : void();
+  }
   if (take_heartbeat(turn_, run_)) return;
   auto correlation = turn_.correlation_id().value_or("");
   const bool is_overdue = correlation.ends_with(run_steps::overdue_suffix);

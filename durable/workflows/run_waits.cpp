@@ -7,6 +7,7 @@
 #include "durable/controls/limits/permits.hpp"
 #include "durable/encoding/known_types.hpp"
 #include "durable/kinds/kind_stats.hpp"
+#include "durable/workflows/run_forgetting.hpp"
 #include "durable/workflows/run_turn.hpp"
 #include "durable/workflows/step_states.hpp"
 #include "mailbox/routing/topology.hpp"
@@ -156,6 +157,8 @@ public:
   void on_answer(raw_turn& turn, const open_wait& wait, request_state state) const override {
     step_checks{turn}.on_answer(wait, state);
   }
+
+  void on_forget(raw_turn& turn) const override { release_run(turn); }
 };
 
 }  // namespace

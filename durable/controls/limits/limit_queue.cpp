@@ -276,7 +276,7 @@ void limit_queue::revisit_keys() {
   state_.revisit_after = rows.size() < rows_at_once ? std::nullopt : std::optional{rows.back().first};
 }
 
-// Nothing else would end the lasting permit of an actor that an operator has forgotten.
+// Nothing else would end a lasting permit whose worker never replies, or whose call was lost.
 void limit_queue::drop_lasting_permits() {
   const auto rows = host_.page(permits_table, row_key(state_.dropped_up_to), rows_at_once);
   for (const auto& [key, record] : rows) {

@@ -149,7 +149,7 @@ private:
   void on_overlap() {
     for (auto& firing : state_.open) {
       if (firing.joined_at == 0 || !turn_.is_actor(firing.to)) continue;
-      // A run that an operator has forgotten never reports its end, but it refuses another join.
+      // A forgotten run may have failed to report its end, but it refuses another join.
       if (now_ - firing.joined_at >= rejoin_interval) join(firing);
       if (state_.spec.overlap != overlap_policy::cancel || std::exchange(firing.is_cancelled, true)) continue;
       turn_.post_raw(

@@ -15,7 +15,10 @@ struct lossy : outage {
     node.run();
   }
   void lose_state(const char* actor) {
+    auto& defect = node.broker().context().faults.in_workflows;
+    defect = "forget_silently";
     post(actor, order_actor{std::make_shared<actor_command>(order_text::verb::forget, nullptr)});
+    defect.clear();
   }
   void lose_messages(const char* actor) { post(actor, purge_queue{}); }
   void recover(bool is_torn = true) {

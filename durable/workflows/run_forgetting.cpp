@@ -1,0 +1,64 @@
+#include "durable/workflows/run_forgetting.hpp"
+
+#include "base/readable_text.hpp"
+#include "durable/controls/limits/permits.hpp"
+#include "durable/encoding/flat_records.hpp"
+#include "durable/turns/wait_checks.hpp"
+#include "durable/workflow.capnp.h"
+#include "durable/workflows/run_steps.hpp"
+#include "durable/workflows/step_states.hpp"
+
+namespace posthorn::workflows {
+namespace {
+
+using wait_checks::try_release;
+
+void leave_awaited_limits(raw_turn& turn) {
+  for (std::string after;;) {
+    const auto page = turn.map_page(run_steps::awaited_limits, after, wait_checker::page_size);
+    if (page.empty()) return;
+    for (const auto& one : page) {
+      auto reader = record_reader(one.value);
+      const auto limit = reader.getRoot<stored_workflow::Value>().getBody().asChars();
+      permits::leave(turn, {limit.begin(), limit.size()}, one.key);
+    }
+    after = page.back().key;
+  }
+}
+
+// The attempts of functions end with the actor's memory.
+void cancel_open_steps(raw_turn& turn, run_history& history) {
+  run_steps steps{turn, history};
+  const auto entries = history.read();
+  for (const auto& step : states_of(entries)) {
+    const auto& start = *step.start;
+    if (!step.is_open() || start.spec.is_function()) continue;
+    try_release(turn, [&] {
+      steps.end({history_entry::event::ended, start.step, turn.now(), start.spec, {step_end::withdrawn}});
+    });
+  }
+}
+
+void fail_callers(raw_turn& turn, run_history& history) {
+  const auto fail = [&turn,
+                     why = "the run " + in_quotes(turn.self()) + " was forgotten"](const std::string& text) {
+    if (const auto caller = reply_address::parse(text))
+      try_release(turn, [&] { turn.reply_error(*caller, why, raw_turn::reply_way::deferred); });
+  };
+  for (const auto& caller : history.record.callers) fail(caller);
+  for (const auto& caller : history.take_callers()) fail(caller);
+  history.updates.each(SIZE_MAX,
+                       [&fail](const std::string&, const kept_message& update) { fail(update.caller); });
+}
+
+}  // namespace
+
+void release_run(raw_turn& turn) {
+  try_release(turn, [&turn] { leave_awaited_limits(turn); });
+  run_history history{turn};
+  if (history.record.state != run_state::none && !history.record.has_ended())
+    try_release(turn, [&] { cancel_open_steps(turn, history); });
+  fail_callers(turn, history);
+}
+
+}  // namespace posthorn::workflows
