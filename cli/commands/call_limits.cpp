@@ -23,7 +23,7 @@ struct call_limit_options {
   std::string name, lease;
   call_bound_options total, per_key;
   std::optional<std::string> after;
-  bool if_missing = false;
+  bool if_missing = false, all_kinds = false;
 };
 
 std::string path_of_call_limit(const call_limit_options& o) {
@@ -58,6 +58,22 @@ std::string call_bounds_text(const boost::json::value& bounds) {
   return out.empty() ? "-" : out;
 }
 
+std::string call_scope_text(const boost::json::value& limit) {
+  return items_at(limit, "kinds").empty() ? "all kinds" : "kinds of " + text_at(limit, "owner");
+}
+
+void print_call_scope(const command_context& c, const boost::json::value& limit) {
+  const auto owner = printable(text_at(limit, "owner"));
+  if (owner.empty()) return;
+  std::string patterns;
+  for (const auto& one : items_at(limit, "kinds"))
+    patterns += (patterns.empty() ? "" : " or ") + printable(one.as_string());
+  c.out << "\nits owner is " << owner << ", "
+        << (patterns.empty() ? "who serves no kind yet: until then, it applies to all kinds"
+                             : "so it applies to calls that name it, and to kinds that match " + patterns)
+        << '\n';
+}
+
 result<boost::json::value> fetch_call_limits(const command_context& c, const std::string& path) {
   const auto came = http_order_ok(c.access, {"GET", path});
   return came ? json_value(came->body) : came.error();
@@ -65,7 +81,13 @@ result<boost::json::value> fetch_call_limits(const command_context& c, const std
 
 void print_call_limits(const command_context& c, const boost::json::array& all) {
   constexpr auto right = text_table::align::right;
-  text_table table{{{"NAME"}, {"STATE"}, {"IN TOTAL"}, {"PER KEY"}, {"RUNNING", right}, {"WAITING", right}}};
+  text_table table{{{"NAME"},
+                    {"STATE"},
+                    {"IN TOTAL"},
+                    {"PER KEY"},
+                    {"RUNNING", right},
+                    {"WAITING", right},
+                    {"APPLIES TO"}}};
   for (const auto& one : all) {
     const auto why = text_at(one, "error");
     if (!why.empty()) c.err << "posthorn: warning: " << printable(why) << '\n';
@@ -74,7 +96,7 @@ void print_call_limits(const command_context& c, const boost::json::array& all) 
     };
     table.add_row({text_at(one, "name"), part(one, "paused") == true ? "paused" : "active",
                    call_bounds_text(one), call_bounds_text(part(one, "per_key")), count("running"),
-                   count("waiting")});
+                   count("waiting"), call_scope_text(one)});
   }
   c.out << (all.empty() ? "there are no call limits\n" : table.to_string(c.screen));
 }
@@ -99,6 +121,7 @@ exit_code run_call_limits_show(const command_context& c, const call_limit_option
   if (!limit) return c.fail(limit.error());
   if (c.is_json) return show_json(c, *limit);
   print_call_limits(c, boost::json::array(1, *limit));
+  print_call_scope(c, *limit);
   constexpr auto right = text_table::align::right;
   text_table table{{{"KEY"}, {"RUNNING", right}, {"WAITING", right}}};
   for (const auto& one : items_at(*limit, "keys")) {
@@ -116,6 +139,8 @@ exit_code run_call_limits_set(const command_context& c, const call_limit_options
   body["per_key"] = json_of_bound_options(o.per_key);
   if (const auto lease = duration_from(o.lease)) body["lease"] = lease->count();
   body["if_missing"] = o.if_missing;
+  // A node of 0.4 rejects the field.
+  if (o.all_kinds) body["all_kinds"] = true;
   return order(c, "PUT", path_of_call_limit(o), body,
                "the call limit " + o.name + (o.if_missing ? " exists" : " is set"));
 }
@@ -155,6 +180,7 @@ void add_call_limit_options(CLI::App& verb, call_limit_options& o) {
           [](const std::string& given) { return duration_from(given) ? "" : "write a duration like 15s"; })
       ->option_text("TIME");
   verb.add_flag("--if-missing", o.if_missing, "Leave an existing limit as it is");
+  verb.add_flag("--all-kinds", o.all_kinds, "Apply another user's limit to all kinds (administrators)");
 }
 
 }  // namespace

@@ -34,6 +34,9 @@ interface Limit extends Bounds {
   per_key?: Bounds;
   lease?: number;
   paused: boolean;
+  owner?: string;
+  /** The patterns of the kinds that it covers. If they are missing, it covers all. */
+  kinds?: string[];
   /** In the list, this replaces the counts if the limit's leader does not answer. */
   error?: string;
   running: number;
@@ -53,8 +56,15 @@ function ruleOf(limit: Limit): string {
 }
 
 const stateOf = (limit: Limit) => (limit.paused ? 'paused' : 'active');
+const scopeOf = (limit: Limit) => (limit.kinds ? `kinds of ${shortened(limit.owner ?? '')}` : 'all kinds');
 const loadOf = (limit: Limit) =>
   printable(limit.error ?? `${count(limit.running)} running, ${count(limit.waiting)} waiting`);
+
+function scopeSentence({ owner, kinds }: Limit): string {
+  if (owner === undefined) return 'It applies to all kinds.';
+  if (!kinds) return `Its owner ${owner} serves no kind yet. Until then, it applies to all kinds.`;
+  return `Its owner is ${owner}, so it applies to calls that name it, and to kinds that match ${kinds.join(' or ')}`;
+}
 
 function BoundsInputs({ title, prefix, old = {} }: { title: string; prefix: string; old: Bounds | undefined }) {
   return (
@@ -142,6 +152,7 @@ export function Limits() {
           },
           { title: 'State', width: '76px', cell: limit => <RunState state={stateOf(limit)} /> },
           { title: 'Allows', width: 'minmax(0, 2fr)', cell: ruleOf },
+          { title: 'Applies to', width: 'minmax(0, 1fr)', cell: scopeOf },
           { title: 'Calls', width: 'minmax(0, 1.5fr)', cell: loadOf },
         ]}
         keyOf={limit => limit.name}
@@ -180,6 +191,7 @@ export function LimitPage({ name }: { name: string }) {
               </>
             )}
           </ItemTitle>
+          <p class="muted">{printable(scopeSentence(limit))}</p>
           <Strip
             figures={{
               running: count(limit.running),

@@ -167,6 +167,7 @@ longTest('a paused limit holds calls back by key, and the problem leads to it', 
   await fill(page, { 'Calls per period': '30', 'Period, in seconds': '60' });
   await press(page, 'Save the limit');
   await sees(page, 'per key 2 at once, 30 in 60 s');
+  await sees(page, 'It applies to all kinds');
   await press(page, 'Resume');
   await untilWaiting('held');
 

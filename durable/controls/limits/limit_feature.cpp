@@ -1,13 +1,16 @@
 #include "durable/controls/limits/limit_feature.hpp"
 
+#include "base/answer_field.hpp"
 #include "base/readable_text.hpp"
 #include "broker/interfaces/catalog_port.hpp"
+#include "broker/node_context.hpp"
 #include "durable/actor_registry.hpp"
 #include "durable/controls/core/control_hub.hpp"
 #include "durable/controls/limits/limit_actor.hpp"
 #include "durable/controls/limits/limit_messages.hpp"
 #include "durable/controls/limits/limit_reports.hpp"
 #include "durable/controls/limits/limit_rule.hpp"
+#include "durable/controls/limits/limit_scope.hpp"
 
 #include <atomic>
 
@@ -33,9 +36,24 @@ control::call_failure missing_limit(const std::string& name) {
           "there is no call limit " + in_quotes(name.substr(0, builtin_definition::name_size_max))};
 }
 
-json::object described_limit(const std::string& name, const json::object& rule, const json::object& more) {
+json::value owner_in(const json::object& definition) {
+  const auto* const found = definition.if_contains(owner_field);
+  return found != nullptr ? *found : json::value{};
+}
+
+json::object with_owner(json::object rule, const json::value& owner) {
+  if (!owner.is_null()) rule[owner_field] = owner;
+  return rule;
+}
+
+json::object described_limit(const access_registry& access, const std::string& name,
+                             const json::object& definition, const json::object& more) {
   json::object out{{"name", name}};
-  out.insert(rule.begin(), rule.end());
+  out.insert(definition.begin(), definition.end());
+  if (const auto owner = owner_in(definition); !owner.is_null()) {
+    out[owner_field] = text_at(owner, "user");
+    if (auto kinds = patterns_of_scope(access, owner); !kinds.empty()) out["kinds"] = std::move(kinds);
+  }
   out.insert(more.begin(), more.end());
   return out;
 }
@@ -46,31 +64,65 @@ json::object checked_limit(std::string_view, const json::object& given, const js
   const auto* const paused = given.if_contains("paused");
   if (present != nullptr && (paused == nullptr || paused->is_null()))
     rule.is_paused = rule_in(*present).is_paused;
-  return json_of(rule);
+  const auto owner = owner_in(given);
+  return with_owner(json_of(rule), owner.is_null() ? owner : checked_owner(owner));
 }
 
-void edit_limit(node_context& node, const std::string& name,
+// A limit keeps its first owner. The owner's own changes store its current permissions.
+json::value next_owner(const json::object* present, const json::value& editor) {
+  if (present == nullptr) return editor;
+  const auto owner = owner_in(*present);
+  return is_same_user(owner, editor) ? editor : owner;
+}
+
+// `change` returns the next rule.
+void edit_limit(node_context& node, const std::string& name, const control::caller& by, bool removes_owner,
                 const std::function<json::object(const json::object*)>& change, const completion& done) {
   const auto stored = std::make_shared<json::object>();
-  node.actors->controls().edit(
-      limit_kind, name, [change, stored](const json::object* present) { return *stored = change(present); },
-      [name, stored, done](const call_outcome& how) {
-        done({described_limit(name, *stored, how.value), how.failure});
-      });
+  const auto editor = owner_for(by);
+  // A member of 0.4 cannot read a limit that has an owner.
+  const bool is_mixed = !node.members_support_0_5();
+  const auto edit = [change, stored, editor, is_mixed, removes_owner](const json::object* present) {
+    const auto owner = removes_owner ? json::value{} : next_owner(present, is_mixed ? json::value{} : editor);
+    return *stored = with_owner(change(present), owner);
+  };
+  const auto reply = [&node, name, by, stored, editor, is_mixed, done](const call_outcome& how) {
+    if (how.failure) return done(how);
+    const auto access = node.access->snapshot();
+    const auto warn = [&](const std::string& text) {
+      node.log(log_severity::warning, "the user " + in_quotes(text_at(editor, "user")) +
+                                          " has set the call limit " + in_quotes(name) + ", but " + text);
+    };
+    if (!editor.is_null() && is_mixed && part(how.value, "created") == true)
+      warn("it applies to all kinds, because a member runs an older version");
+    if (const auto owner = owner_in(*stored); !editor.is_null() && excludes_kinds_of(*access, owner, by))
+      warn("it applies only to the kinds of its owner " + in_quotes(text_at(owner, "user")) +
+           ": name it in the option 'limit' of the calls, or use another name");
+    done({described_limit(*access, name, *stored, how.value)});
+  };
+  node.actors->controls().edit(limit_kind, name, edit, reply);
 }
 
 void put_limit(node_context& node, const control_call& call, const completion& done) {
   const argument_reader given{
-      call.arguments, {"name", "at_once", "rate", "period", "per_key", "lease", "paused", "if_missing"}};
+      call.arguments,
+      {"name", "at_once", "rate", "period", "per_key", "lease", "paused", "if_missing", "all_kinds"}};
   const auto name = permitted_name(call, given, permission::configure);
+  const bool keeps = given.flag("if_missing").value_or(false);
+  const bool removes_owner = given.flag("all_kinds").value_or(false);
+  if (removes_owner && !owner_for(call.by).is_null())
+    throw control::call_failure{control::failure_kind::forbidden,
+                                "only an administrator can apply a call limit to all kinds"};
+  if (removes_owner && keeps)
+    control::throw_invalid(
+        "'all_kinds' changes an existing limit, and 'if_missing' does not: use one of them");
   auto rule = call.arguments;
-  rule.erase("name");
-  rule.erase("if_missing");
-  const auto change = [rule, keeps = given.flag("if_missing").value_or(false)](const json::object* present) {
+  for (const auto* const field : {"name", "if_missing", "all_kinds"}) rule.erase(field);
+  const auto change = [rule, keeps](const json::object* present) {
     const auto next = checked_limit({}, rule, present);
-    return keeps && present != nullptr ? *present : next;
+    return keeps && present != nullptr ? json_of(rule_in(*present)) : next;
   };
-  edit_limit(node, name, change, done);
+  edit_limit(node, name, call.by, removes_owner, change, done);
 }
 
 template <bool IsPaused>
@@ -83,7 +135,7 @@ void set_limit_paused(node_context& node, const control_call& call, const comple
     rule.is_paused = IsPaused;
     return json_of(rule);
   };
-  edit_limit(node, name, change, done);
+  edit_limit(node, name, call.by, /*removes_owner=*/false, change, done);
 }
 
 void delete_limit(node_context& node, const control_call& call, const completion& done) {
@@ -104,11 +156,12 @@ void get_limit(node_context& node, const control_call& call, const completion& d
   if (given.text_or("after").size() > actor_entry::key_size_max)
     control::throw_invalid("a key has at most " + std::to_string(actor_entry::key_size_max) + " bytes");
   if (given.find("after") != nullptr) query["after"] = given.text_or("after");
-  const auto found = node.access->snapshot()->find_definition(limit_kind, name);
+  const auto access = node.access->snapshot();
+  const auto found = access->find_definition(limit_kind, name);
   if (!found) throw missing_limit(name);
   node.actors->controls().ask({actor_of_limit(name), std::string{status_type}, std::move(query)},
-                              [name, found, done](const call_outcome& how) {
-                                done({described_limit(name, found->value, how.value), how.failure});
+                              [access, name, found, done](const call_outcome& how) {
+                                done({described_limit(*access, name, found->value, how.value), how.failure});
                               });
 }
 
@@ -134,9 +187,9 @@ void list_limits(node_context& node, const control_call& call, const completion&
   const auto open = std::make_shared<std::atomic<std::size_t>>(names.size());
   for (std::size_t index = 0; index < names.size(); ++index) {
     const auto& name = names[index];
-    const auto fill = [page, open, done, name, row = &rows[index],
+    const auto fill = [access, page, open, done, name, row = &rows[index],
                        found = access->find_definition(limit_kind, name)](const call_outcome& how) {
-      *row = described_limit(name, found->value, how.value);
+      *row = described_limit(*access, name, found->value, how.value);
       if (how.failure) row->get_object()["error"] = how.failure->what();
       if (--*open == 0) done({*page});
     };

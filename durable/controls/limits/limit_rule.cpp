@@ -29,7 +29,8 @@ boost::json::object json_of_bounds(const bounds& given) {
 }  // namespace
 
 limit_rule rule_in(const boost::json::object& given) {
-  const control::argument_reader fields{given, {"at_once", "rate", "period", "per_key", "lease", "paused"}};
+  const control::argument_reader fields{given,
+                                        {"at_once", "rate", "period", "per_key", "lease", "paused", "owner"}};
   limit_rule out;
   out.total = bounds_in(fields);
   if (const auto* const per_key = fields.find("per_key")) {

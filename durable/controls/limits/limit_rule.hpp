@@ -24,7 +24,7 @@ struct limit_rule {
   bool is_paused = false;
 };
 
-// Throws `control::call_failure` if a field is unknown or invalid.
+// Throws `control::call_failure` if a field is unknown or invalid. The owner is not part of the rule, and is skipped.
 [[nodiscard]] limit_rule rule_in(const boost::json::object& given);
 [[nodiscard]] boost::json::object json_of(const limit_rule& rule);
 
