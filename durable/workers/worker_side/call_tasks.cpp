@@ -2,6 +2,7 @@
 
 #include "base/exception_text.hpp"
 #include "durable/activities/activity_calls.hpp"
+#include "durable/encoding/message_tree.hpp"
 #include "durable/state/state_loading.hpp"
 #include "durable/turns/turn.hpp"
 #include "durable/workers/protocol/binary_text.hpp"
@@ -88,19 +89,36 @@ std::shared_ptr<running_call> running_call_in(const fields& task) {
   return call;
 }
 
+// The function has had its effect, so another attempt would only repeat it.
+item final_call_failure(const std::string& why) {
+  auto out = result_with_reason("failed", why);
+  out.head["final"] = true;
+  return out;
+}
+
+item result_of_returned_call(capnp::MessageBuilder& made) try {
+  // The copy below is recursive, so the depth is checked first.
+  if (const auto checked = check_tree(flat_bytes(made)); !checked)
+    return final_call_failure("the result " + checked.error().text);
+  capnp::MallocMessageBuilder compact;
+  compact.setRoot(made.getRoot<capnp::AnyPointer>().asReader());
+  const auto flat = flat_bytes(compact);
+  if (flat.size() > body_size_max) {
+    return final_call_failure("the result has " + std::to_string(flat.size()) +
+                              " bytes, and a worker may send at most " + std::to_string(body_size_max));
+  }
+  item out{.head = {{"t", "result"}, {"verdict", "done"}}};
+  out.head["body"] = out.add_body(flat);
+  return out;
+} catch (...) {
+  return final_call_failure("the result cannot be stored: " + current_exception_text());
+}
+
 item result_of_call(const actor_kind& kind, running_call& call) {
   try {
-    capnp::MallocMessageBuilder made, compact;
+    capnp::MallocMessageBuilder made;
     kind.activity.compute(call, call.request.message->body(), call.format, made);
-    compact.setRoot(made.getRoot<capnp::AnyPointer>().asReader());
-    const auto flat = flat_bytes(compact);
-    if (flat.size() > body_size_max) {
-      throw turn_error{"the result has " + std::to_string(flat.size()) +
-                       " bytes, and a worker may send at most " + std::to_string(body_size_max)};
-    }
-    item out{.head = {{"t", "result"}, {"verdict", "done"}}};
-    out.head["body"] = out.add_body(flat);
-    return out;
+    return result_of_returned_call(made);
   } catch (const unreadable_message& unreadable) {
     return result_with_reason("rejected", unreadable.what());
   } catch (const permanent_failure& failure) {
