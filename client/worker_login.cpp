@@ -1,5 +1,6 @@
 #include "client/worker_login.hpp"
 
+#include "access/token_shape.hpp"
 #include "base/exception_text.hpp"
 #include "base/letter_case.hpp"
 #include "base/readable_text.hpp"
@@ -69,9 +70,22 @@ result<node_url> parse_node_url(std::string_view text, bool is_first) {
                   url->password};
 }
 
-result<boost::json::object> credentials_for(const worker_settings& settings, const node_url& url) {
+struct login_fields {
+  boost::json::object fields{};
+  std::string rotating_token{};
+};
+
+login_fields token_login(const std::string& token, bool rotates) {
+  return {boost::json::object{{"token", token}}, rotates ? token : ""};
+}
+
+result<login_fields> credentials_for(const worker_settings& settings, const node_url& url) {
   try {
-    if (settings.token) return boost::json::object{{"token", settings.token()}};
+    if (settings.token) {
+      const auto token = settings.token();
+      if (token.empty()) return refused("the token function has returned an empty string");
+      return token_login(token, /*rotates=*/true);
+    }
   } catch (...) {
     return overloaded("cannot get a token: " + current_exception_text());
   }
@@ -80,13 +94,16 @@ result<boost::json::object> credentials_for(const worker_settings& settings, con
   if (user.empty() && password->empty()) {
     const auto token = environment_secret("POSTHORN_TOKEN");
     if (!token) return token.error();
-    if (!token->empty()) return boost::json::object{{"token", *token}};
+    if (!token->empty()) return token_login(*token, environment_text("POSTHORN_TOKEN").empty());
   }
   user = text_or(user, environment_text("POSTHORN_USER"));
+  const bool is_from_file = password->empty() && environment_text("POSTHORN_PASSWORD").empty();
   if (password->empty()) password = environment_secret("POSTHORN_PASSWORD");
   if (!password) return password.error();
-  if (user.empty() && password->empty()) return boost::json::object{};
-  return boost::json::object{{"user", text_or(user, "guest")}, {"password", text_or(*password, "guest")}};
+  if (user.empty() && password->empty()) return login_fields{};
+  return login_fields{
+      boost::json::object{{"user", text_or(user, "guest")}, {"password", text_or(*password, "guest")}},
+      is_from_file && looks_like_token(*password) ? *password : ""};
 }
 
 }  // namespace
@@ -122,7 +139,8 @@ result<node_login> login_for(const worker_settings& settings, const node_url& ur
   auto credentials = credentials_for(settings, url);
   if (!credentials) return credentials.error();
   node_login out{{.host = url.host, .port = url.port, .answer_time = std::chrono::seconds{5}},
-                 std::move(*credentials)};
+                 std::move(credentials->fields),
+                 std::move(credentials->rotating_token)};
   if (!url.is_tls) return out;
   auto cover = load_client_tls({text_or(settings.tls.ca, environment_text("POSTHORN_CA")),
                                 text_or(settings.tls.certificate, environment_text("POSTHORN_CERTIFICATE")),
@@ -130,6 +148,13 @@ result<node_login> login_for(const worker_settings& settings, const node_url& ur
   if (!cover) return cover.error();
   out.address.cover = std::move(*cover);
   return out;
+}
+
+result<std::string> next_token(const worker_settings& settings, const node_url& url) {
+  auto credentials = credentials_for(settings, url);
+  if (!credentials) return credentials.error();
+  if (credentials->rotating_token.empty()) return refused("the password file no longer contains a token");
+  return std::move(credentials->rotating_token);
 }
 
 }  // namespace posthorn::workers

@@ -21,6 +21,8 @@ struct node_url {
 struct node_login {
   amqp_address address;
   boost::json::object credentials;  // fields of `hello`
+  // The token among them if it comes from a function or a file, and so may change. Otherwise it is empty.
+  std::string rotating_token{};
 };
 
 // Returns an empty text if nothing names the release.
@@ -30,5 +32,7 @@ struct node_login {
 [[nodiscard]] std::size_t first_attempt_of(const worker_settings& settings);
 // It reads the files anew for each connection, because secrets are rotated.
 [[nodiscard]] result<node_login> login_for(const worker_settings& settings, const node_url& url);
+// Returns the current value of `node_login::rotating_token`, which must not be empty.
+[[nodiscard]] result<std::string> next_token(const worker_settings& settings, const node_url& url);
 
 }  // namespace posthorn::workers

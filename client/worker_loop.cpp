@@ -4,6 +4,7 @@
 #include "base/readable_text.hpp"
 #include "client/callback_guard.hpp"
 #include "client/worker_socket.hpp"
+#include "client/worker_token.hpp"
 
 #include <poll.h>
 #include <sysexits.h>
@@ -50,7 +51,10 @@ public:
         warn("no connection to " + url.origin() + ": " + ended.error().text + "; trying again");
       delay = next_backoff(clock::now() - started_at > retry_max ? 0ms : delay, retry_min, retry_max);
       wait_up_to(delay, program_.must_stop);
-      exit_if_stuck();
+      do {
+        exit_if_stuck();
+        wait_up_to(idle_interval, [this] { return !token_.is_fetching(); });
+      } while (token_.is_fetching() && !program_.must_stop());
     }
     return {};
   }
@@ -66,15 +70,29 @@ private:
   using clock = worker_threads::clock;
   // A stop is noticed within the idle interval. A result waits for others for at most the busy one.
   static constexpr auto idle_interval = 50ms, busy_interval = 1ms;
+  static constexpr auto check_interval = 40ms;  // of the token, and of handlers that do not end
+  static constexpr std::string_view login_refusal = "the login was refused";  // begins the node's error
 
   struct connection {
     std::string origin;
     worker_socket socket{};
     std::shared_ptr<worker_outbox> outbox = std::make_shared<worker_outbox>();
-    bool is_welcomed = false;
-    std::chrono::milliseconds silence_max = 30s;  // 0: no limit
-    clock::time_point heard_at = clock::now(), sent_at = clock::now();
+    bool is_welcomed = false, is_debugged = false;
+    // The longest silence of the node, which a task may lower, and that of this worker. 0: no limit.
+    std::chrono::milliseconds silence_max = 30s, own_silence_max = 0ms;
+    clock::time_point heard_at = clock::now(), sent_at = heard_at, polled_at = heard_at,
+                      checked_at = heard_at;
+    // The longest time between two reads since the socket was last empty. Its input may have waited that long,
+    // so `heard_at` is earlier by this time.
+    clock::duration pause_max{};
     std::optional<clock::time_point> drain_ends_at{};
+
+    // The connection counts as lost from then on, whatever its socket still holds.
+    [[nodiscard]] clock::time_point deadline() const {
+      constexpr auto never = clock::time_point::max();
+      return std::min(silence_max == 0ms ? never : heard_at + silence_max,
+                      own_silence_max == 0ms ? never : sent_at + own_silence_max);
+    }
   };
 
   void log(const std::string& text) const {
@@ -96,18 +114,42 @@ private:
     // A file may be missing for a moment while its secret is rotated.
     if (!login) return was_welcomed_ ? overloaded(login.error().text) : login.error();
     login->address.first_address = first_address;
-    connection node{url.origin()};
-    if (auto opened = node.socket.open(url, login->address); !opened) return opened;
-    node.outbox->add(hello(std::move(login->credentials)));
-    for (auto tasks = threads_.schedule(); !is_drained(node, tasks); tasks = threads_.schedule()) {
-      if (auto passed = send_and_receive(node, tasks.queued != 0); !passed) return passed;
-      exit_if_stuck();
-    }
-    add_output(node, /*returns_soon=*/false);
-    (void)node.socket.close();
-    return {};
+    const bool rotates = !login->rotating_token.empty();
+    const worker_token::source next = [&settings = settings_, url] { return next_token(settings, url); };
+    token_.reset(rotates ? next : nullptr, login->rotating_token);
+    auto ended = serve_with(url, std::move(*login));
+    // The token's source may not have rotated it yet.
+    if (!ended && rotates && was_welcomed_ && ended.error().text.starts_with(login_refusal))
+      return overloaded(ended.error().text);
+    return ended;
   } catch (const std::exception& e) {
     return error{errc::unreachable, e.what()};
+  }
+
+  result<void> serve_with(const node_url& url, node_login login) {
+    connection node{url.origin()};
+    if (auto opened = node.socket.open(url, login.address); !opened) return opened;
+    node.heard_at = node.polled_at = clock::now();
+    node.outbox->add(hello(std::move(login.credentials)));
+    for (auto tasks = threads_.schedule(); !is_drained(node, tasks); tasks = threads_.schedule()) {
+      if (auto passed = send_and_receive(node, tasks.queued != 0); !passed) return passed;
+      if (node.polled_at - node.checked_at >= check_interval) run_checks(node);
+    }
+    add_output(node, /*returns_soon=*/false);
+    // The close may block, and the node relies on the abort.
+    threads_.abort_all();
+    (void)node.socket.close();
+    return {};
+  }
+
+  void run_checks(connection& node) {
+    const auto now = node.checked_at = node.polled_at;
+    if (const auto renewal = token_.poll(now)) node.outbox->add(*renewal);
+    if (!node.is_debugged) {
+      for (const auto& run : threads_.stop_hung_runs(now))
+        warn("the code of " + in_quotes(one_line(run)) + " does not yield; the run is stopped");
+    }
+    exit_if_stuck();
   }
 
   [[nodiscard]] item hello(boost::json::object head) const {
@@ -137,55 +179,99 @@ private:
   static void add_output(connection& node, bool returns_soon) {
     constexpr int beats_per_silence = 4;
     auto frames = node.outbox->take(returns_soon);
-    if (frames.empty() && node.is_welcomed && node.silence_max != 0ms &&
-        clock::now() - node.sent_at >= node.silence_max / beats_per_silence)
+    if (frames.empty() && node.own_silence_max != 0ms &&
+        clock::now() - node.sent_at >= node.own_silence_max / beats_per_silence)
       frames.push_back(encode_frame({}));
     for (const auto& frame : frames) node.socket.add_frame(frame);
     if (!frames.empty()) node.sent_at = clock::now();
   }
 
+  [[nodiscard]] static result<void> check_silence(const connection& node, clock::time_point now) {
+    if (now < node.deadline()) return {};
+    if (const auto pause = std::max(node.pause_max, now - node.polled_at); pause >= node.silence_max / 2)
+      return error{errc::unreachable, "this process was paused for " + std::to_string(pause / 1ms) + " ms"};
+    return error{errc::unreachable,
+                 "the node was silent for " + std::to_string(node.silence_max.count()) + " ms"};
+  }
+
   result<void> send_and_receive(connection& node, bool is_busy) {
+    const auto began_at = clock::now();
+    if (auto alive = check_silence(node, began_at); !alive) return alive;
     const bool was_blocked = node.socket.has_output();
+    // A node that does not read its socket excuses the worker's silence.
+    if (was_blocked) node.sent_at = began_at;
     if (!was_blocked) add_output(node, is_busy);
     if (auto sent = node.socket.flush(); !sent) return sent;
     const bool is_blocked = was_blocked || node.socket.has_output();
     std::array<pollfd, 2> waiting{
         {{node.socket.socket(), static_cast<short>(is_blocked ? POLLIN | POLLOUT : POLLIN), 0},
          {node.outbox->wake_descriptor(), POLLIN, 0}}};
+    const auto time_left = std::chrono::ceil<std::chrono::milliseconds>(node.deadline() - began_at);
     (void)::poll(waiting.data(), is_blocked ? 1 : 2,
-                 static_cast<int>((is_busy ? busy_interval : idle_interval).count()));
+                 static_cast<int>(std::min(is_busy ? busy_interval : idle_interval, time_left).count()));
     const auto received = node.socket.receive_now();
     if (!received) return received.error();
-    if (*received) return take_input(node);
-    if (node.silence_max == 0ms || clock::now() - node.heard_at < node.silence_max) return {};
-    return error{errc::unreachable,
-                 "the node was silent for " + std::to_string(node.silence_max.count()) + " ms"};
+    const auto now = clock::now();
+    if (auto alive = check_silence(node, now); !alive) return alive;
+    const auto pause = now - std::exchange(node.polled_at, now);
+    node.pause_max = *received ? std::max(node.pause_max, pause) : clock::duration{};
+    if (*received) node.heard_at = std::max(node.heard_at, now - node.pause_max);
+    threads_.set_start_deadline(node.deadline());
+    return *received ? take_input(node) : result<void>{};
   }
 
   result<void> take_input(connection& node) {
-    node.heard_at = clock::now();
     auto items = node.socket.take_items();
     if (!items) return items.error();
     for (auto& one : *items) {
-      if (std::exchange(node.is_welcomed, true)) {
+      const fields given{one};
+      if (!node.is_welcomed) {
+        on_welcome(node, given);
+      } else if (given.text("t") == "token") {
+        token_.on_answer(given, node.polled_at);
+      } else {
+        lower_silence_max(node, given);
         threads_.on_item(std::move(one), node.outbox);
-        continue;
       }
-      node.silence_max = time_span{std::chrono::milliseconds{fields{one}.number("silenceMax")}}.value();
-      was_welcomed_ = true;
-      failures_.clear();
-      log("serving " + program_.title + " at " + node.origin);
     }
     return {};
   }
 
-  // The call of an activity may block in a library that ignores the abort, so only many such calls count.
+  void on_welcome(connection& node, const fields& welcome) {
+    node.is_welcomed = was_welcomed_ = true;
+    node.is_debugged = welcome.flag("debug");
+    node.silence_max = node.own_silence_max = silence_max_in(welcome);
+    // The node does not count the time of the login and the registration.
+    node.sent_at = node.heard_at;
+    threads_.set_start_deadline(node.deadline());
+    token_.on_welcome(welcome, node.polled_at);
+    failures_.clear();
+    log("serving " + program_.title + " at " + node.origin);
+  }
+
+  void lower_silence_max(connection& node, const fields& task) {
+    const auto limit = silence_max_in(task);
+    if (limit == 0ms || (node.silence_max != 0ms && limit >= node.silence_max)) return;
+    node.silence_max = limit;
+    threads_.set_start_deadline(node.deadline());
+  }
+
+  [[nodiscard]] static std::chrono::milliseconds silence_max_in(const fields& given) {
+    return time_span{std::chrono::milliseconds{given.number_or("silenceMax")}}.value();
+  }
+
+  // The call of an activity may block in a library that ignores the abort. Such calls count only when they take all
+  // slots of their activity, or are as many as the credit.
   void exit_if_stuck() {
     const auto limit = settings_.stuck_limit.value();
     if (limit == 0ms) return;
     const auto stuck = threads_.aborted_before(clock::now() - limit);
+    std::map<std::string_view, std::size_t> counts;
     for (const auto& one : stuck) {
-      if (!one.is_call || stuck.size() >= settings_.concurrency) exit_for(one.actor);
+      const auto kind = std::string_view{one.actor}.substr(0, one.actor.find('/'));
+      const auto slots = program_.calls_at_once.find(kind);
+      const bool fills_slots = slots != program_.calls_at_once.end() && ++counts[kind] >= slots->second;
+      if (!one.is_call || fills_slots || stuck.size() >= settings_.concurrency) exit_for(one.actor);
     }
   }
 
@@ -198,6 +284,7 @@ private:
   const worker_settings& settings_;
   const worker_program& program_;
   worker_threads threads_;
+  worker_token token_{[this](const std::string& text) { warn(text); }};
   std::map<std::string, std::string> failures_;  // since the last welcome, so that each is logged once
   bool was_welcomed_ = false;
 };

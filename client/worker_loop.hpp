@@ -1,7 +1,8 @@
 // Keeps a C++ worker connected to one of its nodes, until it has to stop.
 //
 // Threads   blocks its thread, which must block SIGPIPE.
-// Errors    `refused` for a bad setting, and if a node refuses the login or the service.
+// Errors    `refused` for a bad setting, and if a node refuses the service or the login. A token that rotates may be
+//           refused after the first login.
 #pragma once
 
 #include "client/worker_settings.hpp"
@@ -14,6 +15,7 @@ struct worker_program {
   std::string manifest;
   worker_threads::rules handlers;
   std::function<bool()> must_stop;
+  std::map<std::string, std::size_t, std::less<>> calls_at_once{};  // by activity, if it has a limit
 };
 
 // No handler runs after it has returned. It ends the process if a handler cannot be stopped.

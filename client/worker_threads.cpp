@@ -1,9 +1,9 @@
 #include "client/worker_threads.hpp"
 
 #include "durable/turns/turn.hpp"
+#include "durable/workers/protocol/binary_text.hpp"
 
 #include <algorithm>
-#include <atomic>
 #include <optional>
 #include <system_error>
 
@@ -18,7 +18,9 @@ public:
   [[nodiscard]] std::stop_token abort_token() const override { return abort_.get_token(); }
 
   void send(item out, bool is_last) override {
-    if (has_ended_) return;
+    const std::lock_guard guard{send_mutex_};
+    if (has_ended_ || (is_hung_ && !is_last)) return;
+    if (is_hung_) out = {boost::json::object{{"t", "end"}}};
     out.head["grant"] = grant;
     if (is_last) out.head["end"] = true;
     outbox_->add(out);
@@ -33,7 +35,9 @@ public:
     flush();
     std::unique_lock held{owner_.mutex_};
     owner_.leave_place(*this);
+    computes_since = clock::time_point::max();
     changed_.wait(held, [this] { return value_ || aborted_at; });
+    computes_since = clock::now();
     auto value = std::exchange(value_, std::nullopt);
     if (!value) throw task_aborted{};
     if (const fields answer{*value}; answer.has("error")) throw turn_error{std::string{answer.text("error")}};
@@ -45,6 +49,19 @@ public:
     if (!has_ended_) send({boost::json::object{{"t", "end"}}}, /*is_last=*/true);
   }
   void flush() { outbox_->flush(); }
+
+  // Sends the result in place of the code, which keeps its credit until it ends. Returns false if it has ended.
+  bool send_hung(std::chrono::milliseconds timeout) {
+    const std::lock_guard guard{send_mutex_};
+    if (has_ended_) return false;
+    auto out = result_with_reason(
+        "stopped", "the workflow's code did not yield within " + std::to_string(timeout.count()) + " ms");
+    out.head["grant"] = grant;
+    out.head["hung"] = true;
+    outbox_->add(out);
+    is_hung_ = true;
+    return true;
+  }
 
   void on_value(item value) {
     const std::lock_guard guard{owner_.mutex_};
@@ -66,12 +83,16 @@ private:
   std::condition_variable changed_;
   std::optional<item> value_;
   std::int64_t read_count_ = 0;
+  std::mutex send_mutex_;  // guards changes of the next two
   std::atomic<bool> has_ended_ = false;
+  bool is_hung_ = false;
 
 public:
   const std::string_view grant = fields{content_}.text("grant"), actor = fields{content_}.text("actor");
+  const std::string_view kind = actor.substr(0, actor.find('/'));
   const bool is_call = fields{content_}.text("do") == "call";
   clock::time_point started_at{};
+  clock::time_point computes_since{};  // the maximum while it waits for a read
   bool is_slow = false;
   std::optional<clock::time_point> aborted_at;
 };
@@ -119,6 +140,27 @@ worker_threads::status worker_threads::schedule() {
   return {queued_.size(), running_.size()};
 }
 
+std::vector<std::string> worker_threads::stop_hung_runs(clock::time_point now) {
+  std::vector<std::pair<task_ptr, std::chrono::milliseconds>> overdue;
+  std::unique_lock held{mutex_};
+  for (const auto* const one : running_) {
+    const auto timeout = rules_.run_timeouts.find(one->kind);
+    if (one->aborted_at || timeout == rules_.run_timeouts.end() ||
+        one->computes_since > now - timeout->second)
+      continue;
+    if (const auto found = granted_.find(parse_grant(one->grant)); found != granted_.end())
+      overdue.emplace_back(found->second, timeout->second);
+  }
+  held.unlock();
+  std::vector<std::string> out;
+  for (const auto& [one, timeout] : overdue) {
+    if (!one->send_hung(timeout)) continue;
+    one->abort();
+    out.emplace_back(one->actor);
+  }
+  return out;
+}
+
 void worker_threads::abort_all() {
   std::unique_lock held{mutex_};
   const auto all = std::exchange(granted_, {});
@@ -164,12 +206,14 @@ void worker_threads::work() {
 
 worker_threads::task_ptr worker_threads::take_next() {
   if (queued_.empty() || computing_.size() >= rules_.width) return nullptr;
+  const auto now = clock::now();
+  if (now >= start_deadline_.load()) return nullptr;
   auto next = std::move(queued_.front());
   queued_.pop_front();
-  next->started_at = clock::now();
+  next->started_at = next->computes_since = now;
   running_.push_back(next.get());
   computing_.push_back(next.get());
-  if (rules_.blocking_kinds.contains(next->actor.substr(0, next->actor.find('/')))) leave_place(*next);
+  if (rules_.blocking_kinds.contains(next->kind)) leave_place(*next);
   return next;
 }
 

@@ -9,10 +9,12 @@
 #include "client/worker_outbox.hpp"
 #include "durable/workers/worker_side/worker_task.hpp"
 
+#include <atomic>
 #include <chrono>
 #include <condition_variable>
 #include <deque>
 #include <functional>
+#include <map>
 #include <memory>
 #include <set>
 #include <thread>
@@ -27,6 +29,8 @@ public:
     std::function<void(worker_task&)> run;                // must not throw
     std::set<std::string, std::less<>> blocking_kinds{};  // their handlers may block
     unsigned width = 1;
+    // By workflow kind: how long its code may run without yielding.
+    std::map<std::string, std::chrono::milliseconds, std::less<>> run_timeouts{};
   };
   struct status {
     std::size_t queued = 0, running = 0;
@@ -46,6 +50,10 @@ public:
   void on_item(item next, const std::shared_ptr<worker_outbox>& outbox);
   // Starts queued tasks. Call it again soon while some remain.
   status schedule();
+  // No task starts from this time on, until it is moved. A process that was frozen may run any thread first.
+  void set_start_deadline(clock::time_point time) noexcept { start_deadline_ = time; }
+  // Stops the runs whose code has exceeded its timeout, and aborts their tasks. Returns their names.
+  [[nodiscard]] std::vector<std::string> stop_hung_runs(clock::time_point now);
   void abort_all();
   // Returns the tasks that still run, although they were aborted before this time.
   [[nodiscard]] std::vector<stuck_task> aborted_before(clock::time_point time);
@@ -61,6 +69,7 @@ private:
   void wake_threads();
 
   const rules rules_;
+  std::atomic<clock::time_point> start_deadline_ = clock::time_point::max();
   std::mutex mutex_;
   std::condition_variable has_work_;
   std::unordered_map<grant_id, task_ptr> granted_;  // on the current connection

@@ -1,7 +1,8 @@
 // A C++ worker whose handlers crash, hang or block on request. It takes its address and login from the environment.
 //
-// usage: cpp_worker [STUCK_LIMIT_MS [SCHEMA_VERSION] | trips]
+// usage: cpp_worker [STUCK_LIMIT_MS [SCHEMA_VERSION] | trips | jobs]
 #include "posthorn/serve.hpp"
+#include "tests/cpp_worker/jobs.hpp"
 #include "tests/cpp_worker/tally.capnp.h"
 #include "tests/cpp_worker/trips.hpp"
 
@@ -95,11 +96,17 @@ auto tallies(std::uint32_t version) {
 
 int main(int argc, char** argv) {
   posthorn::worker_settings settings;
-  const bool has_runs = argc > 1 && std::string_view{argv[1]} == "trips";
-  if (argc > 1 && !has_runs) settings.stuck_limit = std::chrono::milliseconds{std::stoi(argv[1])};
+  const std::string_view first = argc > 1 ? argv[1] : "";
+  const bool has_runs = first == "trips", has_jobs = first == "jobs";
+  if (has_jobs) settings.stuck_limit = 500ms;
+  if (argc > 1 && !has_runs && !has_jobs)
+    settings.stuck_limit = std::chrono::milliseconds{std::stoi(argv[1])};
   const auto version = static_cast<std::uint32_t>(argc > 2 ? std::stoi(argv[2]) : 0);
-  const auto served = posthorn::serve(
-      settings, has_runs ? trips::service() : posthorn::service("tallies").shards(3).with(tallies(version)));
+  const auto service = [&] {
+    if (has_jobs) return jobs::service();
+    return has_runs ? trips::service() : posthorn::service("tallies").shards(3).with(tallies(version));
+  };
+  const auto served = posthorn::serve(settings, service());
   if (!served) (void)std::fprintf(stderr, "cpp_worker: %s\n", served.error().text.c_str());
   return served ? 0 : 1;
 }

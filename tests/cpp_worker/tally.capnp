@@ -12,3 +12,4 @@ struct Hold { file @0 :Text; }               # Its handler returns when this fil
 struct Pass { how @0 :Text; to @1 :Text; }   # `how` is send, post, ask, start, publish or reply.
 struct Keep { key @0 :Data; }                # Its handler stores its idempotency key under this key, once.
 struct Kept { text @0 :Text; keys @1 :List(Data); }
+struct Chain { next @0 :Chain; data @1 :Data; }
