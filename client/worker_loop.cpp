@@ -71,7 +71,6 @@ private:
   // A stop is noticed within the idle interval. A result waits for others for at most the busy one.
   static constexpr auto idle_interval = 50ms, busy_interval = 1ms;
   static constexpr auto check_interval = 40ms;  // of the token, and of handlers that do not end
-  static constexpr std::string_view login_refusal = "the login was refused";  // begins the node's error
 
   struct connection {
     std::string origin;
@@ -117,20 +116,20 @@ private:
     const bool rotates = !login->rotating_token.empty();
     const worker_token::source next = [&settings = settings_, url] { return next_token(settings, url); };
     token_.reset(rotates ? next : nullptr, login->rotating_token);
-    auto ended = serve_with(url, std::move(*login));
+    connection node{url.origin()};
+    if (auto opened = node.socket.open(url, login->address); !opened) return opened;
+    auto ended = serve_on(node, std::move(login->credentials));
     // The token's source may not have rotated it yet.
-    if (!ended && rotates && was_welcomed_ && ended.error().text.starts_with(login_refusal))
+    if (!ended && rotates && was_welcomed_ && node.socket.is_login_refused())
       return overloaded(ended.error().text);
     return ended;
   } catch (const std::exception& e) {
     return error{errc::unreachable, e.what()};
   }
 
-  result<void> serve_with(const node_url& url, node_login login) {
-    connection node{url.origin()};
-    if (auto opened = node.socket.open(url, login.address); !opened) return opened;
+  result<void> serve_on(connection& node, boost::json::object credentials) {
     node.heard_at = node.polled_at = clock::now();
-    node.outbox->add(hello(std::move(login.credentials)));
+    node.outbox->add(hello(std::move(credentials)));
     for (auto tasks = threads_.schedule(); !is_drained(node, tasks); tasks = threads_.schedule()) {
       if (auto passed = send_and_receive(node, tasks.queued != 0); !passed) return passed;
       if (node.polled_at - node.checked_at >= check_interval) run_checks(node);

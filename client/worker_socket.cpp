@@ -76,8 +76,10 @@ result<std::vector<item>> worker_socket::take_items() {
     if (*size == 0) break;
     at += *size;
     for (auto& one : reader_.take()) {
-      if (const fields head{one}; head.text("t") == "error")
+      if (const fields head{one}; head.text("t") == "error") {
+        is_login_refused_ = head.text("text").starts_with("the login was refused");
         return error{head.flag("retry") ? errc::unreachable : errc::refused, one_line(head.text("text"))};
+      }
       out.push_back(std::move(one));
     }
   }

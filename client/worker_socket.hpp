@@ -18,6 +18,8 @@ public:
   [[nodiscard]] result<void> flush();
   // Returns the items of the complete frames that were received.
   [[nodiscard]] result<std::vector<item>> take_items();
+  // Returns true if `take_items` has failed because the node does not accept the credentials.
+  [[nodiscard]] bool is_login_refused() const noexcept { return is_login_refused_; }
 
   [[nodiscard]] result<void> discard_input() override;
   result<void> close() override;
@@ -30,6 +32,7 @@ private:
   frame_reader reader_;
   std::string input_, output_;
   std::size_t sent_ = 0;  // bytes of `output_`
+  bool is_login_refused_ = false;
 };
 
 }  // namespace posthorn::workers
