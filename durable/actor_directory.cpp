@@ -3,7 +3,7 @@
 #include "broker/interfaces/internal_actors.hpp"
 #include "broker/interfaces/turn_totals.hpp"
 #include "broker/telemetry/metrics_text.hpp"
-#include "durable/activities/activity_calls.hpp"
+#include "durable/activities/activity_threads.hpp"
 #include "durable/actor_registry.hpp"
 #include "durable/controls/core/builtin_feature.hpp"
 #include "durable/controls/search/run_gauges.hpp"

@@ -65,6 +65,11 @@ actor_state state_in_store(const queue_port& port, const actor_kind& kind) {
   return state;
 }
 
+std::unique_ptr<message_handler> handler_for(actor_parts parts, std::shared_ptr<activity_threads> threads) {
+  if (parts.kind->activity.run) return make_activity_queue(std::move(parts), std::move(threads));
+  return make_durable_actor(std::move(parts));
+}
+
 // The first handler gets `first`. One that replaces it after a failure gets the state that the store has by then.
 handler_maker handler_maker_for(std::shared_ptr<const actor_kind> kind, const kind_stats& figures,
                                 actor_state first, std::shared_ptr<activity_threads> threads,
@@ -73,8 +78,7 @@ handler_maker handler_maker_for(std::shared_ptr<const actor_kind> kind, const ki
           unused = std::make_shared<actor_state>(std::move(first))](queue_port& port) mutable {
     auto& node = port.origin->node;
     auto state = unused ? std::move(*std::exchange(unused, nullptr)) : state_in_store(port, *kind);
-    return make_durable_actor(node, port, kind, figures, port.origin->name, std::move(state), threads,
-                              epochs);
+    return handler_for({node, port, kind, figures, std::move(state), epochs}, threads);
   };
 }
 
@@ -231,9 +235,9 @@ std::unique_ptr<message_handler> actor_registry::make_handler(queue_port& port) 
     return nullptr;
   auto figures = of->figures;
   if (port.lead) figures.count_turns_in(group_turns_[port.group]);
-  return make_durable_actor(node_, port, of->kind, figures, port.origin->name,
-                            state_in_store(port, *of->kind), of->threads,
-                            epochs_for(*of->kind, port.lead.get()));
+  return handler_for({node_, port, of->kind, figures, state_in_store(port, *of->kind),
+                      epochs_for(*of->kind, port.lead.get())},
+                     of->threads);
 }
 
 // The caller holds the lock. Returns null for the node's own kinds, which need no idempotency keys.

@@ -101,6 +101,7 @@ struct Entry {
   resumesLosers @15 :Bool;
   served @16 :Served;  # Only the runs of workers have it.
   options @17 :Options;
+  isRepeat @18 :Bool;  # An earlier attempt with the same key may have had its effect, so a refusal proves nothing.
 }
 
 struct Options {  # Those of a start. 0 and an empty text mean that an option is not set.
@@ -132,8 +133,12 @@ struct Served {
 struct Attempts {  # An entry of the map "attempts": the earlier attempts of a function.
   failed @0 :UInt32;
   lost @1 :UInt32;
-  unsureUntil @2 :Int64;  # One of them may be running until then, by the node's clock for durations.
-  hasOverdue @3 :Bool;    # One has timed out, and had not ended.
+  stopBy @2 :Int64;     # The lost ones were asked to stop by then, by the node's clock for durations. 0: none.
+  hasOverdue @3 :Bool;  # One has timed out, and had not ended.
+  crashes @4 :UInt32;   # These four decide about its isolation: see durable/calls/call.hpp.
+  suspicion @5 :UInt32;
+  failedTrials @6 :UInt32;
+  trial @7 :Int64;
 }
 
 struct WorkerCall {  # An entry of the map "calls".
@@ -151,6 +156,7 @@ struct WorkerCall {  # An entry of the map "calls".
   heartbeatDue @11 :Int64;
   permit @12 :UInt8;  # 0: none; 1: the call waits for one; 2: its attempt has one.
   mayBeLost @13 :Bool;  # Its attempt was recalled after a loss of data, and the queue has not confirmed that yet.
+  stopBy @14 :Int64;    # It is not 0 if a worker has lost or requeued an attempt.
 }
 
 struct LimitedCall {  # An entry of the map "limited": a call that has left its mailbox to wait for a permit.

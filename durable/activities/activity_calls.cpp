@@ -1,403 +1,583 @@
 #include "durable/activities/activity_calls.hpp"
 
+#include "base/json_text.hpp"
 #include "broker/node_context.hpp"
+#include "broker/queues/salvaged_state.hpp"
+#include "durable/activities/call_waits.hpp"
+#include "durable/activities/remote_calls.hpp"
+#include "durable/activities/stored_calls.hpp"
+#include "durable/calls/call_heartbeat.hpp"
+#include "durable/calls/call_replies.hpp"
+#include "durable/handler/actor_handler.hpp"
 #include "durable/kinds/crash_log.hpp"
-#include "durable/state/actor_entries.hpp"
-#include "durable/turns/turn.hpp"
-#include "mailbox/message/outbox_ids.hpp"
+#include "durable/turns/key_epochs.hpp"
+#include "durable/turns/stop_times.hpp"
 #include "mailbox/message/properties.hpp"
-
-#include <boost/asio/post.hpp>
+#include "mailbox/message/with_header.hpp"
 
 #include <algorithm>
-#include <stdexcept>
-#include <utility>
+#include <map>
 
 namespace posthorn {
 
 namespace {
 
-constexpr std::chrono::milliseconds call_time_max = std::chrono::years{100};
+using calls::decision;
 
-// The value of such an entry is the sequence of the cancellation.
-std::string cancellation_key(std::string_view call = {}) {
-  return (actor_entry::map_tag + std::string{"cancelled"} + '\0').append(call);
-}
+// The ticket is empty unless the call has waited for a permit.
+struct queued_call : limited_call {
+  queued_call(node_context& node, calls::carrier& by) : attempts{node, by, {}} {}
 
-std::exception_ptr describe_current_exception() {
-  try {
-    throw;
-  } catch (const unreadable_message& thrown) {
-    return std::make_exception_ptr(unreadable_message{thrown.what()});
-  } catch (const permanent_failure& thrown) {
-    return std::make_exception_ptr(permanent_failure{thrown.what()});
-  } catch (const std::exception& thrown) {
-    return std::make_exception_ptr(attempt_failure{thrown.what(), &typeid(thrown)});
-  } catch (...) {
-    return std::make_exception_ptr(
-        attempt_failure{"a handler threw an exception that is not a std::exception", nullptr});
+  calls::open_call attempts;
+  call_options options{};
+  std::shared_ptr<running_call> last{};  // null before the first attempt
+  std::int64_t deadline = 0;             // by the wall clock; 0: none
+  std::int64_t kept_until = 0;
+  bool is_skipped = false;  // Its turn rejects, drops or keeps the message without an attempt.
+};
+
+class no_carrier final : public calls::carrier {
+public:
+  void ask_to_stop(const calls::attempt&) override {}
+  void drop(const calls::attempt&) override {}
+};
+
+class activity_queue final : public actor_handler {
+public:
+  activity_queue(actor_parts parts, std::shared_ptr<activity_threads> threads)
+      : actor_handler{std::move(parts)},
+        threads_{std::move(threads)},
+        workers_{kind_->activity.make_remote != nullptr ? kind_->activity.make_remote(context_for_workers())
+                                                        : nullptr} {}
+
+  [[nodiscard]] bool prepares() const override { return true; }
+  [[nodiscard]] bool has_calls_in_workers() const override { return workers_ != nullptr; }
+  [[nodiscard]] bool at_rest() const override { return kept_.empty(); }
+  // Each thread finds its next call waiting. A queue may feed many workers.
+  [[nodiscard]] std::size_t turns_at_once() const override {
+    return std::max<std::size_t>(workers_ ? 256 : 0, 2 * std::size_t{kind_->activity.threads});
   }
-}
+
+  bool prepare(const delivery& message) override {
+    if (*is_woken_) *is_woken_ = false;
+    if (const auto found = held_.find(message.at); found != held_.end()) return advance(*found->second);
+    if (type_of(*message.message) != requests::cancel_type)
+      return has_lease() && advance(*(held_[message.at] = call_for(message)));
+    stored_.on_cancel_seen(*message.message);
+    for (auto* const call : calls_named(name_of_call(*message.message))) {
+      if (!call->attempts.state.is_cancelled()) port_.post(arrived{});
+      call->attempts.cancel();
+    }
+    return true;
+  }
+
+  answer take(const delivery& message, outgoing& sent, const occasion& when) override {
+    entries_.discard_turn();
+    const auto held = held_.extract(message.at);
+    if (const auto order = order_text::in(*message.message)) {
+      auto out = take_order(*order, message, sent, when);
+      if (out.is_forgotten) kept_.clear();
+      return out;
+    }
+    was_asked_ = true;
+    auto* const call = held ? held.mapped().get() : nullptr;
+    request asked{call != nullptr ? call->request : message, sent, when};
+    auto out = call != nullptr ? take_call(*call, asked) : take_cancellation(asked);
+    entries_.discard_turn();
+    if (out.what == verdict::failed && out.retry_delay == 0 && !out.is_last_attempt)
+      out.is_last_attempt = asked.message.attempts + 1U >= policy_for(call).attempts;
+    if (call == nullptr && out.what != verdict::failed) stored_.on_cancel_taken(*message.message);
+    const bool has_left =
+        out.what == verdict::done &&
+        (call == nullptr || call->attempts.pending().what != decision::type::ask_for_permit ||
+         is_abandoned(*call));
+    if (has_left) erase_records(call, asked, out);
+    // An offer delays the next write of the actor's state.
+    out.may_offer = call != nullptr && out.what == verdict::done && out.changed && !to_be_written_ &&
+                    asked.correlation.starts_with(requests::step_prefix);
+    if (call != nullptr) keep(std::move(held.mapped()), out, has_left, when.now);
+    return out;
+  }
+
+  std::optional<answer> take_due_work(outgoing& sent, const occasion& when) override {
+    if (!kept_.empty()) *is_woken_ = false;
+    std::erase_if(kept_, [&when](const auto& one) {
+      auto& attempts = one.second->attempts;
+      attempts.update();
+      return attempts.state.so_far().overdue == 0 && one.second->kept_until <= when.now;
+    });
+    const auto unsaved = next_unsaved(when.now);
+    return unsaved ? std::optional{store_progress(*unsaved, sent, when)} : std::nullopt;
+  }
+
+  [[nodiscard]] std::optional<std::int64_t> next_work_due() const override {
+    auto due = workers_ ? workers_->next_due() : never;
+    for (const auto& [at, call] : held_) {
+      if (call->last && call->last->is_unsaved) due = std::min(due, call->last->next_save_at);
+      if (call->deadline != 0) due = std::min(due, node_.now() + (call->deadline - node_.clock.date()));
+      const auto& next = call->attempts.pending();
+      if (next.what == decision::type::wait && next.until > node_.now()) due = std::min(due, next.until);
+    }
+    for (const auto& [at, call] : kept_) {
+      if (call->attempts.state.so_far().overdue == 0) due = std::min(due, call->kept_until);
+    }
+    return due != never ? std::optional{due} : std::nullopt;
+  }
+
+  [[nodiscard]] std::size_t long_call_count() const override {
+    return static_cast<std::size_t>(std::ranges::count_if(held_, [](const auto& one) {
+      const auto& last = one.second->last;
+      return last && last->next_save_at != 0 && last->end() == nullptr;
+    }));
+  }
+
+  bool withdraw(const delivery& message) override {
+    const auto found = held_.find(message.at);
+    if (!workers_ || (found != held_.end() && !found->second->attempts.withdraw())) return false;
+    if (const auto held = held_.extract(message.at)) keep(std::move(held.mapped()), {}, false, node_.now());
+    return true;
+  }
+
+  bool poll_calls() override {
+    workers_->poll();
+    const auto version = kinds_version_;
+    const bool has_new_release = update_kind();
+    if (version != kinds_version_) {
+      for (const auto& [at, call] : held_) (void)call->attempts.withdraw();
+    }
+    return has_new_release;
+  }
+
+  // Another node, or this one after a rebuild, runs the calls again.
+  void close_calls() override {
+    is_closed_ = true;
+    kept_.clear();
+    for (const auto& [at, call] : held_) call->attempts.abandon();
+    if (workers_) workers_->poll();
+  }
+
+  // The call takes the place of its offer.
+  [[nodiscard]] letter_fate mark_letter(dead_letter& dead) const override {
+    dying_ = call_in({.at = dead.at, .message = dead.message, .attempts = dead.failures});
+    if (!dying_) return letter_fate::dropped;
+    dead.message = dying_->request.message;
+    dead.failures = dying_->request.attempts;
+    return actor_handler::mark_letter(dead);
+  }
+
+  answer take_death(const dead_letter& dead, outgoing& sent, const occasion& when) override {
+    entries_.discard_turn();
+    if (dying_ && stored_.erase(dying_->ticket, dying_->idempotency_key)) entries_.commit_turn(sent.writes);
+    auto out = actor_handler::take_death(dead, sent, when);
+    dying_.reset();
+    return out;
+  }
+
+private:
+  using call_map = std::map<sequence, std::unique_ptr<queued_call>>;
+  static constexpr std::int64_t never = INT64_MAX;
+
+  static std::string_view type_of(const envelope& message) {
+    return text_property(message.properties(), property::type).value_or("");
+  }
+
+  [[nodiscard]] const wait_checker* checker_of_waits() const override { return &call_wait_checker(); }
+
+  // --- before the turn ---
+
+  // An offer gives the call that it stands for, or nullopt if that was cancelled.
+  [[nodiscard]] std::optional<limited_call> call_in(const delivery& message) const {
+    if (!permits::offer_in(*message.message)) {
+      return limited_call{{},
+                          message,
+                          epochs_ != nullptr ? epochs_->key_of(state_.path, state_.mailbox, message)
+                                             : idempotency_key_of(state_.path, state_.mailbox, message.at)};
+    }
+    auto found = stored_.find(correlation_id_of(message.message->properties()).value_or(""));
+    if (found)
+      found->request.attempts =
+          static_cast<std::uint16_t>(std::min(found->request.attempts + message.attempts, UINT16_MAX));
+    return found;
+  }
+
+  [[nodiscard]] std::unique_ptr<queued_call> call_for(const delivery& message) {
+    auto found = call_in(message);
+    auto kept = found ? kept_.extract(found->request.at) : call_map::node_type{};
+    auto call = kept ? std::move(kept.mapped()) : std::make_unique<queued_call>(node_, carrier());
+    static_cast<limited_call&>(*call) = found ? std::move(*found) : limited_call{{}, message};
+    const auto properties = call->request.message->properties();
+    call->options = call_options::of(properties);
+    call->deadline = requests::options::of(properties).deadline;
+    call->is_skipped = false;
+    if (call->attempts.is_due()) call->attempts.on_applied();
+    auto& state = call->attempts.state;
+    state.rules = policy_for(call.get());
+    add_unseen_attempts(*call, state);
+    has_given_key_ = true;
+    if (!found) call->attempts.cancel();
+    // An offer serves one attempt.
+    const auto offer =
+        !call->ticket.empty() && message.attempts == 0 ? permits::offer_in(*message.message) : std::nullopt;
+    if (offer && offer->limit == call->options.limit_or(kind_->name))
+      call->attempts.claim(*offer, [queue = port_.weak_from_this()] { wake_queue(queue); });
+    return call;
+  }
+
+  // The mailbox counts the failures, and an earlier leader or process may have started the calls that it has left.
+  void add_unseen_attempts(const limited_call& call, calls::call& to) const {
+    to.on_failures_counted(call.request.attempts);
+    // The queue may have slept while the call waited for its permit.
+    if (call.request.at <= (call.ticket.empty() || epochs_ == nullptr ? inherited_ : epochs_->used()))
+      to.on_unseen_attempt(/*stop_by=*/0);
+  }
+
+  [[nodiscard]] calls::policy policy_for(const queued_call* call) const {
+    const auto& work = kind_->activity;
+    const auto& delays = kind_->supervision.back_off;
+    calls::policy usual{
+        .attempts = std::min(port_.rules()->delivery_limit.value_or(UINT32_MAX), UINT32_MAX - 1) + 1,
+        .retry_min = delays.minimum.count(),
+        .retry_max = delays.maximum.count(),
+        .timeout = work.timeout.count(),
+        .heartbeat_timeout = work.heartbeat_timeout.count(),
+        .jitter = delays.jitter,
+        .stop_time = workers_ ? stop_time_of(node_) : 0};
+    if (call == nullptr) return usual;
+    usual.seed = call->request.at.value;
+    // C++ cannot interrupt a thread, so the retries of one call leave one for the others.
+    if (!kind_->reads_only_json() && work.threads > 1) usual.overdue_max = work.threads - 1;
+    return call->options.problem().empty() ? usual.with(call->options) : usual;
+  }
+
+  [[nodiscard]] calls::carrier& carrier() {
+    if (workers_) return *workers_;
+    return threads_ ? static_cast<calls::carrier&>(*threads_) : no_carrier_;
+  }
+
+  // Returns true if the call is ready for its turn.
+  [[nodiscard]] bool advance(queued_call& call) {
+    auto& attempts = call.attempts;
+    attempts.update();
+    if ((attempts.is_due() || call.deadline != 0) && is_abandoned(call)) attempts.cancel();
+    if (attempts.state.is_cancelled()) return true;
+    if (attempts.is_due()) {
+      if (is_closed_ || is_kind_removed_ || !has_lease()) return false;
+      if (needs_no_attempt(call)) return call.is_skipped = true;
+      attempts.state.rules = policy_for(&call);
+    }
+    return decide(call) != decision::type::wait || (!threads_ && !workers_ && attempts.state.is_running());
+  }
+
+  decision::type decide(queued_call& call) {
+    if (call.attempts.is_due()) {
+      calls::limit_use limit{call.options, kind_->name, kind_->name};
+      if (call.attempts.decide(limit).what == decision::type::start) start(call, std::move(limit));
+      // The carrier may have rejected the call at once.
+      if (workers_) call.attempts.update();
+    }
+    return call.attempts.pending().what;
+  }
+
+  [[nodiscard]] bool is_abandoned(const queued_call& call) const {
+    return call.attempts.state.is_cancelled() ||
+           (call.deadline != 0 && call.deadline <= node_.clock.date()) ||
+           stored_.is_cancelled(*call.request.message);
+  }
+
+  [[nodiscard]] bool needs_no_attempt(const queued_call& call) {
+    const auto& message = *call.request.message;
+    const auto key = requests::options::of(message.properties()).key;
+    return !call.options.problem().empty() || kind_->find_handler(type_of(message)) == nullptr ||
+           (!key.empty() && key.size() <= requests::key_size_max && replies_.find(key)) ||
+           crashes_->find_poison({nullptr,
+                                  port_.described,
+                                  {},
+                                  message,
+                                  call.request.at,
+                                  crashes_->find_key(node_.store.keys())},
+                                 call.request.attempts);
+  }
+
+  // A node that was paused or cut off may not know that another leader has cancelled its calls.
+  [[nodiscard]] bool has_lease() {
+    auto& writes = port_.origin->journal;
+    if (writes.has_lease()) return true;
+    if (awaits_lease_->exchange(true)) return false;
+    writes.when_leading([queue = port_.weak_from_this(), awaits = awaits_lease_] {
+      *awaits = false;
+      if (const auto alive = queue.lock()) alive->post(arrived{});
+    });
+    return false;
+  }
+
+  void start(queued_call& call, calls::limit_use limit) {
+    const auto next = std::make_shared<running_call>();
+    const auto& message = *call.request.message;
+    next->request = call.request;
+    next->format = body_format_of(message);
+    next->idempotency_key = call.idempotency_key;
+    next->activity = kind_->name;
+    next->type = name_of_type(type_of(message));
+    if (const auto trace = trace_of(call.request)) next->traceparent = trace->traceparent();
+    next->timeout = call.attempts.state.rules.timeout;
+    next->heartbeat_timeout = call.attempts.state.rules.heartbeat_timeout;
+    next->queue = port_.weak_from_this();
+    next->is_queue_woken = is_woken_;
+    // The last heartbeat from a lost worker may not be stored yet.
+    next->is_unsaved = call.last && call.last->is_unsaved;
+    next->last_progress = next->is_unsaved
+                              ? call.last->take_progress(0)
+                              : running_call::progress{0, stored_.progress_of(call.idempotency_key)};
+    next->earlier_progress = next->last_progress.text;
+    call.last = next;
+    auto terms = call.attempts.begin(next, std::move(limit));
+    if (workers_) return workers_->start(next, std::move(terms), kinds_version_);
+    if (threads_) threads_->start(next);
+  }
+
+  // --- the turn of a call ---
+
+  answer take_call(queued_call& call, request& asked) {
+    if (is_abandoned(call)) {
+      call.attempts.cancel();
+      return without_effect();
+    }
+    if (const auto why = call.options.problem(); !why.empty()) return of(verdict::rejected, why);
+    if (!threads_ && !workers_ && !call.is_skipped) run_here(call);
+    const auto& next = call.attempts.pending();
+    if (next.what == decision::type::ask_for_permit) return wait_for_permit(call, asked);
+    // The call had used its attempts before a restart.
+    if (next.what == decision::type::fail && next.reason.empty() && !call.last)
+      return {.what = verdict::rejected, .why = {}, .is_last_attempt = true};
+    const actor_kind::handler apply = [&call](raw_turn& turn, std::span<const std::byte>, body_format) {
+      apply_decision(call, turn);
+    };
+    asked.handle = &apply;
+    if (call.last) asked.prepared_for = call.last->took;
+    auto out = take_numbered(asked);
+    out.prepared_for = asked.prepared_for;
+    if (out.what != verdict::failed || next.what == decision::type::succeed || call.is_skipped) return out;
+    if (next.is_poison) workers_->report_poison(*call.last);
+    out.thrown = call.last && call.last->end() != nullptr ? call.last->end()->thrown : nullptr;
+    out.is_last_attempt = next.what == decision::type::fail;
+    if (!out.is_last_attempt) out.retry_delay = std::max<std::int64_t>(next.until - asked.when.now, 1);
+    call.attempts.on_applied();
+    return out;
+  }
+
+  // A test node has one thread. Its attempts take no time, and start only when their turn is next.
+  void run_here(queued_call& call) {
+    call.attempts.update();
+    if (decide(call) != decision::type::wait || !call.last || !call.last->begin(node_.now())) return;
+    call.last->finish(run_attempt(*call.last, kind_->activity, port_, *crashes_),
+                      calls::attempt::code_state::ended);
+    call.attempts.update();
+  }
+
+  static void apply_decision(queued_call& call, raw_turn& turn) {
+    const auto& next = call.attempts.pending();
+    if (call.is_skipped) throw turn_error{"the call was not started, because it had crashed a node before"};
+    if (next.what == decision::type::reject) throw permanent_failure{next.reason};
+    if (next.what != decision::type::succeed) throw turn_error{next.reason};
+    try {
+      call.last->reply(turn);
+    } catch (const std::exception& why) {
+      // A reply that was built but not delivered is sent again, without another attempt.
+      if (turn.first_reply()) throw;
+      call.attempts.on_unstorable(std::string{"the call's result cannot be stored: "} + why.what());
+      throw turn_error{next.reason};
+    }
+  }
+
+  answer wait_for_permit(queued_call& call, request& asked) {
+    limited_call waiting = call;
+    if (waiting.ticket.empty())
+      waiting.ticket = name_of_call(*call.request.message) + '.' + std::to_string(random_id(node_));
+    return with_own_turn(asked, [&](raw_turn& turn) {
+      stored_.put(waiting);
+      permits::wait(turn, call.options.limit_or(kind_->name), call.options.limit_key, waiting.ticket);
+    });
+  }
+
+  void erase_records(const queued_call* call, const request& asked, answer& out) {
+    bool has_erased = call != nullptr && stored_.erase(call->ticket, call->idempotency_key);
+    if (!has_other_calls(asked.when)) has_erased = stored_.erase_unused() || has_erased;
+    if (!has_erased) return;
+    entries_.commit_turn(asked.sent.writes);
+    out.changed = true;
+  }
+
+  // A dead letter that waits for its queue counts, too: after a crash, it is delivered again.
+  static bool has_other_calls(const occasion& when) {
+    expects(when.box != nullptr, "the messages of an activity are in its mailbox");
+    return when.box->whole_count() > 1;
+  }
+
+  // Between its deliveries, a call stays in memory only if the mailbox does not know all about its attempts.
+  void keep(std::unique_ptr<queued_call> call, const answer& how, bool has_left, std::int64_t now) {
+    constexpr std::int64_t retention = 3'600'000;
+    if (!has_left && call->last && call->last->is_unsaved) ended_unsaved_.push_back(call->last);
+    const auto& so_far = call->attempts.state.so_far();
+    const auto next = call->attempts.pending().what;
+    const bool has_succeeded = next == decision::type::succeed && !call->attempts.state.is_cancelled();
+    const bool needs_memory = has_succeeded ? !has_left : so_far.lost != 0 || so_far.stop_by != 0;
+    if (!needs_memory && so_far.overdue == 0) return;
+    call->kept_until = has_succeeded && has_left ? now
+                       : next == decision::type::ask_for_permit && !has_left
+                           ? never
+                           : now + how.retry_delay + retention;
+    const auto at = call->request.at;
+    kept_[at] = std::move(call);
+  }
+
+  void reply_rejected(raw_turn& turn, const std::string& why) override {
+    const auto kept = dying_ ? kept_.find(dying_->request.at) : kept_.end();
+    auto state = kept != kept_.end() ? kept->second->attempts.state : calls::call{};
+    if (dying_) add_unseen_attempts(*dying_, state);
+    const auto& so_far = state.so_far();
+    calls::reply_rejected(turn, turn.caller(), why, so_far,
+                          so_far.overdue != 0 || so_far.stop_by > node_.now(), raw_turn::reply_way::now);
+  }
+
+  // --- cancellations ---
+
+  [[nodiscard]] std::vector<queued_call*> calls_named(const std::string& name) const {
+    std::vector<queued_call*> out;
+    for (const auto* const among : {&held_, &kept_}) {
+      for (const auto& [at, call] : *among) {
+        if (name_of_call(*call->request.message) == name) out.push_back(call.get());
+      }
+    }
+    return out;
+  }
+
+  answer take_cancellation(request& asked) {
+    const actor_kind::handler apply = [&](raw_turn& turn, std::span<const std::byte>, body_format) {
+      const auto& order = *asked.message.message;
+      if (has_other_calls(asked.when) && turn.supports_maps() &&
+          node_.faults.in_workflows != "cancel_forgotten")
+        stored_.record_cancellation(asked.message, asked.when.box->oldest());
+      while (const auto call = stored_.find_named(name_of_call(order))) {
+        permits::leave(turn, call_options::of(call->request.message->properties()).limit_or(kind_->name),
+                       call->ticket);
+        stored_.erase(call->ticket, call->idempotency_key);
+      }
+      confirm_when_closed(asked, turn);
+    };
+    asked.handle = &apply;
+    return take_numbered(asked);
+  }
+
+  // While an attempt may still be running, a reminder brings the cancellation back.
+  void confirm_when_closed(const request& asked, raw_turn& turn) {
+    constexpr std::int64_t check_delay_min = 10, check_delay_max = 5000, confirmation_time = 5000;
+    const auto& order = asked.message.message;
+    const auto& times = asked.options;
+    const auto now = asked.when.now;
+    calls::record all;
+    for (auto* const call : calls_named(name_of_call(*order))) {
+      call->attempts.cancel();
+      all.overdue += call->attempts.state.so_far().overdue;
+      all.stop_by = std::max(all.stop_by, call->attempts.state.so_far().stop_by);
+      call->kept_until = std::max(now, all.stop_by) + 2 * check_delay_max;
+    }
+    if (times.cancelled_at == 0) return;
+    // The thread may belong to the handler that a rebuild has replaced.
+    if (threads_ && threads_->is_running(name_of_call(*order))) ++all.overdue;
+    calls::call closing{all};
+    const auto unseen = inherited_stop(times.started_at, turn.now() - now);
+    closing.on_unseen_attempt(unseen.by_worker);
+    closing.on_unseen_attempt(unseen.by_thread);
+    const auto next = closing.on_cancel(now);
+    if (next.what != decision::type::wait) return calls::confirm_cancellation(turn, turn.caller(), next.what);
+    const auto stop_by = std::max(all.stop_by, unseen.by_worker);
+    const auto deadline = calls::announce_end_of_wait(
+        turn, times, stop_by > now ? turn.now() + (stop_by - now) + confirmation_time : 0);
+    if (turn.now() + check_delay_min >= deadline) return;
+    const auto delay =
+        next.until != 0 ? next.until - now
+                        : std::clamp((turn.now() - times.cancelled_at) / 4, check_delay_min, check_delay_max);
+    asked.sent.writes.timers.push_back(
+        {{state_.path, "cancel " + name_of_call(*order), now + std::min(delay, (deadline - turn.now()) / 2),
+          0, with_header(order, requests::deadline_header, field_value::of_long(deadline))}});
+  }
+
+  // An earlier leader, or a worker of an earlier process, may run a call until these times. 0: it has none.
+  struct unseen_stops {
+    std::int64_t by_worker = 0, by_thread = 0;
+  };
+  // `started_at` is the date of the call's step. `offset` converts a time of the node to a date.
+  [[nodiscard]] unseen_stops inherited_stop(std::int64_t started_at, std::int64_t offset) const {
+    constexpr std::int64_t clock_tolerance = 1000;  // between two nodes
+    if (!threads_ && !workers_) return {};
+    const bool had_other_leader = started_at <= epochs_->taken_over_at + clock_tolerance;
+    const bool had_other_worker = workers_ && (had_other_leader || started_at <= epochs_->restarted_at);
+    return {had_other_worker ? epochs_->stop_by : 0,
+            had_other_leader ? epochs_->taken_over_at - offset + kind_->activity.time_limit.count() : 0};
+  }
+
+  // --- heartbeats ---
+
+  // The last heartbeat of an attempt that has not succeeded is stored at once.
+  [[nodiscard]] std::shared_ptr<running_call> next_unsaved(std::int64_t now) {
+    if (!ended_unsaved_.empty()) {
+      auto last = std::move(ended_unsaved_.back());
+      ended_unsaved_.pop_back();
+      return last;
+    }
+    for (const auto& [at, call] : held_) {
+      if (call->last && call->last->is_unsaved && call->last->next_save_at <= now) return call->last;
+    }
+    return nullptr;
+  }
+
+  answer store_progress(running_call& call, outgoing& sent, const occasion& when) {
+    const auto last = call.take_progress(when.now);
+    entries_.discard_turn();
+    request asked{call.request, sent, when};
+    auto out = with_own_turn(asked, [&](raw_turn& turn) {
+      if (!node_.members_support_controls())
+        throw turn_error{node_context::needs_upgrade("a heartbeat").text};
+      call_heartbeat{last.at, call.request.attempts + 1U,
+                     last.text.empty() || kind_->reads_only_json()
+                         ? last.text
+                         : json_text(boost::json::value(json_of_text(last.text)))}
+          .send_to(turn.caller(), turn);
+      stored_.set_progress(call.idempotency_key, last.text);
+      count_heartbeat(node_, kind_->name);
+    });
+    if (out.what == verdict::done) return out;
+    entries_.discard_turn();
+    cancel_reservations(sent);
+    if (!std::exchange(has_warned_, true))
+      node_.log(node_context::severity::warning,
+                port_.described + " cannot store the progress of a call: " + out.why);
+    return without_effect();
+  }
+
+  // At most one of the first two is set. The carriers outlive the calls.
+  const std::shared_ptr<activity_threads> threads_;
+  const std::unique_ptr<remote_calls> workers_;
+  no_carrier no_carrier_;
+  // The mailbox had the messages up to this one when the actor woke.
+  const sequence inherited_{port_.last_sequence};
+  stored_calls stored_{entries_};
+  call_map held_;  // by their deliveries
+  call_map kept_;  // by their requests
+  std::vector<std::shared_ptr<running_call>> ended_unsaved_;
+  mutable std::optional<limited_call> dying_;  // from the mark of its dead letter until the reply
+  // True while the journal will wake the queue when it has its lease again.
+  const std::shared_ptr<std::atomic<bool>> awaits_lease_ = std::make_shared<std::atomic<bool>>(false);
+  const std::shared_ptr<std::atomic<bool>> is_woken_ = std::make_shared<std::atomic<bool>>(false);
+  bool has_warned_ = false;  // of progress that it cannot store
+  bool is_closed_ = false;
+};
 
 }  // namespace
 
-std::string name_of_call(const envelope& message) {
-  return name_of_call(reply_to_of(message.properties()).value_or(""),
-                      correlation_id_of(message.properties()).value_or(""));
-}
-
-std::string name_of_call(std::string_view caller, std::string_view correlation) {
-  return std::to_string(lasting_hash(correlation)) + '.' + std::to_string(lasting_hash(caller));
-}
-
-std::int64_t end_of_wait(std::int64_t cancelled_at, std::chrono::milliseconds time_limit) {
-  return cancelled_at + (time_limit.count() > 0 ? time_limit : call_time_max).count();
-}
-
-std::int64_t announce_time_limit(raw_turn& turn, const requests::options& cancellation) {
-  const auto deadline = end_of_wait(cancellation.cancelled_at, turn.context().kind.activity.time_limit);
-  if (deadline == cancellation.deadline) return deadline;
-  const auto run = turn.caller();
-  const field_table headers{{std::string{requests::deadline_header}, field_value::of_long(deadline)}};
-  turn.post_status(run.to, requests::pending_type, {.correlation = run.correlation, .headers = &headers});
-  return deadline;
-}
-
-void wake_queue(const std::weak_ptr<queue_port>& queue) {
-  if (const auto port = queue.lock(); port && !port->origin->node.stopping && !port->is_closed())
-    port->post(arrived{});
-}
-
-void running_call::on_heartbeat(std::optional<std::string_view> text) {
-  if (send_heartbeat) return send_heartbeat(text);
-  const auto port = is_decided ? nullptr : queue.lock();
-  if (!port) return;
-  alive_at = std::chrono::steady_clock::now();
-  {
-    const std::lock_guard guard{progress_mutex};
-    last_progress.at = port->origin->node.clock.date();
-    if (text) last_progress.text = *text;
-    if (is_unsaved.exchange(true)) return;
-  }
-  wake_queue(queue);
-}
-
-running_call::progress running_call::take_progress(std::int64_t now) {
-  next_save_at = now + call_heartbeat::interval;
-  const std::lock_guard guard{progress_mutex};
-  is_unsaved = false;
-  return last_progress;
-}
-
-activity_threads::clock::time_point activity_threads::started_call::due() const {
-  return heartbeat_timeout.count() == 0 ? stop_at
-                                        : std::min(stop_at, call->alive_at.load() + heartbeat_timeout);
-}
-
-activity_threads::activity_threads(node_context& node, activity_work work, std::shared_ptr<crash_log> crashes)
-    : node_{node},
-      work_{std::move(work)},
-      crashes_{std::move(crashes)},
-      pool_{work_.threads},
-      watcher_{[this](const std::stop_token& until) { watch(until); }} {}
-
-void activity_threads::start(const std::shared_ptr<running_call>& call) {
-  std::unique_lock lock{mutex_};
-  waiting_.push_back(call);
-  wake_thread(lock);
-}
-
-// Threads wake one at a time, so short calls share one. A wake-up for each call took 3 % of the CPU time of a run.
-void activity_threads::wake_thread(std::unique_lock<std::mutex>& lock) {
-  const bool wakes = !waiting_.empty() && !std::exchange(is_waking_, true);
-  lock.unlock();
-  if (wakes) boost::asio::post(pool_, [this] { run_waiting(); });
-}
-
-void activity_threads::run_waiting() {
-  std::unique_lock lock{mutex_};
-  is_waking_ = false;
-  while (!waiting_.empty() && !is_stopping_) {
-    const auto next = std::move(waiting_.front());
-    waiting_.pop_front();
-    // This call may block, so the others need another thread.
-    wake_thread(lock);
-    if (const auto wanted = next.lock()) run(wanted);
-    lock.lock();
-  }
-}
-
-bool activity_threads::abandon(running_call& call) {
-  if (call.is_decided.exchange(true)) return false;
-  call.failure = std::make_exception_ptr(std::runtime_error{"the call was cancelled"});
-  call.has_ended = true;
-  const std::lock_guard guard{mutex_};
-  if (const auto found = started_.find(&call); found != started_.end()) found->second.stop_at = {};
-  has_news_ = true;
-  news_.notify_one();
-  return true;
-}
-
-void activity_threads::stop() {
-  std::vector<std::shared_ptr<running_call>> running;
-  {
-    const std::lock_guard guard{mutex_};
-    is_stopping_ = true;
-    for (const auto& [address, started] : started_) running.push_back(started.call);
-  }
-  for (const auto& call : running) call->stop.request_stop();
-  pool_.stop();
-  pool_.join();
-  watcher_ = {};
-}
-
-// The lease may have ended while the call waited for a thread. Returns false if the call must not start.
-bool activity_threads::await_lease(journal& writes, const running_call& call) {
-  bool has_asked = false;
-  while (!writes.is_over() && !node_.stopping && !call.is_decided) {
-    if (writes.has_lease()) return true;
-    // A quiet node renews its lease only on request.
-    if (!std::exchange(has_asked, true)) writes.when_leading([] {});
-    std::this_thread::sleep_for(std::chrono::milliseconds{10});
-    if (const std::lock_guard guard{mutex_}; is_stopping_) break;
-  }
-  return false;
-}
-
-void activity_threads::run(const std::shared_ptr<running_call>& call) {
-  const auto queue = call->queue.lock();
-  if (!queue || !await_lease(queue->origin->journal, *call)) return;
-  started_call started{call, queue->path, node_.now(), clock::now()};
-  const auto begun = started.begun;
-  const auto own_or = [](std::int64_t own, std::chrono::milliseconds otherwise) {
-    return std::min(own != 0 ? std::chrono::milliseconds{own} : otherwise, call_time_max);
-  };
-  if (const auto timeout = own_or(call->options.timeout, work_.timeout); timeout.count() > 0)
-    started.stop_at = begun + timeout;
-  started.heartbeat_timeout = own_or(call->options.heartbeat_timeout, work_.heartbeat_timeout);
-  call->alive_at = begun;
-  if (call->deadline != 0) {
-    const auto now = node_.clock.date();
-    if (call->deadline <= now)
-      return end(*call, {}, std::make_exception_ptr(std::runtime_error{"the deadline has passed"}), begun);
-    started.stop_at = std::min(
-        started.stop_at, begun + std::min(std::chrono::milliseconds{call->deadline - now}, call_time_max));
-  }
-  {
-    const std::lock_guard guard{mutex_};
-    if (is_stopping_ || call->is_decided) return;
-    if (started.due() != clock::time_point::max()) {
-      has_news_ = true;
-      news_.notify_one();
-    }
-    started_[call.get()] = std::move(started);
-  }
-  activity_work::reply reply;
-  std::exception_ptr failure;
-  try {
-    const auto& message = *call->request.message;
-    const message_in_progress in_case_of_crash{{crashes_->file_for_signals(), queue->described, call->type,
-                                                message, call->request.at, crashes_->key()}};
-    reply = work_.run(*call, message.body(), call->format);
-  } catch (...) {
-    failure = describe_current_exception();
-  }
-  {
-    const std::lock_guard guard{mutex_};
-    started_.erase(call.get());
-  }
-  end(*call, std::move(reply), std::move(failure), begun);
-}
-
-void activity_threads::end(running_call& call, activity_work::reply reply, std::exception_ptr failure,
-                           clock::time_point begun) const {
-  if (call.is_decided.exchange(true)) return;
-  call.reply = std::move(reply);
-  call.failure = std::move(failure);
-  call.took = clock::now() - begun;
-  call.has_ended = true;
-  if (call.is_queue_woken && call.is_queue_woken->exchange(true)) return;
-  if (const auto queue = call.queue.lock(); queue && !node_.stopping) queue->post(arrived{});
-}
-
-void activity_threads::time_out(const started_call& started, clock::time_point now) const {
-  auto& call = *started.call;
-  const auto took = std::chrono::duration_cast<std::chrono::milliseconds>(now - started.begun).count();
-  const std::runtime_error why{
-      started.stop_at <= now
-          ? "the call timed out after " + std::to_string(took) + " ms"
-          : report_missed_heartbeat(node_, call.activity, started.heartbeat_timeout.count())};
-  end(call, {}, std::make_exception_ptr(why), started.begun);
-  call.stop.request_stop();
-}
-
-void activity_threads::watch(const std::stop_token& until) {
-  std::unique_lock lock{mutex_};
-  while (!until.stop_requested()) {
-    has_news_ = false;
-    const auto now = clock::now();
-    auto next = now + std::chrono::hours{1};
-    std::vector<started_call> due;
-    for (auto& [address, started] : started_) {
-      if (started.due() <= now) {
-        due.push_back(started);
-        started.stop_at = clock::time_point::max();
-        started.heartbeat_timeout = {};
-      }
-      next = std::min(next, started.due());
-    }
-    lock.unlock();
-    for (const auto& one : std::exchange(due, {})) time_out(one, now);
-    lock.lock();
-    news_.wait_until(lock, until, next, [this] { return has_news_; });
-  }
-}
-
-bool activity_threads::is_running(const std::string& call) const {
-  const std::lock_guard guard{mutex_};
-  return std::ranges::any_of(
-      started_, [&](const auto& one) { return name_of_call(*one.first->request.message) == call; });
-}
-
-std::vector<problem> activity_threads::overdue() const {
-  std::vector<problem> out;
-  const std::lock_guard guard{mutex_};
-  for (const auto& [call, started] : started_) {
-    // The time counts from the last heartbeat.
-    const auto alive_for =
-        std::chrono::duration_cast<std::chrono::milliseconds>(call->alive_at.load() - started.begun);
-    const auto due = started.at + alive_for.count() + work_.time_limit.count();
-    if (work_.time_limit.count() == 0 || node_.now() <= due) continue;
-    out.push_back({problem_kind::handler_stuck, started.path,
-                   "a call of type '" + call->type + "' has run for more than " +
-                       std::to_string(work_.time_limit.count()) + " ms",
-                   node_.clock.date_of(due)});
-  }
-  return out;
-}
-
-// Another node, or this one after a rebuild, runs the calls again.
-queue_calls::~queue_calls() {
-  if (remote_) return;
-  for (const auto& [at, call] : calls_) abandon(*call);
-}
-
-running_call* queue_calls::find(sequence at) const {
-  const auto found = calls_.find(at);
-  return found == calls_.end() ? nullptr : found->second.get();
-}
-
-std::shared_ptr<running_call> queue_calls::take(sequence at) {
-  const auto call = calls_.extract(at);
-  return call ? std::move(call.mapped()) : nullptr;
-}
-
-void queue_calls::start(running_call& call, std::uint64_t kinds_version) {
-  // The last heartbeat from a lost worker may not be stored yet.
-  if (!call.is_unsaved) call.last_progress.text = stored.progress_of(call.idempotency_key);
-  call.earlier_progress = call.last_progress.text;
-  if (remote_) return remote_->start(call, kinds_version);
-  call.is_queue_woken = is_woken;
-  if (threads_) threads_->start(call.shared_from_this());
-}
-
-void queue_calls::withdraw_all() {
-  for (const auto& [at, call] : calls_) remote_->withdraw(*call);
-}
-
-bool queue_calls::withdraw(sequence at) {
-  auto* const call = find(at);
-  if (call != nullptr && call->is != running_call::stage::undecided && !remote_->withdraw(*call))
-    return false;
-  calls_.erase(at);
-  return true;
-}
-
-bool queue_calls::abandon(running_call& call) {
-  if (remote_) return remote_->abandon(call);
-  return threads_ && call.is == running_call::stage::started && threads_->abandon(call);
-}
-
-void queue_calls::keep_progress(std::shared_ptr<running_call> call) {
-  if (call->is_unsaved) ended_unsaved_.push_back(std::move(call));
-}
-
-std::shared_ptr<running_call> queue_calls::next_unsaved(std::int64_t now) {
-  if (!ended_unsaved_.empty()) {
-    auto call = std::move(ended_unsaved_.back());
-    ended_unsaved_.pop_back();
-    return call;
-  }
-  for (const auto& [at, call] : calls_) {
-    if (call->is_unsaved && call->next_save_at <= now) return call;
-  }
-  return nullptr;
-}
-
-std::optional<std::int64_t> queue_calls::next_due() const {
-  auto first = remote_ ? remote_->next_due() : std::nullopt;
-  for (const auto& [at, call] : calls_) {
-    if (call->is_unsaved) first = std::min(first.value_or(INT64_MAX), call->next_save_at);
-  }
-  return first;
-}
-
-std::size_t queue_calls::long_call_count() const {
-  return static_cast<std::size_t>(std::ranges::count_if(
-      calls_, [](const auto& one) { return one.second->next_save_at != 0 && !one.second->has_ended; }));
-}
-
-bool queue_calls::cancel(const envelope& order) {
-  auto name = name_of_call(order);
-  bool was_running = false;
-  for (const auto& [at, call] : calls_) {
-    if (name_of_call(*call->request.message) != name) continue;
-    was_running = was_running || runs_outside_turns() || call->is == running_call::stage::undecided;
-    abandon(*call);
-    if (!call->ticket.empty()) call->is = running_call::stage::dropped;
-  }
-  cancelled_.insert(std::move(name));
-  return was_running;
-}
-
-void queue_calls::record_cancellation(const delivery& order, const mailbox& box) {
-  const auto key = cancellation_key(name_of_call(*order.message));
-  // The mailbox may never become empty. A call is older than its cancellation, so records before the oldest message
-  // are stale. Keys are hashes, and so each sweep begins at another one.
-  constexpr std::size_t sweep_interval = 64;
-  if (++recorded_count_ % sweep_interval == 0) {
-    const auto oldest = box.oldest();
-    for (const auto& from : {std::string{}, key}) {
-      for (auto& one : entries_.page(cancellation_key(), from, 2 * sweep_interval)) {
-        expects(one.value.size() == sizeof(std::uint64_t), "a cancellation is stored as its sequence");
-        if (big_endian::load<std::uint64_t>(one.value.data()) < oldest.value)
-          entries_.set(std::move(one.key), std::nullopt);
-      }
-    }
-  }
-  std::string at;
-  big_endian::append(at, order.at.value);
-  const auto bytes = std::as_bytes(std::span{at});
-  entries_.set(key, actor_entries::value{bytes.begin(), bytes.end()});
-  has_records_ = true;
-}
-
-bool queue_calls::erase_cancellations() {
-  if (!has_records()) return false;
-  entries_.erase_prefix(cancellation_key());
-  has_records_ = false;
-  return true;
-}
-
-bool queue_calls::has_records() const {
-  if (!has_records_) has_records_ = !entries_.page(cancellation_key(), {}, 1).empty();
-  return *has_records_;
-}
-
-bool queue_calls::is_cancelled(const envelope& request) const {
-  if (cancelled_.empty() && !has_records()) return false;
-  const auto name = name_of_call(request);
-  return cancelled_.contains(name) || entries_.get(cancellation_key(name));
+std::unique_ptr<message_handler> make_activity_queue(actor_parts parts,
+                                                     std::shared_ptr<activity_threads> threads) {
+  return std::make_unique<activity_queue>(std::move(parts), std::move(threads));
 }
 
 }  // namespace posthorn

@@ -1,8 +1,10 @@
 #include "durable/activities/call_waits.hpp"
 
-#include "durable/activities/activity_calls.hpp"
+#include "durable/activities/forgotten_calls.hpp"
+#include "durable/activities/stored_calls.hpp"
 #include "durable/controls/limits/limit_messages.hpp"
 #include "durable/controls/limits/permits.hpp"
+#include "durable/kinds/call_options.hpp"
 
 namespace posthorn {
 namespace {
@@ -36,6 +38,8 @@ public:
     const auto options = call_options::of(call->request.message->properties());
     permits::wait(turn, options.limit_or(turn.context().kind.name), options.limit_key, call->ticket);
   }
+
+  bool on_forget(raw_turn& turn) const override { return release_stored_calls(turn); }
 
 private:
   static stored_calls calls_of(const raw_turn& turn) { return stored_calls{*turn.context().entries}; }

@@ -5,6 +5,7 @@
 #include "durable/turns/turn.hpp"
 #include "durable/workflow.capnp.h"
 #include "mailbox/message/outbox_ids.hpp"
+#include "mailbox/message/properties.hpp"
 
 namespace posthorn {
 
@@ -18,6 +19,11 @@ std::string call_progress_prefix() { return actor_entry::map_tag + std::string{"
 
 std::string call_progress_key(const std::string& idempotency_key) {
   return call_progress_prefix() + std::to_string(lasting_hash(idempotency_key));
+}
+
+// The value of such an entry is the sequence of the cancellation.
+std::string cancellation_key(std::string_view call = {}) {
+  return (actor_entry::map_tag + std::string{"cancelled"} + '\0').append(call);
 }
 
 limited_call limited_call_in(std::string ticket, const actor_entries::value& flat) {
@@ -36,6 +42,15 @@ limited_call limited_call_in(std::string ticket, const actor_entries::value& fla
 }
 
 }  // namespace
+
+std::string name_of_call(const envelope& message) {
+  return name_of_call(reply_to_of(message.properties()).value_or(""),
+                      correlation_id_of(message.properties()).value_or(""));
+}
+
+std::string name_of_call(std::string_view caller, std::string_view correlation) {
+  return std::to_string(lasting_hash(correlation)) + '.' + std::to_string(lasting_hash(caller));
+}
 
 void stored_calls::put(const limited_call& call) {
   const auto& message = *call.request.message;
@@ -94,11 +109,46 @@ bool stored_calls::erase(const std::string& ticket, const std::string& idempoten
   return true;
 }
 
-bool stored_calls::erase_unused_progress() {
-  if (!has_progress() || !entries_.page(limited_call_key(), {}, 1).empty()) return false;
+bool stored_calls::erase_unused() {
+  const bool erases_cancellations = has_cancellations();
+  if (erases_cancellations) entries_.erase_prefix(cancellation_key());
+  has_cancellations_ = false;
+  if (!has_progress() || !entries_.page(limited_call_key(), {}, 1).empty()) return erases_cancellations;
   entries_.erase_prefix(call_progress_prefix());
   has_progress_ = false;
   return true;
+}
+
+void stored_calls::record_cancellation(const delivery& order, sequence oldest) {
+  const auto key = cancellation_key(name_of_call(*order.message));
+  // The mailbox may never become empty. A call is older than its cancellation, so records before the oldest message
+  // are stale. Keys are hashes, and so each sweep begins at another one.
+  constexpr std::size_t sweep_interval = 64;
+  if (++recorded_count_ % sweep_interval == 0) {
+    for (const auto& from : {std::string{}, key}) {
+      for (auto& one : entries_.page(cancellation_key(), from, 2 * sweep_interval)) {
+        expects(one.value.size() == sizeof(std::uint64_t), "a cancellation is stored as its sequence");
+        if (big_endian::load<std::uint64_t>(one.value.data()) < oldest.value)
+          entries_.set(std::move(one.key), std::nullopt);
+      }
+    }
+  }
+  std::string at;
+  big_endian::append(at, order.at.value);
+  const auto bytes = std::as_bytes(std::span{at});
+  entries_.set(key, actor_entries::value{bytes.begin(), bytes.end()});
+  has_cancellations_ = true;
+}
+
+bool stored_calls::has_cancellations() const {
+  if (!has_cancellations_) has_cancellations_ = !entries_.page(cancellation_key(), {}, 1).empty();
+  return *has_cancellations_;
+}
+
+bool stored_calls::is_cancelled(const envelope& request) const {
+  if (cancelled_.empty() && !has_cancellations()) return false;
+  const auto name = name_of_call(request);
+  return cancelled_.contains(name) || entries_.get(cancellation_key(name));
 }
 
 bool stored_calls::has_progress() const {

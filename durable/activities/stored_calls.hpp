@@ -1,4 +1,4 @@
-// The queue of an activity stores two things beside its mailbox: the progress of calls, and the calls that have a limit.
+// The queue of an activity stores three things beside its mailbox: cancellations, the progress of calls, and the calls that have a limit.
 //
 // A call that has to wait for a permit leaves the mailbox, so that it delays no other. The offer of its permit then
 // stands for it there: it is retried, acknowledged and dead-lettered in the call's place.
@@ -9,6 +9,7 @@
 #include "mailbox/queue/delivery.hpp"
 
 #include <optional>
+#include <set>
 #include <string>
 #include <string_view>
 #include <vector>
@@ -16,6 +17,10 @@
 namespace posthorn {
 
 class actor_entries;
+
+// Returns a short name for a call or its cancellation, made from the sender and the correlation id.
+[[nodiscard]] std::string name_of_call(const envelope& message);
+[[nodiscard]] std::string name_of_call(std::string_view caller, std::string_view correlation);
 
 struct limited_call {
   std::string ticket{};  // the correlation id of its offers; it starts with `name_of_call`
@@ -39,14 +44,24 @@ public:
 
   // Erases a call that has ended, with its progress. The ticket may be empty. Returns false if nothing was stored.
   bool erase(const std::string& ticket, const std::string& idempotency_key);
-  // Erases the progress of calls that an operator has removed. Call it when the mailbox has no call.
-  bool erase_unused_progress();
+  // Erases all cancellations, and the progress of calls that an operator has removed. Call it when the mailbox has no call.
+  bool erase_unused();
+
+  // A cancellation counts from its arrival until its turn.
+  void on_cancel_seen(const envelope& order) { cancelled_.insert(name_of_call(order)); }
+  void on_cancel_taken(const envelope& order) { cancelled_.erase(name_of_call(order)); }
+  // Keeps the cancellation beyond its turn. `oldest` is the first message of the mailbox.
+  void record_cancellation(const delivery& order, sequence oldest);
+  [[nodiscard]] bool is_cancelled(const envelope& request) const;
 
 private:
   [[nodiscard]] bool has_progress() const;
+  [[nodiscard]] bool has_cancellations() const;
 
   actor_entries& entries_;
-  mutable std::optional<bool> has_progress_;  // nullopt until the store was read
+  mutable std::optional<bool> has_progress_, has_cancellations_;  // nullopt until the store was read
+  std::set<std::string> cancelled_;
+  std::size_t recorded_count_ = 0;
 };
 
 }  // namespace posthorn

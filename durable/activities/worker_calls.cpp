@@ -4,8 +4,11 @@
 #include "broker/interfaces/requests.hpp"
 #include "broker/node_context.hpp"
 #include "broker/queues/dead_letters/recalled_requests.hpp"
-#include "broker/queues/queue_port.hpp"
-#include "durable/activities/activity_calls.hpp"
+#include "durable/activities/forgotten_calls.hpp"
+#include "durable/activities/worker_queue.hpp"
+#include "durable/calls/call_heartbeat.hpp"
+#include "durable/calls/call_replies.hpp"
+#include "durable/calls/open_call.hpp"
 #include "durable/controls/limits/limit_messages.hpp"
 #include "durable/encoding/flat_records.hpp"
 #include "durable/encoding/known_types.hpp"
@@ -24,26 +27,25 @@ namespace posthorn::workflows {
 
 namespace {
 
+using calls::decision;
+using worker_queue::dropped_type;
+
 constexpr std::string_view calls_map = "calls";
-// Tells an actor that the queue has dead-lettered one of its attempts.
-constexpr std::string_view dropped_type = "posthorn.dropped";
 
 struct worker_policy {
   std::string queue, dead_letter_queue;
   capnp::StructSchema request, result;
-  std::uint32_t retries_max = 0;
-  std::chrono::milliseconds timeout{0}, first_delay{0}, delay_max{0}, heartbeat_timeout{0};
+  calls::policy usual;
 };
 
 // The values are stored.
 enum class worker_permit : std::uint8_t { none, awaited, held };
 
-// The fields of `WorkerCall` in durable/workflow.capnp.
+// The fields of `WorkerCall` in durable/workflow.capnp that are not in its `calls::call`.
 struct worker_call {
-  std::string caller, request, idempotency_key;
-  std::uint32_t attempts = 0;
+  std::string caller, request, idempotency_key;  // The request is empty once the call has ended.
   std::int64_t deadline = 0;
-  bool waits_for_retry = false, is_cancelled = false, is_recalled = false;
+  bool is_recalled = false;
   std::vector<std::byte> properties{};
   std::string progress{};
   std::int64_t timeout_at = 0, heartbeat_due = 0;
@@ -71,51 +73,52 @@ public:
     call_.deadline = requests::options::of(turn_.message().properties()).deadline;
     key_ =
         is_step_of(sender) ? key_of_step(sender) : 'c' + std::to_string(lasting_hash(call_.idempotency_key));
-    begin_attempt();
+    state_.rules = policy_.usual.with(options_);
+    on_due();
   }
 
   void on_cancel() {
     key_ = key_of_step(turn_.caller());
     if (!turn_.supports_sagas()) return load() ? erase() : void();
     // The call has ended, but a worker may still hold an attempt that has timed out.
-    if (!load()) call_ = {turn_.caller().text(), {}, {}, 0, 0, /*waits_for_retry=*/true};
-    if (std::exchange(call_.is_cancelled, true)) return;
+    if (!load()) call_.caller = turn_.caller().text();
+    if (state_.is_cancelled()) return;
+    (void)state_.on_cancel(now());
     if (call_.permit == worker_permit::awaited) leave_limit();
-    recall();
+    worker_queue::recall(turn_, policy_.queue, correlation());
     const auto times = requests::options::of(turn_.message().properties());
     if (times.cancelled_at == 0) return erase();
-    call_.deadline = announce_time_limit(turn_, times);
-    on_reply_to_cancelled(requests::due_type, /*is_current=*/false);
+    call_.deadline = calls::announce_end_of_wait(turn_, times);
+    on_reminder(/*is_current=*/false);
   }
 
   void on_reply() {
-    const bool is_open = load_own(turn_.correlation_id().value_or(""));
+    auto id = turn_.correlation_id().value_or("");
+    const bool is_open = load_own(id);
     const auto& reply = turn_.message();
-    const auto type = is_dropped_request(reply)
-                          ? dropped_type
-                          : text_property(reply.properties(), property::type).value_or("");
-    const bool is_current = turn_.correlation_id() == correlation();
-    if (type == requests::heartbeat_type)
-      return on_heartbeat(is_open && is_current && !call_.waits_for_retry && !call_.is_cancelled);
     if (const auto offer = permits::offer_in(reply)) return on_offer(*offer);
+    const auto type = worker_queue::type_of(reply, policy_.queue);
+    // The queue has delivered the request before, to a worker that was lost or has requeued it.
+    const bool is_redelivered = id.ends_with(recalled_requests::redelivered_suffix);
+    if (is_redelivered) id.remove_suffix(recalled_requests::redelivered_suffix.size());
+    if (is_redelivered || requests::options::of(reply.properties()).is_unconfirmed)
+      state_.on_unseen_attempt(now());
+    const bool is_current = id == correlation();
+    if (type == requests::heartbeat_type)
+      return on_heartbeat(is_open && is_current && state_.is_running() && !state_.is_cancelled());
     if (!is_open) return;
-    if (call_.is_cancelled) return on_reply_to_cancelled(type, is_current);
+    if (type == requests::due_type) return on_reminder(is_current);
     if (type == recalled_requests::removed_type || type == recalled_requests::absent_type)
-      return on_recalled(type);
-    if (type == requests::due_type) return is_current ? on_due() : void();
-    if (type == error_reply_type) {
-      note_failure(error_in(reply));
-      return give_up(error_in(reply), /*is_refusal=*/call_.attempts == 0 ||
-                                          (timeout().count() == 0 && heartbeat_timeout() == 0));
-    }
-    std::string why = "a worker rejected the request, or it expired in the queue";
-    try {
-      // A late result of an earlier attempt is as good as any.
-      if (type != dropped_type) return succeed(flat_body(policy_.result, reply.body(), body_format::json));
-    } catch (const unreadable_message& e) {
-      why = std::string{"a worker sent an unreadable reply: "} + e.what();
-    }
-    if (is_current && !call_.waits_for_retry) retry(why);
+      return on_recalled(type == recalled_requests::removed_type);
+    const auto how = worker_queue::end_in(reply, type, policy_.result, result_);
+    // The result or the rejection of an earlier attempt is as good as any.
+    const bool is_final = how.what <= calls::attempt_end::type::rejected && !call_.request.empty();
+    if (how.what == calls::attempt_end::type::done && !is_current && !state_.is_cancelled() &&
+        turn_.supports_sagas())
+      worker_queue::recall(turn_, policy_.queue, correlation());
+    if (how.what == calls::attempt_end::type::done || (is_current && state_.is_running()) ||
+        (is_final && !state_.is_cancelled()))
+      on_end(how);
   }
 
   // --- after a loss of data ---
@@ -123,12 +126,12 @@ public:
   // A queue answers no probe. The attempt is therefore recalled, and published again once no worker has it.
   void check(const std::string& key, bool is_torn) {
     key_ = key;
-    if (!load() || call_.is_cancelled) return;
+    if (!load() || state_.is_cancelled()) return;
     if (call_.permit == worker_permit::awaited && is_torn)
       wait_checks::probe(turn_, {permits::actor_of_limit(options_.limit_or(policy_.queue)), ticket()});
-    if (call_.waits_for_retry || call_.timeout_at != 0 || call_.heartbeat_due != 0) return;
+    if (!state_.is_running() || call_.timeout_at != 0 || call_.heartbeat_due != 0) return;
     call_.may_be_lost = true;
-    recall();
+    worker_queue::recall(turn_, policy_.queue, correlation());
     store();
   }
 
@@ -140,18 +143,11 @@ public:
   }
 
   void on_wait_lost(const open_wait& wait) {
-    if (!load_own(wait.correlation) || call_.permit != worker_permit::awaited) return;
-    permits::wait(turn_, options_.limit_or(policy_.queue), options_.limit_key, ticket(),
-                  permits::tenure::lasting);
+    if (load_own(wait.correlation) && call_.permit == worker_permit::awaited) wait_for_permit();
   }
 
 private:
   static constexpr std::size_t key_size_max = 32;
-
-  void on_recalled(std::string_view type) {
-    const bool is_gone = std::exchange(call_.may_be_lost, false) || type == recalled_requests::removed_type;
-    is_gone && !call_.waits_for_retry ? publish() : store();
-  }
 
   // Loads the call that one of this actor's correlation ids belongs to.
   bool load_own(std::string_view id) {
@@ -166,16 +162,9 @@ private:
   static std::string key_of_step(const reply_address& sender) {
     return 's' + std::to_string(lasting_hash(sender.correlation));
   }
-  // The queue dead-letters its requests to the actor 0. In a service, that actor has calls of its own.
-  [[nodiscard]] bool is_dropped_request(const envelope& message) const {
-    if (!has_headers(message.properties())) return false;
-    const auto headers = decode_table(headers_of(message.properties()));
-    const auto* const queue = headers ? headers->find("x-last-death-queue") : nullptr;
-    return queue != nullptr && as_string(*queue) == policy_.queue;
-  }
   [[nodiscard]] std::string correlation() const {
     return requests::correlation_for(turn_.self(), requests::step_prefix,
-                                     key_ + '.' + std::to_string(call_.attempts));
+                                     key_ + '.' + std::to_string(state_.so_far().failed));
   }
   [[nodiscard]] typed_message request() const {
     return {struct_name(policy_.request), std::as_bytes(std::span{call_.request}), body_format::json};
@@ -184,12 +173,6 @@ private:
   [[nodiscard]] node_context& node() const { return turn_.context().node; }
   // Returns the time by the clock for durations.
   [[nodiscard]] std::int64_t now() const { return turn_.context().when.now; }
-  [[nodiscard]] std::chrono::milliseconds timeout() const {
-    return options_.timeout != 0 ? std::chrono::milliseconds{options_.timeout} : policy_.timeout;
-  }
-  [[nodiscard]] std::int64_t heartbeat_timeout() const {
-    return options_.heartbeat_timeout != 0 ? options_.heartbeat_timeout : policy_.heartbeat_timeout.count();
-  }
 
   void take_options() {
     const auto properties = turn_.message().properties();
@@ -207,13 +190,10 @@ private:
     return requests::correlation_for(turn_.self(), requests::step_prefix, key_ + ".permit");
   }
 
-  void begin_attempt() {
-    const auto& limit = options_.limit_or(policy_.queue);
-    if (!permits::is_limited(node(), limit)) return publish();
-    permits::wait(turn_, limit, options_.limit_key, ticket(), permits::tenure::lasting);
+  void wait_for_permit() {
+    permits::wait(turn_, options_.limit_or(policy_.queue), options_.limit_key, ticket(),
+                  permits::tenure::lasting);
     call_.permit = worker_permit::awaited;
-    call_.waits_for_retry = true;
-    store();
   }
 
   void on_offer(const permits::offer& offer) {
@@ -222,7 +202,7 @@ private:
       permits::leave(turn_, offer.limit, ticket());
     if (call_.permit != worker_permit::awaited) return;
     call_.permit = offer.number == 0 ? worker_permit::none : worker_permit::held;
-    offer.number == 0 ? begin_attempt() : publish();
+    on_due();
   }
 
   void leave_limit() {
@@ -237,7 +217,7 @@ private:
     const std::string_view progress{reinterpret_cast<const char*>(body.data()), body.size()};
     auto why = progress.empty() ? std::string{} : problem_of_progress(progress);
     if (!node().members_support_controls()) why = node_context::needs_upgrade("a heartbeat").text;
-    if (is_wanted) why.empty() ? store_heartbeat(progress) : retry(why);
+    if (is_wanted) why.empty() ? store_heartbeat(progress) : on_failure(why);
     // A worker may copy all properties of its request, and so name this actor.
     const auto worker = turn_.caller();
     if (worker.to.empty() || turn_.is_actor(worker.to)) return;
@@ -250,10 +230,10 @@ private:
 
   void store_heartbeat(std::string_view progress) {
     if (!progress.empty()) call_.progress = progress;
-    if (heartbeat_timeout() != 0 && std::exchange(call_.heartbeat_due, now() + heartbeat_timeout()) == 0)
-      await_heartbeat();
+    const auto timeout = state_.rules.heartbeat_timeout;
+    if (timeout != 0 && std::exchange(call_.heartbeat_due, now() + timeout) == 0) await_heartbeat();
     if (const auto caller = reply_address::parse(call_.caller))
-      call_heartbeat{turn_.now(), call_.attempts + 1, call_.progress}.send_to(*caller, turn_);
+      call_heartbeat{turn_.now(), state_.so_far().failed + 1, call_.progress}.send_to(*caller, turn_);
     store();
     count_heartbeat(node(), policy_.queue);
   }
@@ -265,116 +245,118 @@ private:
     turn_.remind_step(key_, std::chrono::milliseconds{due - now()}, correlation());
   }
 
-  void on_due() {
-    if (call_.waits_for_retry) return begin_attempt();
+  void on_reminder(bool is_current) {
+    if (state_.is_cancelled()) {
+      if (turn_.now() >= call_.deadline) return erase();
+      turn_.remind_step(key_, std::chrono::milliseconds{call_.deadline - turn_.now()}, correlation());
+      return close_if_ended();
+    }
+    if (!is_current) return;
+    if (!state_.is_running()) return call_.request.empty() ? erase() : on_due();
     if (call_.heartbeat_due == 0 || (call_.timeout_at != 0 && call_.timeout_at <= now()))
-      return retry("no worker replied within " + std::to_string(timeout().count()) + " ms");
+      return on_failure("no worker replied within " + std::to_string(state_.rules.timeout) + " ms");
     if (now() < call_.heartbeat_due) return await_heartbeat();
-    retry(report_missed_heartbeat(node(), policy_.queue, heartbeat_timeout()));
+    on_failure(report_missed_heartbeat(node(), policy_.queue, state_.rules.heartbeat_timeout));
   }
 
   // --- attempts ---
 
-  void on_reply_to_cancelled(std::string_view type, bool is_current) {
-    if (type == requests::due_type) {
-      if (turn_.now() >= call_.deadline) return erase();
-      turn_.remind_step(key_, std::chrono::milliseconds{call_.deadline - turn_.now()}, correlation());
-    } else if (type == recalled_requests::removed_type || type == recalled_requests::absent_type) {
-      call_.is_recalled = true;
-      call_.waits_for_retry = call_.waits_for_retry || type == recalled_requests::removed_type;
-    } else {
-      try {
-        if (type != dropped_type && type != error_reply_type)
-          return succeed(flat_body(policy_.result, turn_.message().body(), body_format::json));
-      } catch (const unreadable_message& e) {
-        note_failure(e.what());
-      }
-      call_.waits_for_retry = call_.waits_for_retry || is_current;
-    }
-    if (!call_.is_recalled || !call_.waits_for_retry) return store();
+  void on_due() {
+    using calls::permit_state;
+    const bool is_limited = calls::limit_use{options_, policy_.queue, policy_.queue}.is_in_force(node());
+    apply(state_.on_due(call_.permit == worker_permit::held ? permit_state::held
+                        : is_limited                        ? permit_state::missing
+                                                            : permit_state::needless,
+                        now()));
+  }
+
+  void on_failure(std::string why) { on_end({calls::attempt_end::type::failed, std::move(why)}); }
+
+  // The queue knows which attempts a worker still holds, so none counts as overdue here.
+  void on_end(const calls::attempt_end& how) {
+    const auto caller = reply_address::parse(call_.caller);
+    if (caller && !how.reason.empty())
+      turn_.note_failed_attempt(caller->correlation, state_.so_far().failed + 1, how.reason);
+    const auto next = state_.on_end(how, /*is_overdue=*/false, now());
+    state_.is_cancelled() && next.what != decision::type::succeed ? close_if_ended() : apply(next);
+  }
+
+  void on_recalled(bool is_removed) {
+    const bool is_gone = std::exchange(call_.may_be_lost, false) || is_removed;
+    call_.is_recalled = state_.is_cancelled();
+    if (!state_.is_running() || !(call_.is_recalled ? is_removed : is_gone))
+      return call_.is_recalled ? close_if_ended() : store();
+    // The loss of data may have taken the reply of a worker.
+    on_end({is_removed ? calls::attempt_end::type::unstarted : calls::attempt_end::type::interrupted});
+  }
+
+  void close_if_ended() {
+    const auto next = state_.on_cancel(now());
+    if (!call_.is_recalled || next.what < decision::type::close) return store();
     if (const auto caller = reply_address::parse(call_.caller))
-      turn_.reply_status(*caller, requests::withdrawn_type, raw_turn::reply_way::deferred);
+      calls::confirm_cancellation(turn_, *caller, next.what);
     erase();
   }
 
+  void apply(const decision& next) {
+    const auto caller = reply_address::parse(call_.caller);
+    switch (next.what) {
+      case decision::type::start: return publish();
+      case decision::type::repeat: return on_due();
+      case decision::type::ask_for_permit: wait_for_permit(); return store();
+      case decision::type::retry:
+        leave_limit();
+        turn_.remind_step(key_, std::chrono::milliseconds{next.until - now()}, correlation());
+        return store();
+      case decision::type::succeed:
+        if (caller) reply_in_format(turn_, *caller, policy_.result, result_, raw_turn::reply_way::deferred);
+        return erase();
+      default: return give_up(next, caller);
+    }
+  }
+
   void publish() {
-    auto time_left = timeout();
+    const std::chrono::milliseconds timeout{state_.rules.timeout};
+    auto time_left = timeout;
     if (call_.deadline != 0) {
       const std::chrono::milliseconds until_deadline{call_.deadline - turn_.now()};
       if (until_deadline.count() <= 0) return erase();
       time_left = time_left.count() == 0 ? until_deadline : std::min(time_left, until_deadline);
     }
     const auto id = correlation();
-    field_table headers{{"x-attempts", field_value::of_long(call_.attempts)}};
-    if (heartbeat_timeout() != 0)
-      headers.set("x-heartbeat-timeout", field_value::of_long(heartbeat_timeout()));
-    // The mailbox accepts no expiration of more than ten years.
-    turn_.post_raw(
-        policy_.queue, request(),
-        {.correlation = id,
-         .with_reply_to = true,
-         .headers = &headers,
-         .message_id = call_.idempotency_key.size() <= envelope::name_size_max ? call_.idempotency_key : key_,
-         .expiration = std::min<std::chrono::milliseconds>(time_left, std::chrono::days{3650})});
-    if (timeout().count() != 0) turn_.remind_step(key_, timeout(), id);
-    call_.timeout_at = timeout().count() != 0 ? now() + timeout().count() : 0;
+    worker_queue::publish(
+        turn_, policy_.queue,
+        {request(), id,
+         call_.idempotency_key.size() <= envelope::name_size_max ? call_.idempotency_key : key_,
+         state_.so_far().failed, state_.rules.heartbeat_timeout, time_left});
+    if (timeout.count() != 0) turn_.remind_step(key_, timeout, id);
+    call_.timeout_at = timeout.count() != 0 ? now() + timeout.count() : 0;
     call_.heartbeat_due = 0;
-    call_.waits_for_retry = false;
     store();
   }
 
-  void note_failure(const std::string& why) const {
-    if (const auto caller = reply_address::parse(call_.caller))
-      turn_.note_failed_attempt(caller->correlation, call_.attempts + 1, why);
-  }
-
-  void retry(const std::string& why) {
-    note_failure(why);
-    if (call_.attempts >= (options_.attempts != 0 ? options_.attempts - 1 : policy_.retries_max))
-      return give_up(why);
-    leave_limit();
-    const std::chrono::milliseconds delay{
-        options_.retry_delay(call_.attempts, policy_.first_delay.count(), policy_.delay_max.count())};
-    ++call_.attempts;
-    call_.waits_for_retry = true;
-    turn_.remind_step(key_, delay, correlation());
-    store();
-  }
-
-  void succeed(const std::vector<std::byte>& result) {
-    if (const auto caller = reply_address::parse(call_.caller))
-      reply_in_format(turn_, *caller, policy_.result, result, raw_turn::reply_way::deferred);
-    // The result may be that of an earlier attempt. The next one must not start after the call was compensated.
-    if (!call_.is_cancelled && turn_.correlation_id() != correlation() && turn_.supports_sagas()) recall();
-    erase();
-  }
-
-  void recall() {
-    const auto* const queue = turn_.context().where.find_queue(policy_.queue);
-    if (queue == nullptr || !(*queue)->port) return;
-    basic_properties properties;
-    properties.delivery_mode = std::uint8_t{2};
-    properties.priority = requests::urgent_priority;
-    properties.type = std::string{recalled_requests::recall_type};
-    properties.correlation_id = correlation();
-    properties.reply_to = std::string{turn_.self()};
-    std::string encoded;
-    encode_properties(properties, encoded);
-    const auto port = port_of(**queue).shared_from_this();
-    turn_.send_to({&port, 1}, make_envelope(recalled_requests::recall_exchange, policy_.queue,
-                                            std::as_bytes(std::span{encoded}), /*persistent=*/true, {}));
-  }
-
-  void give_up(const std::string& why, bool is_refusal = false) {
-    const auto caller = reply_address::parse(call_.caller);
+  void give_up(const decision& last, const std::optional<reply_address>& caller) {
     constexpr auto way = raw_turn::reply_way::deferred;
-    if (caller) is_refusal ? turn_.reply_refusal(*caller, why, way) : turn_.reply_error(*caller, why, way);
+    const auto& so_far = state_.so_far();
+    const auto why = last.reason.empty() ? "the call has used all its attempts" : last.reason;
+    if (caller && last.what == decision::type::reject) {
+      const bool may_be_running =
+          so_far.failed != 0 && state_.rules.timeout + state_.rules.heartbeat_timeout != 0;
+      calls::reply_rejected(turn_, *caller, why, so_far, may_be_running, way);
+    } else if (caller) {
+      turn_.reply_error(*caller, why, way);
+    }
     field_table headers{{"x-last-death-text", field_value::of_string(why)}};
     const bool is_for_run = caller && is_step_of(*caller) && turn_.supports_sagas();
     if (is_for_run) headers.set(handled_header, field_value::of_string(caller->to));
     if (!is_for_run || !turn_.context().kind.drops_handled_failures)
       turn_.post_raw(policy_.dead_letter_queue, request(), {.headers = &headers}, /*must_exist=*/false);
-    erase();
+    if (!is_for_run || so_far.stop_by == 0 || !node().members_support_0_5()) return erase();
+    // The run cancels the call next, and has to learn of the lost attempt.
+    leave_limit();
+    call_.request.clear();
+    turn_.remind_step(key_, std::chrono::hours{1}, correlation());
+    store();
   }
 
   bool load() {
@@ -385,10 +367,7 @@ private:
     call_ = {text_string(in.getCaller()),
              text_string(in.getRequest()),
              text_string(in.getIdempotencyKey()),
-             in.getAttempts(),
              in.getDeadline(),
-             in.getWaitsForRetry(),
-             in.getIsCancelled(),
              in.getIsRecalled(),
              byte_vector(in.getProperties()),
              text_string(in.getProgress()),
@@ -397,6 +376,12 @@ private:
              static_cast<worker_permit>(in.getPermit()),
              in.getMayBeLost()};
     if (!call_.properties.empty()) options_ = call_options::of(call_.properties);
+    state_ = calls::call{{.failed = in.getAttempts(),
+                          .stop_by = in.getStopBy(),
+                          .may_have_effect = in.getAttempts() != 0 || in.getStopBy() != 0},
+                         /*is_running=*/!in.getWaitsForRetry()};
+    state_.rules = policy_.usual.with(options_);
+    if (in.getIsCancelled()) (void)state_.on_cancel(now());
     return true;
   }
 
@@ -405,10 +390,11 @@ private:
       out.setCaller(call_.caller);
       out.setRequest(call_.request);
       out.setIdempotencyKey(call_.idempotency_key);
-      out.setAttempts(call_.attempts);
+      out.setAttempts(state_.so_far().failed);
+      out.setStopBy(state_.so_far().stop_by);
       out.setDeadline(call_.deadline);
-      out.setWaitsForRetry(call_.waits_for_retry);
-      out.setIsCancelled(call_.is_cancelled);
+      out.setWaitsForRetry(!state_.is_running());
+      out.setIsCancelled(state_.is_cancelled());
       out.setIsRecalled(call_.is_recalled);
       if (!call_.properties.empty()) out.setProperties(data_reader(call_.properties));
       if (!call_.progress.empty()) out.setProgress(call_.progress);
@@ -430,7 +416,9 @@ private:
   const worker_policy& policy_;
   std::string key_;  // of the call's entry and of its reminder
   worker_call call_;
+  calls::call state_;
   call_options options_;
+  std::vector<std::byte> result_;
 };
 
 class worker_waits final : public wait_checker {
@@ -448,6 +436,7 @@ public:
   void on_answer(raw_turn& turn, const open_wait& wait, request_state state) const override {
     if (state != request_state::present) worker_turn{turn, *policy_}.on_wait_lost(wait);
   }
+  bool on_forget(raw_turn& turn) const override { return release_stored_calls(turn); }
 
 private:
   std::shared_ptr<const worker_policy> policy_;
@@ -458,10 +447,12 @@ private:
 actor_kind::handler serve_by_workers(actor_kind& kind, capnp::StructSchema request,
                                      capnp::StructSchema result) {
   using bytes = std::span<const std::byte>;
-  const auto policy = std::make_shared<const worker_policy>(worker_policy{
-      kind.name, kind.dead_letter_queue(), request, result, kind.rules.delivery_limit.value_or(0),
-      kind.activity.timeout, kind.supervision.back_off.minimum, kind.supervision.back_off.maximum,
-      kind.activity.heartbeat_timeout});
+  const calls::policy usual{std::min(kind.rules.delivery_limit.value_or(0), UINT32_MAX - 1) + 1,
+                            kind.supervision.back_off.minimum.count(),
+                            kind.supervision.back_off.maximum.count(), kind.activity.timeout.count(),
+                            kind.activity.heartbeat_timeout.count()};
+  const auto policy = std::make_shared<const worker_policy>(
+      worker_policy{kind.name, kind.dead_letter_queue(), request, result, usual});
   kind.handlers[std::string{requests::step_reply_type}] = [policy](raw_turn& turn, bytes, body_format) {
     worker_turn{turn, *policy}.on_reply();
   };

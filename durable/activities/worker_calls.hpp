@@ -1,7 +1,7 @@
 // An activity whose calls are served by external workers: AMQP consumers of a quorum queue with the activity's name.
 //
 // The activity's actors stand between callers and workers. They publish each attempt as JSON, keep the call in a map
-// until a worker has replied, and apply the timeout and the retry policy. So the caller gets one result or one
+// until a worker has replied, and apply the decisions of durable/calls/call.hpp. So the caller gets one result or one
 // failure, in its own format, however often a worker replies. The queue's dead letters go to the actor "NAME/0",
 // which reports each to the actor that published it.
 //

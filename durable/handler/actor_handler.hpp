@@ -1,14 +1,13 @@
 // The handler of a durable actor's mailbox. These files implement it: durable_actor.cpp runs turns and queries,
-// durable_actor_attempts.cpp starts the calls of an activity, durable_actor_calls.cpp ends and cancels them,
 // durable_actor_workers.cpp waits for workers, durable_actor_records.cpp records replies,
-// durable_actor_requests.cpp decides which requests need a turn and how they end, and durable_actor_orders.cpp
-// forgets the actor and follows the node's orders.
+// durable_actor_requests.cpp decides which requests need a turn and how they end, and durable_actor_commands.cpp
+// forgets the actor and follows the node's orders. The queue of an activity extends this class.
 //
 // Threads   the actor's.
 #pragma once
 
 #include "broker/interfaces/requests.hpp"
-#include "durable/activities/activity_calls.hpp"
+#include "durable/handler/durable_actor.hpp"
 #include "durable/state/actor_entries.hpp"
 #include "durable/state/known_callers.hpp"
 #include "durable/state/known_senders.hpp"
@@ -26,23 +25,15 @@
 
 namespace posthorn {
 
-class turn_span;
+class crash_log;
 
-class actor_handler final : public message_handler {
+class actor_handler : public message_handler {
 public:
-  actor_handler(node_context& node, queue_port& port, std::shared_ptr<const actor_kind> kind,
-                kind_stats figures, std::string name, actor_state state,
-                std::shared_ptr<activity_threads> threads,
-                std::shared_ptr<const key_epochs> epochs = nullptr);
+  explicit actor_handler(actor_parts parts);
 
   result<void> begin() override;
-  [[nodiscard]] bool prepares() const override { return calls_ != nullptr; }
   [[nodiscard]] bool has_independent_messages() const override { return kind_->is_activity(); }
   [[nodiscard]] bool accepts_offers() const override { return kind_->is_workflow; }
-  bool prepare(const delivery& message) override;
-  std::optional<answer> take_due_work(outgoing& sent, const occasion& when) override;
-  [[nodiscard]] std::optional<std::int64_t> next_work_due() const override { return calls_->next_due(); }
-  [[nodiscard]] std::size_t long_call_count() const override { return calls_->long_call_count(); }
   answer take(const delivery& message, outgoing& sent, const occasion& when) override;
   answer take_death(const dead_letter& dead, outgoing& sent, const occasion& when) override;
   void save(outgoing& to, sequence used) override;
@@ -58,12 +49,6 @@ public:
     if (remote_) remote_->on_batch_written();
   }
   [[nodiscard]] remote_turns* remote() const override { return remote_.get(); }
-  [[nodiscard]] remote_calls* calls_in_workers() const override {
-    return calls_ ? calls_->remote() : nullptr;
-  }
-  bool withdraw(const delivery& message) override {
-    return calls_in_workers() != nullptr && calls_->withdraw(message.at);
-  }
   bool update_kind() override;
   [[nodiscard]] bool is_outdated() const override;
   [[nodiscard]] bool is_query(const envelope& message) const override;
@@ -77,7 +62,7 @@ public:
   [[nodiscard]] const kind_stats* figures() const override { return &figures_; }
   [[nodiscard]] std::string name_of_type(std::string_view type) const override;
 
-private:
+protected:
   // One message on its way through these functions.
   struct request {
     const delivery& message;
@@ -85,8 +70,9 @@ private:
     const occasion& when;
     requests::options options{};
     std::string_view type{}, correlation{};
-    envelope_ptr reply{};  // the first that its turn gave
-    running_call* call = nullptr;
+    envelope_ptr reply{};                         // the first that its turn gave
+    const actor_kind::handler* handle = nullptr;  // If set, it runs in place of the kind's handler.
+    std::chrono::nanoseconds prepared_for{0};     // counts as part of the turn
 
     request(const delivery& taken, outgoing& to, const occasion& at);
   };
@@ -97,7 +83,9 @@ private:
   // --- durable_actor.cpp ---
   answer run_turn(request& asked, const actor_kind::handler& handle);
   // Returns true if the turn changed the state of an event-sourced actor otherwise than by events. Throws.
-  bool run_handler(const request& asked, const actor_kind::handler& handle, raw_turn& turn, turn_span& span);
+  bool run_handler(const request& asked, const actor_kind::handler& handle, raw_turn& turn);
+  // Runs `work` as a turn that may change the actor's maps.
+  answer with_own_turn(request& asked, const std::function<void(raw_turn&)>& work);
   answer commit(const request& asked, raw_turn& turn, bool has_changed_directly);
   void derive(raw_turn& turn);
   [[nodiscard]] raw_turn::parts parts_for(const topology& where, const delivery& message, outgoing& sent,
@@ -119,6 +107,7 @@ private:
   // Runs `send` as a turn that leaves the state alone.
   answer only_send(request& asked, const std::function<void(raw_turn&)>& send);
   void answer_poll(raw_turn& turn);
+  virtual void reply_rejected(raw_turn& turn, const std::string& why);
   [[nodiscard]] bool is_repeated(request& asked);
 
   // --- durable_actor_records.cpp ---
@@ -134,8 +123,6 @@ private:
 
   // --- durable_actor_workers.cpp ---
   [[nodiscard]] remote_context context_for_workers();
-  void open_remote();
-  void open_calls(std::shared_ptr<activity_threads> threads);
   answer take_remote(const delivery& message, outgoing& sent, const occasion& when);
   answer run_remote(request& asked);
   answer play_result(request& asked);
@@ -150,33 +137,8 @@ private:
   // Returns null unless workers keep the format of the state to themselves.
   [[nodiscard]] remote_turns* state_owner() const { return kind_->is_workflow ? nullptr : remote_.get(); }
 
-  // --- durable_actor_attempts.cpp ---
-  // An offer gives the call that it stands for, or nullopt if that was cancelled.
-  [[nodiscard]] std::optional<limited_call> call_in(const delivery& message) const;
-  [[nodiscard]] std::shared_ptr<running_call> make_call(const delivery& message);
-  // Returns true if the call is ready for its turn.
-  [[nodiscard]] bool advance_call(running_call& call);
-  [[nodiscard]] running_call::stage first_stage(running_call& call, bool has_permit);
-  [[nodiscard]] std::uint32_t retries_of(const call_options& options) const;
-  answer wait_for_permit(request& asked);
-  void leave_limits(const envelope& cancellation, raw_turn& turn);
-  // Runs `work` as a turn that may change the actor's maps.
-  answer with_own_turn(request& asked, const std::function<void(raw_turn&)>& work);
-
-  // --- durable_actor_calls.cpp ---
-  answer take_call(const delivery& message, outgoing& sent, const occasion& when);
-  answer run_call(request& asked);
-  void plan_retry(const request& asked, answer& out) const;
-  // Puts the call in the place of its offer. Returns false if it was cancelled.
-  [[nodiscard]] bool find_dying_call(dead_letter& dead) const;
-  void erase_dead_call(outgoing& sent);
-  static void end_call(running_call* call, raw_turn& turn, turn_span& span);
-  void cancel_call(const request& asked, raw_turn& turn);
-  void after_call(const request& asked, answer& out);
-  [[nodiscard]] bool has_lease();
-  [[nodiscard]] bool is_abandoned(const request& asked) const;
-
-  // --- durable_actor_orders.cpp ---
+  // --- durable_actor_commands.cpp ---
+  [[nodiscard]] virtual const wait_checker* checker_of_waits() const { return kind_->waits.get(); }
   answer take_order(const order_text& order, const delivery& message, outgoing& sent, const occasion& when);
   answer forget(outgoing& sent, const occasion& when, bool has_asked = false);
   answer forget_by_order(const delivery& message, outgoing& sent, const occasion& when);
@@ -192,7 +154,6 @@ private:
   queue_port& port_;  // of its mailbox
   std::shared_ptr<crash_log> crashes_;
   std::shared_ptr<const actor_kind> kind_;
-  std::unique_ptr<queue_calls> calls_;  // null unless this is the queue of an activity
   kind_stats figures_;
   std::string name_;
   std::shared_ptr<const key_epochs> epochs_;

@@ -42,23 +42,19 @@ private:
 
 }  // namespace
 
-actor_handler::actor_handler(node_context& node, queue_port& port, std::shared_ptr<const actor_kind> kind,
-                             kind_stats figures, std::string name, actor_state state,
-                             std::shared_ptr<activity_threads> threads,
-                             std::shared_ptr<const key_epochs> epochs)
-    : node_{node},
-      port_{port},
-      crashes_{node.actors->crashes()},
-      kind_{std::move(kind)},
-      figures_{figures},
-      name_{std::move(name)},
-      epochs_{std::move(epochs)},
-      state_{std::move(state)},
+actor_handler::actor_handler(actor_parts parts)
+    : node_{parts.node},
+      port_{parts.port},
+      crashes_{node_.actors->crashes()},
+      kind_{std::move(parts.kind)},
+      figures_{parts.figures},
+      name_{port_.origin->name},
+      epochs_{std::move(parts.epochs)},
+      state_{std::move(parts.state)},
       senders_{state_.questions},
       callers_{state_.questions},
       last_event_{state_.last_event} {
-  if (kind_->activity.run) open_calls(std::move(threads));
-  if (kind_->make_remote != nullptr) open_remote();
+  if (kind_->make_remote != nullptr) remote_ = kind_->make_remote(context_for_workers());
 }
 
 result<void> actor_handler::begin() {
@@ -99,8 +95,6 @@ message_handler::answer actor_handler::take(const delivery& message, outgoing& s
   entries_.discard_turn();
   if (remote_) [[unlikely]]
     return take_remote(message, sent, when);
-  if (calls_) [[unlikely]]
-    return take_call(message, sent, when);
   if (const auto order = order_text::in(*message.message)) return take_order(*order, message, sent, when);
   was_asked_ = true;
   request asked{message, sent, when};
@@ -114,16 +108,17 @@ message_handler::answer actor_handler::run_turn(request& asked, const actor_kind
   if (const auto vhost = where ? nullptr : node_.actors_vhost.lock()) where = vhost->snapshot();
   if (!where) return of(verdict::failed, "the node is stopping");
   const auto trace = trace_of(message);
-  auto parts = parts_for(*where, message, asked.sent, asked.when);
+  auto when = asked.when;
+  auto parts = parts_for(*where, message, asked.sent, when);
   parts.trace = trace ? &*trace : nullptr;
   parts.key = asked.options.key;
-  parts.call = asked.call;
   node_turn turn{parts};
   turn.reply_directly(recent_);
   const auto named = kind_->type_names.find(asked.type);
   const auto* type_name = named != kind_->type_names.end() ? &named->second : nullptr;
   const auto span_name = trace ? name_of_type(asked.type) : std::string{};
   turn_span span{node_, trace, *message.message, name_, kind_->name, span_name};
+  if (asked.prepared_for.count() != 0) span.began_earlier(asked.prepared_for);
   const crash_log::handling handling{crashes_->file_for_signals(),
                                      port_.described,
                                      type_name != nullptr ? std::string_view{*type_name} : asked.type,
@@ -137,17 +132,22 @@ message_handler::answer actor_handler::run_turn(request& asked, const actor_kind
       turn.note_failed_attempt(turn.correlation_id().value_or(""), turn.attempts() + 1, out.why);
     return out;
   };
-  if (const auto why = crashes_->find_poison(handling, message.attempts)) [[unlikely]] {
+  const auto crash = crashes_->find_poison(handling, message.attempts);
+  if (crash && kind_->is_workflow && !remote_) [[unlikely]] {
+    // The message may be a timer or a result, which the run needs when its code is fixed.
+    when.crash = *crash;
+    crashes_->note_stopped(handling);
+  } else if (crash) [[unlikely]] {
     crashes_->note_dead_lettered(handling, state_.path,
                                  port_.rules()->makes_dead_letter_queue ? kind_->dead_letter_queue() : "");
-    return ended(of(verdict::rejected, *why));
+    return ended(of(verdict::rejected, *crash));
   }
   bool has_changed_directly = false;
   try {
     // A new release frees the kind of a worker, perhaps while another thread reads the name.
     const turn_mark mark{port_, kind_->served ? nullptr : type_name};
     const message_in_progress in_case_of_crash{handling};
-    has_changed_directly = run_handler(asked, handle, turn, span);
+    has_changed_directly = run_handler(asked, handle, turn);
   } catch (const turn_waits& waits) {
     span.discard();
     return {.what = waits.how, .why = {}, .changed = false};
@@ -157,8 +157,6 @@ message_handler::answer actor_handler::run_turn(request& asked, const actor_kind
     return ended(of(verdict::rejected, e.what()));
   } catch (const run_stopped& e) {
     return ended({.what = verdict::unknown, .why = e.what(), .problem = problem_kind::workflow_stopped});
-  } catch (const attempt_failure& e) {
-    return ended({.what = verdict::failed, .why = e.what(), .thrown = e.thrown});
   } catch (const std::exception& e) {
     return ended({.what = verdict::failed, .why = e.what(), .thrown = kind_->served ? nullptr : &typeid(e)});
   } catch (...) {
@@ -177,19 +175,32 @@ message_handler::answer actor_handler::run_turn(request& asked, const actor_kind
   }
   if (out.what != verdict::done) return out;
   out.retries_unknown = turn.retries_stopped();
+  if (out.retries_unknown) crashes_->note_resumed(port_.described);
   for (const auto event : turn.run_events()) figures_.on_run(event);
   return out;
 }
 
-bool actor_handler::run_handler(const request& asked, const actor_kind::handler& handle, raw_turn& turn,
-                                turn_span& span) {
-  if (calls_ && asked.type == requests::cancel_type) {
-    cancel_call(asked, turn);
-  } else if (calls_ && calls_->runs_outside_turns()) {
-    end_call(asked.call, turn, span);
-  } else {
-    handle(turn, asked.message.message->body(), turn.format());
+message_handler::answer actor_handler::with_own_turn(request& asked,
+                                                     const std::function<void(raw_turn&)>& work) {
+  const auto vhost = node_.actors_vhost.lock();
+  if (!vhost) return of(verdict::failed, "the node is stopping");
+  const auto where = vhost->snapshot();
+  node_turn turn{parts_for(*where, asked.message, asked.sent, asked.when)};
+  try {
+    work(turn);
+  } catch (const permanent_failure& e) {
+    return of(verdict::rejected, e.what());
+  } catch (const std::exception& e) {
+    return of(verdict::failed, e.what());
   }
+  auto out = commit(asked, turn, /*has_changed_directly=*/false);
+  if (out.what != verdict::done) return out;
+  for (const auto event : turn.run_events()) figures_.on_run(event);
+  return out;
+}
+
+bool actor_handler::run_handler(const request& asked, const actor_kind::handler& handle, raw_turn& turn) {
+  handle(turn, asked.message.message->body(), turn.format());
   if (remote_ && remote_->wait_of_turn()) return false;
   const bool has_changed_directly = kind_->journal.on() && !turn.forgets() && changed_directly(*kind_, turn);
   if (turn.rejected() || turn.spoilt()) return has_changed_directly;
@@ -347,11 +358,6 @@ void actor_handler::answer_query(const envelope_ptr& query, outgoing& sent, std:
 }
 
 std::size_t actor_handler::turns_at_once() const {
-  // The queue may feed many workers.
-  if (calls_in_workers() != nullptr)
-    return std::max<std::size_t>(256, 2 * std::size_t{kind_->activity.threads});
-  // Each thread finds its next call waiting.
-  if (calls_) return 2 * std::size_t{kind_->activity.threads};
   // The messages that wait for a worker's result do not count for the maximum length.
   if (const auto limit = kind_->served ? kind_->served->manifest.max_length : 0; limit != 0)
     return std::min<std::size_t>(static_cast<std::size_t>(limit), 256);
@@ -422,13 +428,8 @@ std::optional<trace_context> actor_handler::trace_of(const delivery& message) co
                        std::to_string(message.attempts).append(query.value_or("")));
 }
 
-std::unique_ptr<message_handler> make_durable_actor(node_context& node, queue_port& port,
-                                                    std::shared_ptr<const actor_kind> kind,
-                                                    kind_stats figures, std::string name, actor_state state,
-                                                    std::shared_ptr<activity_threads> threads,
-                                                    std::shared_ptr<const key_epochs> epochs) {
-  return std::make_unique<actor_handler>(node, port, std::move(kind), figures, std::move(name),
-                                         std::move(state), std::move(threads), std::move(epochs));
+std::unique_ptr<message_handler> make_durable_actor(actor_parts parts) {
+  return std::make_unique<actor_handler>(std::move(parts));
 }
 
 }  // namespace posthorn

@@ -11,12 +11,17 @@
 
 namespace posthorn {
 
-class activity_threads;
 struct key_epochs;
 
-[[nodiscard]] std::unique_ptr<message_handler> make_durable_actor(
-    node_context& node, queue_port& port, std::shared_ptr<const actor_kind> kind, kind_stats figures,
-    std::string name, actor_state state, std::shared_ptr<activity_threads> threads = nullptr,
-    std::shared_ptr<const key_epochs> epochs = nullptr);
+struct actor_parts {
+  node_context& node;
+  queue_port& port;
+  std::shared_ptr<const actor_kind> kind;
+  kind_stats figures;
+  actor_state state;
+  std::shared_ptr<const key_epochs> epochs;  // null for the node's own kinds
+};
+
+[[nodiscard]] std::unique_ptr<message_handler> make_durable_actor(actor_parts parts);
 
 }  // namespace posthorn

@@ -1,12 +1,11 @@
 // The part of a durable actor that forgets it, and follows the orders of its node.
 #include "broker/node_context.hpp"
 #include "broker/queues/vhost.hpp"
-#include "durable/activities/call_waits.hpp"
-#include "durable/activities/forgotten_calls.hpp"
 #include "durable/handler/actor_handler.hpp"
 #include "durable/state/history.hpp"
 #include "durable/turns/derived_data.hpp"
 #include "durable/turns/run_indexing.hpp"
+#include "durable/turns/wait_checks.hpp"
 
 #include <algorithm>
 #include <exception>
@@ -16,14 +15,11 @@ namespace posthorn {
 namespace {
 
 // Notifies everything that waits for the actor. Returns false if that takes another turn.
-bool release_before_forgetting(raw_turn& turn) {
+bool release_before_forgetting(raw_turn& turn, const wait_checker* waits) {
   const auto& in = turn.context();
   if (!in.exists || in.node.faults.in_workflows == "forget_silently") return true;
   bool has_more = false;
-  wait_checks::try_release(turn, [&] {
-    if (in.kind.is_activity()) has_more = release_stored_calls(turn);
-    if (in.kind.waits) in.kind.waits->on_forget(turn);
-  });
+  if (waits != nullptr) wait_checks::try_release(turn, [&] { has_more = waits->on_forget(turn); });
   if (has_more)
     in.sent.writes.timers.push_back({{in.path, "release calls", in.when.now, 0,
                                       order_text{order_text::verb::forget}.as_message(in.name)}});
@@ -127,7 +123,7 @@ message_handler::answer actor_handler::take_order(const order_text& order, const
 message_handler::answer actor_handler::check_waits(const order_text& order, const delivery& message,
                                                    outgoing& sent, const occasion& when) {
   using verb = order_text::verb;
-  const auto* const checker = calls_ ? &call_wait_checker() : kind_->waits.get();
+  const auto* const checker = checker_of_waits();
   request asked{message, sent, when};
   // The sweep's command bypasses the mailbox, so it must not change a state that a worker is using.
   if (order.what != verb::continue_check) {
@@ -157,7 +153,7 @@ message_handler::answer actor_handler::forget_by_order(const delivery& message, 
   }
   const auto where = vhost->snapshot();
   node_turn turn{parts_for(*where, message, sent, when)};
-  if (!release_before_forgetting(turn))
+  if (!release_before_forgetting(turn, checker_of_waits()))
     return commit({message, sent, when}, turn, /*has_changed_directly=*/false);
   try {
     turn.forget();

@@ -67,7 +67,7 @@ bool actor_handler::record_with_state(const request& asked, const recorded_reply
   const auto ttl = is_in_session ? std::min(given.key_ttl, reply_retention) : reply_retention;
   recent_replies::reply line{given.key, record.request, now + ttl, record.type, record.body};
   if (!is_in_session || record.type.empty()) {
-    if (calls_ || kind_->journal.on() || state_.state.size() > state_with_replies_max ||
+    if (prepares() || kind_->journal.on() || state_.state.size() > state_with_replies_max ||
         !supports_receipts(node_))
       return false;
     line.waits_until = is_in_session ? now + ttl : given.waits_until;

@@ -206,10 +206,10 @@ message_handler::answer actor_handler::take_new(request& asked) {
         std::ranges::find(state_.questions, asked.correlation) == state_.questions.end())
       return without_effect();
   }
-  if (calls_ && asked.type != requests::cancel_type && is_abandoned(asked)) return without_effect();
   if (remote_ && (handle != nullptr || is_answer(asked))) [[unlikely]]
     return run_remote(asked);
-  return handle == nullptr ? without_handler(asked) : run_turn(asked, *handle);
+  return handle == nullptr ? without_handler(asked)
+                           : run_turn(asked, *(asked.handle != nullptr ? asked.handle : handle));
 }
 
 message_handler::answer actor_handler::without_handler(request& asked) {
@@ -230,7 +230,6 @@ message_handler::answer actor_handler::without_handler(request& asked) {
 }
 
 message_handler::letter_fate actor_handler::mark_letter(dead_letter& dead) const {
-  if (calls_ && !find_dying_call(dead)) return letter_fate::dropped;
   const auto properties = dead.message->properties();
   const auto run = reply_to_of(properties).value_or("");
   // An actor that cannot start tells no run, and an older member would not list a failed compensation.
@@ -249,16 +248,13 @@ message_handler::answer actor_handler::take_death(const dead_letter& dead, outgo
   request asked{message, sent, when};
   if (!asked.options.replies_always && !kind_->activity.reports_failures) return without_effect();
   entries_.discard_turn();
-  if (calls_) erase_dead_call(sent);
   auto key = key_of_record(asked.options, replies_);
   if (key.size() > requests::key_size_max || !supports_orders(node_) || replies_.find(key)) key.clear();
   const auto why =
       dead.text.empty() ? "the message was dead-lettered: " + std::string{to_string(dead.why)} : dead.text;
   asked.options.key = key;
-  const bool is_refused =
-      dead.why == death_reason::rejected && !(calls_ && calls_->is_running(*dead.message));
   const auto out = only_send(asked, [&](raw_turn& turn) {
-    is_refused ? turn.reply_refusal(turn.caller(), why, raw_turn::reply_way::now) : turn.reply_error(why);
+    dead.why == death_reason::rejected ? reply_rejected(turn, why) : turn.reply_error(why);
   });
   if (out.what != verdict::done) {
     cancel_reservations(sent);
@@ -273,6 +269,10 @@ message_handler::answer actor_handler::take_death(const dead_letter& dead, outgo
     record_reply(asked, key, std::move(record));
   }
   return out;
+}
+
+void actor_handler::reply_rejected(raw_turn& turn, const std::string& why) {
+  turn.reply_refusal(turn.caller(), why, raw_turn::reply_way::now);
 }
 
 message_handler::answer actor_handler::only_send(request& asked, const std::function<void(raw_turn&)>& send) {

@@ -25,14 +25,6 @@ remote_context actor_handler::context_for_workers() {
           epochs_.get(), memory_, [this](const delivery& message) { return predict(message); }};
 }
 
-void actor_handler::open_remote() { remote_ = kind_->make_remote(context_for_workers()); }
-
-void actor_handler::open_calls(std::shared_ptr<activity_threads> threads) {
-  const auto make = kind_->activity.make_remote;
-  calls_ = std::make_unique<queue_calls>(std::move(threads),
-                                         make != nullptr ? make(context_for_workers()) : nullptr, entries_);
-}
-
 bool actor_handler::is_outdated() const {
   const auto next = kind_->served ? node_.actors->find_kind(kind_->name) : nullptr;
   // The handlers of an activity with a queue run in the node, and contain its options.
@@ -46,7 +38,6 @@ bool actor_handler::update_kind() {
   auto next = node_.actors->find_kind(kind_->name);
   is_kind_removed_ = !next || next->make_remote != kind_->make_remote ||
                      next->activity.make_remote != kind_->activity.make_remote;
-  if (calls_) calls_->withdraw_all();
   if (is_kind_removed_ && remote_) remote_->interrupt();
   if (is_kind_removed_ || next == kind_) return false;
   kind_ = std::move(next);

@@ -1,6 +1,5 @@
 #include "durable/kinds/call_options.hpp"
 
-#include "base/backoff.hpp"
 #include "base/time_span.hpp"
 #include "mailbox/message/field_table.hpp"
 #include "mailbox/message/properties.hpp"
@@ -68,12 +67,6 @@ std::string call_options::problem() const {
     return "the limit of a call and its key must be strings of at most " + std::to_string(text_size_max) +
            " bytes";
   return {};
-}
-
-std::int64_t call_options::retry_delay(std::uint32_t earlier, std::int64_t first,
-                                       std::int64_t longest) const {
-  return backoff_delay(retry_min != 0 ? retry_min : first, earlier,
-                       retry_max != 0 ? retry_max : std::max(longest, retry_min));
 }
 
 }  // namespace posthorn

@@ -29,9 +29,6 @@ struct call_options {
   void add_headers(field_table& to) const;
   // Returns why the options are invalid, or an empty text.
   [[nodiscard]] std::string problem() const;
-  // Returns the delay after a failure that follows `earlier` ones. The two times are those of the activity.
-  [[nodiscard]] std::int64_t retry_delay(std::uint32_t earlier, std::int64_t first,
-                                         std::int64_t longest) const;
   // Returns the name of the limit, given that of the activity or the step.
   [[nodiscard]] const std::string& limit_or(const std::string& name) const {
     return limit.empty() ? name : limit;

@@ -20,8 +20,11 @@ bool is_open_crash(const crash_record& record) { return record.state == crash_re
 std::string describe(const crash_record& crash) {
   const auto what =
       crash.signal == 0 ? "its worker" : "the node with " + std::string{fatal_signal_name(crash.signal)};
+  const auto type = crash.type.view();
   return one_line(std::string{crash.receiver.view()} + " crashed " + what +
-                  " while it handled a message of type " + in_quotes(crash.type.view()));
+                  (type.starts_with(crashed_step_prefix)
+                       ? " in " + std::string{type}
+                       : " while it handled a message of type " + in_quotes(type)));
 }
 
 crash_log::crash_log(const std::filesystem::path& data_directory, std::int64_t date, error_log log)
@@ -36,8 +39,9 @@ crash_log::crash_log(const std::filesystem::path& data_directory, std::int64_t d
     add(one);
   }
   trim(date);
+  const bool has_changed = !recent.empty() || resume({}) || records_.size() != stored_count;
   // If the records cannot be saved, the next start reads the recent ones again.
-  if ((!recent.empty() || records_.size() != stored_count) && !save()) return;
+  if (has_changed && !save()) return;
   std::error_code ignored;
   std::filesystem::remove(last_crash_, ignored);
 }
@@ -68,6 +72,35 @@ std::optional<std::string> crash_log::judge(const handling& what, std::uint32_t 
 
 void crash_log::note_dead_lettered(const handling& what, std::string_view path, std::string_view queue) {
   close(what, crash_record::outcome::dead_lettered, path, queue);
+}
+
+void crash_log::note_stopped(const handling& what) {
+  const auto fingerprint = fingerprint_of(what.receiver, what.message, what.key);
+  {
+    const std::lock_guard guard{mutex_};
+    for (auto& one : records_) {
+      if (one.fingerprint == fingerprint && is_open_crash(one)) one.is_decided_here = 1;
+    }
+  }
+  save();
+}
+
+void crash_log::note_resumed(std::string_view receiver) {
+  if (has_open_.load(std::memory_order_relaxed) && resume(receiver)) save();
+}
+
+bool crash_log::resume(std::string_view receiver) {
+  const std::lock_guard guard{mutex_};
+  bool has_changed = false;
+  for (auto& one : records_) {
+    if (!is_open_crash(one) || one.is_decided_here == 0 ||
+        !(receiver.empty() || receiver == one.receiver.view()))
+      continue;
+    one.state = crash_record::outcome::handled;
+    has_changed = true;
+  }
+  has_open_ = std::any_of(records_.begin(), records_.end(), is_open_crash);
+  return has_changed;
 }
 
 void crash_log::note_lost_workers(crash_record record) {

@@ -61,7 +61,11 @@ public:
   }
   // `path` names the receiver in the list of problems. `queue` is empty if its dead letters go to an exchange.
   void note_dead_lettered(const handling& what, std::string_view path, std::string_view queue);
-  // Records a message that is dead-lettered because it has ended workers. Its record has no signal.
+  // The message stays, and its run stops. Its crashes count until `note_resumed`, or until this node starts after an
+  // orderly end, which may bring fixed code.
+  void note_stopped(const handling& what);
+  void note_resumed(std::string_view receiver);
+  // Records a message or a step that has failed because it has ended workers. Its record has no signal.
   void note_lost_workers(crash_record record);
 
   [[nodiscard]] std::vector<crash_record> records() const;
@@ -73,6 +77,8 @@ public:
 private:
   [[nodiscard]] std::optional<std::string> judge(const handling& what, std::uint32_t attempts) const;
   void close(const handling& what, crash_record::outcome how, std::string_view path, std::string_view queue);
+  // Returns false if no open record of a stopped run matches. An empty receiver matches all.
+  bool resume(std::string_view receiver);
   // These two are called with the mutex held.
   void add(const crash_record& record);
   void trim(std::int64_t date);
@@ -88,6 +94,9 @@ private:
   std::shared_ptr<const data_key> owned_key_;
   std::function<void()> listener_;
 };
+
+// The `type` of a step's record starts with this, and continues with the step's name.
+inline constexpr std::string_view crashed_step_prefix = "the step ";
 
 // "actor 'order/7' crashed the node with SIGSEGV while it handled a message of type 'Place'"
 [[nodiscard]] std::string describe(const crash_record& crash);

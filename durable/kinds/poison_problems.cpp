@@ -36,11 +36,11 @@ std::vector<problem> find_poison_problems(const node_context& node, const crash_
     if (crash.state != crash_record::outcome::dead_lettered || node.clock.date() - since > day) continue;
     if (!is_poison_listed_here(node, crash) || !listed.insert(crash.fingerprint).second) continue;
     const auto queue = crash.dead_letter_queue.view();
+    const auto fate = crash.type.view().starts_with(crashed_step_prefix) ? "; the step has failed"
+                      : queue.empty() ? "; the message went to its dead-letter exchange"
+                                      : "; the message is in queue '" + std::string{queue} + "'";
     out.push_back(
-        {problem_kind::poison_message, std::string{crash.path.view()},
-         describe(crash) + (queue.empty() ? "; the message went to its dead-letter exchange"
-                                          : "; the message is in queue '" + std::string{queue} + "'"),
-         since});
+        {problem_kind::poison_message, std::string{crash.path.view()}, describe(crash) + fate, since});
   }
   return out;
 }

@@ -7,7 +7,6 @@
 #include "durable/timers/reminders.hpp"
 #include "durable/turns/message_handler.hpp"
 #include "durable/turns/pending_replies.hpp"
-#include "durable/turns/remote_calls.hpp"
 #include "durable/turns/remote_turns.hpp"
 #include "durable/turns/turn_runner.hpp"
 
@@ -93,7 +92,7 @@ private:
     const auto before = turns_.count();
     if (is_outdated_) [[unlikely]]
       replace_handler(now);
-    if (turns_.remote() != nullptr || turns_.calls_in_workers() != nullptr) [[unlikely]]
+    if (turns_.remote() != nullptr || turns_.has_calls_in_workers()) [[unlikely]]
       poll_workers(now);
     turns_.settle_offers(fx(), next_, now);
     share_.watch(fx().deliveries, arrivals_, now);
@@ -162,7 +161,7 @@ private:
   void close_remote() {
     pending_orders_.clear();
     if (turns_.remote() != nullptr) turns_.remote()->close();
-    if (turns_.calls_in_workers() != nullptr) turns_.calls_in_workers()->close();
+    turns_.close_calls();
   }
 
   // --- turns ---

@@ -4,6 +4,7 @@
 #include "broker/interfaces/requests.hpp"
 #include "broker/node_context.hpp"
 #include "broker/queues/writing/outgoing.hpp"
+#include "durable/turns/stop_times.hpp"
 #include "durable/turns/turn.hpp"
 #include "mailbox/message/outbox_ids.hpp"
 #include "persist/replicas/replicas.hpp"
@@ -53,6 +54,7 @@ void add_epoch(node_context& node, journal& writes, key_epochs& epochs, sequence
   for (const auto& one : all) lines += std::to_string(one.after.value) + ' ' + one.salt + '\n';
   auto with = std::make_shared<outgoing>();
   with->writes.records.push_back({receipts_of(writes.group()), epochs_key, std::move(lines)});
+  epochs.stop_by = store_stop_time(node, writes.group(), *with);
   writes.write({nullptr, receipts_of(writes.group()), {}, std::move(with)});
 }
 

@@ -34,6 +34,7 @@ struct key_epochs {
   std::int64_t taken_over_at = 0;
   // When this standalone node started with waiting messages, by the wall clock; 0 if it did not.
   std::int64_t restarted_at = 0;
+  std::int64_t stop_by = 0;  // for the attempts of earlier epochs: see stop_times.hpp
 
   // New messages must get higher sequences than this.
   [[nodiscard]] sequence used() const noexcept { return all.empty() ? sequence{} : all.back().after; }

@@ -23,7 +23,6 @@
 
 namespace posthorn {
 
-class remote_calls;
 class remote_turns;
 
 // A turn may ask about this beside its message.
@@ -39,6 +38,7 @@ struct occasion {
   std::shared_ptr<const topology>* where = nullptr;
   const mailbox* box = nullptr;            // null unless the message is in it
   const ring<delivery>* behind = nullptr;  // the messages whose turns follow; may be null
+  std::string_view crash{};  // says how a run's code has crashed the node on this message, if it has
 };
 
 class message_handler {
@@ -88,9 +88,15 @@ public:
   [[nodiscard]] virtual std::size_t long_call_count() const { return 0; }
   // Returns null unless workers run the code.
   [[nodiscard]] virtual remote_turns* remote() const { return nullptr; }
-  // Returns null unless workers run the calls of an activity.
-  [[nodiscard]] virtual remote_calls* calls_in_workers() const { return nullptr; }
-  [[nodiscard]] bool uses_workers() const { return remote() != nullptr || calls_in_workers() != nullptr; }
+  // Returns true if workers run the calls of an activity. `poll_calls` then takes what they have sent, and returns true if
+  // there is a new release.
+  [[nodiscard]] virtual bool has_calls_in_workers() const { return false; }
+  virtual bool poll_calls() { return false; }
+  // Ends the attempts of all calls for good.
+  virtual void close_calls() {}
+  // Returns false if the actor must stay in memory for its calls.
+  [[nodiscard]] virtual bool at_rest() const { return true; }
+  [[nodiscard]] bool uses_workers() const { return remote() != nullptr || has_calls_in_workers(); }
   // Undoes `prepare` for a call that waits for a worker. Returns false for any other message.
   virtual bool withdraw(const delivery&) { return false; }
   // Takes over a new release of the kind. Returns false if there is none.

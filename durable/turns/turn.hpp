@@ -118,7 +118,6 @@ public:
     std::shared_ptr<void>* memory = nullptr;  // see `raw_turn::memory`
     const key_epochs* epochs = nullptr;
     std::span<const std::string> open_questions{};  // their correlation ids
-    running_call* call = nullptr;
   };
   struct event {
     std::string type;
@@ -172,8 +171,6 @@ public:
   // Starts a call of an activity.
   virtual void start_raw(std::string_view activity, const typed_message& m, std::string_view correlation,
                          const call_options& options = {}) = 0;
-  // Returns null unless this is the turn of an activity's call.
-  [[nodiscard]] running_call* call() const noexcept { return context_ != nullptr ? context_->call : nullptr; }
   // Returns the address to which this actor sends the calls of an activity.
   [[nodiscard]] std::string address_of_activity(std::string_view activity) const;
   // Returns true if a message to this name reaches a durable actor, and not a queue or a router.

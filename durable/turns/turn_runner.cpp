@@ -7,7 +7,6 @@
 #include "base/stack_trace.hpp"
 #include "broker/interfaces/requests.hpp"
 #include "broker/queues/salvaged_state.hpp"
-#include "durable/turns/remote_calls.hpp"
 #include "durable/turns/remote_turns.hpp"
 #include "mailbox/message/properties.hpp"
 
@@ -109,7 +108,7 @@ void turn_runner::replace_handler(std::unique_ptr<message_handler> next, effects
   is_pending_ = false;
   if (std::exchange(unable_, false)) node_.problems.end(problem_kind::unable, port_.path);
   remote_ = nullptr;
-  calls_ = nullptr;
+  has_calls_in_workers_ = false;
   handler_ = std::move(next);
   consume();
   begin_handler();
@@ -143,7 +142,7 @@ bool turn_runner::fetch_urgent(effects& fx, std::int64_t now) {
       box_.held_count() != 0 && box_.held_count() == handler_->long_call_count();
   const auto taken = fx.deliveries.size() + to_take_.size() + preparing_.size();
   // A new release may run more calls at once than the prefetch allows.
-  const bool has_grown = calls_ != nullptr && box_.held_count() < handler_->turns_at_once();
+  const bool has_grown = has_calls_in_workers_ && box_.held_count() < handler_->turns_at_once();
   return (box_.has_urgent() || holds_only_long_calls || has_grown) &&
          taken < handler_->turns_at_once() + urgent_max && box_.fetch(own_, /*acknowledges=*/true, fx, now);
 }
@@ -156,12 +155,11 @@ void turn_runner::keep_prepared(effects& from) {
     if (is_prepared) to_take_.push_back(delivery{message});
     return is_prepared;
   });
-  if (calls_ != nullptr && may_take(node_.now())) arm_timers(node_.now());
+  if (has_calls_in_workers_ && may_take(node_.now())) arm_timers(node_.now());
 }
 
 bool turn_runner::poll_calls(effects& fx) {
-  calls_->poll();
-  if (!handler_->update_kind()) return false;
+  if (!handler_->poll_calls()) return false;
   // The release may fix what these messages have failed on.
   give_back_unknown(fx);
   box_.end_delays();
@@ -189,7 +187,7 @@ bool turn_runner::poll_workers(effects& fx) {
 
 bool turn_runner::at_rest() const {
   return to_take_.empty() && timers_.empty() && (remote_ == nullptr || remote_->at_rest()) &&
-         (calls_ == nullptr || calls_->at_rest()) && (!offers_ || !offers_->next_due());
+         handler_->at_rest() && (!offers_ || !offers_->next_due());
 }
 
 bool turn_runner::take(effects& fx, outgoing& to, std::int64_t now) {

@@ -81,7 +81,8 @@ public:
     return to_take_.empty() ? sequence_end : to_take_.front().at;
   }
   [[nodiscard]] remote_turns* remote() const noexcept { return remote_; }
-  [[nodiscard]] remote_calls* calls_in_workers() const noexcept { return calls_; }
+  [[nodiscard]] bool has_calls_in_workers() const noexcept { return has_calls_in_workers_; }
+  void close_calls() { handler_->close_calls(); }
   void on_timer_tick() noexcept { armed_ = 0; }
   // Gives all messages back to the mailbox, those included that were set aside, so that they are ready there.
   void give_back_all(effects& fx);
@@ -157,7 +158,7 @@ private:
   const consumer_id aside_;    // holds those that are set aside
   const consumer_id unknown_;  // holds those of unknown types
   remote_turns* remote_ = handler_->remote();
-  remote_calls* calls_ = handler_->calls_in_workers();
+  bool has_calls_in_workers_ = handler_->has_calls_in_workers();
   const consumer_id parked_;  // holds those that are parked
 
   worker_actor::pointer self_ = nullptr;      // the actor of now

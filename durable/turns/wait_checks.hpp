@@ -53,8 +53,8 @@ public:
   }
   // The wait may have ended since its probe.
   virtual void on_answer(raw_turn& turn, const open_wait& wait, request_state state) const = 0;
-  // An operator forgets the actor with this turn. Only the turn's messages take effect.
-  virtual void on_forget(raw_turn& /*turn*/) const {}
+  // An operator forgets the actor with this turn. Only the turn's messages take effect. Returns true if it needs another turn.
+  virtual bool on_forget(raw_turn& /*turn*/) const { return false; }
 };
 
 namespace wait_checks {

@@ -94,7 +94,7 @@ std::vector<history_entry> with_late_entries(std::vector<history_entry> kept,
     const auto& step = before.at(entry.step - 1);
     if (!after.at(entry.step - 1).is_open()) {
       if (step.late != nullptr) late.push_back(*step.late);
-    } else if (step.end != nullptr && step.end->outcome.is_refusal) {
+    } else if (step.is_refused_by(step.end)) {
       entry.spec.call_id = 0;
     }
   }

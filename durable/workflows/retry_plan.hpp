@@ -14,7 +14,7 @@
 
 namespace posthorn::workflows {
 
-// A repeated call keeps its id, and so its idempotency key, unless it was refused. A cancelled run repeats only what
+// A repeated call keeps its id, and so its idempotency key, unless a refusal proves that it had no effect. A cancelled run repeats only what
 // was withdrawn. Throws `run_stopped` if the code does not match the history.
 [[nodiscard]] std::vector<history_entry> plan_retry(const code_maker& code,
                                                     const std::vector<history_entry>& history,

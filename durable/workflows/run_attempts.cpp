@@ -1,10 +1,10 @@
-// The part of a run's turn that drives the attempts of a function: a step or a compensation that a worker runs.
+// The part of a run's turn that applies the decisions about the attempts of a function: a step or a compensation that a worker runs.
 //
 // The run sends itself a message for each attempt, which arrives when the step is durable. That message is parked while
 // the attempt runs, and its turn then takes the result. After a crash it is still there, and starts the next attempt.
 // Under a limit, its turn only asks for a permit, and the offer takes its place.
-#include "base/backoff.hpp"
 #include "broker/node_context.hpp"
+#include "durable/calls/call_replies.hpp"
 #include "durable/encoding/flat_records.hpp"
 #include "durable/encoding/known_types.hpp"
 #include "durable/workflow.capnp.h"
@@ -19,26 +19,13 @@ namespace posthorn::workflows {
 
 namespace {
 
-// This many lost attempts count as one that has failed.
-constexpr std::uint32_t losses_per_failure = 20;
+using calls::decision;
 
-step_outcome outcome_of_attempt(const attempt_result& last) {
-  if (last.what == attempt_result::type::done) return {step_end::done, last.result};
-  return {step_end::failed, nullptr, last.reason, last.what == attempt_result::type::rejected};
-}
-
-std::chrono::milliseconds delay_after(const attempt_result& last, const attempt_record& so_far,
-                                      const function_policy& policy) {
-  using std::chrono::milliseconds;
-  if (last.what == attempt_result::type::lost)
-    return backoff_delay(milliseconds{50}, std::min(so_far.lost - 1, 20U), milliseconds{30'000});
-  return backoff_delay(milliseconds{policy.retry_min}, std::min(so_far.failed - 1, 20U),
-                       milliseconds{policy.retry_max});
-}
-
-void add_status(attempt_record& to, const attempt_status& status) {
-  to.unsure_until = std::max(to.unsure_until, status.unsure_until);
-  to.has_overdue = status.has_overdue;
+step_outcome outcome_of_call(const function_call& call, const decision& last) {
+  if (last.what == decision::type::succeed) return {step_end::done, call.result};
+  const bool is_refusal = last.what == decision::type::reject;
+  return {step_end::failed, nullptr, last.reason, is_refusal,
+          is_refusal && call.attempts.state.so_far().may_have_effect};
 }
 
 constexpr auto awaited_limits = run_steps::awaited_limits;
@@ -74,11 +61,11 @@ void run_turn::on_attempt(std::uint32_t step, const std::string& id) {
     return was_current && run_.nonce == nonce;
   };
   // The host has to learn of a message from before a restart, even if this turn waits for the code.
-  const auto status = host_->attempts_of(id, /*had_overdue=*/false);
-  if (status.heartbeat && is_current() && status.heartbeat != heartbeat_of(turn_, id)) {
-    store_heartbeat(turn_, id, *status.heartbeat);
+  const auto& call = host_->call_of(id, step);
+  if (call.heartbeat && is_current() && call.heartbeat != heartbeat_of(turn_, id)) {
+    store_heartbeat(turn_, id, *call.heartbeat);
     // A turn that is parked stores nothing, so another message waits for the attempt.
-    if (status.is_running) return steps_.ask_for_attempt(step);
+    if (call.attempts.state.is_running() || call.attempts.is_due()) return steps_.ask_for_attempt(step);
   }
   if (is_current() && run_.state == run_state::running && !history_.closing.find(step)) {
     bool was_open = false;
@@ -110,75 +97,73 @@ void run_turn::on_attempt(std::uint32_t step, const std::string& id) {
 
 std::optional<step_outcome> run_turn::next_attempt(std::uint32_t step, const step_spec& spec,
                                                    const run_code* code) {
-  using type = attempt_result::type;
+  using type = decision::type;
   const auto id = steps_.correlation_of(step);
-  auto status = host_->attempts_of(id, /*had_overdue=*/false);
-  // Earlier attempts do not matter after a success.
-  const bool is_done = status.result && status.result->what == type::done;
-  auto so_far = is_done ? attempt_record{} : history_.attempts_of(step).value_or(attempt_record{});
-  if (so_far.has_overdue) status = host_->attempts_of(id, /*had_overdue=*/true);
-  const auto wait = [&] {
+  auto& call = host_->call_of(id, step);
+  if (!call.stop_reason.empty()) stop_without_code(call.stop_reason);
+  auto& attempts = call.attempts;
+  if (attempts.is_due()) {
+    const auto& own = spec.policy;
+    attempts.state.rules = {own.attempts,
+                            own.retry_min,
+                            own.retry_max,
+                            own.timeout,
+                            spec.options.heartbeat_timeout,
+                            0,
+                            0,
+                            attempts.state.rules.stop_time};
+    if (const auto offer = permits::offer_in(turn_.message())) attempts.claim(*offer, host_->waker());
+  }
+  calls::limit_use limit{spec.options, spec.name, turn_.context().kind.name};
+  const auto& next = attempts.decide(limit);
+  const auto& so_far = attempts.state.so_far();
+  if (!next.reason.empty())
+    turn_.note_failed_attempt(id, so_far.failed + so_far.lost + (next.what == type::reject ? 1 : 0),
+                              next.reason);
+  if (next.what == type::start) host_->start_attempt(id, spec, std::move(limit), code);
+  if (next.what == type::wait || next.what == type::start) {
     host_->await_attempts(id);
     return std::nullopt;
-  };
-  if (!status.result && !status.is_running) {
-    using permit_state = permits::permit::state;
-    const auto permit = host_->claim_permit(id);
-    if (permit == permit_state::claiming) return wait();
-    if (permit != permit_state::held &&
-        permits::is_limited(turn_.context().node, spec.options.limit_or(spec.name))) {
-      // The run may sleep now, and must not forget an attempt from before a restart.
-      add_status(so_far, status);
-      if (status.may_have_started) history_.set_attempts(step, so_far);
-      wait_at_limit(turn_, id, spec);
-      return std::nullopt;
-    }
-    host_->start_attempt(id, spec, so_far.failed + so_far.lost, code);
   }
-  if (!status.result) return wait();
-  const auto& last = status.result.value();
-  if (last.what == type::stopped) stop_without_code(last.reason);
-  add_status(so_far, status);
-  if (last.what == type::failed || (last.what == type::lost && ++so_far.lost % losses_per_failure == 0))
-    ++so_far.failed;
-  if (!is_done)
-    turn_.note_failed_attempt(id, so_far.failed + so_far.lost + (last.what == type::rejected ? 1 : 0),
-                              last.reason);
-
-  const bool is_last = last.what <= type::rejected || so_far.failed >= spec.policy.attempts;
-  const bool may_be_running = so_far.has_overdue || so_far.unsure_until > turn_.context().node.now();
-  if (is_last && (is_done || !may_be_running || spec.kind == step_kind::compensate)) {
+  const bool is_last = next.what >= type::succeed;
+  if (next.what == type::succeed ||
+      (is_last && (!attempts.state.has_open_ends() || spec.kind == step_kind::compensate))) {
     steps_.mark_settled(step);
     host_->forget_attempts(id);
   } else {
-    history_.set_attempts(step, so_far);
-    host_->drop_result(id);
+    // The run may sleep now, and must not forget its attempts.
+    if (so_far.may_have_effect) history_.set_attempts(step, so_far);
+    host_->mark_applied(call);
   }
-  if (is_last) return outcome_of_attempt(last);
-  steps_.ask_for_attempt(step, delay_after(last, so_far, spec.policy));
+  if (is_last) return outcome_of_call(call, next);
+  if (next.what == type::ask_for_permit) {
+    wait_at_limit(turn_, id, spec);
+  } else {
+    steps_.ask_for_attempt(step, std::chrono::milliseconds{next.until - turn_.context().when.now});
+  }
   return std::nullopt;
 }
 
 void run_turn::close_function(const history_entry& closing) {
-  using type = attempt_result::type;
+  using type = decision::type;
   const auto id = steps_.correlation_of(closing.step);
-  const auto stored = history_.attempts_of(closing.step);
-  auto so_far = stored.value_or(attempt_record{});
-  const auto status = host_->attempts_of(id, so_far.has_overdue);
-  add_status(so_far, status);
-  const auto last = status.result ? status.result->what : type::lost;
-  if (last != type::done && !has_defect("cancel_forgotten")) {
-    if (status.is_running) host_->abort_attempt(id);
-    if (status.is_running || status.has_overdue) return host_->await_attempts(id);
-    leave_awaited_limit(turn_, id);
-    if (const auto left = so_far.unsure_until - turn_.context().node.now(); left > 0) {
-      history_.set_attempts(closing.step, so_far);
-      return steps_.ask_for_attempt(closing.step, std::chrono::milliseconds{left});
-    }
+  auto& call = host_->call_of(id, closing.step);
+  const auto& so_far = call.attempts.state.so_far();
+  const auto next = has_defect("cancel_forgotten") ? decision{type::close} : call.attempts.cancel();
+  if (next.what == type::wait && next.until == 0) return host_->await_attempts(id);
+  leave_awaited_limit(turn_, id);
+  if (next.what == type::wait) {
+    const std::chrono::milliseconds left{next.until - turn_.context().when.now};
+    history_.set_attempts(closing.step, so_far);
+    steps_.wait_for_closing(closing.step, turn_.now() + (left + calls::closing_time_limit).count());
+    return steps_.ask_for_attempt(closing.step, left);
   }
   host_->forget_attempts(id);
-  if (last <= type::failed) return close_step(closing, outcome_of_attempt(*status.result));
-  const bool never_started = !stored && !status.may_have_started;
+  if (next.what == type::close_unknown)
+    return close_step(closing, {step_end::unknown, nullptr, std::string{unconfirmed_reason}});
+  if (const auto& last = call.attempts.pending(); last.what >= type::retry)
+    return close_step(closing, outcome_of_call(call, last));
+  const bool never_started = !so_far.may_have_effect;
   close_step(closing,
              {step_end::withdrawn, nullptr, never_started ? "it had not started" : "", never_started});
 }

@@ -288,7 +288,8 @@ void run_turn::retry(run_restart how) {
   for (auto step = steps.rbegin(); step != steps.rend(); ++step) {
     if (!step->is_failed_compensation()) continue;
     auto spec = step->start->spec;
-    if (step->end->outcome.is_refusal) spec.call_id = 0;
+    if (step->is_refused_by(step->end)) spec.call_id = 0;
+    spec.is_repeat = spec.call_id != 0;
     history_.push_undo(spec);
     history_.append({history_entry::event::late, step->start->step, turn_.now(), {}, {step_end::retried}});
   }
@@ -331,7 +332,8 @@ void run_turn::rewrite_history(std::vector<history_entry> entries) {
         step != nullptr && step->end == nullptr && (step->is_open() || step->late != nullptr);
     if (is_repeated && entry.what == history_entry::event::late) continue;
     // An earlier attempt with this key may have had its effect, so the step must never count as not started.
-    if (is_repeated && entry.spec.is_function() && entry.spec.call_id != 0)
+    if (is_repeated) entry.spec.is_repeat = entry.spec.call_id != 0;
+    if (is_repeated && entry.spec.is_repeat && entry.spec.is_function())
       history_.set_attempts(entry.step, {});
     if (is_repeated) steps_.address(entry);
     history_.append(entry);

@@ -5,6 +5,8 @@
 #include "durable/encoding/flat_records.hpp"
 #include "durable/encoding/known_types.hpp"
 #include "durable/workflow.capnp.h"
+#include "durable/workflows/execution.hpp"
+#include "durable/workflows/step_states.hpp"
 
 #include <capnp/serialize-packed.h>
 
@@ -158,6 +160,7 @@ std::vector<std::byte> encode_entry(const history_entry& entry) {
     if (carried ? !carried->json_type.empty() : !is_end && entry.spec.is_function())
       encode_served(out.initServed(), entry.spec, carried);
     out.setIsRefusal(entry.outcome.is_refusal);
+    out.setIsRepeat(is_end ? entry.outcome.is_repeat : entry.spec.is_repeat);
     out.setIsClosing(entry.is_closing);
     out.setResumesLosers(entry.resumes_losers);
     if (is_end) return out.setEnd(static_cast<std::uint8_t>(entry.outcome.end));
@@ -188,7 +191,7 @@ void decode_entries(const std::vector<std::byte>& bytes, std::vector<history_ent
     entry.resumes_losers = in.getResumesLosers();
     if (is_end) {
       entry.outcome = {static_cast<step_end>(in.getEnd()), std::move(carried), text_string(in.getText()),
-                       in.getIsRefusal()};
+                       in.getIsRefusal(), in.getIsRepeat()};
     } else {
       entry.spec = {static_cast<step_kind>(in.getKind()),
                     text_string(in.getName()),
@@ -199,6 +202,7 @@ void decode_entries(const std::vector<std::byte>& bytes, std::vector<history_ent
                     in.getCallId(),
                     entry.at,
                     text_string(in.getReceiver())};
+      entry.spec.is_repeat = in.getIsRepeat();
       if (in.hasServed()) decode_served(in.getServed(), entry.spec);
       if (in.hasOptions()) decode_options(in.getOptions(), entry.spec);
     }
@@ -520,20 +524,32 @@ bool run_history::has_undo_of(std::uint32_t step) const {
                              [step](const auto& one) { return entry_in(one.value).spec.undoes == step; });
 }
 
-std::optional<attempt_record> run_history::attempts_of(std::uint32_t step) const {
+calls::record run_history::attempts_of(std::uint32_t step) const {
   const auto found = turn_.map_get(attempt_map, numbered_key(step));
-  if (!found) return std::nullopt;
+  if (!found) return {};
   auto reader = record_reader(*found);
   const auto in = reader.getRoot<stored::Attempts>();
-  return attempt_record{in.getFailed(), in.getLost(), in.getUnsureUntil(), in.getHasOverdue()};
+  return {.failed = in.getFailed(),
+          .lost = in.getLost(),
+          .overdue = in.getHasOverdue() ? 1U : 0U,
+          .stop_by = in.getStopBy(),
+          .may_have_effect = true,
+          .crashes = in.getCrashes(),
+          .suspicion = in.getSuspicion(),
+          .failed_trials = in.getFailedTrials(),
+          .trial = in.getTrial()};
 }
 
-void run_history::set_attempts(std::uint32_t step, const attempt_record& attempts) {
+void run_history::set_attempts(std::uint32_t step, const calls::record& attempts) {
   const auto flat = flat_record<stored::Attempts>(0, [&](stored::Attempts::Builder out) {
     out.setFailed(attempts.failed);
     out.setLost(attempts.lost);
-    out.setUnsureUntil(attempts.unsure_until);
-    out.setHasOverdue(attempts.has_overdue);
+    out.setStopBy(attempts.stop_by);
+    out.setHasOverdue(attempts.overdue != 0);
+    out.setCrashes(attempts.crashes);
+    out.setSuspicion(attempts.suspicion);
+    out.setFailedTrials(attempts.failed_trials);
+    out.setTrial(attempts.trial);
   });
   turn_.map_put(attempt_map, numbered_key(step), {type_text(capnp::typeId<stored::Attempts>()), flat});
 }
@@ -550,6 +566,13 @@ std::optional<step_spec> run_history::pop_undo() {
   if (!found) throw turn_error{"a compensation of '" + turn_.self() + "' is missing"};
   turn_.map_erase(undo_map, key);
   return entry_in(*found).spec;
+}
+
+std::string last_step_in_words(const run_history& history) {
+  if (history.record.step_count == 0) return ", before its first step";
+  const auto entries = history.read();
+  const auto& last = *states_of(entries).back().start;
+  return ", after step " + std::to_string(last.step) + " (" + step_in_words(last.spec) + ")";
 }
 
 }  // namespace posthorn::workflows

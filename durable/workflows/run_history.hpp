@@ -6,6 +6,7 @@
 // Errors      `turn_error`; `run_stopped` if the history is too large.
 #pragma once
 
+#include "durable/calls/call.hpp"
 #include "durable/turns/turn.hpp"
 #include "durable/workflows/attributes.hpp"
 #include "durable/workflows/step.hpp"
@@ -70,13 +71,6 @@ struct run_record {
   [[nodiscard]] bool has_live_code() const noexcept {
     return state == run_state::running || restart == run_restart::reset || cleanup == run_cleanup::waiting;
   }
-};
-
-// The fields of `Attempts` in the same file.
-struct attempt_record {
-  std::uint32_t failed = 0, lost = 0;
-  std::int64_t unsure_until = 0;
-  bool has_overdue = false;
 };
 
 // Returns an empty record if there are no bytes.
@@ -164,9 +158,9 @@ public:
   void clear_undo();
   [[nodiscard]] bool has_undo_of(std::uint32_t step) const;
 
-  // A function has a record once one of its attempts has failed or was lost.
-  [[nodiscard]] std::optional<attempt_record> attempts_of(std::uint32_t step) const;
-  void set_attempts(std::uint32_t step, const attempt_record& attempts);
+  // A function has a stored record once one of its attempts may have had an effect.
+  [[nodiscard]] calls::record attempts_of(std::uint32_t step) const;
+  void set_attempts(std::uint32_t step, const calls::record& attempts);
 
   run_record record;
   step_set unsent;   // The receiver of the first is missing or full, and the others wait behind it.
@@ -176,5 +170,8 @@ public:
 private:
   raw_turn& turn_;
 };
+
+// Returns ", after step 3 (call 'card')" or ", before its first step".
+[[nodiscard]] std::string last_step_in_words(const run_history& history);
 
 }  // namespace posthorn::workflows

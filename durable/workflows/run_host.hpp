@@ -3,28 +3,22 @@
 // Threads   the handler's. Times are in milliseconds.
 #pragma once
 
-#include "durable/activities/call_heartbeat.hpp"
-#include "durable/controls/limits/permits.hpp"
+#include "durable/calls/call_heartbeat.hpp"
+#include "durable/calls/open_call.hpp"
 #include "durable/workflows/run_code.hpp"
 
 namespace posthorn::workflows {
 
 class run_history;
 
-struct attempt_result {
-  enum class type : std::uint8_t { done, rejected, failed, lost, stopped };
-  type what = type::done;
-  value_ptr result{};
-  std::string reason{};
-};
+// The actor keeps the call of a function in memory while a message of the run waits for it.
+struct function_call {
+  function_call(node_context& node, calls::carrier& by, const calls::record& earlier)
+      : attempts{node, by, earlier} {}
 
-// The actor keeps this status of a function's attempts in memory.
-struct attempt_status {
-  bool is_running = false;   // an attempt waits for a worker, or runs
-  bool has_overdue = false;  // an attempt has timed out, and has not ended
-  bool may_have_started = false;
-  std::int64_t unsure_until = 0;  // a lost attempt may be running until then, by the clock for durations
-  std::optional<attempt_result> result{};
+  calls::open_call attempts;
+  value_ptr result{};
+  std::string stop_reason{};                  // is set if a replay has not reached the function
   std::optional<call_heartbeat> heartbeat{};  // the last one
 };
 
@@ -47,18 +41,17 @@ public:
   // The run needs no answer from its code any more.
   virtual void leave_code() = 0;
 
-  // In the rest, `id` is the correlation id of the step. `had_overdue` is what the store knows.
-  [[nodiscard]] virtual attempt_status attempts_of(const std::string& id, bool had_overdue) = 0;
-  // Returns the state of the permit for the next attempt. Without one, it claims the offer that this turn has got, if any.
-  [[nodiscard]] virtual permits::permit::state claim_permit(const std::string& id) = 0;
+  // In the rest, `id` is the correlation id of the step.
+  [[nodiscard]] virtual function_call& call_of(const std::string& id, std::uint32_t step) = 0;
+  // Returns a function by which any thread makes the actor check its calls.
+  [[nodiscard]] virtual std::function<void()> waker() = 0;
   // Without `code`, the worker gets the history.
-  virtual void start_attempt(const std::string& id, const step_spec& spec, std::uint32_t earlier,
+  virtual void start_attempt(const std::string& id, const step_spec& spec, calls::limit_use limit,
                              const run_code* code) = 0;
-  virtual void abort_attempt(const std::string& id) = 0;
-  // Sets `is_waiting`. The turn's message comes again when the status has changed.
+  // Sets `is_waiting`. The turn's message comes again when the call has news.
   virtual void await_attempts(const std::string& id) = 0;
   // These two take effect if the turn succeeds.
-  virtual void drop_result(const std::string& id) = 0;
+  virtual void mark_applied(function_call& call) = 0;
   virtual void forget_attempts(const std::string& id) = 0;
 };
 

@@ -25,7 +25,7 @@ boost::json::object planned_step(const step_state& step, std::uint32_t cut) {
   out["state"] = step.is_open()                                  ? "waiting"
                  : step.end == nullptr || step.is_late_success() ? "done"
                                                                  : to_string(step.end->outcome.end);
-  const bool keeps_key = spec.call_id != 0 && (step.end == nullptr || !step.end->outcome.is_refusal);
+  const bool keeps_key = spec.call_id != 0 && !step.is_refused_by(step.end);
   out["same_key"] =
       step.start->step < cut && (spec.kind == step_kind::child ? out["state"] == "done" : keeps_key);
   return out;

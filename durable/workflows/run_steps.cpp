@@ -4,10 +4,11 @@
 #include "broker/interfaces/requests.hpp"
 #include "broker/node_context.hpp"
 #include "broker/queues/writing/outgoing.hpp"
-#include "durable/activities/activity_calls.hpp"
 #include "durable/actor_registry.hpp"
+#include "durable/calls/call_replies.hpp"
 #include "durable/encoding/known_types.hpp"
 #include "durable/turns/key_epochs.hpp"
+#include "durable/turns/stop_times.hpp"
 #include "durable/turns/translation.hpp"
 #include "durable/workflows/execution.hpp"
 #include "durable/workflows/step_states.hpp"
@@ -21,16 +22,13 @@ std::string reminder_of(std::uint32_t step) { return "step " + std::to_string(st
 
 std::string attempt_reminder_of(std::uint32_t step) { return "attempt " + std::to_string(step); }
 
-// A run waits this long for a closing step, unless its activity has another limit.
-constexpr std::chrono::milliseconds closing_time_limit = std::chrono::minutes{1};
-
 bool has_reminder(const step_spec& spec) { return spec.kind == step_kind::sleep || spec.limit.count() > 0; }
 
 bool may_be_running(const history_entry& ended) {
   const auto how = ended.outcome.end;
   if (how == step_end::done) return false;
   // An activity may give a call up while an attempt that has timed out goes on.
-  if (ended.spec.kind == step_kind::call) return !ended.outcome.is_refusal;
+  if (ended.spec.kind == step_kind::call) return !ended.outcome.is_refusal || ended.outcome.is_repeat;
   if (ended.spec.kind == step_kind::function) return true;
   return (ended.spec.kind == step_kind::child || ended.spec.has_undo) && how != step_end::failed;
 }
@@ -228,7 +226,10 @@ void run_steps::cancel(const history_entry& ended) {
         /*must_exist=*/false);
   }
   if (spec.is_function() || spec.kind == step_kind::ask) {
-    if (ended.is_closing) wait_for_closing(ended.step, turn_.now() + closing_time_limit.count());
+    const auto& in = turn_.context();
+    const auto stop_time = spec.is_function() ? latest_stop(in.node, in.epochs) - in.when.now : 0;
+    if (ended.is_closing)
+      wait_for_closing(ended.step, turn_.now() + std::max(calls::closing_time_limit.count(), stop_time));
     if (!spec.is_function()) return;
     // The abort must not come before this turn is durable.
     turn_.cancel_reminder(attempt_reminder_of(ended.step));
@@ -236,10 +237,8 @@ void run_steps::cancel(const history_entry& ended) {
   }
   field_table headers;
   if (ended.is_closing) {
-    const auto activity = turn_.context().node.actors->find_kind(spec.name);
-    const auto deadline =
-        end_of_wait(turn_.now(),
-                    activity && activity->is_activity() ? activity->activity.time_limit : closing_time_limit);
+    const auto& node = turn_.context().node;
+    const auto deadline = calls::end_of_wait(node, node.actors->find_kind(spec.name).get(), turn_.now());
     wait_for_closing(ended.step, deadline);
     headers.set(requests::started_header, field_value::of_long(spec.started_at));
     headers.set(requests::cancelled_header, field_value::of_long(turn_.now()));

@@ -38,6 +38,7 @@ bool run_turn::has_defect(std::string_view name) const {
 
 std::unique_ptr<run_code> run_turn::make_code(bool is_probe) const {
   if (host_ != nullptr) return host_->make_code(is_probe);
+  if (const auto crash = turn_.context().when.crash; !crash.empty()) throw run_stopped{std::string{crash}};
   return std::make_unique<execution>(turn_.self(), &workflow_.code);
 }
 
@@ -63,6 +64,8 @@ void run_turn::with_execution(const std::function<void(run_code&)>& work, bool i
   const auto kept = std::static_pointer_cast<kept_execution>(memory);
   // A later message must not overtake the one that waits.
   if (!kept->stop_reason.empty()) throw run_stopped{kept->stop_reason};
+  if (const auto crash = turn_.context().when.crash; !crash.empty())
+    stop_without_code(std::string{crash} + last_step_in_words(history_));
   if (host_ != nullptr && !is_new) host_->keep_order();
   auto code = std::move(kept->code);
   const bool replays = !code || kept->nonce != run_.nonce || kept->entry_count != run_.entry_count;
@@ -221,8 +224,10 @@ void run_turn::on_late_reply(const history_entry& closing, bool is_overdue) {
          : closing.spec.kind == step_kind::child ? "a promotion, restore or recovery has lost the child"
                                                  : "it had not ended a minute after it was withdrawn"});
   }
-  close_step(closing, type == requests::withdrawn_type ? step_outcome{step_end::withdrawn}
-                                                       : outcome_of_reply(closing.spec));
+  if (type != requests::withdrawn_type) return close_step(closing, outcome_of_reply(closing.spec));
+  close_step(closing, requests::options::of(properties).is_unconfirmed
+                          ? step_outcome{step_end::unknown, nullptr, std::string{unconfirmed_reason}}
+                          : step_outcome{step_end::withdrawn});
 }
 
 void run_turn::close_step(const history_entry& closing, step_outcome how) {
@@ -254,8 +259,11 @@ step_outcome run_turn::outcome_of_reply(const step_spec& spec) const {
     return {step_end::timed_out, nullptr,
             missing + in_quotes(spec.name) + " within " + std::to_string(spec.limit.count()) + " ms"};
   }
-  if (type == error_reply_type)
-    return {step_end::failed, nullptr, error_in(reply), requests::options::of(reply.properties()).is_refused};
+  if (type == error_reply_type) {
+    const auto given = requests::options::of(reply.properties());
+    return {step_end::failed, nullptr, error_in(reply), given.is_refused || given.is_refused_repeat,
+            given.is_refused_repeat};
+  }
   if (turn_.context().kind.reads_only_json() && spec.kind != step_kind::compensate &&
       type != requests::done_type) {
     const auto body = reply.body();

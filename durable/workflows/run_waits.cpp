@@ -158,7 +158,10 @@ public:
     step_checks{turn}.on_answer(wait, state);
   }
 
-  void on_forget(raw_turn& turn) const override { release_run(turn); }
+  bool on_forget(raw_turn& turn) const override {
+    release_run(turn);
+    return false;
+  }
 };
 
 }  // namespace

@@ -134,6 +134,7 @@ struct step_spec {
   std::string refusal{};            // the reason if the answer refuses its update
   // A child from before the cut of a reset keeps the `undone_at` that its run had then.
   std::optional<std::int64_t> undone_at{};
+  bool is_repeat = false;  // A retry has given it the `call_id` of a call that may have had its effect.
 
   [[nodiscard]] bool is_function() const noexcept { return function_step != 0; }
   [[nodiscard]] bool has_options() const noexcept {
@@ -157,8 +158,12 @@ struct step_outcome {
   step_end end = step_end::done;
   value_ptr result{};
   std::string reason{};
-  bool is_refusal = false;  // the receiver has refused the request, so that it has had no effect
+  bool is_refusal = false;  // The receiver has refused the request.
+  bool is_repeat = false;   // Before that refusal, another attempt may have had its effect.
 };
+
+// The reason of an unknown outcome after the loss of an attempt.
+inline constexpr std::string_view unconfirmed_reason = "an attempt was lost, so its end is not confirmed";
 
 // The reason of a withdrawal that the run makes at its end, and not its code.
 inline constexpr std::string_view run_ended_reason = "the run has ended";

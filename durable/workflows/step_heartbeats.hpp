@@ -3,7 +3,7 @@
 // Threads   the handler's.
 #pragma once
 
-#include "durable/activities/call_heartbeat.hpp"
+#include "durable/calls/call_heartbeat.hpp"
 
 #include <boost/json/object.hpp>
 

@@ -24,13 +24,17 @@ struct step_state {
   [[nodiscard]] bool is_late_success() const noexcept {
     return late != nullptr && late->outcome.end == step_end::done;
   }
-  // A call or a child is undone if it has succeeded. A function is undone unless it has refused, or has never started.
+  // Returns true if its end or its late outcome proves that it has had no effect.
+  [[nodiscard]] bool is_refused_by(const history_entry* outcome) const noexcept {
+    return outcome != nullptr && outcome->outcome.is_refusal && !outcome->outcome.is_repeat &&
+           !start->spec.is_repeat;
+  }
+  // A call or a child is undone if it has succeeded. A function is undone unless it has had no effect.
   [[nodiscard]] bool needs_undo() const noexcept {
     if (end == nullptr) return false;
     if (end->outcome.end == step_end::done || is_late_success()) return true;
-    if (!start->spec.is_function() || end->outcome.is_refusal) return false;
-    return end->is_closing ? late == nullptr || !late->outcome.is_refusal
-                           : end->outcome.end != step_end::withdrawn;
+    if (!start->spec.is_function() || is_refused_by(end)) return false;
+    return end->is_closing ? !is_refused_by(late) : end->outcome.end != step_end::withdrawn;
   }
   // It was given up, and neither retried nor skipped since.
   [[nodiscard]] bool is_failed_compensation() const noexcept {

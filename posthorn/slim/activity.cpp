@@ -1,14 +1,13 @@
 #include "posthorn/slim/activity.hpp"
 
 #include "broker/interfaces/requests.hpp"
-#include "durable/activities/activity_calls.hpp"
+#include "durable/activities/running_call.hpp"
 #include "durable/activities/worker_calls.hpp"
+#include "durable/calls/call_heartbeat.hpp"
 
 namespace posthorn {
 
-activity_call::activity_call(const raw_turn& of)
-    : activity_call{of.call() != nullptr ? activity_call{*of.call()}
-                                         : activity_call{of.idempotency_key(), of.attempts()}} {}
+activity_call::activity_call(const raw_turn& of) : activity_call{of.idempotency_key(), of.attempts()} {}
 
 activity_call::activity_call(running_call& of)
     : key_{of.idempotency_key},

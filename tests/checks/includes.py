@@ -21,7 +21,7 @@ LAYERS = {
     "net": ["http"],
     "broker": ["interfaces", "telemetry", "limits", "auth", "otlp", "queues", "journal", "kafka", "publishing", "transactions", "catalog",
                "monitoring", "restore"],
-    "durable": ["encoding", "kinds", "state", "timers", "turns", "controls", "activities", "handler", "workflows", "workers", "client",
+    "durable": ["encoding", "kinds", "state", "timers", "turns", "controls", "handler", "calls", "activities", "workflows", "workers", "client",
                 "testing"],
     "cluster": ["links", "consensus", "groups", "store", "schema", "actors", "queues", "leads", "failover", "adoption",
                 "recovery", "succession", "standby", "discovery", "clock", "calls", "simulator"],

@@ -96,6 +96,7 @@ void recalled_requests::find_attempts(const std::string& correlation, recall& op
     if (attempt.state == message_state::held) open.held.emplace_back(attempt.holder, attempt.at);
     if (!attempt.waits()) continue;
     open.has_removed_last = open.has_removed_last || id == correlation;
+    open.was_delivered = open.was_delivered || attempt.redelivered;
     index_.erase(entry);
     leaving.push_back(std::move(attempt));
   }
@@ -113,6 +114,8 @@ bool recalled_requests::confirm(const std::string& correlation, const recall& do
   properties.delivery_mode = std::uint8_t{2};
   properties.type = std::string{done.has_removed_last ? removed_type : absent_type};
   properties.correlation_id = correlation;
+  if (done.was_delivered)
+    properties.headers = field_table{{std::string{requests::unconfirmed_header}, field_value::of_bool(true)}};
   std::string encoded;
   encode_properties(properties, encoded);
   const auto message = make_envelope("", done.sender, std::as_bytes(std::span{encoded}), true, {});

@@ -60,6 +60,7 @@ private:
     std::string sender;
     bool has_removed_last = false;
     std::vector<std::pair<consumer_id, sequence>> held{};
+    bool was_delivered = false;  // An attempt that it has removed had come back from a worker.
   };
 
   void index_new_messages(std::vector<seen_message>& leaving);

@@ -20,14 +20,16 @@ permit::state held_leases::entry::status(std::int64_t now) {
   return now_is;
 }
 
-void held_leases::add(std::int64_t holder, std::uint64_t number, std::function<void()> on_change) {
-  leases_.emplace(holder, entry{number, std::move(on_change)});
+void held_leases::add(std::int64_t holder, std::uint64_t number, std::int64_t stop_time,
+                      std::function<void()> on_change) {
+  leases_.emplace(holder, entry{number, stop_time, std::move(on_change)});
 }
 
-void held_leases::erase(std::int64_t holder, bool releases) {
+void held_leases::erase(std::int64_t holder, std::int64_t stop_by) {
   const auto& one = leases_.at(holder);
-  if (releases && one.renew_at != never)
-    released_.push_back(boost::json::object{{"number", one.number}, {"holder", holder}});
+  if (one.renew_at != never)
+    released_.emplace(stop_by == 0 ? 0 : std::max(stop_by, one.ends_at),
+                      boost::json::object{{"number", one.number}, {"holder", holder}});
   leases_.erase(holder);
 }
 
@@ -37,7 +39,7 @@ permit::state held_leases::status(std::int64_t holder, std::int64_t now) {
 
 std::int64_t held_leases::request_due() const {
   if (sent_at_) return never;
-  auto due = released_.empty() ? never : 0;
+  auto due = released_.empty() ? never : released_.begin()->first;
   for (const auto& [holder, one] : leases_) due = std::min(due, one.renew_at);
   return std::max(due, retry_at_);
 }
@@ -50,7 +52,9 @@ std::optional<boost::json::object> held_leases::next_request(std::int64_t now) {
   });
   boost::json::object out;
   // If this request fails, the released permits expire.
-  out["release"] = std::exchange(released_, {});
+  auto& release = out["release"].emplace_array();
+  while (!released_.empty() && released_.begin()->first <= now)
+    release.push_back(std::move(released_.extract(released_.begin()).mapped()));
   // A lease has to outlast two requests, however slow the commits are.
   out["lease_min"] = lease_parts * reply_time_;
   auto& hold = out["hold"].emplace_array();
@@ -58,7 +62,8 @@ std::optional<boost::json::object> held_leases::next_request(std::int64_t now) {
     // A lost permit is still renewed if possible, because its attempt may ignore the request to stop.
     if (renews ? one.renew_at == never : one.renew_at > now) continue;
     asked_.push_back(holder);
-    hold.push_back(boost::json::object{{"number", one.number}, {"holder", holder}});
+    hold.push_back(
+        boost::json::object{{"number", one.number}, {"holder", holder}, {"stop_time", one.stop_time}});
   }
   sent_at_ = now;
   return out;
@@ -85,6 +90,7 @@ void held_leases::on_reply(const control::call_outcome& reply, std::int64_t now)
       continue;
     }
     one.renew_at = sent_at + lease_time / lease_parts;
+    one.ends_at = now + lease_time;
     one.stop_at = std::max(one.stop_at, sent_at + lease_time - lease_time / lease_parts);
     // After a late reply, the attempt starts with the next renewal.
     if (is_claim && now < sent_at + lease_time / 4) one.now_is = state::held;

@@ -103,8 +103,11 @@ public:
                                 std::min(integer_at(body, "lease_min"), extended_lease_max));
     boost::json::object reply{{"lease", lease}};
     auto& held = reply["held"].emplace_array();
-    for (const auto& one : items_at(body, "hold"))
-      held.emplace_back(queue_.hold(integer_at(one, "number"), integer_at(one, "holder"), lease));
+    constexpr std::int64_t stop_time_max = 86'400'000;
+    for (const auto& one : items_at(body, "hold")) {
+      const auto stop_time = std::clamp<std::int64_t>(integer_at(one, "stop_time"), 0, stop_time_max);
+      held.emplace_back(queue_.hold(integer_at(one, "number"), integer_at(one, "holder"), lease + stop_time));
+    }
     control::reply_with_json(turn_, reply);
     finish();
   }

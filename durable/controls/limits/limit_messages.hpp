@@ -10,7 +10,8 @@ namespace posthorn::permits {
 // The sender and the correlation id name the call. The first has {"key": TEXT, "lasting": BOOL}, and
 // "limit": the call's own name for the limit, percent-encoded, which the offer repeats.
 inline constexpr std::string_view wait_type = "wait", leave_type = "leave";
-// It has the lists "hold" and "release" of {"number", "holder"}. The reply is {"lease": MS, "held": [BOOL]}.
+// It has the lists "hold" and "release" of {"number", "holder"}. A hold lasts for its "stop_time" beyond the lease.
+// The reply is {"lease": MS, "held": [BOOL]}.
 inline constexpr std::string_view renew_type = "renew";
 // This query has {"after"?: KEY, "count": NUMBER}.
 inline constexpr std::string_view status_type = "status";

@@ -22,13 +22,14 @@ class locked_keeper final : public permit_keeper, public std::enable_shared_from
 public:
   explicit locked_keeper(node_context& node) : node_{node} {}
 
-  std::shared_ptr<permit> claim(const offer& offered, std::function<void()> on_change) override {
+  std::shared_ptr<permit> claim(const offer& offered, std::int64_t stop_time,
+                                std::function<void()> on_change) override {
     std::int64_t holder = 0;
     change(offered.limit, [&](held_leases& leases) {
       // The random start keeps holders apart from those of other nodes and of earlier processes.
       if (last_holder_ == 0) last_holder_ = static_cast<std::int64_t>(random_id(node_) >> 12U);
       holder = ++last_holder_;
-      leases.add(holder, offered.number, std::move(on_change));
+      leases.add(holder, offered.number, stop_time, std::move(on_change));
     });
     return std::make_shared<handle>(shared_from_this(), offered.limit, holder);
   }
@@ -46,7 +47,7 @@ private:
     handle(std::shared_ptr<locked_keeper> keeper, std::string limit, std::int64_t holder)
         : keeper_{std::move(keeper)}, limit_{std::move(limit)}, holder_{holder} {}
     ~handle() override {
-      keeper_->change(limit_, [this](held_leases& leases) { leases.erase(holder_, !is_abandoned_); });
+      keeper_->change(limit_, [this](held_leases& leases) { leases.erase(holder_, stop_by_); });
     }
 
     [[nodiscard]] state status() const override {
@@ -55,13 +56,13 @@ private:
       return keeper_->is_stopped_ ? state::claiming
                                   : keeper_->limits_.at(limit_).status(holder_, keeper_->node_.now());
     }
-    void abandon() override { is_abandoned_ = true; }
+    void abandon(std::int64_t stop_by) override { stop_by_ = stop_by; }
 
   private:
     const std::shared_ptr<locked_keeper> keeper_;
     const std::string limit_;
     const std::int64_t holder_;
-    std::atomic<bool> is_abandoned_{false};
+    std::atomic<std::int64_t> stop_by_{0};
   };
 
   void change(const std::string& limit, const std::function<void(held_leases&)>& what) {

@@ -15,7 +15,7 @@ namespace posthorn::permits {
 class permit_keeper {
 public:
   virtual ~permit_keeper() = default;
-  [[nodiscard]] virtual std::shared_ptr<permit> claim(const offer& offered,
+  [[nodiscard]] virtual std::shared_ptr<permit> claim(const offer& offered, std::int64_t stop_time,
                                                       std::function<void()> on_change) = 0;
   // The keeper does not use the node afterwards. Its leases expire.
   virtual void stop() = 0;

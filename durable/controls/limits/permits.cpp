@@ -12,13 +12,10 @@
 
 namespace posthorn::permits {
 
-bool is_defined(const node_context& node, std::string_view limit) {
-  return static_cast<bool>(node.access->snapshot()->find_definition(limit_kind, name_of_limit(limit)));
-}
-
 bool is_limited(const node_context& node, std::string_view limit) {
   // The registry adds the kind a moment after the catalog has its first definition.
-  return is_defined(node, limit) && node.actors->has_kind(limit_kind);
+  return node.access->snapshot()->find_definition(limit_kind, name_of_limit(limit)) &&
+         node.actors->has_kind(limit_kind);
 }
 
 void wait(raw_turn& turn, std::string_view limit, std::string_view key, std::string_view correlation,
@@ -46,8 +43,9 @@ std::optional<offer> offer_in(const envelope& message) {
       number_at(body, "number")};
 }
 
-std::shared_ptr<permit> claim(node_context& node, const offer& offered, std::function<void()> on_change) {
-  return node.actors->held_permits().claim(offered, std::move(on_change));
+std::shared_ptr<permit> claim(node_context& node, const offer& offered, std::int64_t stop_time,
+                              std::function<void()> on_change) {
+  return node.actors->held_permits().claim(offered, stop_time, std::move(on_change));
 }
 
 }  // namespace posthorn::permits

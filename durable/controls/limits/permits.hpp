@@ -27,9 +27,7 @@ namespace posthorn::permits {
 // The limit answers each `wait` with one message of this type, which has the call's correlation id.
 inline constexpr std::string_view offer_type = "posthorn.permit";
 
-// Returns true if a limit has this name. It only reads the catalog's snapshot, and takes no lock.
-[[nodiscard]] bool is_defined(const node_context& node, std::string_view limit);
-// Returns true if calls can also wait at that limit.
+// Returns true if a limit has this name, and calls can wait at it.
 [[nodiscard]] bool is_limited(const node_context& node, std::string_view limit);
 
 enum class tenure : std::uint8_t {
@@ -66,13 +64,14 @@ public:
   permit& operator=(const permit&) = delete;
 
   [[nodiscard]] virtual state status() const = 0;
-  // The attempt may still be running somewhere, so the destructor lets the lease expire.
-  virtual void abandon() = 0;
+  // The attempt may run somewhere until `stop_by`. The permit then lasts until that time, or until its lease ends if that is later.
+  virtual void abandon(std::int64_t stop_by) = 0;
 };
 
+// If this node is lost, the limit keeps the permit for `stop_time` beyond its lease.
 // Only one claim of an offer succeeds. `on_change` follows each change of the status, on any thread and without a
 // lock, but never within this call. It must not block, and may still come while the permit is destroyed.
-[[nodiscard]] std::shared_ptr<permit> claim(node_context& node, const offer& offered,
+[[nodiscard]] std::shared_ptr<permit> claim(node_context& node, const offer& offered, std::int64_t stop_time,
                                             std::function<void()> on_change);
 
 }  // namespace posthorn::permits

@@ -44,7 +44,7 @@ void admission::stop_running(credit_claim& claim) {
   if (claim.is != credit_claim::phase::running) return;
   set_reading(claim, false);
   claim.is = credit_claim::phase::settling;
-  if (claim.terms.in == lane::turns || claim.is_call) --turns_running_;
+  if (claim.terms.in != lane::queries) --turns_running_;
   if (claim.terms.isolated == isolation::suspect) runs_suspect_[index_of(claim.terms.in)] = false;
   if (claim.terms.isolated != isolation::alone) return;
   runs_alone_ = false;
@@ -115,7 +115,7 @@ void admission::run(credit_claim& claim, claim_list& out) {
   auto& used = accounts_[account_index(claim.terms)];
   ++used.tasks;
   used.bytes += claim.terms.cost;
-  if (claim.terms.in == lane::turns || claim.is_call) ++turns_running_;
+  if (claim.terms.in != lane::queries) ++turns_running_;
   if (claim.terms.isolated == isolation::suspect) runs_suspect_[index_of(claim.terms.in)] = true;
   if (claim.terms.isolated == isolation::alone) runs_alone_ = true;
   out.push_back(&claim);

@@ -5,7 +5,7 @@
 // 1. Leaders take turns, and each leader's claims keep their order. A large claim is not overtaken for ever.
 // 2. Each lane runs one suspect at a time. One for all lanes could deadlock, because a turn may wait for a query.
 // 3. No turn or step starts while a claim waits to run alone, or runs alone. The others get one round after each.
-// 4. During its trial (durable/workers/node_side/call_losses.hpp), the call of an activity counts as a turn.
+// 4. During its trial (durable/calls/call.hpp), an attempt of a step or a call counts as a turn.
 //
 // Threads   a plain value.
 #pragma once
@@ -28,7 +28,6 @@ struct credit_claim {
   claim_terms terms{};
   phase is = phase::waiting;
   bool is_reading = false;
-  bool is_call = false;
 };
 
 class admission {

@@ -5,7 +5,8 @@
 
 #include "access/service_manifest.hpp"
 #include "base/time_span.hpp"
-#include "durable/activities/call_heartbeat.hpp"
+#include "durable/calls/call.hpp"
+#include "durable/calls/call_heartbeat.hpp"
 
 namespace posthorn::workers {
 
@@ -197,7 +198,6 @@ void worker_pool::on_claim(worker& at, node_number from, const hub_message& mess
   expects(message.terms.kind < at.report.info.manifest->kinds.size(), "a leader claims only offered kinds");
   auto& added = at.tasks[message.grant];
   added.claim = {from, message.ticket, message.grant, message.terms};
-  added.claim.is_call = at.report.info.manifest->kinds[message.terms.kind].is_activity;
   at.gate.add(added.claim);
   admit(at);
   // After `busy`, the leader asks other workers, too. A task that runs alone would then stall them all.
@@ -219,8 +219,8 @@ void worker_pool::on_start(worker& at, task& which, item content) {
       limit != nullptr && limit->is_int64())
     which.heartbeat_timeout = std::min<std::int64_t>(limit->get_int64(), time_span::longest.count());
   if (which.heartbeat_timeout > 0) which.silent_at = out_.now + *which.heartbeat_timeout;
-  if (which.claim.is_call) {
-    which.trial_end = out_.now + fields{content}.number_or("trial");
+  if (terms.in == lane::steps) {
+    which.trial_end = out_.now + fields{content}.number_or("trial", calls::trial_min);
     content.head.erase("trial");
   }
   check_at(at, which, which.next_due());

@@ -53,7 +53,7 @@ private:
     bool is_aborted = false, is_released = false;
     std::uint64_t results = 0, reads = 0;
     std::int64_t timeout_at = never_due, stuck_at = never_due;
-    std::int64_t trial_end = never_due;               // a call then no longer counts for isolation
+    std::int64_t trial_end = never_due;               // an attempt then no longer counts for isolation
     std::int64_t check_at = never_due;                // its entry in `checks_`, which is not after `next_due`
     std::optional<std::int64_t> heartbeat_timeout{};  // nullopt if it may send no heartbeats; 0: none
     std::int64_t silent_at = never_due;

@@ -1,12 +1,9 @@
-// Runs the attempts of one queue of an activity as tasks of workers.
-//
-// Only a result or a timeout ends an attempt for its queue. If the task does not start, or its worker is lost, the
-// queue decides about the call again. So the call uses up no attempt, and its limit and its release are checked anew.
+// Carries the attempts of one queue of an activity as `call` tasks (docs/worker-protocol.md).
 //
 // Threads   the actor's.
 #pragma once
 
-#include "durable/turns/remote_calls.hpp"
+#include "durable/activities/remote_calls.hpp"
 #include "durable/turns/remote_turns.hpp"
 
 namespace posthorn::workers {

@@ -1,11 +1,11 @@
-// The attempts of one run's functions that are in workers, and their results until a turn has taken them.
-// durable/workflows/run_attempts.cpp decides what follows from them. A function is known by its step's correlation id.
+// The calls of one run's functions, and their `step` tasks. durable/workflows/run_attempts.cpp applies the decisions about
+// them. A function is known by its step's correlation id.
 //
 // Threads   the actor's.
 #pragma once
 
 #include "durable/workers/node_side/remote_execution.hpp"
-#include "durable/workers/node_side/task_channel.hpp"
+#include "durable/workers/node_side/task_attempts.hpp"
 #include "durable/workflows/run_history.hpp"
 #include "durable/workflows/run_host.hpp"
 
@@ -18,7 +18,6 @@ class function_attempts {
 public:
   struct request {
     const workflows::step_spec& spec;
-    std::uint32_t earlier;  // attempts
     execution_place place;  // without a grant, the worker gets the history
     const workflows::run_history& history;
     const raw_turn& turn;
@@ -31,28 +30,25 @@ public:
     std::uint64_t fingerprint = 0;  // of the `run_question` for that delivery
   };
 
-  // The messages whose attempts have news go into `unparked`.
+  // The messages whose calls have news go into `unparked`.
   function_attempts(task_channel& channel, std::vector<sequence_range>& unparked);
-  ~function_attempts() { drop_permits(); }
-  function_attempts(const function_attempts&) = delete;
-  function_attempts& operator=(const function_attempts&) = delete;
 
-  // `at` is the message that asks.
-  [[nodiscard]] workflows::attempt_status status_of(const std::string& id, sequence at, bool had_overdue);
-  // See `run_host::claim_permit`.
-  [[nodiscard]] permits::permit::state claim_permit(const std::string& id, const envelope& message);
-  // Resumes the functions whose claims have ended, and aborts those that have lost their permits.
-  void check_permits();
-  // The actor ends. The permits of attempts that may still be running expire with their leases.
-  void drop_permits();
-  void start(const std::string& id, const request& what);
-  void abort(const std::string& id);
+  // See `run_host`. `at` is the message that asks.
+  [[nodiscard]] workflows::function_call& call_of(const std::string& id, sequence at, std::uint32_t step,
+                                                  const workflows::run_history& history);
+  [[nodiscard]] std::function<void()> waker();
+  void start(const std::string& id, const request& what, calls::limit_use limit);
   void park(const std::string& id, sequence at) { functions_.at(id).parked.push_back({at, at}); }
-  void drop_result(const std::string& id) { functions_.at(id).status.result.reset(); }
-  // The functions that a replay did not reach are tried again.
-  void drop_stopped();
+  // Resumes the calls for which a `waker` was called.
+  void poll();
+  // The functions that a replay did not reach are tried again. Returns true if the code hung in that replay.
+  bool drop_stopped();
   void forget(const std::string& id);
   void clear();
+  // Returns false while the store does not know what became of an attempt that has timed out.
+  [[nodiscard]] bool at_rest() const;
+  // The actor ends.
+  void close();
   // Returns true if one of many parallel steps has not found the execution of this grant. Call it before `on_event`.
   [[nodiscard]] bool misses_execution(const task_event& event, grant_id previous) const;
   // Returns false if the event is about another task.
@@ -61,43 +57,36 @@ public:
   [[nodiscard]] std::optional<advance> take_advance() { return std::exchange(advance_, std::nullopt); }
 
 private:
-  struct function {
-    workflows::attempt_status status{};
-    grant_id current = 0;
-    std::set<grant_id> overdue{};
-    std::int64_t timeout = 0, heartbeat_timeout = 0;
-    bool needs_history = false, has_timed_out = false;
+  struct function : workflows::function_call {
+    using function_call::function_call;
+    std::string name{};
+    bool needs_history = false, has_hung = false, had_overdue = false;
     std::vector<sequence_range> parked{};
-    std::shared_ptr<permits::permit> permit{};  // of the next or the current attempt
-    std::uint64_t claimed_offer = 0;
   };
-  struct attempt {
-    std::string id;
+  struct attempt : calls::attempt {
+    std::string function;
     grant_id previous = 0;
     history_pages pages{};
-    std::shared_ptr<permits::permit> permit{};
     call_heartbeat last{};
-    std::string failure{};            // is set if the attempt was aborted for an invalid heartbeat
     std::uint32_t advanced_step = 0;  // is set if the task has "mayAdvance"
   };
 
   [[nodiscard]] history_pages pages_for(const request& what);
-  void add_heartbeats(function& own, const request& what, attempt& next, item& task) const;
+  void add_heartbeats(const calls::record& so_far, const request& what, attempt& next, item& task) const;
   void on_progress(function& own, attempt& current, const fields& given);
-  void end_current(function& own, const task_event& event, const attempt& ended);
-  [[nodiscard]] workflows::attempt_result result_of(const attempt& ended, const fields& given);
+  void on_item(function& own, attempt& ended, const task_event& event);
+  void take_result(function& own, const attempt& ended, const fields& given);
   void unpark(function& own);
-  void finish(grant_id grant);
 
   task_channel& channel_;
   std::vector<sequence_range>& unparked_;
   // An earlier leader, or this node before a restart, may have started attempts for the messages up to this one.
   const sequence inherited_;
-  const std::int64_t woke_at_;
+  const std::int64_t inherited_stop_;
+  task_attempts tasks_{channel_, "attempt"};
   std::map<std::string, function> functions_;
-  std::map<grant_id, attempt> attempts_;
   std::optional<advance> advance_;
-  std::shared_ptr<std::atomic<bool>> has_permit_news_;  // null before the first claim
+  std::shared_ptr<std::atomic<bool>> is_woken_;  // null before the first `waker`
   // Parallel steps share one copy of the history.
   history_ptr::weak_type shared_history_;
   std::uint64_t shared_nonce_ = 0;

@@ -287,6 +287,7 @@ run_result run_result_in(const fields& result, bool is_capnp) {
         is_capnp ? flat_message_in(result) : value_in(result, "body", kind_manifest::start_type);
   } else if (verdict == "stopped") {
     out.stop_reason = reason_in(result);
+    out.has_hung = result.flag("hung");
     if (result.has("matched")) out.matched = static_cast<std::size_t>(result.number("matched"));
   } else if (verdict != "waiting") {
     throw invalid_item{"its verdict is unknown"};

@@ -39,6 +39,7 @@ struct run_result {
   std::optional<std::size_t> matched{};  // the code has stopped before it got the event
   bool has_ended = false;
   workflows::attribute_changes attributes{};
+  bool has_hung = false;  // The code has not yielded, or has crashed its workers.
 };
 
 // These two throw `invalid_item`. The second returns null if the field is missing.

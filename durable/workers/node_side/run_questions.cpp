@@ -8,6 +8,8 @@ namespace {
 
 // Until then, all messages of the run keep their order. After it, a cancellation can pass those that need the code.
 constexpr std::chrono::seconds run_patience{1};
+// The worker measures the timeout of the code, and has this long to report that it hangs.
+constexpr std::chrono::seconds report_time{2};
 // This many tasks in a row without a result stop the run.
 constexpr unsigned unanswered_max = 10;
 
@@ -27,6 +29,11 @@ const run_answer* run_questions::ask(const run_question& question, const workflo
                                      const std::string& release) {
   if (const auto known = answers_.find(question.fingerprint); known != answers_.end()) {
     was_answered_ = true;
+    auto& result = known->second.result;
+    // A worker in TypeScript or Python names the line at which the code hangs.
+    if (result.has_hung && !std::exchange(is_poison_, true) &&
+        (losses_ >= losses_max || channel_.kind().manifest.is_capnp))
+      result.stop_reason += workflows::last_step_in_words(history);
     return &known->second;
   }
   if (is_open() && (is_slow_ || asked_ == question.fingerprint)) return nullptr;
@@ -54,6 +61,7 @@ void run_questions::submit(const run_question& question, const workflows::run_hi
   spec.preferred = question.previous.worker;
   spec.isolated = isolation_after(losses_);
   spec.patience = run_patience;
+  if (spec.timeout.count() != 0) spec.timeout += report_time;
   spec.needs_worker_now = true;
   asked_ = question.fingerprint;
   grant_ = channel_.submit(std::move(spec), std::move(task));
@@ -103,7 +111,8 @@ void run_questions::take_result(const task_event& event) {
 }
 
 void run_questions::stop(std::string why) {
-  answers_.emplace(asked_, run_answer{{.stop_reason = std::move(why), .matched = 0}});
+  answers_.emplace(
+      asked_, run_answer{{.stop_reason = std::move(why), .matched = 0, .has_hung = losses_ >= losses_max}});
 }
 
 void run_questions::clear() {
@@ -111,7 +120,7 @@ void run_questions::clear() {
   answers_.clear();
   pages_ = {};
   losses_ = empty_tasks_ = 0;
-  is_slow_ = needs_history_ = was_answered_ = false;
+  is_slow_ = needs_history_ = was_answered_ = is_poison_ = false;
 }
 
 }  // namespace posthorn::workers

@@ -29,7 +29,8 @@ public:
   [[nodiscard]] bool is_open() const noexcept { return grant_ != 0; }
   // No worker is connected, or none has answered for a while.
   [[nodiscard]] bool is_slow() const noexcept { return is_slow_; }
-  [[nodiscard]] bool is_poison() const noexcept { return losses_ >= losses_max; }
+  // Returns true if the code has crashed its workers, or has not yielded.
+  [[nodiscard]] bool is_poison() const noexcept { return is_poison_; }
   // Returns true if this turn has got an answer.
   [[nodiscard]] bool was_answered() const noexcept { return was_answered_; }
 
@@ -47,7 +48,7 @@ private:
   std::uint64_t asked_ = 0;  // the fingerprint of the last task
   history_pages pages_;
   unsigned losses_ = 0, empty_tasks_ = 0;
-  bool is_slow_ = false, needs_history_ = false, was_answered_ = false;
+  bool is_slow_ = false, needs_history_ = false, was_answered_ = false, is_poison_ = false;
 };
 
 }  // namespace posthorn::workers

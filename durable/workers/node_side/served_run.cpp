@@ -55,7 +55,7 @@ public:
   explicit served_run(const remote_context& context) : channel_{context} {}
 
   news poll() override {
-    attempts_.check_permits();
+    attempts_.poll();
     for (auto& event : channel_.take_events()) {
       // One replay then serves all parallel steps. Each would otherwise replay the history for itself.
       if (attempts_.misses_execution(event, last_grant_) && !questions_.is_open()) actor_.memory.reset();
@@ -114,7 +114,7 @@ public:
     if (message.at == timed_) timed_ = {};
     if (how.what == verdict::unknown && how.problem == problem_kind::workflow_stopped) return on_stopped();
     if (how.what != verdict::done) return;
-    if (!ended.dropped.empty()) attempts_.drop_result(ended.dropped);
+    if (ended.applied != nullptr) ended.applied->attempts.on_applied();
     if (!ended.forgotten.empty()) attempts_.forget(ended.forgotten);
     if (how.retries_unknown || how.is_forgotten) channel_.finish(watch_);
     if (!how.is_forgotten) return;
@@ -125,13 +125,13 @@ public:
   // An answer counts only for the same question, so its task can go on.
   void interrupt() override { is_pending_ = false; }
   void close() override {
-    attempts_.drop_permits();
+    attempts_.close();
     channel_.close();
   }
   void on_new_release() override {
     if (watch_ != 0 || is_poison_) retry_stopped();
   }
-  [[nodiscard]] bool at_rest() const override { return channel_.empty(); }
+  [[nodiscard]] bool at_rest() const override { return channel_.empty() && attempts_.at_rest(); }
   [[nodiscard]] bool delays_queries() const override { return actor_.state.state.empty() && is_pending_; }
 
 private:
@@ -142,7 +142,8 @@ private:
     std::int64_t time = 0;
     std::optional<turn_waits> waits{};
     bool awaits_attempt = false;
-    std::string dropped{}, forgotten{};
+    workflows::function_call* applied = nullptr;
+    std::string forgotten{};
   };
 
   [[nodiscard]] sequence at() const { return now_.turn->context().message.at; }
@@ -196,7 +197,7 @@ private:
 
   // The current release may fix what has stopped the run in its own. After that, the run waits for other workers.
   void on_stopped() {
-    attempts_.drop_stopped();
+    is_poison_ = attempts_.drop_stopped() || is_poison_;
     if (watch_ != 0 || news_.retries_stopped) return;
     failed_release_ = std::exchange(tried_release_, {});
     if (!failed_release_.empty() && failed_release_ != channel_.kind().release) return retry_stopped();
@@ -215,31 +216,28 @@ private:
 
   // --- functions ---
 
-  workflows::attempt_status attempts_of(const std::string& id, bool had_overdue) override {
+  workflows::function_call& call_of(const std::string& id, std::uint32_t step) override {
     if (advance_ && advance_->id == id) {
       // The history has to get the time that the code has seen.
       if (advance_->previous == last_grant_) now_.time = advance_->at;
       advance_.reset();
     }
-    return attempts_.status_of(id, at(), had_overdue);
+    return attempts_.call_of(id, at(), step, *now_.history);
   }
-  void start_attempt(const std::string& id, const workflows::step_spec& spec, std::uint32_t earlier,
+  void start_attempt(const std::string& id, const workflows::step_spec& spec, calls::limit_use limit,
                      const workflows::run_code* code) override {
     if (!generation_) generation_ = channel_.router->generation(channel_.kind().service);
     auto place = code != nullptr ? static_cast<const remote_execution*>(code)->place()
                                  : execution_place{.release = own_release()};
-    attempts_.start(id, {spec, earlier, std::move(place), *now_.history, *now_.turn});
+    attempts_.start(id, {spec, std::move(place), *now_.history, *now_.turn}, std::move(limit));
   }
-  permits::permit::state claim_permit(const std::string& id) override {
-    return attempts_.claim_permit(id, now_.turn->message());
-  }
-  void abort_attempt(const std::string& id) override { attempts_.abort(id); }
+  std::function<void()> waker() override { return attempts_.waker(); }
   void await_attempts(const std::string& id) override {
     attempts_.park(id, at());
     now_.awaits_attempt = true;
     now_.waits = turn_waits{message_handler::verdict::parked};
   }
-  void drop_result(const std::string& id) override { now_.dropped = id; }
+  void mark_applied(workflows::function_call& call) override { now_.applied = &call; }
   void forget_attempts(const std::string& id) override { now_.forgotten = id; }
 
   task_channel channel_;

@@ -99,8 +99,7 @@ std::vector<task_event> task_channel::take_events() { return inbox_->take(); }
 
 std::string task_channel::report_poison() {
   router->count_poison(kind().service);
-  return "poison_message: a worker was lost " + std::to_string(losses_max) +
-         " times while it ran this, the last time with no other turn";
+  return calls::poison_reason();
 }
 
 }  // namespace posthorn::workers

@@ -4,6 +4,7 @@
 // Threads     the actor's.
 #pragma once
 
+#include "durable/calls/call.hpp"
 #include "durable/kinds/served_kind.hpp"
 #include "durable/turns/remote_turns.hpp"
 #include "durable/workers/dispatcher/task_router.hpp"
@@ -13,7 +14,7 @@
 namespace posthorn::workers {
 
 // The search for a poison message goes by how often it was open in a worker that was lost.
-inline constexpr unsigned losses_max = 4;
+using calls::losses_max;
 [[nodiscard]] constexpr isolation isolation_after(unsigned losses) noexcept {
   return losses < 2 ? isolation::none : losses == 2 ? isolation::suspect : isolation::alone;
 }

@@ -1,7 +1,7 @@
 #include "durable/workers/worker_side/call_tasks.hpp"
 
 #include "base/exception_text.hpp"
-#include "durable/activities/activity_calls.hpp"
+#include "durable/activities/running_call.hpp"
 #include "durable/encoding/message_tree.hpp"
 #include "durable/state/state_loading.hpp"
 #include "durable/turns/turn.hpp"

@@ -95,7 +95,7 @@ TEST_CASE("a permit that is not renewed is lost before its lease ends", "[limits
   using state = permits::permit::state;
   const control::call_outcome granted{boost::json::parse(R"({"lease": 1000, "held": [true]})").as_object()};
   permits::held_leases leases;
-  leases.add(1, 7, [] {});
+  leases.add(1, 7, /*stop_time=*/0, [] {});
   REQUIRE(leases.next_request(0));
   leases.on_reply(granted, 1000);
   CHECK(leases.status(1, 1000) == state::claiming);
@@ -111,7 +111,7 @@ TEST_CASE("a permit that is not renewed is lost before its lease ends", "[limits
   CHECK(changes.size() == 2);
   leases.on_reply(granted, 1900);
   CHECK(leases.status(1, 1900) == state::lost);
-  leases.erase(1, /*releases=*/true);
+  leases.erase(1, /*stop_by=*/0);
   CHECK(leases.next_request(1900).value().at("release").as_array().size() == 1);
 }
 

@@ -1,4 +1,4 @@
-#include "durable/activities/call_heartbeat.hpp"
+#include "durable/calls/call_heartbeat.hpp"
 
 #include "base/json_parse.hpp"
 #include "base/json_text.hpp"

@@ -1,0 +1,112 @@
+#include "durable/workers/node_side/task_attempts.hpp"
+
+#include "base/readable_text.hpp"
+#include "broker/node_context.hpp"
+#include "durable/actor_registry.hpp"
+#include "durable/calls/call_heartbeat.hpp"
+#include "durable/kinds/crash_log.hpp"
+#include "mailbox/message/outbox_ids.hpp"
+
+namespace posthorn::workers {
+
+using end_type = calls::attempt_end::type;
+using code_state = calls::attempt::code_state;
+
+void task_attempts::start(const std::shared_ptr<calls::attempt>& next, calls::attempt_terms terms,
+                          task_spec spec, item task) {
+  auto& node = channel_.actor.node;
+  spec.isolated = isolation_after(terms.so_far.suspicion);
+  if (spec.isolated != isolation::none) task.head["trial"] = terms.so_far.trial;
+  spec.timeout = std::chrono::milliseconds{terms.rules.timeout};
+  spec.lead = channel_.actor.port.lead;
+  spec.may_start = [&node, next, first = std::move(spec.may_start), second = std::move(terms.may_start)] {
+    return (!first || first()) && (!second || second()) && next->begin(node.now());
+  };
+  // The worker's node may allow a longer silence than the stop time does.
+  if (node.others != nullptr && node.silence.of_workers.count() != 0)
+    task.head["silenceMax"] = node.silence.of_workers.count();
+  if (!terms.lost.empty()) {
+    auto& grants = task.head["lost"].emplace_array();
+    for (const auto grant : terms.lost) grants.emplace_back(grant_text(grant));
+  }
+  next->id = channel_.submit(std::move(spec), std::move(task));
+  open_.emplace(next->id, open_task{next, terms.rules.timeout, terms.rules.heartbeat_timeout});
+}
+
+void task_attempts::drop(const calls::attempt& which) {
+  auto grant = which.id;
+  // The attempt may end with this call.
+  const auto ended = open_.extract(grant);
+  channel_.finish(grant);
+}
+
+std::shared_ptr<calls::attempt> task_attempts::find(grant_id grant) const {
+  const auto found = open_.find(grant);
+  return found == open_.end() ? nullptr : found->second.attempt;
+}
+
+void task_attempts::on_event(calls::attempt& which, const task_event& event) {
+  using type = task_event::type;
+  if (event.what == type::ended) return on_end(which, {end_type::empty});
+  if (event.what == type::unstarted) return on_end(which, {end_type::unstarted});
+  if (event.what != type::timed_out)
+    return on_end(which, {event.what == type::lost ? end_type::crashed : end_type::interrupted},
+                  code_state::lost);
+  if (which.end() != nullptr) return;
+  const auto& limits = open_.at(which.id);
+  on_end(
+      which,
+      {end_type::failed,
+       event.content.head.contains("silent")
+           ? report_missed_heartbeat(channel_.actor.node, channel_.actor.kind->name, limits.heartbeat_timeout)
+           : "the " + std::string{noun_} + " timed out after " + std::to_string(limits.timeout) + " ms"},
+      code_state::running);
+}
+
+void task_attempts::on_result(calls::attempt& which, const fields& result,
+                              const std::function<void()>& take_result) {
+  calls::attempt_end how{end_type::failed};
+  try {
+    const auto verdict = result.has("advanced") ? "done" : result.text("verdict");
+    if (verdict == "done") {
+      how.what = end_type::unstorable;
+      if (which.end() == nullptr) take_result();
+      how.what = end_type::done;
+    } else if (verdict == "rejected") {
+      how = {end_type::rejected, reason_in(result)};
+    } else if (verdict == "failed") {
+      how = {result.flag("final") ? end_type::unstorable : end_type::failed, reason_in(result)};
+    } else {
+      throw invalid_item{"its verdict is unknown"};
+    }
+  } catch (const invalid_item& invalid) {
+    how.reason = invalid_result(invalid);
+  }
+  on_end(which, std::move(how));
+}
+
+void task_attempts::on_end(calls::attempt& which, calls::attempt_end how, code_state code) {
+  if (code == code_state::lost) how.ran_for = channel_.actor.node.now() - which.begun_at().value_or(0);
+  which.finish(std::move(how), code);
+  if (code != code_state::running) drop(which);
+}
+
+void task_attempts::on_invalid(calls::attempt& which, const invalid_item& why) {
+  on_end(which, {end_type::failed, why.what()}, code_state::running);
+  ask_to_stop(which);
+}
+
+void task_attempts::report_poison(std::string_view actor, std::string_view step) {
+  channel_.router->count_poison(channel_.kind().service);
+  auto& node = channel_.actor.node;
+  const auto path = actor_directory::path_of(actor);
+  crash_record record;
+  record.crashed_at = node.clock.date() * 1'000'000;
+  record.fingerprint = lasting_hash(path + ' ' + std::string{step});
+  record.receiver.assign("actor " + in_quotes(actor));
+  record.type.assign(std::string{crashed_step_prefix} + in_quotes(step));
+  record.path.assign(path);
+  node.actors->crashes()->note_lost_workers(record);
+}
+
+}  // namespace posthorn::workers
