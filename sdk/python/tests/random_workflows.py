@@ -97,7 +97,8 @@ async def generated(w):
 def history_of(seed):
     dice = Random(seed)
     with Execution(generated, f"generated/{seed}", [Entry("begun", at=1)], 1000, REAL_ENVIRONMENT) as execution:
-        execution.replay_slice()
+        while execution.replay_slice():
+            pass
         while not execution.ending:
             end = "failed" if dice.random() < 0.1 else "done"
             execution.deliver(Entry("ended", dice.choice(list(execution.cursor.open)), at=execution.now + 7, end=end))

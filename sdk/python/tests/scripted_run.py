@@ -10,7 +10,8 @@ from pathlib import Path
 import pytest
 
 import posthorn
-from posthorn._wire.items import without_none
+from posthorn._wire.items import FEATURES, without_none
+from posthorn._wire.silence import Silence
 from posthorn._worker.dispatcher import Dispatcher
 from posthorn._workflows.cache import ExecutionCache
 
@@ -31,10 +32,14 @@ def with_bodies(value, convert):
 class ScriptedTransport:
     def __init__(self):
         self.sent = asyncio.Queue()
+        self.silence = Silence()
 
     def open(self, hello, receiver):
         self.receiver = receiver
-        self.push({"t": "welcome", "features": hello["features"], "bodyMax": 100_000})
+        self.welcome()
+
+    def welcome(self, **fields):
+        self.push({"t": "welcome", "features": FEATURES, "bodyMax": 100_000, **fields})
 
     def send(self, item):
         self.sent.put_nowait(with_bodies(without_none(item), lambda index: json.loads(item["b"][index])))
@@ -49,12 +54,12 @@ class ScriptedTransport:
 
 
 class ScriptedRun:
-    def __init__(self, code, *others, **options):
+    def __init__(self, code, *others, timeout=None, **options):
         async def awaiting(w):
             result = code(w)
             return await result if inspect.isawaitable(result) else result
 
-        flow = posthorn.workflow("flow")(code if inspect.iscoroutinefunction(code) else awaiting)
+        flow = posthorn.workflow("flow", timeout=timeout)(code if inspect.iscoroutinefunction(code) else awaiting)
         self.history, self.previous = [BEGUN], None
         self._grants, self._transport, self._loop = itertools.count(1), ScriptedTransport(), asyncio.new_event_loop()
         self._worker = Dispatcher(
@@ -75,6 +80,9 @@ class ScriptedRun:
     def one(self, answer=None, **fields):
         (item,) = self.items(answer, **fields)
         return item
+
+    def welcome(self, **fields):
+        self._transport.welcome(**fields)
 
     def drop(self, grant):
         self._transport.push({"t": "abort", "grant": grant, "run": "flow/1"})

@@ -14,6 +14,7 @@ import pytest
 
 import posthorn
 from posthorn._wire.frames import FrameWriter, parse_frame
+from posthorn._wire.silence import Silence
 from posthorn._worker import threads
 from posthorn._worker.dispatcher import Dispatcher
 from posthorn._worker.release import release_of
@@ -38,6 +39,7 @@ class Script:
                 return await functions[number]()
 
         self.items = asyncio.Queue()
+        self.silence = Silence()
         self.grants = itertools.count()
         self.writer = FrameWriter(lambda frame: self.items.put_nowait(*parse_frame(frame)))
         self.writer.frame_max = 20_000

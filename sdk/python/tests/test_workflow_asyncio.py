@@ -221,7 +221,9 @@ def test_polling_stops_the_run(scripted_run, monkeypatch):
             await asyncio.sleep(0)  # polls
 
     monkeypatch.setattr("posthorn._workflows.loop.CALLBACKS_MAX", 100)
-    assert run.start()["reason"].endswith(f"without waiting for a step\n    at {line_of(__file__, 'polls')}")
+    result = run.start()
+    assert result["hung"]
+    assert result["reason"].endswith(f"without waiting for a step\n    at {line_of(__file__, 'polls')}")
 
 
 def test_a_bug_in_a_task_that_is_not_awaited_is_logged(scripted_run, caplog):

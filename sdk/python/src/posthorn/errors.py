@@ -10,7 +10,10 @@ class PosthornError(Exception):
 
 
 class Reject(PosthornError):
-    """Raise this to end a turn, a step or a run without retries. The caller gets the reason."""
+    """Raise this to end a turn, a step or a run without retries. The caller gets the reason.
+
+    A rejected step is not undone, unless an earlier attempt of it may have started.
+    """
 
     code = "rejected"
 
@@ -55,7 +58,7 @@ class StepError(PosthornError):
 
 
 class StepRejectedError(StepError):
-    """The step was rejected. Only such a step is known to have had no effect."""
+    """The step was rejected. An earlier attempt may have had an effect, and then the step's undo still runs."""
 
     code = "rejected"
 

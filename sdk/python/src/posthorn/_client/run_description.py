@@ -52,6 +52,8 @@ class RunDescription:
         problem: Why the run has stopped, or what needs an operator.
         cleaning_up: The run was cancelled, and its clean-up code has not ended.
         next: The value of `after` for the next page of steps.
+        unknown_outcomes: The steps that may have had an effect without a result. These include a failed or cancelled
+            step with a lost attempt whose end is not confirmed.
     """
 
     name: str

@@ -2,6 +2,7 @@
 
 import asyncio
 import logging
+import math
 import time
 from collections.abc import Callable
 from ssl import SSLContext
@@ -16,11 +17,16 @@ from .addresses import open_socket
 from .frames import FrameWriter, parse_frame
 from .items import Item
 from .settings import Url
+from .silence import Silence, now
 
 _UPGRADE_SECONDS = 5
 _WELCOME_SECONDS = 30
 _CLOSE_SECONDS = 2
-_BEATS_PER_SILENCE = 4
+_CLIENT_BEATS_PER_SILENCE = 4
+# A worker beats often, so that its code can block it for most of the limit, and so that it notices a short pause.
+_WORKER_BEATS_PER_SILENCE = 20
+_WORKER_BEAT_SECONDS_MAX = 0.5
+_POLL_SECONDS = 0.001
 _MESSAGE_SIZE_MAX = 2**31 - 1
 # This stands for the start of the process. A forked child inherits it along with the code.
 _IMPORTED_AT = time.monotonic()
@@ -33,9 +39,11 @@ _SILENT = logging.Logger("websockets", logging.CRITICAL)
 
 class Connection(asyncio.Protocol):
     def __init__(self, url: Url, hello: Item, receive: Callable[[Item], None]) -> None:
+        self.silence = Silence()
         self._loop = asyncio.get_running_loop()
         self._uri = parse_uri(url.origin + url.resource)
         self._hello = hello
+        self._is_worker = "manifest" in hello
         self._receive = receive
         self._socket = _WebSocket(self._uri, subprotocols=["posthorn.v1"], max_size=_MESSAGE_SIZE_MAX, logger=_SILENT)
         self._stream: asyncio.Transport | None = None
@@ -43,7 +51,6 @@ class Connection(asyncio.Protocol):
         self._fragments: list[bytes] = []
         self._timer: asyncio.TimerHandle | None = None
         self._will_flush = False
-        self._silent_beats = 0
         self._reason: PosthornError | None = None
         self._ended = asyncio.Event()
 
@@ -87,15 +94,17 @@ class Connection(asyncio.Protocol):
         self._after(_UPGRADE_SECONDS, self._fail, "the node did not answer the WebSocket handshake")
 
     def data_received(self, data: bytes) -> None:
+        if self._fail_if_paused():
+            return
         # A large frame on a slow link is not silence.
-        self._silent_beats = 0
+        self.silence.received_at = now()
         self._socket.receive_data(data)
         self._transmit()
         for event in self._socket.events_received():
             if isinstance(event, Frame):
                 self._on_fragment(event)
             elif self._is_open:
-                self._after(_WELCOME_SECONDS, self._fail, "the node did not answer the login")
+                self._await_welcome(_WELCOME_SECONDS)
                 self.send(self._hello | {"uptime": int((time.monotonic() - _IMPORTED_AT) * 1000)})
         if error := self._socket.handshake_exc or self._socket.parser_exc:
             self._fail(str(error))
@@ -130,28 +139,64 @@ class Connection(asyncio.Protocol):
         for item in items:
             if item["t"] == "error":
                 self._fail(str(item.get("text")), RefusedError if item.get("retry") is False else UnavailableError)
+            elif item["t"] == "welcome" and self._reason is None:
+                self._on_welcome(item)
+            elif item["t"] == "task" and 0 < item.get("silenceMax", 0) / 1000 < self.silence.limit:
+                self._set_silence(item["silenceMax"] / 1000)
             if self._reason is not None:
                 return
-            if item["t"] == "welcome":
-                self._on_welcome(item)
             self._receive(item)
+
+    def _await_welcome(self, seconds_left: float) -> None:
+        # These beats send nothing. They tell a pause of this process from a slow login.
+        self.silence.on_beat()
+        if seconds_left > 0:
+            self._after(_WORKER_BEAT_SECONDS_MAX, self._await_welcome, seconds_left - _WORKER_BEAT_SECONDS_MAX)
+        else:
+            self._fail("the node did not answer the login")
 
     def _on_welcome(self, welcome: Item) -> None:
         self._writer.json_max = welcome["bodyMax"]
         self._writer.frame_max = welcome["frameMax"]
-        if welcome["silenceMax"]:
-            self._beat(welcome["silenceMax"])
+        self._set_silence(welcome["silenceMax"] / 1000 or math.inf)
+
+    def _set_silence(self, limit: float) -> None:
+        # The item with this limit may have waited in the socket for longer than that.
+        if self._is_worker and self.silence.recent_pause - self._beat_seconds > limit:
+            self._fail(_paused_for(limit))
+            return
+        self.silence.on_sent()
+        self.silence.limit = limit
+        if self._beat_seconds < math.inf:
+            self._beat()
         elif self._timer is not None:
             self._timer.cancel()
 
-    def _beat(self, silence_max: int) -> None:
-        # Silence is counted in beats and not by the clock, so that a blocked event loop is not blamed on the node.
-        if self._silent_beats > _BEATS_PER_SILENCE:
-            self._fail(f"the node was silent for {silence_max} ms")
-        elif self._stream is not None and self._stream.get_write_buffer_size() == 0:
+    @property
+    def _beat_seconds(self) -> float:
+        if self._is_worker:
+            return min(self.silence.limit / _WORKER_BEATS_PER_SILENCE, _WORKER_BEAT_SECONDS_MAX)
+        return self.silence.limit / _CLIENT_BEATS_PER_SILENCE
+
+    def _beat(self, has_polled: bool = False) -> None:
+        if self._fail_if_paused():
+            return
+        left = self.silence.received_at + self.silence.limit - now()
+        if left <= 0 and has_polled:
+            self._fail(f"the node was silent for {self.silence.limit * 1000:.0f} ms")
+            return
+        if self._stream is not None and self._stream.get_write_buffer_size() == 0:
             self._writer.flush()
-        self._silent_beats += 1
-        self._after(silence_max / 1000 / _BEATS_PER_SILENCE, self._beat, silence_max)
+        self.silence.on_beat()
+        # If the event loop was busy, the node's frames may be unread. The loop reads them before the next timer.
+        self._after(max(min(self._beat_seconds, left), _POLL_SECONDS), self._beat, left <= 0)
+
+    def _fail_if_paused(self) -> bool:
+        """The node has dropped a worker that was silent for too long, so the tasks in its input must not start."""
+        if self._is_worker and self.silence.is_over:
+            self._fail(_paused_for(self.silence.limit))
+            return True
+        return False
 
     def _after(self, delay: float, callback: Callable[[Any], None], argument: object) -> None:
         """Replaces the connection's one timer."""
@@ -165,7 +210,8 @@ class Connection(asyncio.Protocol):
             self._writer.flush()
 
     def _write(self, frame: bytes) -> None:
-        if self._is_open:
+        if self._is_open and not self._fail_if_paused():
+            self.silence.on_sent()
             self._socket.send_binary(frame)
             self._transmit()
 
@@ -176,6 +222,14 @@ class Connection(asyncio.Protocol):
 
     def _fail(self, text: str, error: type[PosthornError] = UnavailableError) -> None:
         self._reason = self._reason or error(text)
+        self.silence.end()
         stream, self._stream = self._stream, None
         if stream is not None:
             stream.abort()
+
+
+def _paused_for(limit: float) -> str:
+    return (
+        f"this process was blocked or paused for more than {limit * 1000:.0f} ms (workers.silence_timeout): "
+        "a handler may have blocked the event loop, or held the GIL"
+    )

@@ -1,18 +1,18 @@
 """The addresses, the login and the certificates of a connection, from options and from the environment."""
 
-import asyncio
-import inspect
 import os
 import re
-from collections.abc import Awaitable, Callable, Sequence
+from collections.abc import Sequence
 from contextlib import suppress
 from dataclasses import dataclass, field
+from functools import partial
 from pathlib import Path
 from ssl import SSLContext, create_default_context
 from typing import TypedDict
 from urllib.parse import unquote, urlsplit
 
 from .._duration import Duration
+from .tokens import TokenSource, fetch_token
 
 
 class ConnectionOptions(TypedDict, total=False):
@@ -23,7 +23,7 @@ class ConnectionOptions(TypedDict, total=False):
         spread: Begins at a random URL and address. Default: true if `POSTHORN_SPREAD` is 1.
         user: Default: the user in the URL, `POSTHORN_USER`, or `guest`.
         password: Default: the password in the URL, `POSTHORN_PASSWORD`, the file `POSTHORN_PASSWORD_FILE`, or `guest`.
-        token: An OAuth 2 token, or a function that is called for each connection.
+        token: An OAuth 2 token, or a function that is called for each connection, and again before the token expires.
             Default: `POSTHORN_TOKEN`, or the file `POSTHORN_TOKEN_FILE`.
         ssl: The context for `wss://`. Default: one with the files `POSTHORN_CA`, `POSTHORN_CERTIFICATE` and
             `POSTHORN_KEY`.
@@ -36,7 +36,7 @@ class ConnectionOptions(TypedDict, total=False):
     spread: bool | None
     user: str | None
     password: str | None
-    token: str | Callable[[], str | Awaitable[str]] | None
+    token: str | TokenSource | None
     ssl: SSLContext | None
     server_hostname: str | None
     name: str | None
@@ -91,21 +91,30 @@ def _parse_url(text: str) -> Url:
     raise ValueError("invalid URL: use ws://HOST:PORT or wss://HOST:PORT, and percent-encode a password")
 
 
+def token_of(options: ConnectionOptions, url: Url) -> str | TokenSource | None:
+    """Returns a function if the token can change, and `None` for a login without a token."""
+    if options.get("token") is not None or _given_login(options, url) != (None, None):
+        return options.get("token")
+    path = os.environ.get("POSTHORN_TOKEN_FILE")
+    return os.environ.get("POSTHORN_TOKEN") or (partial(_read_secret, path) if path else None)
+
+
 async def login_of(options: ConnectionOptions, url: Url) -> dict[str, str]:
     """Returns the fields of `hello` that log in. Files are read for each connection, because secrets are rotated."""
-    token = options.get("token")
+    token = token_of(options, url)
     if token is not None:
-        made = await asyncio.to_thread(token) if callable(token) else token
-        return {"token": await made if inspect.isawaitable(made) else made}
-    user = options.get("user") or url.user
-    password = url.password if options.get("password") is None else options["password"]
-    if user is None and password is None and (token := _secret("POSTHORN_TOKEN")):
-        return {"token": token}
+        return {"token": await fetch_token(token) if callable(token) else token}
+    user, password = _given_login(options, url)
     user = user or os.environ.get("POSTHORN_USER") or None
     password = _secret("POSTHORN_PASSWORD") if password is None else password
     if user is None and password is None:
         return {}
     return {"user": user or "guest", "password": "guest" if password is None else password}
+
+
+def _given_login(options: ConnectionOptions, url: Url) -> tuple[str | None, str | None]:
+    password = options.get("password")
+    return options.get("user") or url.user, url.password if password is None else password
 
 
 def tls_of(options: ConnectionOptions, url: Url) -> SSLContext | None:
@@ -124,4 +133,8 @@ def tls_of(options: ConnectionOptions, url: Url) -> SSLContext | None:
 
 def _secret(variable: str) -> str | None:
     path = os.environ.get(f"{variable}_FILE")
-    return os.environ.get(variable) or (Path(path).read_text("utf-8").removesuffix("\n") if path else None)
+    return os.environ.get(variable) or (_read_secret(path) if path else None)
+
+
+def _read_secret(path: str) -> str:
+    return Path(path).read_text("utf-8").removesuffix("\n")

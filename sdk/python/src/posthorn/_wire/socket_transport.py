@@ -12,11 +12,15 @@ from .._environment import REAL_ENVIRONMENT
 from ..errors import PosthornError, RefusedError, UnavailableError
 from .connection import Connection
 from .items import Item
-from .settings import ConnectionOptions, Url, first_attempt_of, login_of, tls_of, urls_of
+from .settings import ConnectionOptions, Url, first_attempt_of, login_of, tls_of, token_of, urls_of
+from .silence import Silence
+from .tokens import TokenRenewal
 from .transport import Receiver
 
 _RETRY_SECONDS_MIN = 0.025
 _RETRY_SECONDS_MAX = 2.0
+# The node has no code for this refusal, so its text tells it from that of a service or a permission.
+_REFUSED_LOGIN = "the login was refused"
 
 logger = logging.getLogger("posthorn.connection")
 
@@ -25,6 +29,7 @@ class SocketTransport:
     def __init__(self, options: ConnectionOptions) -> None:
         check_options(options, ConnectionOptions.__annotations__, "a connection")
         timeout = options.get("connect_timeout")
+        self.silence = Silence()
         self._options = options
         self._urls = urls_of(options)
         self._attempt = first_attempt_of(options)
@@ -33,6 +38,7 @@ class SocketTransport:
         self._failures: dict[Url, str] = {}
         self._connection: Connection | None = None
         self._task: asyncio.Task[None] | None = None
+        self._has_logged_in = False
         self._is_closed = False
 
     def open(self, hello: Item, receiver: Receiver) -> None:
@@ -80,6 +86,7 @@ class SocketTransport:
 
     async def _connect(self, url: Url, hello: Item, receiver: Receiver, deadline: asyncio.Timeout) -> PosthornError:
         """Returns when the connection has ended."""
+        token, renewal = token_of(self._options, url), None
 
         def receive(item: Item) -> None:
             if item["t"] == "welcome" and not deadline.expired():
@@ -87,12 +94,26 @@ class SocketTransport:
                 if self._failures:
                     logger.info("connected to %s", url.origin)
                 self._failures.clear()
+                self._has_logged_in = True
+            if renewal:
+                renewal.receive(item)
             receiver.receive(item)
 
         try:
-            self._connection = Connection(url, hello | await login_of(self._options, url), receive)
+            login = await login_of(self._options, url)
+            self._connection = Connection(url, hello | login, receive)
+            self.silence = self._connection.silence
+            if callable(token):
+                renewal = TokenRenewal(token, login["token"], self._connection.send)
             tls, first_address = tls_of(self._options, url), self._attempt // len(self._urls)
-            return await self._connection.run(tls, self._options.get("server_hostname"), first_address)
+            ended = await self._connection.run(tls, self._options.get("server_hostname"), first_address)
         except Exception as error:
             # A token's provider or a file with a secret may be available at the next attempt.
             return UnavailableError(f"{type(error).__name__}: {error}")
+        finally:
+            if renewal:
+                renewal.stop()
+        # The source has given a valid token before, so this one may only be stale.
+        if renewal and self._has_logged_in and str(ended).startswith(_REFUSED_LOGIN):
+            return UnavailableError(str(ended))
+        return ended

@@ -4,6 +4,7 @@ from typing import Protocol
 
 from ..errors import PosthornError
 from .items import Item
+from .silence import Silence
 
 
 class Receiver(Protocol):
@@ -16,6 +17,9 @@ class Receiver(Protocol):
 
 class Transport(Protocol):
     """Carries the items of one worker or one client, over one connection after another."""
+
+    silence: Silence
+    """Belongs to the connection that has delivered the last `welcome`."""
 
     def open(self, hello: Item, receiver: Receiver) -> None:
         """Starts to connect. Each connection begins with `hello`, to which the transport adds the login."""

@@ -12,6 +12,8 @@ from .._source_lines import describe_error
 from .._wire.items import FEATURES, Item
 from .._wire.transport import Transport
 from ..errors import ClosedError, PosthornError
+from .hang_policy import HangPolicy
+from .kept_results import KeptResults
 from .options import WorkerOptions, WorkerSettings
 from .service import Service
 from .task import Task, logger
@@ -35,6 +37,10 @@ class Dispatcher:
         self.service = Service(service, definitions, self.settings)
         self.transport = transport
         self.environment = environment
+        self.hang_policy = HangPolicy(self.settings.exit_on_hang)
+        # The node does not acknowledge results. Those of this connection are apart, so that they evict no lost ones.
+        self.sent_results = KeptResults()
+        self.lost_results = KeptResults()
         self._threads: Threads | None = None
         self._session: _Session | None = None
         self._shared: dict[object, Any] = {}
@@ -86,6 +92,7 @@ class Dispatcher:
         session, self._session = self._session, None
         if session is not None:
             session.abandon(reason)
+            self.sent_results.move_to(self.lost_results)
 
     def receive(self, item: Item) -> None:
         name, session = item["t"], self._session
@@ -111,6 +118,8 @@ class Dispatcher:
     def _on_welcome(self, welcome: Item) -> None:
         assert self._threads is not None
         self._session = _Session(self, self._threads, welcome["bodyMax"])
+        self.hang_policy.silence = self._session.silence
+        self.hang_policy.is_node_debugging = bool(welcome.get("debug"))
         logger.info("serving '%s', release %s", self.service.name, self.service.release)
         self._answered.set()
 
@@ -123,12 +132,28 @@ class Dispatcher:
         try:
             if kind is None:
                 raise LookupError(f"this worker does not serve the kind of '{task.item['actor']}'")
-            await kind.run(task)
+            if "lost" in task.item and (result := await self._result_of_lost_attempt(task)):
+                self.sent_results.add(task.item["grant"], result)
+                task.result(result)
+            else:
+                await kind.run(task)
         except Exception as error:
             _fail(task, error)
         finally:
             del self._running[task]
             task.end()
+
+    async def _result_of_lost_attempt(self, task: Task) -> Item | None:
+        """Waits for the task's lost attempts that still run here. Returns `None` if the function must run again."""
+        grants = task.item["lost"]
+        # A test node repeats the function as another worker would, because that is the case that code must survive.
+        while self.environment.is_real_time:
+            result = self.lost_results.find(grants) or self.sent_results.find(grants)
+            running = [run for one, run in self._running.items() if one is not task and one.item["grant"] in grants]
+            if result or not running:
+                return result
+            await task.until_aborted(asyncio.wait(running, return_when=asyncio.FIRST_COMPLETED))
+        return None
 
     async def _drain(self) -> None:
         try:
@@ -153,7 +178,9 @@ class _Session:
     def __init__(self, worker: Dispatcher, threads: Threads, body_max: int) -> None:
         self.body_max = body_max
         self.environment = worker.environment
+        self.hang_policy = worker.hang_policy
         self.settings = worker.settings
+        self.silence = worker.transport.silence
         self.threads = threads
         self.tasks: dict[str, Task] = {}
         self._worker = worker
@@ -170,6 +197,9 @@ class _Session:
     def send(self, item: Item) -> None:
         if self._is_open:
             self._worker.transport.send(item)
+
+    def keep(self, task: Task, result: Item) -> None:
+        (self._worker.sent_results if self._is_open else self._worker.lost_results).add(task.item["grant"], result)
 
     def ended(self, task: Task) -> None:
         self.tasks.pop(task.item["grant"], None)

@@ -24,6 +24,8 @@ class WorkerOptions(TypedDict, total=False):
         cached_bytes: The limit for the total size of their histories. Default: 128 MiB.
         check_replay: Replays runs at each event, to find code that is not deterministic. Default: `POSTHORN_DEV` is 1.
         drain_timeout: How long a stopping worker waits for running handlers before it aborts them. Default: 25 s.
+        exit_on_hang: The process exits with status 70 if workflow code hangs and cannot be interrupted.
+            Default: true, unless `POSTHORN_EXIT_ON_HANG` is 0.
     """
 
     release: str
@@ -36,6 +38,7 @@ class WorkerOptions(TypedDict, total=False):
     cached_bytes: int
     check_replay: bool
     drain_timeout: Duration
+    exit_on_hang: bool
 
 
 class WorkerSettings:
@@ -51,6 +54,19 @@ class WorkerSettings:
         self.cached_bytes = check_integer(options.get("cached_bytes", 128 << 20), "'cached_bytes'", 0)
         self.check_replay = options.get("check_replay", os.environ.get("POSTHORN_DEV") == "1")
         self.drain_seconds = seconds(options.get("drain_timeout", 25))
+        self.exit_on_hang = _exit_on_hang(options)
+
+
+def _exit_on_hang(options: WorkerOptions) -> bool:
+    given: object = options.get("exit_on_hang")
+    if isinstance(given, bool):
+        return given
+    if given is not None:
+        raise TypeError(f"'exit_on_hang' must be True or False, but is {given!r}")
+    variable = os.environ.get("POSTHORN_EXIT_ON_HANG") or "1"
+    if variable not in ("0", "1"):
+        raise ValueError(f"POSTHORN_EXIT_ON_HANG must be 0 or 1, but is {variable!r}")
+    return variable == "1"
 
 
 def _credit(options: WorkerOptions, name: str) -> dict[str, int]:

@@ -10,7 +10,9 @@ from typing import Any, Protocol, TypeVar
 
 from .._environment import Environment
 from .._wire.items import Item
+from .._wire.silence import Silence
 from ..errors import AbortedError, PosthornError
+from .hang_policy import HangPolicy
 from .options import WorkerSettings
 from .threads import Threads
 
@@ -29,7 +31,9 @@ class TaskHost(Protocol):
 
     body_max: int
     environment: Environment
+    hang_policy: HangPolicy
     settings: WorkerSettings
+    silence: Silence
     threads: Threads
 
     def shared(self, factory: Callable[[WorkerSettings], T]) -> T:
@@ -37,6 +41,9 @@ class TaskHost(Protocol):
 
     def send(self, item: Item) -> None:
         """Does nothing after the connection has ended."""
+
+    def keep(self, task: "Task", result: Item) -> None:
+        """Keeps the result of an attempt for a later task that lists this one as lost."""
 
     def ended(self, task: "Task") -> None: ...
 

@@ -3,6 +3,7 @@
 import asyncio
 import logging
 import threading
+import time
 from collections import deque
 from collections.abc import Callable, Coroutine
 from contextlib import suppress
@@ -16,6 +17,11 @@ from ..errors import AbortedError
 T = TypeVar("T")
 
 _IDLE_SECONDS = 30
+# A thread waits about 5 ms for the GIL for each thread that computes, and the event loop waits after each system call.
+_GIL_WAIT_SECONDS_MAX = 0.1
+_CALM_SECONDS = 0.5
+_PROBE_SECONDS = 0.01
+_UNCONDITIONAL_JOBS = 8
 
 
 class ThreadPool:
@@ -24,6 +30,9 @@ class ThreadPool:
     That thread gets the interpreter's lock only when the running one blocks or is preempted. So one thread runs a
     batch of short jobs, and a job that blocks delays no other. The threads are daemons, so that a stuck handler cannot
     keep the process alive.
+
+    The time that this thread needs to arrive shows how many threads compete for the lock. While it is long, the pool is
+    crowded, and starts no further jobs: they would not end sooner, and would keep the event loop from its heartbeats.
     """
 
     def __init__(self, name: str) -> None:
@@ -32,7 +41,9 @@ class ThreadPool:
         self._jobs: deque[Callable[[], None]] = deque()
         # Each idle thread waits for a lock of its own. The last one is woken first, so that spare threads expire.
         self._idle: list[threading.Lock] = []
+        self._busy: set[int] = set()
         self._is_waking = False
+        self._woken_at = self._crowded_until = 0.0
         self._is_closed = False
 
     def submit(self, job: Callable[[], None]) -> None:
@@ -51,6 +62,7 @@ class ThreadPool:
         with self._lock:
             if self._is_waking or not self._jobs:
                 return
+            self._woken_at = time.monotonic()
             self._is_waking = True
             if self._idle:
                 self._idle.pop().release()
@@ -65,8 +77,12 @@ class ThreadPool:
         wake_up = threading.Lock()
         wake_up.acquire()
         while True:
+            while self._jobs and self._is_crowded():
+                self._woken_at = time.monotonic()
+                time.sleep(_PROBE_SECONDS)
             self._is_waking = False
-            while self._run_next():
+            # While the pool is crowded, the jobs are left to the thread that is on its way.
+            while self._run_next() and not (self._is_waking and self._is_crowded()):
                 pass
             if not self._rest(wake_up):
                 return
@@ -76,10 +92,23 @@ class ThreadPool:
             job = self._jobs.popleft()
         except IndexError:
             return False
+        self._busy.add(threading.get_ident())
         if not self._is_waking:
             self._wake_one()
-        job()
+        try:
+            job()
+        finally:
+            self._busy.remove(threading.get_ident())
         return True
+
+    def _is_crowded(self) -> bool:
+        """Call it only while a thread is on its way."""
+        if len(self._busy) < _UNCONDITIONAL_JOBS:
+            return False
+        now = time.monotonic()
+        if now - self._woken_at > _GIL_WAIT_SECONDS_MAX:
+            self._crowded_until = now + _CALM_SECONDS
+        return now < self._crowded_until
 
     def _rest(self, wake_up: threading.Lock) -> bool:
         """Returns false if the thread is to end."""
@@ -163,7 +192,7 @@ class Threads:
 
 
 def _settle(future: asyncio.Future[Any], result: object, error: Exception | None) -> None:
-    if future.cancelled():
+    if future.done():
         return
     if error is None:
         future.set_result(result)

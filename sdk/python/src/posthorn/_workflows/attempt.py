@@ -3,18 +3,24 @@
 from __future__ import annotations
 
 import asyncio
+import inspect
+import threading
 from collections.abc import Callable, Mapping, Sequence
 from dataclasses import dataclass
 from typing import Any
 
 from .._codec import ANY, Codec
 from .._scope import current_scope, running
-from .._source_lines import describe_error
+from .._source_lines import describe_error, line_of_function, with_line
 from .._wire.items import Bodies, Item, body_at
 from .._worker.task import Task
-from ..errors import Reject
+from ..errors import AbortedError, PosthornError, Reject, TooLargeError
 from .execution import Misuse
 from .heartbeats import Heartbeats
+
+_NOT_STARTED = object()
+_POLL_SECONDS = 0.005
+_CAUSE_SIZE_MAX = 1000
 
 
 @dataclass(frozen=True, slots=True)
@@ -47,6 +53,10 @@ class Attempt:
         self._call = call
         self._heartbeats = heartbeats
         self._loop = asyncio.get_running_loop()
+        # The function's start or an earlier abort takes this lock, and keeps it.
+        self._start_or_abort = threading.Lock()
+        # A function that knows of its abort may return early, so its result is not kept.
+        self._has_noticed_abort = False
 
     @property
     def is_open(self) -> bool:
@@ -55,8 +65,13 @@ class Attempt:
 
     @property
     def is_aborted(self) -> bool:
-        """Is true after a timeout, a cancellation or a lost connection. An `async def` is then cancelled."""
-        return self._task.is_aborted
+        """Is true after a timeout, a cancellation or a lost connection. An `async def` is then cancelled.
+
+        After a lost connection, the function's result still counts if it has never seen this as true.
+        """
+        if self._task.is_aborted or self._task.host.silence.is_over:
+            self._has_noticed_abort = True
+        return self._has_noticed_abort
 
     @property
     def progress(self) -> Any:
@@ -80,11 +95,54 @@ class Attempt:
         Raises:
             AbortedError: The attempt was aborted.
         """
+        if self.is_aborted:
+            raise AbortedError(self._task.abort_reason or "the connection was lost")
         self._heartbeats.add(progress)
 
     def on_abort(self, callback: Callable[[], object]) -> None:
         """Registers a quick function that ends a blocking call, such as `process.kill`. The worker's loop calls it."""
-        self._task.host.threads.post(self._task.on_abort, lambda: self._loop.call_soon(callback))
+
+        def notify() -> None:
+            self._has_noticed_abort = True
+            self._loop.call_soon(callback)
+
+        self._task.host.threads.post(self._task.on_abort, notify)
+
+    async def _run(self) -> Any:
+        """Returns the function's value, or `_NOT_STARTED` if the attempt was aborted before its start."""
+        task, value = self._task, _NOT_STARTED
+        is_async = inspect.iscoroutinefunction(self._call.function)
+        self._heartbeats.send_until(self._start_or_abort.locked)
+        while not task.is_aborted:
+            value = self._start() if is_async else await self._start_in_thread()
+            if value is not _NOT_STARTED:
+                break
+            if not task.is_aborted:
+                # The connection is about to read its input, or to end.
+                await asyncio.sleep(_POLL_SECONDS)
+        if not inspect.isawaitable(value):
+            return value
+        try:
+            return await task.until_aborted(value)
+        finally:
+            self._has_noticed_abort |= task.is_aborted
+
+    def _start_in_thread(self) -> asyncio.Future[Any]:
+        ended = self._task.in_thread(self._start)
+
+        def leave_queue() -> None:
+            if not ended.done() and self._start_or_abort.acquire(blocking=False):
+                ended.set_result(_NOT_STARTED)
+
+        self._task.on_abort(leave_queue)
+        return ended
+
+    def _start(self) -> Any:
+        # The process may have been paused while the attempt waited, so this check is in the function's own thread.
+        task = self._task
+        if task.is_aborted or not task.host.silence.allows_start or not self._start_or_abort.acquire(blocking=False):
+            return _NOT_STARTED
+        return self._call.function(*self._call.args, **self._call.kwargs)
 
     def _undone(self) -> Codec[Any]:
         if self._call.undone is None:
@@ -105,18 +163,22 @@ def attempt() -> Attempt:
 
 
 async def run_attempt(task: Task, call: Call, what: str) -> None:
-    if not task.is_aborted:
-        task.result(await result_of_attempt(task, call, what))
+    if result := await result_of_attempt(task, call, what):
+        task.result(result)
 
 
-async def result_of_attempt(task: Task, call: Call, what: str) -> Item:
+async def result_of_attempt(task: Task, call: Call, what: str) -> Item | None:
+    """Returns `None` if the function has not started."""
     heartbeats = Heartbeats(task)
-    token = running.set(Attempt(task, call, heartbeats))
+    current = Attempt(task, call, heartbeats)
+    token = running.set(current)
     try:
-        value = await task.call(call.function, *call.args, **call.kwargs)
-        bodies = Bodies(task.body_max)
-        body = bodies.add(call.result.encode_result(value, "result") if call.result else None, "the result")
-        result: Item = {"verdict": "done", "body": body, "b": bodies.all}
+        value = await current._run()
+        if value is _NOT_STARTED:
+            return None
+        result = _result_of_value(task, call, value, what)
+        if not current._has_noticed_abort:
+            task.host.keep(task, result)
     except Misuse as error:
         task.log(f"the run has stopped: {error}")
         result = {"verdict": "stopped", "reason": str(error), "started": True}
@@ -130,3 +192,24 @@ async def result_of_attempt(task: Task, call: Call, what: str) -> Item:
         running.reset(token)
         heartbeats.close()
     return result
+
+
+def _result_of_value(task: Task, call: Call, value: object, what: str) -> Item:
+    bodies = Bodies(task.body_max)
+    try:
+        body = bodies.add(call.result.encode_result(value, "result") if call.result else None, "the result")
+    except Exception as error:
+        remedy = (
+            "Store the data elsewhere, and return its key"
+            if isinstance(error, TooLargeError)
+            else "Return a value that has a form in JSON and matches the return hint"
+        )
+        cause = str(error) if isinstance(error, PosthornError) else f"{type(error).__name__}: {error}"
+        reason = with_line(
+            f"the function has returned, but its result cannot be stored, so it is not retried: "
+            f"{cause[:_CAUSE_SIZE_MAX]}. {remedy}",
+            line_of_function(call.function),
+        )
+        task.log(f"{what} failed: {reason}")
+        return {"verdict": "failed", "reason": reason, "final": True}
+    return {"verdict": "done", "body": body, "b": bodies.all}

@@ -3,15 +3,19 @@
 from __future__ import annotations
 
 import asyncio
+import time
 from collections.abc import Awaitable, Callable
 from contextvars import Context
 from dataclasses import dataclass
+from types import FrameType
 from typing import TYPE_CHECKING, Any, Literal, Self
 
 from .._environment import Environment
 from .._scope import running
 from .._source_lines import describe_error, line_of_function, with_line
 from .._wire.items import check_size
+from .._worker.hang_policy import HangPolicy
+from .._worker.task import logger
 from ..errors import TooLargeError
 from .blocking_io import watch_blocking_io
 from .cursor import Cursor, Mismatch, OpenStep
@@ -19,6 +23,7 @@ from .failures import decisive_error, failure_reason
 from .history import Entry
 from .lines import running_line, waiting_lines
 from .loop import WorkflowLoop
+from .watchdog import thread_watchdog
 
 if TYPE_CHECKING:
     from .attempt import Call
@@ -27,7 +32,9 @@ if TYPE_CHECKING:
 Code = Callable[[], Awaitable[bytes | None]]
 
 _STEPS_MAX = 100_000
-_EVENTS_PER_SLICE = 1000
+_SLICE_SECONDS = 0.05
+# Unwinding may follow a hang at once, so it gets only a part of the limit.
+_UNWIND_SHARE = 0.1
 
 
 @dataclass(frozen=True, slots=True)
@@ -49,7 +56,13 @@ class Execution:
     traceparent = None
 
     def __init__(
-        self, workflow: Workflow[..., Any], name: str, history: list[Entry], body_max: int, environment: Environment
+        self,
+        workflow: Workflow[..., Any],
+        name: str,
+        history: list[Entry],
+        body_max: int,
+        environment: Environment,
+        hang_policy: HangPolicy | None = None,
     ) -> None:
         watch_blocking_io()
         self.workflow = workflow
@@ -57,6 +70,7 @@ class Execution:
         self.history = history
         self.body_max = body_max
         self.environment = environment
+        self.hang_policy = hang_policy or HangPolicy()
         self.cursor = Cursor(history)
         self.loop = WorkflowLoop(self)  # type: ignore[abstract]
         self.functions: dict[int, Call] = {}
@@ -70,6 +84,8 @@ class Execution:
         self.ending: Ending | None = None
         self.misuse: str | None = None
         """Describes a use of `w` from outside. Any thread may set it."""
+        self.hang: str | None = None
+        """Describes code that has not yielded in time. The watchdog's thread may set it."""
         self.may_log = False
         self.has_code_ended = False
         self.is_cleaning_up = False
@@ -94,7 +110,10 @@ class Execution:
             self.may_log = False
             self.stop("it has left the worker's memory")
             self.functions.clear()
+            hang = self.hang
             self._context.run(self.loop.close)
+            if self.hang is not hang:
+                logger.error("%s: a `finally` block was interrupted as the run left memory: %s", self.name, self.hang)
 
     @property
     def size(self) -> int:
@@ -104,6 +123,28 @@ class Execution:
     def stop_reason(self) -> str | None:
         return self.ending.reason if self.ending and self.ending.verdict == "stopped" else None
 
+    @property
+    def hang_seconds(self) -> float:
+        return self.hang_policy.seconds(self.workflow.timeout) * (_UNWIND_SHARE if self.loop.is_closed() else 1)
+
+    @property
+    def may_exit(self) -> bool:
+        return self.hang_policy.may_exit
+
+    def describe_hang(self, frame: FrameType) -> str:
+        """The watchdog's thread calls this, with the frame that is running."""
+        if self.stop_reason and not self.loop.is_closed():
+            # The steps of a stopped run do nothing, which can make a loop endless.
+            return self.stop_reason
+        module = self.workflow.module
+        starts = (entry for entry in reversed(self.history[: self.cursor.matched]) if entry.e == "started")
+        place = next((f"after step {one.step} ({one.step_in_words()})" for one in starts), "before its first step")
+        return with_line(
+            f"its code did not yield for {self.hang_seconds:.3g} s {place}: "
+            "look for an endless loop, and move long computations and blocking calls into `w.step`",
+            running_line(module, frame) or waiting_lines(self.loop, module),
+        )
+
     def awaits_only(self, step: int) -> bool:
         """Returns true if nothing but the end of this step, or a cancellation, can resume the code."""
         steps = self.cursor.open
@@ -111,21 +152,33 @@ class Execution:
             return False
         return all(number == step or one.start.kind == "on_cancel" for number, one in steps.items())
 
-    async def replay(self) -> None:
+    async def replay(self, is_aborted: Callable[[], bool] = bool) -> None:
         """Runs the code through its history. The worker's other tasks go on during a long replay."""
-        while self.replay_slice():
+        while True:
+            await self.hang_policy.silence.catch_up()
+            if is_aborted() or not self.replay_slice():
+                return
             await asyncio.sleep(0)
 
     def replay_slice(self) -> bool:
         """Returns true if the replay is not complete yet."""
-        if self.cursor.matched == 0:
-            self._begin()
+        interrupter, end = thread_watchdog().interrupter, time.monotonic() + _SLICE_SECONDS
+        # This saves two system calls for each event.
+        interrupter.begin()
         try:
-            return all(not self.stop_reason and self._replay_event() for _ in range(_EVENTS_PER_SLICE))
+            if self.cursor.matched == 0:
+                self._begin()
+            while not self.stop_reason:
+                if time.monotonic() > end:
+                    return True
+                if not self._replay_event():
+                    break
         except Mismatch as mismatch:
             self.ending = None
             self.stop_here(str(mismatch))
-            return False
+        finally:
+            interrupter.end()
+        return False
 
     def deliver(self, event: Entry) -> None:
         """Ends an open step, and lets the code run until it waits."""
@@ -249,6 +302,10 @@ class Execution:
             self._context.run(self.loop.run, first)
         except Exception as error:
             self.stop_at(error)
+        if self.hang:
+            # The code may have caught the interruption, so nothing that it has done afterwards counts.
+            self.has_code_ended = False
+            self.ending = Ending("stopped", reason=self.hang)
 
     async def _run_code(self, code: Code) -> None:
         # Clean-up code may wake the abandoned code. The end of that code does not count.

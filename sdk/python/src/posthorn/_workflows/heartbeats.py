@@ -4,11 +4,12 @@ from __future__ import annotations
 
 import asyncio
 import threading
+from collections.abc import Callable
 
 from .._codec import ANY
 from .._wire.items import Bodies
 from .._worker.task import Task
-from ..errors import AbortedError, RefusedError
+from ..errors import RefusedError
 
 _PROGRESS_SIZE_MAX = 4096
 _INTERVAL_MAX = 200
@@ -21,13 +22,12 @@ class Heartbeats:
         self._task = task
         self._loop = asyncio.get_running_loop()
         self._timer: asyncio.TimerHandle | None = None
+        self._start_timer: asyncio.TimerHandle | None = None
         self._lock = threading.Lock()
         self._unsent: list[bytes] | None = None
 
     def add(self, progress: object) -> None:
         task = self._task
-        if task.is_aborted:
-            raise AbortedError(task.abort_reason)
         if "heartbeatTimeout" not in task.item:
             raise RefusedError("heartbeats are not available until all nodes of the cluster are upgraded")
         bodies = Bodies(_PROGRESS_SIZE_MAX)
@@ -40,10 +40,23 @@ class Heartbeats:
         elif is_first:
             task.host.threads.post(self._send_unless_paused)
 
+    def send_until(self, has_started: Callable[[], bool]) -> None:
+        """Sends heartbeats for a function that waits for a thread, and so cannot send its own."""
+
+        def beat() -> None:
+            if not has_started() and not self._task.is_aborted:
+                self.add(None)
+                self.send_until(has_started)
+
+        timeout = self._task.item.get("heartbeatTimeout")
+        if timeout and self._task.host.environment.is_real_time:
+            self._start_timer = self._loop.call_later(timeout / 1000 / 4, beat)
+
     def close(self) -> None:
         """Call it before the result, so that the next attempt gets the last progress."""
-        if self._timer:
-            self._timer.cancel()
+        for timer in (self._timer, self._start_timer):
+            if timer:
+                timer.cancel()
         self._send()
 
     def _send_unless_paused(self) -> None:

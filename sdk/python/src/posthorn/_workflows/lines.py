@@ -11,22 +11,24 @@ from typing import Any
 
 from .._source_lines import is_user_file
 from .loop import WorkflowLoop
+from .watchdog import Watchdog
 
 _LIBRARIES = (os.path.dirname(traceback.__file__) + os.sep, "site-packages", "dist-packages", "<frozen ")
 _LINES_MAX = 5
 
 
-def running_line(module: str) -> str | None:
+def running_line(module: str, innermost: FrameType | None = None) -> str | None:
+    """`innermost` is the running frame if the code runs in another thread."""
     frames = []
-    for frame, _ in traceback.walk_stack(sys._getframe()):
-        if frame.f_code is WorkflowLoop.run.__code__:
+    for frame, _ in traceback.walk_stack(innermost or sys._getframe()):
+        if frame.f_code is Watchdog.watch.__code__:
             break
         frames.append(frame)
     return _first_line(frames, module)
 
 
 def waiting_lines(loop: WorkflowLoop, module: str) -> str:
-    lines = (_first_line(reversed(_awaiting_frames(task.get_coro())), module) for task in loop.tasks)
+    lines = (_first_line(reversed(_awaiting_frames(task.get_coro())), module) for task in list(loop.tasks))
     return "\n    at ".join(list(dict.fromkeys(filter(None, lines)))[-_LINES_MAX:])
 
 

@@ -13,6 +13,7 @@ from collections import deque
 from collections.abc import Awaitable, Callable, Coroutine, Iterator
 from contextlib import contextmanager, suppress
 from contextvars import Context, copy_context
+from functools import partial
 from typing import TYPE_CHECKING, Any, NoReturn, cast
 
 from .._duration import seconds
@@ -20,6 +21,7 @@ from .._running_loop import running_loop
 from .asyncio_quirks import coroutines_of_as_completed, is_for_wait_for, number_if_gather, warn_if_wait_is_unordered
 from .futures import WorkflowFuture, WorkflowTask
 from .history import Entry
+from .watchdog import thread_watchdog
 
 if TYPE_CHECKING:
     from .execution import Execution
@@ -58,25 +60,34 @@ class WorkflowLoop(asyncio.AbstractEventLoop):
     def run(self, first: Callable[[], object]) -> None:
         """Calls `first`, and then all callbacks that follow from it, until the execution waits or has ended."""
         with self._entered():
-            first()
-            for _ in range(CALLBACKS_MAX):
-                if self.execution.ending or not (self._urgent or self._ready):
-                    return
-                handle = self._urgent.pop(0) if self._urgent else self._ready.popleft()
-                if not handle.cancelled():
-                    # A task stores this exception, and then raises it again.
-                    with suppress(SystemExit):
-                        handle._run()
-            self.execution.stop_here("its code keeps running without waiting for a step")
+            thread_watchdog().watch(self.execution, partial(self._run_callbacks, first))
 
     def close(self) -> None:
         """Unwinds the waiting tasks. The garbage collector would run their `finally` blocks on any loop or thread."""
         self._is_closed = True
         with self._entered(), _ignoring_unawaited_coroutines():
             while self.tasks:
-                _unwind(self.tasks.popitem()[0].get_coro())
+                thread_watchdog().watch(self.execution, self._unwind_tasks)
             for held in (self._ready, self._urgent, self._started_early, self.failed_tasks):
                 held.clear()
+
+    def _run_callbacks(self, first: Callable[[], object]) -> None:
+        execution = self.execution
+        first()
+        for _ in range(CALLBACKS_MAX):
+            if execution.ending or execution.hang or not (self._urgent or self._ready):
+                return
+            handle = self._urgent.pop(0) if self._urgent else self._ready.popleft()
+            if not handle.cancelled():
+                # A task stores this exception, and then raises it again.
+                with suppress(SystemExit):
+                    handle._run()
+        execution.stop_here("its code keeps running without waiting for a step")
+        execution.hang = execution.stop_reason
+
+    def _unwind_tasks(self) -> None:
+        while self.tasks:
+            _unwind(self.tasks.popitem()[0].get_coro())
 
     @contextmanager
     def _entered(self) -> Iterator[None]:

@@ -21,8 +21,11 @@ IdReuse: TypeAlias = Literal["refuse", "join", "new"]
 class AttemptOptions(TypedDict, total=False):
     """How the node runs a function, and repeats it after any exception but `Reject`. `None` means the default.
 
+    A result that cannot be stored fails the call at once.
+
     Attributes:
         attempts: Default: 10. An attempt that is lost with its worker does not count, so even 1 may run twice.
+            A function that keeps killing its workers fails as `poison_message` after four losses.
         retry_min: The delay after the first failure. It doubles with each further one. Default: 100 ms.
         retry_max: The longest delay. Default: 1 minute.
         timeout: Limits one attempt, or the wait for a call or a child. Default: no limit.
@@ -47,7 +50,8 @@ class StepOptions(AttemptOptions, total=False):
         name: The name of a function in the history. Default: its `__name__`.
         total_timeout: Limits all attempts of a function or an activity together. Default: no limit.
         undo: Runs if the run fails or is cancelled. For `step`, it is a function without parameters. For `call`, it is
-            a `posthorn.message` to the same actor.
+            a `posthorn.message` to the same actor. The function also runs after a `Reject`, if an earlier attempt of
+            the step may have started.
         undo_options: The options of an undo function, which does not inherit those of its step.
         reuse: Applies if the id of a child already has a run. Default: the policy of its workflow.
     """

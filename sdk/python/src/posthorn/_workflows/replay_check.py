@@ -18,7 +18,10 @@ class _StrictReplay(Execution):
     """Also compares the messages and durations of the entries from `first` on."""
 
     def __init__(self, original: Execution, first: int) -> None:
-        super().__init__(original.workflow, original.name, [*original.history], original.body_max, original.environment)
+        workflow, history = original.workflow, [*original.history]
+        super().__init__(
+            workflow, original.name, history, original.body_max, original.environment, original.hang_policy
+        )
         self._first = first
 
     def start(self, start: Entry) -> Entry | None:
@@ -38,6 +41,7 @@ async def find_nondeterminism(original: Execution, first: int) -> str | None:
         return None
     with _StrictReplay(original, first) as replay:
         await replay.replay()
+        original.hang = replay.hang
         difference = replay.stop_reason or _difference(original, replay)
     return difference and (
         "its code is not deterministic. Take times and random values from `w`, and let steps return their results. "

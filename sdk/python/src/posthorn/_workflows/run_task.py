@@ -12,6 +12,7 @@ from .cache import ExecutionCache
 from .execution import Ending, Execution
 from .failures import failure_reason
 from .history import Entry, entry_in, read_history
+from .interrupts import Interrupted
 from .loop import Abandoned
 from .replay_check import find_nondeterminism
 
@@ -20,7 +21,8 @@ if TYPE_CHECKING:
 
 
 async def new_execution(workflow: Workflow[..., Any], task: Task) -> Execution:
-    return Execution(workflow, task.item["actor"], await read_history(task), task.body_max, task.host.environment)
+    history, host = await read_history(task), task.host
+    return Execution(workflow, task.item["actor"], history, task.body_max, host.environment, host.hang_policy)
 
 
 async def advance_run(workflow: Workflow[..., Any], task: Task) -> None:
@@ -48,7 +50,7 @@ async def advance_run(workflow: Workflow[..., Any], task: Task) -> None:
 def advance_after_step(task: Task, execution: Execution, event: Entry) -> None:
     """Delivers the end of a function in its `step` task, which saves a `run` task. Otherwise the task stays open."""
     # With another open step, the node might record that one's end first, and the run would need a replay.
-    if task.is_aborted or not execution.awaits_only(event.step):
+    if task.is_aborted or not execution.awaits_only(event.step) or task.host.silence.is_beat_overdue:
         return
     cache = task.host.shared(ExecutionCache)
     if cache.claim(execution.name, task.item["previous"]) is not execution:
@@ -62,14 +64,23 @@ def advance_after_step(task: Task, execution: Execution, event: Entry) -> None:
 
 
 async def _run_code(task: Task, execution: Execution) -> int | None:
-    """Returns the number of entries that the node knows, or `None` if the code has gone beyond them too early."""
+    """Returns the number of entries that the node knows, or `None` if the execution cannot take the event."""
     item, known = task.item, len(execution.history)
     if "history" in item:
         execution.may_log = not item.get("probe") and "event" not in item
-        await execution.replay()
+        await execution.replay(lambda: task.is_aborted)
+    if task.host.silence.is_beat_overdue:
+        await task.host.silence.catch_up()
+    if task.is_aborted:
+        # If the code hangs, it would block the worker for a result that does not count.
+        return None
     if execution.misuse:
         execution.stop(execution.misuse)
     if "event" in item and not execution.cursor.expected:
+        if execution.hang:
+            # After a `miss`, the node would ask for the same replay again.
+            execution.cursor.matched = known
+            return known + 1
         if len(execution.history) > known or execution.has_code_ended:
             return None
         execution.may_log = not item.get("probe")
@@ -93,6 +104,9 @@ def _discard_new_entries(execution: Execution, known: int, reason: str) -> None:
 
 
 def _report(task: Task, execution: Execution, known: int, step_end: Entry | None = None) -> None:
+    if execution.hang:
+        # The interruption may have come between a step and its undo.
+        _discard_new_entries(execution, known, execution.stop_reason or execution.hang)
     try:
         task.result(_result_of(execution, known, step_end))
     except TooLargeError as error:
@@ -111,6 +125,7 @@ def _result_of(execution: Execution, known: int, step_end: Entry | None) -> Item
         "progress": bodies.add(execution.progress, "the progress"),
         "attributes": execution.attributes or None,
         "matched": matched if matched < known else None,
+        "hung": bool(execution.hang) or None,
         "ended": (execution.stop_reason and execution.has_code_ended) or None,
         "advanced": step_end and without_none({"at": step_end.at, "body": bodies.add(step_end.body, "the result")}),
         "b": bodies.all,
@@ -120,7 +135,7 @@ def _result_of(execution: Execution, known: int, step_end: Entry | None) -> Item
 def _retain(task: Task, execution: Execution, cache: ExecutionCache) -> None:
     for failed in execution.loop.failed_tasks:
         error = failed.exception() if failed.has_unseen_error else None
-        if error and not failure_reason(error) and not isinstance(error, Abandoned):
+        if error and not failure_reason(error) and not isinstance(error, Abandoned | Interrupted):
             task.log("a task that the workflow does not await yet has raised an exception", error)
     if execution.stop_reason:
         task.log(f"the run has stopped: {execution.stop_reason}")

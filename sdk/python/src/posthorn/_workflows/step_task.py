@@ -33,11 +33,11 @@ async def attempt_step(workflow: Workflow[..., Any], task: Task) -> None:
 
 
 async def _attempt_and_advance(task: Task, execution: Execution, step: int) -> None:
-    if task.is_aborted:
-        return
     item, environment = task.item, task.host.environment
     started_at = environment.now()
     result = await result_of_attempt(task, execution.functions[step], f"step {step}")
+    if result is None:
+        return
     took = int(environment.now() - started_at)
     may_advance = item.get("mayAdvance") and environment.is_real_time and not task.host.settings.check_replay
     if may_advance and result["verdict"] == "done" and took <= _ADVANCE_MILLISECONDS_MAX:
@@ -50,10 +50,12 @@ async def _attempt_and_advance(task: Task, execution: Execution, step: int) -> N
 async def _attempt_after_replay(workflow: Workflow[..., Any], task: Task, step: int) -> None:
     with await new_execution(workflow, task) as execution:
         is_recorded = any(entry.step == step for entry in execution.history)
-        await execution.replay()
+        await execution.replay(lambda: task.is_aborted)
+        if task.is_aborted:
+            return
         if is_recorded and step in execution.functions:
             await run_attempt(task, execution.functions[step], f"step {step}")
         else:
             reason = execution.stop_reason or f"its code does not reach step {step}"
             task.log(f"the run has stopped: {reason}")
-            task.result({"verdict": "stopped", "reason": reason})
+            task.result({"verdict": "stopped", "reason": reason, "hung": bool(execution.hang) or None})

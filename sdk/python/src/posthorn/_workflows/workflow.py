@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import inspect
+import math
 from collections.abc import Callable, Coroutine, Sequence
 from dataclasses import is_dataclass
 from functools import cached_property
@@ -25,6 +26,8 @@ __all__ = ["IdReuse", "Workflow", "WorkflowOptions", "check_reuse", "remote_work
 
 P = ParamSpec("P")
 R = TypeVar("R")
+
+_TIMEOUT_MILLISECONDS = 30_000
 
 Code: TypeAlias = Callable[Concatenate[WorkflowContext, P], Coroutine[Any, Any, R]]
 
@@ -60,6 +63,7 @@ class Workflow(FunctionKind, Generic[P, R]):
         self.reuse: IdReuse | None = None if is_remote else check_reuse(options.get("reuse")) or "refuse"
         self._function = function
         self._options = manifest_options(name, {**options, "reuse": self.reuse}, WorkflowOptions)
+        self.timeout: float = self._options.get("timeout", _TIMEOUT_MILLISECONDS) / 1000 or math.inf
         self._signals = self._options.pop("signals", None)
         self._updates = self._options.pop("updates", None)
 

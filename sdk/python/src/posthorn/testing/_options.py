@@ -8,7 +8,9 @@ from .._worker.options import WorkerOptions
 
 
 class TestOptions(WorkerOptions, total=False):
-    """The options of a test node, beside those of its worker. Here, `check_replay` is true and `shards` is 2.
+    """The options of a test node, beside those of its worker.
+
+    Here, `check_replay` is true, `exit_on_hang` is false, and `shards` is 2.
 
     Attributes:
         seed: Determines the order of all events, the keys, `w.random` and `w.uuid`. Default: 1.
@@ -37,4 +39,4 @@ TestOptions.__test__ = False  # type: ignore[attr-defined]
 
 def worker_options(options: TestOptions) -> WorkerOptions:
     given = {name: value for name, value in options.items() if name in WorkerOptions.__annotations__}
-    return cast(WorkerOptions, {"shards": 2, "check_replay": True, **given})
+    return cast(WorkerOptions, {"shards": 2, "check_replay": True, "exit_on_hang": False, **given})

@@ -2,6 +2,7 @@
 
 from .._client.calls import RETRY_DELAY
 from .._wire.items import Item
+from .._wire.silence import Silence
 from .._wire.transport import Receiver
 from ..errors import RefusedError, UnavailableError
 from ._network import Network
@@ -11,6 +12,7 @@ class PipeTransport:
     """Connects to one simulated node after another."""
 
     def __init__(self, network: Network) -> None:
+        self.silence = Silence()
         self._network = network
         self._simulation = network.simulation
         self._hello: Item = {}

@@ -1,0 +1,302 @@
+"""Attempts of a worker whose connection is silent, paused or lost, and results that cannot be stored."""
+
+import asyncio
+import ctypes
+import functools
+import threading
+import time
+from collections.abc import Awaitable, Callable
+from contextlib import suppress
+from typing import Any
+
+import pytest
+
+import posthorn
+from mock_node import MockConnection, MockNode, mock_node
+from posthorn._wire import connection, silence
+from posthorn._wire.items import Item
+from posthorn._worker import kept_results, threads
+from real_node import until
+
+LIMIT = 1000
+
+
+class Rig:
+    """A worker whose activity calls `function`. The test can move the clock of its connection."""
+
+    link: MockConnection
+
+    def __init__(self, node: MockNode) -> None:
+        @posthorn.activity("work")
+        def work() -> Any:
+            self.starts += 1
+            return self.function()
+
+        self.function: Callable[[], Any] = lambda: self.starts
+        self.starts = self.skipped_seconds = 0
+        self.node = node
+        self.worker = posthorn.Worker("test", [work], url=node.url, release="1", drain_timeout=0)
+
+    async def accept(self) -> None:
+        self.link = await self.node.accept()
+        await self.link.welcome(silenceMax=LIMIT * 1000)
+
+    async def begin(self, grant: str, **fields: object) -> None:
+        task = {"t": "task", "do": "call", "grant": grant, "actor": "work", "body": 0, "b": [b"{}"]}
+        await self.link.send(task | fields)
+
+    async def next(self) -> Item:
+        return await self.link.items.get()
+
+    async def body(self) -> bytes:
+        result = await self.next()
+        assert result["verdict"] == "done", result
+        return result["b"][0]
+
+    async def handle_input(self) -> None:
+        """Returns when the worker has begun all earlier tasks."""
+        await self.begin("marker", actor="unknown")
+        assert (await self.next())["grant"] == "marker"
+
+    async def run_until(self, holds: Callable[[], object]) -> None:
+        await asyncio.to_thread(until, holds)
+
+
+def with_rig(test: Callable[..., Awaitable[None]]) -> Callable[..., None]:
+    async def main(monkeypatch: Any, *arguments: object) -> None:
+        async with mock_node() as node:
+            rig = Rig(node)
+            for module in (connection, silence):
+                monkeypatch.setattr(module, "now", lambda: time.monotonic() + rig.skipped_seconds)
+            await asyncio.gather(rig.worker.start(), rig.accept())
+            try:
+                await test(rig, *arguments)
+            finally:
+                await rig.worker.close()
+
+    return lambda monkeypatch: asyncio.run(main(monkeypatch))
+
+
+def hold_jobs(rig: Rig) -> list[Callable[[], None]]:
+    """Returns the queue of the pool for steps, which then starts no thread."""
+    jobs: list[Callable[[], None]] = []
+    rig.worker._dispatcher._threads._pools["steps"].submit = jobs.append
+    return jobs
+
+
+@with_rig
+async def test_a_task_lowers_the_silence_after_which_attempts_are_aborted(rig: Rig) -> None:
+    aborted = threading.Event()
+    rig.function = lambda: (posthorn.attempt().on_abort(aborted.set), aborted.wait(60))
+    await rig.begin("1", silenceMax=500)
+    assert await rig.next() == {"t": "closed"}
+    await rig.run_until(lambda: aborted.is_set() or not rig.starts)
+
+
+@with_rig
+async def test_a_worker_that_wakes_too_late_starts_no_task_from_its_socket(rig: Rig) -> None:
+    for pause, fields in ((LIMIT + 1, {}), (LIMIT / 2, {"silenceMax": LIMIT * 1000 // 4})):
+        await rig.handle_input()
+        rig.skipped_seconds += pause
+        await rig.begin("1", **fields)
+        assert await rig.next() == {"t": "closed"}
+        await rig.accept()
+    await rig.begin("2")
+    assert await rig.body() == b"1"
+
+
+@with_rig
+async def test_a_worker_that_was_paused_during_its_login_connects_again(rig: Rig) -> None:
+    await rig.link.close()
+    link = await rig.node.accept()
+    rig.skipped_seconds += LIMIT + 1
+    await link.welcome(silenceMax=LIMIT * 1000)
+    assert await link.items.get() == {"t": "closed"}
+    await rig.accept()
+
+
+@with_rig
+async def test_a_thread_that_wakes_too_late_does_not_start_its_function(rig: Rig) -> None:
+    jobs = hold_jobs(rig)
+    await rig.begin("1")
+    await rig.handle_input()
+    rig.skipped_seconds += LIMIT + 1
+    jobs.pop()()
+    assert (rig.starts, await rig.next()) == (0, {"t": "closed"})
+    await rig.accept()
+
+
+@with_rig
+async def test_a_busy_worker_reads_its_input_before_it_judges_the_node(rig: Rig) -> None:
+    jobs, link = hold_jobs(rig), rig.worker._dispatcher.transport._connection
+    await rig.begin("1")
+    await rig.handle_input()
+    await rig.link.send()
+    for _ in range(2):
+        rig.skipped_seconds += LIMIT * 0.6
+        link._beat()
+    jobs.pop()()
+    assert rig.starts == 0
+    await rig.run_until(lambda: jobs)
+    jobs.pop()()
+    assert await rig.body() == b"1"
+
+
+@with_rig
+async def test_an_attempt_that_waits_for_a_thread_sends_heartbeats_and_ends_at_its_abort(rig: Rig) -> None:
+    jobs = hold_jobs(rig)
+    await rig.begin("1", heartbeatTimeout=20)
+    assert [await rig.next() for _ in range(2)] == [{"t": "progress", "grant": "1"}] * 2
+    await rig.link.send({"t": "abort", "grant": "1"})
+    while (item := await rig.next())["t"] == "progress":
+        pass
+    jobs.pop()()
+    assert (item, rig.starts) == ({"t": "end", "grant": "1"}, 0)
+
+
+async def lose_a_running_attempt(rig: Rig, after_loss: Callable[[], object]) -> bytes:
+    """Returns the result of the task that replaces it, which is the number of the start that has produced it."""
+    gate = threading.Event()
+
+    def first() -> Any:
+        rig.function = lambda: rig.starts
+        gate.wait(60)
+        return after_loss() or 1
+
+    rig.function, rig.starts = first, 0
+    lost = f"lost{id(after_loss)}"
+    await rig.begin(lost)
+    await rig.run_until(lambda: rig.function is not first)
+    await rig.link.close()
+    await rig.accept()
+    await rig.begin(f"after-{lost}", lost=["unknown", lost])
+    await rig.handle_input()
+    gate.set()
+    return await rig.body()
+
+
+@with_rig
+async def test_a_later_task_waits_for_a_lost_attempt_and_sends_its_result(rig: Rig) -> None:
+    assert (await lose_a_running_attempt(rig, lambda: None), rig.starts) == (b"1", 1)
+
+
+@with_rig
+async def test_a_function_that_has_noticed_its_abort_or_failed_runs_again(rig: Rig) -> None:
+    def reads() -> None:
+        assert posthorn.attempt().is_aborted
+
+    def is_called_back() -> None:
+        called = threading.Event()
+        posthorn.attempt().on_abort(called.set)
+        called.wait(60)
+
+    def beats() -> None:
+        with suppress(posthorn.AbortedError):
+            posthorn.attempt().heartbeat()
+
+    async def is_cancelled() -> int:
+        with suppress(asyncio.CancelledError):
+            await asyncio.Event().wait()
+        return 1
+
+    for after_loss in (reads, is_called_back, beats, is_cancelled, functools.partial(divmod, 1, 0)):
+        assert await lose_a_running_attempt(rig, after_loss) == b"2", after_loss
+
+
+@with_rig
+async def test_a_result_that_was_sent_but_lost_is_sent_again(rig: Rig) -> None:
+    await rig.begin("1")
+    await rig.begin("2", lost=["1"])
+    assert [await rig.body(), await rig.body()] == [b"1", b"1"]
+    await rig.link.close()
+    await rig.accept()
+    await rig.begin("3", lost=["2"])
+    await rig.begin("4", lost=["unknown"])
+    assert [await rig.body(), await rig.body()] == [b"1", b"2"]
+
+
+@pytest.mark.parametrize(
+    ("limit", "value", "kept"), [("_COUNT_MAX", 2, "bc"), ("_SIZE_MAX", 19, "c"), ("_SECONDS_MAX", 0, "")]
+)
+def test_kept_results_are_bounded(monkeypatch: Any, limit: str, value: int, kept: str) -> None:
+    monkeypatch.setattr(kept_results, limit, value)
+    results = kept_results.KeptResults()
+    for grant in "abc":
+        results.add(grant, {"b": [bytes(10)]})
+    assert "".join(grant for grant in "abc" if results.find([grant])) == kept
+
+
+def test_a_pool_holds_back_jobs_while_its_threads_compete_for_the_gil() -> None:
+    pool, running, counts, done = threads.ThreadPool("test"), set(), [], threading.Semaphore(0)
+    hold_gil, is_over = ctypes.PyDLL(None).usleep, threading.Event()
+
+    def compute(number: int) -> None:
+        running.add(number)
+        while len(running) >= threads._UNCONDITIONAL_JOBS and not is_over.is_set():
+            hold_gil(30_000)
+            counts.append(len(running))
+            if len(counts) >= 60:
+                is_over.set()
+        is_over.wait(60)
+        done.release()
+
+    for number in range(100):
+        pool.submit(functools.partial(compute, number))
+    assert all(done.acquire(timeout=60) for _ in range(100))
+    pool.close()
+    assert counts[59] < 20
+
+
+class Response:
+    pass
+
+
+@pytest.mark.parametrize(
+    ("value", "cause", "remedy"),
+    [
+        (Response(), "Response has no form", "form in JSON"),
+        ("x" * 100_000, "has 100002 bytes", "Store the data elsewhere"),
+    ],
+    ids=["object", "large"],
+)
+def test_a_result_that_cannot_be_stored_fails_for_good(
+    scripted_run: Any, value: object, cause: str, remedy: str
+) -> None:
+    def post() -> Any:
+        return value
+
+    run = scripted_run(lambda w: (w.on_failure(post), w.step(post))[1], posthorn.activity("post")(post))
+    run.start()
+    for result in (run.one(do="step", step=2, previous=run.previous), run.one(do="call", actor="post", body={})):
+        assert (result["verdict"], result["final"]) == ("failed", True)
+        assert all(text in result["reason"] for text in ("cannot be stored", cause, remedy, f"at {__file__}:"))
+    # No code reads the result of a compensation.
+    assert run.one(do="step", step=1, previous=run.previous)["verdict"] == "done"
+
+
+def test_only_a_wrong_result_is_final_and_not_the_same_error_from_the_function(scripted_run: Any) -> None:
+    def wrong() -> int:
+        return "one"
+
+    def raises() -> None:
+        raise posthorn.EncodeError("a client's message is invalid")
+
+    run = scripted_run(lambda w: asyncio.gather(w.step(wrong), w.step(raises)))
+    run.start()
+    assert [run.one(do="step", step=step, previous=run.previous).get("final") for step in (1, 2)] == [True, None]
+
+
+def test_a_step_with_such_a_result_runs_once_and_is_undone(posthorn_node: Any) -> None:
+    effects = []
+
+    def post() -> Any:
+        effects.append("posted")
+        return Response()
+
+    @posthorn.workflow("publish")
+    async def publish(w: posthorn.WorkflowContext) -> None:
+        await w.with_options(undo=lambda: effects.append("undone")).step(post)
+
+    with pytest.raises(posthorn.RejectedError, match="cannot be stored"):
+        posthorn_node([publish]).call(publish, "1")
+    assert effects == ["posted", "undone"]
