@@ -8,6 +8,10 @@ export interface Environment {
   readonly now: () => number;
   readonly random: () => number;
   readonly uuid: () => string;
+  /** Workflow code may not run longer than this without yielding, whatever the timeout of its kind. */
+  readonly patience: number;
+  /** Lets other tasks run and time pass while a task waits for the promise. */
+  readonly waitFor: (promise: Promise<void>) => Promise<void>;
 }
 
 export const realEnvironment: Environment = {
@@ -15,4 +19,6 @@ export const realEnvironment: Environment = {
   now: () => performance.now(),
   random: () => Math.random(),
   uuid: () => randomUUID(),
+  patience: Number.POSITIVE_INFINITY,
+  waitFor: promise => promise,
 };

@@ -21,7 +21,10 @@ export class StepError extends Error {
     reason: string,
     /** The name of the step, or its receiver. */
     readonly step: string,
-    /** Only a `rejected` step is known to have had no effect. */
+    /**
+     * `rejected` says that the last attempt refused the work. An earlier attempt may still have had its effect, and
+     * the step's `undo` then runs. After `failed` and `timeout`, the effect is unknown.
+     */
     readonly code: 'rejected' | 'failed' | 'timeout',
   ) {
     super(reason);

@@ -53,12 +53,13 @@ export class App extends Client {
  * await app.call(stock, 'lamp').add({ count: 5 });
  */
 export async function serve(service: string, kinds: readonly Kind[], options: ServeOptions = {}): Promise<App> {
-  const { release, shards, replicas, concurrency, cache, checkReplay, drainTimeout, ...client } = options;
+  const { release, shards, replicas, concurrency, cache, checkReplay, drainTimeout, exitOnHang, ...client } = options;
   const { handleSignals = true, timeout, openCallsMax, openBytesMax, ...connection } = client;
   const worker = new Worker(service, kinds, new SocketTransport(connection), options);
   if (process.env[checkVariable]) return checkInsteadOfServing(service, kinds, { ...connection, timeout });
   // Results must not wait behind calls during an alarm. So the first call opens a second connection.
-  const app = new App(worker, new SocketTransport({ ...connection, connectTimeout: undefined }), client, handleSignals);
+  const callTransport = new SocketTransport({ ...connection, connectTimeout: undefined }, true);
+  const app = new App(worker, callTransport, client, handleSignals);
   try {
     await worker.start();
   } catch (error) {

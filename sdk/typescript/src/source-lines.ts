@@ -9,17 +9,17 @@ export type UserFunction = (...args: never) => unknown;
 
 // In a bundle, the SDK has no folder of its own, and its frames cannot be told from the user's.
 const ownUrl = /^(file:.*\/)source-lines\.[jt]s$/.exec(import.meta.url)?.[1];
-const ownFolders = ownUrl ? [ownUrl, fileURLToPath(ownUrl)] : [];
+export const ownFolders = ownUrl ? [ownUrl, fileURLToPath(ownUrl)] : [];
 const summarySizeMax = 1000;
 const definitions = new WeakMap<UserFunction, string | undefined>();
 
-/** Returns an error with the user's part of its stack. If that is empty, it names the line of `code`. */
-export function describeError(error: unknown, code?: UserFunction): string {
+/** Returns an error with the user's part of its stack. If that is empty, it names `origin`, a line or a function. */
+export function describeError(error: unknown, origin?: string | UserFunction): string {
   const cause = error instanceof Error && error.cause !== undefined ? ` (cause: ${summaryOf(error.cause)})` : '';
   const frames = error instanceof Error ? userFrames(error) : [];
   const summary = summaryOf(error) + cause;
   if (frames.some(frame => !frame.includes('node_modules'))) return [summary, ...frames].join('\n');
-  return withLine([summary, ...frames].join('\n'), code && lineOfFunction(code));
+  return withLine([summary, ...frames].join('\n'), typeof origin === 'function' ? lineOfFunction(origin) : origin);
 }
 
 export function withLine(text: string, line: string | undefined): string {
@@ -34,7 +34,7 @@ export function lineOfCaller(error = new Error()): string | undefined {
   return match ? pathOf((match[1] ?? match[2])!) : undefined;
 }
 
-/** Returns `file:line:column` of a function's definition, which only the inspector knows. */
+/** Returns `file:line:column` of a function's definition. It starts V8's debugger, once for each function object. */
 export function lineOfFunction(code: UserFunction): string | undefined {
   if (!definitions.has(code)) definitions.set(code, inspectFunction(code));
   return definitions.get(code);
@@ -89,7 +89,8 @@ function locationOf(session: Session, code: UserFunction): Debugger.Location | u
   return location;
 }
 
-function originalLine(url: string, { lineNumber, columnNumber = 0 }: Debugger.Location): string {
+/** Returns `file:line:column` of a position in a script, through its source map if it has one. */
+export function originalLine(url: string, { lineNumber, columnNumber = 0 }: Debugger.Location): string {
   const entry = findSourceMap(url)?.findEntry(lineNumber, columnNumber);
   if (!entry || !('originalSource' in entry)) return `${pathOf(url)}:${lineNumber + 1}:${columnNumber + 1}`;
   return `${pathOf(entry.originalSource)}:${entry.originalLine + 1}:${entry.originalColumn + 1}`;

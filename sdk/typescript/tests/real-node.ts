@@ -14,8 +14,8 @@ import { type App, type Kind, type ServeOptions, serve } from 'posthorn';
 import { findBinary } from '#internal/binaries.js';
 
 export async function until(holds: () => unknown): Promise<void> {
-  for (const deadline = performance.now() + 30_000; !(await holds()); await delay(10)) {
-    assert.ok(performance.now() < deadline, `timed out: ${holds}`);
+  for (const deadline = Date.now() + 30_000; !(await holds()); await delay(10)) {
+    assert.ok(Date.now() < deadline, `timed out: ${holds}`);
   }
 }
 

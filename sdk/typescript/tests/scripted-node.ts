@@ -20,7 +20,7 @@ export function plain({ b = [], ...fields }: Item): Plain {
   );
 }
 
-function packed(fields: Plain): Item {
+export function packed(fields: Plain): Item {
   const b: (string | Uint8Array)[] = [];
   const json = JSON.stringify(fields, (key, value) =>
     bodyFields.has(key) && value !== undefined
@@ -53,8 +53,8 @@ export class ScriptedNode implements Transport {
     this.isClosed = true;
   }
 
-  welcome(): void {
-    this.push({ t: 'welcome', features: this.hello.features, ...limits });
+  welcome(fields: Plain = {}): void {
+    this.push({ t: 'welcome', features: this.hello.features, ...limits, ...fields });
   }
 
   push(item: Plain): void {

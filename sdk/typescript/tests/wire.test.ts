@@ -2,21 +2,12 @@ import assert from 'node:assert/strict';
 import dns from 'node:dns';
 import { once } from 'node:events';
 import type { AddressInfo } from 'node:net';
-import { type TestContext, test } from 'node:test';
+import { test } from 'node:test';
 import { connect } from 'posthorn';
-import { type WebSocket, WebSocketServer } from 'ws';
-import { FrameWriter, parseFrame } from '#internal/wire/frames.js';
-import type { Item } from '#internal/wire/items.js';
+import { WebSocketServer } from 'ws';
+import { parseFrame } from '#internal/wire/frames.js';
 import { firstAttemptOf } from '#internal/wire/settings.js';
-import { limits } from './scripted-node.js';
-
-function framesOf(items: Item[], settings = {}): Buffer[] {
-  const frames: Buffer[] = [];
-  const writer = Object.assign(new FrameWriter(frame => frames.push(Buffer.from(frame))), settings);
-  for (const item of items) writer.add(item);
-  writer.flush();
-  return frames;
-}
+import { framesOf, listen } from './scripted-server.js';
 
 test('items are split at both limits of a frame, and keep their order', () => {
   const items = Array.from({ length: 60 }, (_, n) => ({ t: 'é', n, b: [Buffer.alloc(n, n), Buffer.from('😀')] }));
@@ -51,24 +42,6 @@ test('a frame with random damage is parsed whole, or refused as malformed', () =
   }
   assert.ok(refused > 0 && refused < 2000);
 });
-
-/** A server that welcomes every client, and records the frames that it gets. */
-async function listen(t: TestContext, silenceMax: number, onCall: (call: Item, socket: WebSocket) => void) {
-  const server = new WebSocketServer({ host: '127.0.0.1', port: 0 });
-  const frames: Item[][] = [];
-  server.on('connection', socket =>
-    socket.on('message', (frame: Buffer) => {
-      frames.push(parseFrame(frame));
-      for (const item of frames.at(-1)!) {
-        if (item.t === 'hello') socket.send(framesOf([{ t: 'welcome', ...limits, silenceMax }])[0]!);
-        else onCall(item, socket);
-      }
-    }),
-  );
-  t.after(() => server.close());
-  await once(server, 'listening');
-  return { server, frames, url: `ws://anna:s%40cret@127.0.0.1:${(server.address() as AddressInfo).port}` };
-}
 
 test('a client leaves a silent node and a broken one, and its calls share a frame', async t => {
   const silent = await listen(t, 40, () => {});

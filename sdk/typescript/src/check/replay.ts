@@ -12,7 +12,16 @@ export interface Verdict {
 }
 
 /** This host has no connection, so a replay cannot reach a node. */
-const host: TaskHost = { bodyMax: 16 << 20, environment: realEnvironment, log() {}, send() {}, paused() {} };
+const host: TaskHost = {
+  bodyMax: 16 << 20,
+  environment: realEnvironment,
+  hangPolicy: { isWatched: true, exits: false },
+  log() {},
+  send() {},
+  mayStartFunction: () => false,
+  keepResult() {},
+  paused() {},
+};
 
 /** Replays a history as a worker would, and runs none of its step functions. */
 export async function checkReplay(program: Program, run: History): Promise<Verdict> {

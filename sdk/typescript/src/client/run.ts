@@ -53,6 +53,7 @@ export interface RunDescription {
   next: number | null;
   waits_for: StepDescription[];
   failed_compensations: StepDescription[];
+  /** The steps that may have had an effect, or may still have one. An example is a lost attempt that nothing has ended. */
   unknown_outcomes: StepDescription[];
   late_successes: StepDescription[];
   queued_signals: number;

@@ -41,7 +41,13 @@ export class Network {
     private readonly log: Log,
   ) {
     this.simulation = new Simulation(limits, item => this.#receive(item));
-    this.environment = { isRealTime: false, now: () => this.simulation.clock.now, ...seeded(seed) };
+    this.environment = {
+      isRealTime: false,
+      now: () => this.simulation.clock.now,
+      patience: limits.patience,
+      waitFor: promise => this.simulation.wait(promise),
+      ...seeded(seed),
+    };
   }
 
   /** Returns the fields that open a new connection, unless all nodes have a fault. */

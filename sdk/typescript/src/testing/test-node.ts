@@ -11,7 +11,7 @@ import { CallTransport, type TakenMessage, TestCalls } from './test-calls.js';
 import { type Deployment, TestWorker } from './test-worker.js';
 
 /** Unlike in `serve`, `checkReplay` is true and `shards` is 2 by default. */
-export interface TestOptions extends WorkerOptions {
+export interface TestOptions extends Omit<WorkerOptions, 'exitOnHang'> {
   /** Determines the order of all events, the keys, `w.random` and `w.uuid`. Default: 1. */
   seed?: number;
   /** More than one node form a cluster. Default: 1. */
@@ -24,7 +24,7 @@ export interface TestOptions extends WorkerOptions {
   timeout?: Duration;
   /** How much virtual time may pass while the test waits for anything but `advance`. Default: 10 minutes. */
   waitMax?: Duration;
-  /** How much real time a handler may take. Default: 4 s. */
+  /** How much real time a handler may take. Workflow code that does not yield by then stops its run. Default: 4 s. */
   patience?: Duration;
   /** Plants a defect in the engine. Posthorn's own tests use it to show that they can fail. */
   defect?: string;

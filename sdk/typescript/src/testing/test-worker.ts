@@ -23,7 +23,7 @@ export class TestWorker extends PipeTransport {
   ) {
     super(network);
     // `stop` measures the drain timeout in virtual time.
-    const options: WorkerOptions = { ...deployment.options, drainTimeout: '1d' };
+    const options: WorkerOptions = { ...deployment.options, drainTimeout: '1d', exitOnHang: false };
     this.#worker = new Worker('test', deployment.kinds, this, options, network.environment);
   }
 

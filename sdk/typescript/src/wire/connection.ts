@@ -2,22 +2,25 @@ import WebSocket from 'ws';
 import { PosthornError } from '../errors.js';
 import { FrameWriter, parseFrame } from './frames.js';
 import type { Item, Welcome } from './items.js';
+import { Silence } from './silence.js';
 
 const upgradeTimeout = 5000;
 const welcomeTimeout = 30_000;
 const closeTimeout = 2000;
-const beatsPerSilence = 4;
 
 /** One WebSocket, from `hello` to its end, with its frames and heartbeats. */
 export class Connection {
   /** Resolves with the reason for the end. Its code is `refused` if the same `hello` would fail again. */
   readonly ended: Promise<PosthornError>;
   readonly #socket: WebSocket;
-  readonly #writer = new FrameWriter(frame => this.#socket.send(frame));
+  readonly #writer = new FrameWriter(frame => {
+    this.#silence.onSent();
+    this.#socket.send(frame);
+  });
+  readonly #silence: Silence;
   #reason: PosthornError | undefined;
-  #timer: NodeJS.Timeout;
+  readonly #timer: NodeJS.Timeout;
   #flush: NodeJS.Immediate | undefined;
-  #silentBeats = 0;
 
   constructor(
     url: URL,
@@ -34,12 +37,16 @@ export class Connection {
       generateMask: /^(127\.[\d.]+|localhost|\[::1\])$/.test(url.hostname) ? mask => mask.fill(0) : undefined,
     });
     this.#timer = setTimeout(() => this.#fail('the node did not answer the login'), welcomeTimeout);
+    this.#silence = new Silence(hello.manifest !== undefined, {
+      heartbeat: () => {
+        if (this.#socket.bufferedAmount === 0) this.#writer.flush();
+      },
+      expired: reason => this.#fail(reason),
+    });
     this.#socket.on('upgrade', ({ socket }) =>
       this.#socket.once('open', () => {
-        // A large frame on a slow link is not silence.
-        socket.on('data', () => {
-          this.#silentBeats = 0;
-        });
+        // A large frame on a slow link is not silence. This listener comes first, because the input may be outdated.
+        socket.prependListener('data', () => this.#silence.onReceived());
         this.send({ ...hello, uptime: Math.round(process.uptime() * 1000) });
       }),
     );
@@ -48,6 +55,7 @@ export class Connection {
     this.ended = new Promise(resolve => {
       this.#socket.on('close', (_, text) => {
         clearTimeout(this.#timer);
+        this.#silence.close();
         resolve(this.#reason ?? new PosthornError('unavailable', String(text) || 'the connection was closed'));
       });
     });
@@ -57,6 +65,10 @@ export class Connection {
   send(item: Item): void {
     this.#writer.add(item);
     this.#flush ??= setImmediate(this.#flushNow);
+  }
+
+  isWithinSilenceLimit(): boolean {
+    return this.#silence.isWithinLimit() && !this.#reason && this.#socket.readyState === WebSocket.OPEN;
   }
 
   async close(): Promise<void> {
@@ -82,22 +94,18 @@ export class Connection {
     }
     for (const item of items) {
       if (item.t === 'error') this.#fail(String(item.text), item.retry === false ? 'refused' : 'unavailable');
+      else if (item.t === 'welcome') this.#onWelcome(item as Welcome);
+      else if (item.t === 'task') this.#silence.lower(item.silenceMax);
       if (this.#reason) return;
-      if (item.t === 'welcome') this.#onWelcome(item as Welcome);
       this.receive(item);
     }
   }
 
-  // Silence is counted in beats and not by the clock, so that a blocked event loop is not blamed on the node.
   #onWelcome({ frameMax, bodyMax, silenceMax }: Welcome): void {
     this.#writer.jsonMax = bodyMax;
     this.#writer.frameMax = frameMax;
     clearTimeout(this.#timer);
-    if (!silenceMax) return;
-    this.#timer = setInterval(() => {
-      if (++this.#silentBeats > beatsPerSilence) this.#fail(`the node was silent for ${silenceMax} ms`);
-      else if (this.#socket.bufferedAmount === 0) this.#writer.flush();
-    }, silenceMax / beatsPerSilence);
+    this.#silence.begin(silenceMax);
   }
 
   #fail(text: string, code: 'unavailable' | 'refused' = 'unavailable'): void {

@@ -18,6 +18,7 @@ export interface Welcome extends Item {
   frameMax: number;
   bodyMax: number;
   silenceMax: number;
+  debug?: boolean;
 }
 
 export interface TaskItem extends Item {

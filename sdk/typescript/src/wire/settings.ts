@@ -14,7 +14,10 @@ export interface ConnectionOptions {
   user?: string;
   /** Default: the password in the URL, `POSTHORN_PASSWORD`, the file `POSTHORN_PASSWORD_FILE`, or `guest`. */
   password?: string;
-  /** An OAuth 2 token. A function is called for each connection. Default: `POSTHORN_TOKEN` or `POSTHORN_TOKEN_FILE`. */
+  /**
+   * An OAuth 2 token. A function is called for each connection, and again before the token expires.
+   * Default: `POSTHORN_TOKEN`, or the file `POSTHORN_TOKEN_FILE`, which is read at the same times.
+   */
   token?: string | (() => string | Promise<string>);
   /** PEM data for `wss://`. Default: the files `POSTHORN_CA`, `POSTHORN_CERTIFICATE` and `POSTHORN_KEY`. */
   tls?: {
@@ -53,8 +56,14 @@ function parseUrl(text: string): URL {
   return url;
 }
 
+export interface Login {
+  token?: string;
+  user?: string;
+  password?: string;
+}
+
 /** Returns the fields of `hello` that log in. Files are read for each connection, because secrets are rotated. */
-export async function loginOf(options: ConnectionOptions, url: URL): Promise<object> {
+export async function loginOf(options: ConnectionOptions, url: URL): Promise<Login> {
   if (options.token !== undefined) {
     return { token: typeof options.token === 'function' ? await options.token() : options.token };
   }
@@ -66,6 +75,13 @@ export async function loginOf(options: ConnectionOptions, url: URL): Promise<obj
   const password = givenPassword ?? secret('POSTHORN_PASSWORD');
   if ((user ?? password) === undefined) return {};
   return { user: user ?? 'guest', password: password ?? 'guest' };
+}
+
+/** Returns true if the login uses a token from a function or a file, which may have a newer one later. */
+export function hasTokenSource({ token, user, password }: ConnectionOptions, url: URL): boolean {
+  if (token !== undefined) return typeof token === 'function';
+  const hasUser = (user ?? password) !== undefined || url.username !== '' || url.password !== '';
+  return !hasUser && !process.env.POSTHORN_TOKEN && Boolean(process.env.POSTHORN_TOKEN_FILE);
 }
 
 export function tlsOf({ tls }: ConnectionOptions, url: URL): ConnectionOptions['tls'] {

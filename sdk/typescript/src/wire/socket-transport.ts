@@ -7,11 +7,14 @@ import { type Log, logToStderr } from '../log.js';
 import { addressOptions } from './addresses.js';
 import { Connection } from './connection.js';
 import type { Item } from './items.js';
-import { type ConnectionOptions, firstAttemptOf, loginOf, tlsOf, urlsOf } from './settings.js';
+import { type ConnectionOptions, firstAttemptOf, hasTokenSource, loginOf, tlsOf, urlsOf } from './settings.js';
+import { TokenRenewal } from './token-renewal.js';
 import type { Receiver, Transport } from './transport.js';
 
 const retryMin = 25;
 const retryMax = 2000;
+/** Only this text tells a refused login from a refused service or a missing permission. */
+const refusedLogin = 'the login was refused';
 
 /** Keeps a WebSocket to one of the nodes, and moves to the next when it ends. */
 export class SocketTransport implements Transport {
@@ -24,7 +27,11 @@ export class SocketTransport implements Transport {
   #connection: Connection | undefined;
   #connectTimer: NodeJS.Timeout | undefined;
 
-  constructor(options: ConnectionOptions) {
+  /** @param hasLoggedIn says that another connection has shown these options to be right. */
+  constructor(
+    options: ConnectionOptions,
+    private hasLoggedIn = false,
+  ) {
     const { url, spread, user, password, token, tls, name, connectTimeout, log, ...others } = options;
     checkNoOthers(others, 'a connection');
     this.#options = options;
@@ -51,6 +58,10 @@ export class SocketTransport implements Transport {
 
   send(item: Item): void {
     this.#connection?.send(item);
+  }
+
+  isWithinSilenceLimit(): boolean {
+    return this.#connection?.isWithinSilenceLimit() ?? false;
   }
 
   async close(): Promise<void> {
@@ -83,15 +94,25 @@ export class SocketTransport implements Transport {
     const login = await loginOf(this.#options, url);
     this.#closing.signal.throwIfAborted();
     const socketOptions = { ...tlsOf(this.#options, url), ...addressOptions(firstAddress) };
+    const source = async () => (await loginOf(this.#options, url)).token;
+    const renewal = hasTokenSource(this.#options, url)
+      ? new TokenRenewal(login.token, source, item => this.send(item), this.#log)
+      : undefined;
     this.#connection = new Connection(url, socketOptions, { ...hello, ...login }, item => {
       if (item.t === 'welcome') this.#onWelcome(url);
+      renewal?.receive(item);
       receiver.receive(item);
     });
-    return this.#connection.ended;
+    const error = await this.#connection.ended;
+    renewal?.close();
+    // The source has had a valid token before, so its next one may be valid again.
+    const isStaleToken = renewal && this.hasLoggedIn && error.message.startsWith(refusedLogin);
+    return isStaleToken ? new PosthornError('unavailable', error.message) : error;
   }
 
   #onWelcome(url: URL): void {
     clearTimeout(this.#connectTimer);
+    this.hasLoggedIn = true;
     if (this.#failures.size > 0) this.#log(`connected to ${url.origin}`);
     this.#failures.clear();
   }

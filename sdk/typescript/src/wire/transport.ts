@@ -7,6 +7,8 @@ export interface Transport {
   open(hello: Item, receiver: Receiver): void;
   /** Is called only between `welcome` and `lost`. Throws a `RangeError` if the item fits no frame. */
   send(item: Item): void;
+  /** Returns false if either side may have been silent for too long. An item or `lost` then follows. */
+  isWithinSilenceLimit?(): boolean;
   /** Sends what is queued, and disconnects. The receiver is not called again. */
   close(): Promise<void>;
 }

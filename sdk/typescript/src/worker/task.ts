@@ -2,13 +2,19 @@ import type { Environment } from '../environment.js';
 import type { Log } from '../log.js';
 import { Pending } from '../pending.js';
 import type { Item, TaskItem } from '../wire/items.js';
+import type { HangPolicy } from '../workflows/watchdog.js';
 
 /** What a task needs from the connection that delivered it. */
 export interface TaskHost {
   readonly bodyMax: number;
   readonly environment: Environment;
   readonly log: Log;
+  readonly hangPolicy: HangPolicy;
   send(item: Item): void;
+  /** Returns false if the node may have given up on this connection. No function may start then. */
+  mayStartFunction(): boolean;
+  /** Keeps the result of a function, in case the node does not get it. */
+  keepResult(task: Task, result: ResultFields): void;
   /** The task has ended, or has begun to wait for the node. */
   paused(task: Task): void;
 }

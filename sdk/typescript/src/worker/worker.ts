@@ -14,8 +14,10 @@ import type { Item, TaskItem, TurnsItem, Welcome } from '../wire/items.js';
 import type { Transport } from '../wire/transport.js';
 import { ActivityKind } from '../workflows/activity-kind.js';
 import { type CacheLimits, ExecutionCache } from '../workflows/execution-cache.js';
+import { LostAttempts } from '../workflows/lost-attempts.js';
 import { advanceRun } from '../workflows/run-task.js';
 import { attemptStep } from '../workflows/step-task.js';
+import type { HangPolicy } from '../workflows/watchdog.js';
 import { Service, type ServiceOptions } from './service.js';
 import { Task, type TaskHost } from './task.js';
 
@@ -28,6 +30,11 @@ export interface WorkerOptions extends ServiceOptions {
   checkReplay?: boolean;
   /** How long `close` waits for running handlers before it aborts them. Default: 25 s. */
   drainTimeout?: Duration;
+  /**
+   * Whether the process exits with status 70 if workflow code does not yield, and cannot be interrupted.
+   * Default: true, unless `POSTHORN_EXIT_ON_HANG` is 0.
+   */
+  exitOnHang?: boolean;
   /** Receives the reports of failed handlers and lost connections. Default: stderr. */
   log?: Log;
 }
@@ -44,6 +51,8 @@ export class Worker {
   readonly #options: WorkerOptions;
   readonly #drainTimeout: number;
   readonly #checkReplay: boolean;
+  readonly #hangPolicy: HangPolicy;
+  readonly #lostAttempts: LostAttempts;
   readonly #tasks = new Map<unknown, Task>();
   readonly #watchers = new Set<() => void>();
   readonly #closed = new Pending();
@@ -64,6 +73,8 @@ export class Worker {
     this.#options = options;
     this.#drainTimeout = Math.min(milliseconds(options.drainTimeout ?? '25s'), 2 ** 31 - 1);
     this.#checkReplay = options.checkReplay ?? process.env.POSTHORN_DEV === '1';
+    this.#hangPolicy = { isWatched: true, exits: exitsOnHang(options) };
+    this.#lostAttempts = new LostAttempts(environment.now);
   }
 
   /** Resolves when a node has accepted the manifest. */
@@ -122,17 +133,22 @@ export class Worker {
     else if (item.t === 'welcome') this.#onWelcome(item as Welcome);
   }
 
-  #onWelcome({ bodyMax }: Welcome): void {
+  #onWelcome({ bodyMax, debug }: Welcome): void {
+    this.#hangPolicy.isWatched = !debug;
     // A grant counts only on its own connection, so a task that outlives it sends nothing.
     const host: TaskHost = {
       bodyMax,
       environment: this.environment,
       log: this.#options.log ?? logToStderr,
+      hangPolicy: this.#hangPolicy,
       send: item => {
         if (this.#host === host) this.transport.send(item);
       },
+      mayStartFunction: () => this.transport.isWithinSilenceLimit?.() ?? true,
+      keepResult: (task, result) => this.#lostAttempts.keep(task, result),
       paused: task => {
         if (this.#host === host && task.hasEnded) this.#tasks.delete(task.item.grant);
+        else if (task.hasEnded) this.#lostAttempts.onEnd(task.item.grant);
         for (const check of this.#watchers) check();
       },
     };
@@ -159,10 +175,11 @@ export class Worker {
       if (sort === 'turns' || sort === 'query' || sort === 'index')
         return new ActorTask(kind, task as Task<TurnsItem>).run();
     } else if (kind instanceof ActivityKind) {
-      if (sort === 'call') return kind.attempt(task);
+      if (sort === 'call') return this.#lostAttempts.answerOr(task, () => kind.attempt(task));
     } else if (kind) {
       if (sort === 'run') return advanceRun(kind, task, this.cache, this.#checkReplay);
-      if (sort === 'step') return attemptStep(kind, task, this.cache, this.#checkReplay);
+      if (sort === 'step')
+        return this.#lostAttempts.answerOr(task, () => attemptStep(kind, task, this.cache, this.#checkReplay));
     }
     return Promise.reject(new Error(`this worker cannot run a task '${sort}' for '${actor}'`));
   }
@@ -174,6 +191,7 @@ export class Worker {
 
   #abandonTasks(reason: string): void {
     this.#host = undefined;
+    this.#lostAttempts.onConnectionLost(this.#tasks.values());
     for (const task of this.#tasks.values()) task.abort(reason);
     this.#tasks.clear();
     for (const check of this.#watchers) check();
@@ -196,6 +214,14 @@ function creditOf({ turns, queries, steps, ...others }: WorkerOptions['concurren
   checkNoOthers(others, "'concurrency'");
   const limit = (tasks = creditTasks) => ({ tasks: checkInteger(tasks, 'the concurrency'), bytes: creditBytes });
   return { turns: limit(turns), queries: limit(queries), steps: limit(steps) };
+}
+
+function exitsOnHang({ exitOnHang }: WorkerOptions): boolean {
+  if (typeof exitOnHang === 'boolean') return exitOnHang;
+  if (exitOnHang !== undefined) throw new TypeError(`'exitOnHang' is '${exitOnHang}': use true or false`);
+  const given = process.env.POSTHORN_EXIT_ON_HANG || '1';
+  if (given !== '0' && given !== '1') throw new TypeError(`POSTHORN_EXIT_ON_HANG is '${given}': use 0 or 1`);
+  return given === '1';
 }
 
 /** Ends a task after an error outside of the user's code, such as a history that could not be read. */

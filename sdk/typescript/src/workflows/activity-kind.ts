@@ -5,9 +5,8 @@ import { lineOfCaller } from '../source-lines.js';
 import type { MessageFields, TaskItem } from '../wire/items.js';
 import type { Task } from '../worker/task.js';
 import type { ActivitySettings } from './activity.js';
-import { reportFailure, reportResult, runAttempt } from './attempt.js';
+import { reportFailure, runAttempt } from './attempt.js';
 import type { StepContext } from './context.js';
-import { betweenDeliveries } from './deliveries.js';
 import { policyOf } from './step-options.js';
 
 /** The checked definition of an activity. */
@@ -37,15 +36,15 @@ export class ActivityKind {
 
   /** Runs a task of the sort `call`. */
   async attempt(task: Task): Promise<void> {
-    const { code } = this;
+    const { code, definedAt } = this;
+    const origin = { what: 'a call', definedAt };
     const item = task.item as TaskItem & MessageFields;
     try {
       const input = await validate(this.#schema, inputOf(item, item), 'input');
-      // The function starts between two deliveries, so that it cannot pass for workflow code.
-      await betweenDeliveries();
-      if (!task.isAborted) reportResult(task, await runAttempt(task, call => code(call, input)));
+      const result = await runAttempt(task, origin, call => code(call, input));
+      if (result) task.result(result);
     } catch (error) {
-      reportFailure(task, 'a call', error, code);
+      reportFailure(task, origin, error);
     }
   }
 }

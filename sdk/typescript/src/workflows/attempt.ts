@@ -2,47 +2,93 @@
 
 import { Rejection } from '../errors.js';
 import { fromJson, resultJson } from '../json.js';
-import { describeError, type UserFunction } from '../source-lines.js';
+import { describeError, withLine } from '../source-lines.js';
 import { checkSize, textAt } from '../wire/items.js';
-import type { Task } from '../worker/task.js';
+import type { ResultFields, Task } from '../worker/task.js';
 import type { UndoContext } from './context.js';
+import { afterEventLoop, betweenDeliveries } from './deliveries.js';
 import { Heartbeats } from './heartbeats.js';
 
-/** Sends the code's heartbeats, and returns its result as JSON. Throws what the code throws. */
-export async function runAttempt(task: Task, code: (context: UndoContext) => unknown): Promise<string | undefined> {
+/** Names a function in reports. A step's function is a new closure in each run, so finding its own line is too slow. */
+export interface Origin {
+  readonly what: string;
+  /** The line that defines its workflow or activity. */
+  readonly definedAt: string | undefined;
+}
+
+/**
+ * Runs the function, and sends its heartbeats. Returns its result for the node, or `undefined` if it has not started.
+ * Throws what the function throws.
+ */
+export async function runAttempt(
+  task: Task,
+  origin: Origin,
+  code: (context: UndoContext) => unknown,
+): Promise<ResultFields | undefined> {
+  for (;;) {
+    // The function starts between two deliveries, so that it cannot pass for workflow code.
+    await betweenDeliveries();
+    if (task.isAborted) return undefined;
+    if (task.host.mayStartFunction()) break;
+    await new Promise<void>(afterEventLoop);
+  }
   const heartbeats = new Heartbeats(task);
-  let result: unknown;
+  let seesAbort = false;
+  let value: unknown;
   try {
-    result = await code(contextOf(task, heartbeats));
+    value = await code(
+      contextOf(task, heartbeats, () => {
+        seesAbort = true;
+      }),
+    );
   } finally {
     heartbeats.close();
   }
-  const body = resultJson(result, 'the result');
-  return body && checkSize(body, task.bodyMax, 'the result');
+  const result = resultOf(task, origin, value);
+  // A function that can see its abort may have returned early because of it.
+  if (!(seesAbort && task.isAborted)) task.host.keepResult(task, result);
+  return result;
 }
 
-export function reportResult(task: Task, body: string | undefined): void {
-  task.result(body === undefined ? { verdict: 'done' } : { verdict: 'done', body: 0, b: [body] });
-}
-
-export function reportFailure(task: Task, what: string, error: unknown, code: UserFunction): void {
+export function reportFailure(task: Task, { what, definedAt }: Origin, error: unknown): void {
   const isRejected = error instanceof Rejection;
-  const reason = isRejected ? error.message : describeError(error, task.isAborted ? undefined : code);
+  const reason = isRejected ? error.message : describeError(error, definedAt);
   if (!isRejected && !task.isAborted) task.log(`${what} failed: ${reason}`);
   task.result({ verdict: isRejected ? 'rejected' : 'failed', reason });
 }
 
-function contextOf(task: Task, heartbeats: Heartbeats): UndoContext {
+/** A value that cannot be stored fails for good, because another attempt would only repeat the effect. */
+function resultOf(task: Task, { what, definedAt }: Origin, value: unknown): ResultFields {
+  let advice = 'Return plain data, or nothing';
+  try {
+    const body = resultJson(value, 'the result');
+    if (body === undefined) return { verdict: 'done' };
+    advice = 'Store the data elsewhere, and return a reference to it';
+    return { verdict: 'done', body: 0, b: [checkSize(body, task.bodyMax, 'the result')] };
+  } catch (error) {
+    const cause = error instanceof Error ? error.message : String(error);
+    const reason = withLine(`the function has returned a value that cannot be stored: ${cause}. ${advice}`, definedAt);
+    task.log(`${what} failed: ${reason}`);
+    return { verdict: 'failed', final: true, reason };
+  }
+}
+
+/** Calls `onSeesAbort` when the function takes the signal, or when a heartbeat throws because of an abort. */
+function contextOf(task: Task, heartbeats: Heartbeats, onSeesAbort: () => void): UndoContext {
   const { item } = task;
   return {
     key: item.key as string,
     attempts: (item.attempts ?? 0) as number,
     traceparent: item.traceparent as string | undefined,
-    heartbeat: progress => heartbeats.add(progress),
+    heartbeat: progress => {
+      if (task.isAborted) onSeesAbort();
+      heartbeats.add(progress);
+    },
     progress: fromJson(textAt(item, item.progress)),
     stepKey: item.stepKey as string,
     result: fromJson(textAt(item, item.stepResult)),
     get signal() {
+      onSeesAbort();
       return task.signal;
     },
   };

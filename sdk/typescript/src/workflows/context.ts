@@ -11,7 +11,10 @@ import type { Workflow } from './workflow.js';
 
 /** How the node repeats a function that throws anything but `reject`. */
 export interface RetryPolicy {
-  /** Default: 10. An attempt that is lost with its worker does not count, so even 1 may run twice. */
+  /**
+   * Default: 10. An attempt that is lost with its worker does not count, so even 1 may run twice.
+   * A function that has ended four workers fails as `poison_message`.
+   */
   attempts?: number;
   /** The delay after the first failure. It doubles with each further one. Default: 100 ms. */
   retryMin?: Duration;
@@ -35,7 +38,10 @@ export interface StepContext {
   readonly key: string;
   /** How many attempts have failed or were lost before. */
   readonly attempts: number;
-  /** Aborts at a timeout, when the run is cancelled, and when the connection is lost. */
+  /**
+   * Aborts at a timeout, when the run is cancelled, and when the connection is lost.
+   * If a function has taken it, what the function returns after a lost connection is discarded.
+   */
   readonly signal: AbortSignal;
   /** Says that the attempt is alive, with up to 4 KiB of JSON for the next one. Throws once `signal` has aborted. */
   readonly heartbeat: (progress?: unknown) => void;
@@ -65,7 +71,7 @@ export interface ChildOptions extends Deadline {
 }
 
 export interface StepOptions<T = unknown> extends AttemptOptions, Deadline {
-  /** Runs if the run fails or is cancelled, unless the step threw `reject` or cannot have started. */
+  /** Runs if the run fails or is cancelled, unless no attempt has started, or the only one threw `reject`. */
   undo?: (context: UndoContext<T>) => unknown;
   /** The policy of `undo`, which does not inherit that of the step. */
   undoPolicy?: AttemptOptions;
@@ -91,7 +97,10 @@ export interface WorkflowContext<Progress = unknown> {
   /** The run's name, `kind/id`. */
   readonly self: string;
 
-  /** Runs a function that may do I/O, retries it, and records its result. The function must not use `w`. */
+  /**
+   * Runs a function that may do I/O, retries it, and records its result. The function must not use `w`.
+   * A result that is not JSON, or is too large, fails the step at once.
+   */
   step<T>(
     name: string,
     run: (context: StepContext) => T,

@@ -1,23 +1,47 @@
 // Runs workflow code until it waits. A delivery has the microtask queue to itself, so all code that runs during it
-// belongs to one execution, and a continuation of I/O or of a timer never does.
+// belongs to one execution, and a continuation of I/O or of a timer never does. For the same reason, the watchdog can
+// discard that queue without harm to other code.
 
 import { promiseHooks } from 'node:v8';
 import { handled } from '../errors.js';
 import { Pending } from '../pending.js';
 import { type Scope, setScope } from '../scope.js';
+import { Silence } from '../wire/silence.js';
+import type { TaskHost } from '../worker/task.js';
+import { beginWatch, countSettled, endWatch, type Hang, startWatchdog } from './watchdog.js';
 
-/** Its deliveries follow each other directly, and their callers go on after the last one. */
-interface Batch {
-  readonly deliveries: { scope: Scope; code: () => void }[];
-  readonly ended: Pending;
-  next: number;
+/** The execution that a delivery resumes. */
+export interface Recipient extends Scope {
+  readonly name: string;
+  readonly host: TaskHost;
+  /** The time for one delivery. */
+  readonly timeout: number;
+  onHang(hang: Hang): void;
 }
 
-let waiting: Batch | undefined;
+interface Delivery {
+  readonly recipient: Recipient;
+  readonly code: () => void;
+  readonly ended: Pending;
+}
+
+/** Of more settled promises in one delivery, only the first and the last are kept, since the code may never end. */
+const settledHalfMax = 100_000;
+
+/** The deliveries of a batch follow each other directly, and their callers go on after the last one. */
+const queue: Delivery[] = [];
+/** How many of them have begun. */
+let begunCount = 0;
+/** Functions start when it resolves, at the end of a batch. */
+let between: Pending | undefined;
 let isScheduled = false;
-let settled: Promise<unknown>[] | undefined;
+/** No tick or microtask of other code can be queued. */
+let isQuiet = false;
+let hasYielded = false;
+let isDelivering = false;
+const settled: Promise<unknown>[] = [];
+let settledBefore = 0;
 let stopHook: (() => void) | undefined;
-let quiet: Promise<void> | undefined;
 
 const resolved = Promise.resolve();
 // Fake timers of test frameworks replace these functions.
@@ -25,33 +49,29 @@ const { nextTick } = process;
 const { setImmediate } = globalThis;
 
 /** Calls `code`, which must not throw, and resolves when all microtasks that follow from it have run. */
-export function deliver(scope: Scope, code: () => void): Promise<void> {
-  const batch = nextBatch();
-  batch.deliveries.push({ scope, code });
-  return batch.ended.promise;
+export function deliver(recipient: Recipient, code: () => void): Promise<void> {
+  const ended = new Pending();
+  if (recipient.host.hangPolicy.isWatched) startWatchdog(recipient.host.log);
+  queue.push({ recipient, code, ended });
+  schedule();
+  return ended.promise;
 }
 
 /** Resolves between two deliveries. */
 export function betweenDeliveries(): Promise<void> {
-  return nextBatch().ended.promise;
+  between ??= new Pending();
+  schedule();
+  return between.promise;
 }
 
-/** Resolves when no tick or microtask of other code is queued. That code would run inside the next delivery. */
-export function afterOtherCode(): Promise<void> {
-  quiet ??= new Promise(resolve =>
-    setImmediate(() => {
-      quiet = undefined;
-      resolve();
-    }),
-  );
-  return quiet;
+/** Calls back when the event loop has run its timers, read its sockets, and sent the pending results. */
+export function afterEventLoop(callback: () => void): void {
+  setImmediate(() => setImmediate(callback));
 }
 
-function nextBatch(): Batch {
+function schedule(): void {
   if (!isScheduled) afterMicrotasks(begin);
   isScheduled = true;
-  waiting ??= { deliveries: [], ended: new Pending(), next: 0 };
-  return waiting;
 }
 
 function afterMicrotasks(callback: () => void): void {
@@ -59,39 +79,77 @@ function afterMicrotasks(callback: () => void): void {
 }
 
 function begin(): void {
-  const batch = waiting;
-  waiting = undefined;
-  if (batch) {
-    settled = [];
-    proceed(batch);
-  } else {
-    isScheduled = false;
+  if (queue.length === 0 && !between) {
+    isScheduled = isQuiet = hasYielded = false;
     stopHook?.();
     stopHook = undefined;
+  } else if (queue.length > 0 && !isQuiet) {
+    setImmediate(beginQuietly);
+  } else {
+    proceed();
   }
 }
 
-function proceed(batch: Batch): void {
-  const delivery = batch.deliveries[batch.next++];
-  setScope(delivery?.scope);
-  if (delivery) {
-    stopHook ??= promiseHooks.onSettled(onSettled) as () => void;
-    afterMicrotasks(() => proceed(batch));
-    delivery.code();
+function beginQuietly(): void {
+  isQuiet = true;
+  nextTick(begin);
+}
+
+function proceed(): void {
+  const delivery = queue[begunCount];
+  if (!delivery) {
+    end();
+    afterMicrotasks(begin);
+  } else if (!hasYielded && Silence.needsEventLoop()) {
+    endAndYield();
   } else {
-    end(batch);
+    hasYielded = false;
+    begunCount++;
+    stopHook ??= promiseHooks.onSettled(onSettled) as () => void;
+    void resolved.then(() => run(delivery));
+  }
+}
+
+// The code runs in a microtask, because V8 ends a termination when it leaves the microtask queue.
+function run({ recipient, code }: Delivery): void {
+  nextTick(afterRun, recipient);
+  setScope(recipient);
+  isDelivering = true;
+  settledBefore = settled.length;
+  beginWatch(recipient.name, recipient.timeout, recipient.host.hangPolicy);
+  code();
+}
+
+function afterRun(recipient: Recipient): void {
+  const hang = endWatch();
+  isDelivering = false;
+  setScope(undefined);
+  if (hang) {
+    recipient.onHang(hang);
+    endAndYield();
+  } else {
+    proceed();
   }
 }
 
 function onSettled(promise: Promise<unknown>): void {
-  settled?.push(promise);
+  if (!isDelivering) return;
+  const count = countSettled();
+  settled[settledBefore + (count < settledHalfMax ? count : settledHalfMax + (count % settledHalfMax))] = promise;
 }
 
-function end(batch: Batch): void {
-  const promises = settled!;
-  settled = undefined;
+function end(): void {
   // An async function of the workflow may fail now, and be awaited only after a later event.
-  for (const promise of promises) handled(promise);
-  batch.ended.resolve();
-  afterMicrotasks(begin);
+  for (const promise of settled.splice(0)) handled(promise);
+  for (const { ended } of queue.splice(0, begunCount)) ended.resolve();
+  begunCount = 0;
+  if (between) isQuiet = false;
+  between?.resolve();
+  between = undefined;
+}
+
+function endAndYield(): void {
+  end();
+  hasYielded = true;
+  afterEventLoop(beginQuietly);
 }

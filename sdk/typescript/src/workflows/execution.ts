@@ -1,16 +1,20 @@
 import { isFailure, Rejection } from '../errors.js';
 import { fromJson, resultJson } from '../json.js';
-import { currentScope, type Scope } from '../scope.js';
+import { currentScope } from '../scope.js';
 import { describeError, lineOfCaller, lineOfFunction, type UserFunction, withLine } from '../source-lines.js';
 import { checkSize } from '../wire/items.js';
-import type { TaskHost } from '../worker/task.js';
+import type { Task, TaskHost } from '../worker/task.js';
 import type { Attributes } from './attributes.js';
-import { deliver } from './deliveries.js';
+import { deliver, type Recipient } from './deliveries.js';
 import { type Entry, entryInWords, isEvent, isStartOf, type StepSpec, stepInWords } from './history.js';
 import { PassedSteps } from './passed-steps.js';
+import type { Hang } from './watchdog.js';
 
 export interface Program {
   readonly code: UserFunction;
+  readonly definedAt: string | undefined;
+  /** The time limit of a turn. */
+  readonly timeout: number;
   run(execution: Execution, input: unknown): Promise<unknown>;
 }
 
@@ -23,6 +27,8 @@ export interface Ending {
   verdict: 'done' | 'continued' | 'failed' | 'stopped';
   body?: string;
   reason?: string;
+  /** The code did not yield in time. */
+  hung?: true;
 }
 
 const stepsMax = 100_000;
@@ -33,7 +39,7 @@ const entrySize = 200;
  * One pass through the code of a run. While `matched` is less than the length of the history, the code is replayed,
  * and must repeat the recorded entries. After that, its entries are appended.
  */
-export class Execution implements Scope {
+export class Execution implements Recipient {
   readonly of = 'workflow';
   readonly isOpen = true;
   /** The steps that wait for an event, by their numbers. */
@@ -69,6 +75,10 @@ export class Execution implements Scope {
     readonly host: TaskHost,
   ) {}
 
+  get timeout(): number {
+    return Math.min(this.program.timeout, this.host.environment.patience);
+  }
+
   /** The entry that the code must repeat next. There is none after the replay. */
   get expected(): Entry | undefined {
     return this.history[this.matched];
@@ -92,16 +102,18 @@ export class Execution implements Scope {
     return this.open.has(step);
   }
 
-  /** Runs the code through its history. */
-  async replay(): Promise<void> {
+  /** Runs the code through its history. It stops if the task is aborted. */
+  async replay(task?: Task): Promise<void> {
     if (this.expected?.e !== 'begun') return this.stop('its history does not begin with its input');
     const begun = this.#pass(this.expected);
     this.now = begun.at!;
-    await deliver(this, () => void this.#runCode(() => this.program.run(this, parseInput(begun.body))));
+    await deliver(this, () => {
+      if (this.#mayResume(task)) void this.#runCode(() => this.program.run(this, parseInput(begun.body)));
+    });
     while (this.ending?.verdict !== 'stopped') {
       const next = this.#seek(entry => isEvent(entry) && this.open.has(entry.step), true);
       if (!next) return;
-      if (this.accepts(next)) await this.deliver(next);
+      if (this.accepts(next)) await this.deliver(next, task);
       else if (this.#isCancellation(next)) this.#skipCleanUp(next);
       // A run whose code has ended stays open until its sends have left, and records outcomes meanwhile.
       else if (this.hasCodeEnded && isEvent(next) && this.open.has(next.step)) this.#close(this.#pass(next).step);
@@ -113,12 +125,11 @@ export class Execution implements Scope {
     return !this.ending && isEvent(event) && this.open.has(event.step);
   }
 
-  /** Ends an open step, and lets the code run until it waits. */
-  deliver(event: Entry): Promise<void> {
+  /** Ends an open step, and lets the code run until it waits. It stops if the task is aborted. */
+  deliver(event: Entry, task?: Task): Promise<void> {
     const step = this.open.get(event.step)!;
     return deliver(this, () => {
-      // The code may have stopped while this delivery was queued.
-      if (this.ending) return;
+      if (!this.#mayResume(task)) return;
       this.#pass(event);
       this.#close(event.step);
       this.now = event.at!;
@@ -218,6 +229,22 @@ export class Execution implements Scope {
       this.stop(
         `its code threw an exception after step ${this.#stepCount}: ${describeError(error, this.program.code)}`,
       );
+  }
+
+  onHang({ limit, lines }: Hang): void {
+    const last = this.history.findLast((entry, index) => index < this.matched && entry.e === 'started');
+    const place = last ? `after step ${last.step} (${stepInWords(last)})` : 'before its first step';
+    const advice = 'look for an endless loop, and move long computations into `w.step`';
+    const reason = lines.reduce(withLine, `its code did not yield within ${limit} ms ${place}: ${advice}`);
+    // An earlier mistake is the likely cause, because the steps of a stopped run never end.
+    const earlier = this.ending?.verdict === 'stopped' ? `${this.ending.reason}\nThen ` : '';
+    this.ending = { verdict: 'stopped', reason: earlier + reason, hung: true };
+  }
+
+  /** The code may have stopped while a delivery was queued, and its task may have timed out behind other runs. */
+  #mayResume(task: Task | undefined): boolean {
+    if (task?.isAborted) this.stop('its task was aborted');
+    return !this.ending;
   }
 
   async #runCode(code: () => Promise<unknown>): Promise<void> {

@@ -19,12 +19,12 @@ export async function advanceRun(
     : cache.claim(item.actor, item.previous);
   if (!execution) return task.miss();
   let known = execution.history.length;
-  if (item.history) await execution.replay();
+  if (item.history) await execution.replay(task);
 
   if (item.event && !execution.expected) {
     const event = entryOf(item, item.event);
     if (execution.history.length > known || execution.hasCodeEnded) return task.miss();
-    if (execution.accepts(event)) await execution.deliver(event);
+    if (execution.accepts(event)) await execution.deliver(event, task);
     else execution.stop(`its code does not wait for ${entryInWords(event)}`);
     known++;
   }
@@ -54,7 +54,8 @@ export async function advanceAfterStep(task: Task, cache: ExecutionCache, event:
 function discardNewEntries(execution: Execution, known: number, reason: string): void {
   execution.history.splice(known);
   execution.progress = execution.attributes = undefined;
-  execution.ending = { verdict: 'stopped', reason };
+  // Code that hangs may have started more steps than a result can hold.
+  if (!execution.ending?.hung) execution.ending = { verdict: 'stopped', reason };
 }
 
 function report(task: Task, execution: Execution, known: number, stepEnd?: Entry): void {
@@ -73,6 +74,7 @@ function resultOf(execution: Execution, known: number, stepEnd: Entry | undefine
   return {
     verdict: ending?.verdict ?? 'waiting',
     reason: ending?.reason,
+    hung: ending?.hung,
     entries: history
       .slice(known)
       .map(entry => (entry.body === undefined ? entry : { ...entry, body: bodies.add(entry.body, 'the value') })),

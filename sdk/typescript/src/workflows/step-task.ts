@@ -1,8 +1,7 @@
 import type { UserFunction } from '../source-lines.js';
-import type { Task } from '../worker/task.js';
-import { reportFailure, reportResult, runAttempt } from './attempt.js';
+import type { ResultFields, Task } from '../worker/task.js';
+import { reportFailure, runAttempt } from './attempt.js';
 import type { UndoContext } from './context.js';
-import { afterOtherCode, betweenDeliveries } from './deliveries.js';
 import { Execution, type Program } from './execution.js';
 import type { ExecutionCache } from './execution-cache.js';
 import { readHistory } from './history.js';
@@ -25,28 +24,27 @@ export async function attemptStep(
   const found = cache.findFunction(item.actor, item.previous, step) ?? (await replayFunction(program, task));
   if (!found) return;
   const [execution, code] = found;
-  // The function starts between two deliveries, so that it cannot pass for workflow code.
-  await betweenDeliveries();
-  if (task.isAborted) return;
-  let body: string | undefined;
+  const origin = { what: `step ${step}`, definedAt: program.definedAt };
+  let result: ResultFields | undefined;
   execution.attemptCount++;
   try {
-    body = await runAttempt(task, code as (context: UndoContext) => unknown);
+    result = await runAttempt(task, origin, code as (context: UndoContext) => unknown);
   } catch (error) {
     if (execution.misuse && error === execution.misuse)
       return task.result({ verdict: 'stopped', reason: execution.misuse.message, started: true });
-    return reportFailure(task, `step ${step}`, error, code);
+    return reportFailure(task, origin, error);
   } finally {
     execution.attemptCount--;
   }
+  if (!result) return;
+  const mayAdvance = item.mayAdvance && result.verdict === 'done' && environment.isRealTime && !checkReplay;
   // With another open step, the node might record that one's end first, and the run would need a replay.
-  if (item.mayAdvance && environment.isRealTime && !checkReplay && execution.awaitsOnly(step)) {
-    await afterOtherCode();
+  if (mayAdvance && execution.awaitsOnly(step)) {
     const took = Math.floor(environment.now() - startedAt);
     if (took <= advanceTimeMax)
-      await advanceAfterStep(task, cache, { e: 'ended', step, at: item.now + took, end: 'done', body });
+      await advanceAfterStep(task, cache, { e: 'ended', step, at: item.now + took, end: 'done', body: result.b?.[0] });
   }
-  if (!task.hasEnded) reportResult(task, body);
+  if (!task.hasEnded) task.result(result);
 }
 
 /** Ends the task if it finds no function. */
@@ -56,11 +54,12 @@ async function replayFunction(program: Program, task: Task): Promise<[Execution,
   const entries = await readHistory(task);
   const isRecorded = entries.some(entry => entry.step === step);
   const execution = new Execution(program, actor, entries, task.host);
-  await execution.replay();
+  await execution.replay(task);
+  if (task.isAborted) return undefined;
   const code = isRecorded && execution.functions.get(step as number);
   if (code) return [execution, code];
   const reason = execution.ending?.reason ?? `its code does not reach step ${step}`;
   task.log(`the run has stopped: ${reason}`);
-  task.result({ verdict: 'stopped', reason });
+  task.result({ verdict: 'stopped', reason, hung: execution.ending?.hung });
   return undefined;
 }

@@ -16,6 +16,7 @@ export class WorkflowKind implements Program {
   readonly definedAt = lineOfCaller();
   readonly schema: Schema | undefined;
   readonly reuse: IdReuse;
+  readonly timeout: number;
   readonly #options: object;
   readonly #listed: Partial<Accepted>;
   #fixed: Accepted | undefined;
@@ -28,6 +29,7 @@ export class WorkflowKind implements Program {
     checkString(name, 'the name of a kind');
     this.schema = input;
     this.reuse = checkReuse(reuse) ?? 'refuse';
+    this.timeout = milliseconds(common.timeout ?? '30s') || Number.POSITIVE_INFINITY;
     this.#listed = { signals, updates };
     this.#options = { ...kindOptions(name, common), retention: milliseconds(retention), reuse: this.reuse };
   }

@@ -27,6 +27,7 @@ type Code<Input, Result, Progress> = (w: WorkflowContext<Progress>, input: Input
 /**
  * Defines a workflow: a function that survives crashes, because the outcomes of its steps are recorded and replayed.
  * Its code must depend only on its input and these outcomes, and may await only steps.
+ * A run stops if its code computes for several seconds without waiting for a step.
  *
  * @example
  * const trial = workflow('trial', async (w, user: { email: string }) => {
