@@ -124,10 +124,17 @@ def test_a_hang_in_a_replay_stops_run_and_step_tasks_but_not_earlier_undos(scrip
     history = run.history_after(2)
     hangs.append(True)
     event = {"e": "ended", "step": 3, "at": 1000, "end": "done"}
-    for task in ({}, {"event": event}, {"do": "step", "step": 3}, {"history": history[:-1], "event": event}):
+    for task in ({}, {"event": event}, {"do": "step", "step": 3}):
         result = run.one(**{"history": history, **task})
         assert (result["verdict"], result["hung"]) == ("stopped", True)
     assert (run.one(do="step", step=1, history=history)["verdict"], undone) == ("done", ["undone"])
+
+
+def test_a_replay_that_hangs_beyond_its_history_is_not_a_miss(scripted_run: Any) -> None:
+    run = scripted_run(lambda w: (w.sleep(1), w.sleep(2), blocks())[2], timeout=TIMEOUT)
+    history = [*run.history, {"e": "started", "step": 1, "kind": "sleep", "within": 1000}]
+    result = run.one(history=history, event={"e": "ended", "step": 1, "at": 2000, "end": "done"})
+    assert (result.get("hung"), result["entries"], result["matched"]) == (True, [], 2)
 
 
 def test_a_hang_after_a_step_keeps_the_result_of_that_step(scripted_run: Any, monkeypatch: Any) -> None:

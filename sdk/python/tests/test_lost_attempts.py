@@ -1,12 +1,12 @@
 """Attempts of a worker whose connection is silent, paused or lost, and results that cannot be stored."""
 
 import asyncio
-import ctypes
 import functools
 import threading
 import time
 from collections.abc import Awaitable, Callable
 from contextlib import suppress
+from types import SimpleNamespace
 from typing import Any
 
 import pytest
@@ -226,25 +226,27 @@ def test_kept_results_are_bounded(monkeypatch: Any, limit: str, value: int, kept
     assert "".join(grant for grant in "abc" if results.find([grant])) == kept
 
 
-def test_a_pool_holds_back_jobs_while_its_threads_compete_for_the_gil() -> None:
-    pool, running, counts, done = threads.ThreadPool("test"), set(), [], threading.Semaphore(0)
-    hold_gil, is_over = ctypes.PyDLL(None).usleep, threading.Event()
+def test_a_pool_holds_back_jobs_only_while_its_threads_wait_long_for_the_gil(monkeypatch: Any) -> None:
+    clock = SimpleNamespace(now=0.0, wait=1.0, probes=0)
 
-    def compute(number: int) -> None:
-        running.add(number)
-        while len(running) >= threads._UNCONDITIONAL_JOBS and not is_over.is_set():
-            hold_gil(30_000)
-            counts.append(len(running))
-            if len(counts) >= 60:
-                is_over.set()
-        is_over.wait(60)
-        done.release()
+    def monotonic() -> float:
+        clock.now += clock.wait
+        return clock.now
 
-    for number in range(100):
-        pool.submit(functools.partial(compute, number))
-    assert all(done.acquire(timeout=60) for _ in range(100))
+    def probe(_: float) -> None:
+        clock.probes += 1
+        time.sleep(0)
+
+    monkeypatch.setattr(threads, "time", SimpleNamespace(monotonic=monotonic, sleep=probe))
+    pool, started, gate = threads.ThreadPool("test"), [], threading.Semaphore(0)
+    for _ in range(100):
+        pool.submit(lambda: started.append(True) or gate.acquire(timeout=60))
+    until(lambda: clock.probes > 100 and len(started) >= 8)
+    assert len(started) < 20
+    clock.wait = 0.0001
+    until(lambda: len(started) == 100)
+    gate.release(100)
     pool.close()
-    assert counts[59] < 20
 
 
 class Response:
