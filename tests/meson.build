@@ -110,6 +110,7 @@ subdir('light_driver')
 subdir('traced_node')
 subdir('cpp_worker')
 subdir('run_service')
+subdir('attempt_service')
 
 # The end-to-end tests bring their own programs: a load driver, and the layers that cut the power and move clocks. Preloading
 # mixes with no sanitizer.

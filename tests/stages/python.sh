@@ -4,7 +4,8 @@
 readonly python_cache=${XDG_CACHE_HOME:-$HOME/.cache}/posthorn
 readonly current_python=$python_cache/python/bin
 # These use the SDK, so its tools check them.
-readonly python_programs=(../../examples/demo/worker.py ../../examples/storefront ../../tests/languages)
+readonly python_programs=(../../examples/demo/worker.py ../../examples/storefront ../../tests/languages
+  ../../tests/attempt_service/payments.py)
 
 in_python_sdk() { (cd sdk/python && "$@"); }
 run_ruff() { in_python_sdk "$current_python/ruff" "$@" --quiet --no-cache --config pyproject.toml; }
