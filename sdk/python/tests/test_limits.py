@@ -101,8 +101,9 @@ def test_attempts_stop_before_their_permits_go_to_others(posthorn_node):
     shop.limits.set(NAME, at_once=2)
     runs = shop.start("aaabbb", takes=30)
     for victim in (1, 2, 3):
-        shop.node.isolate(victim, down_for=20)
-        shop.node.advance(25)
+        # A permit expires only after its lease and the stop time of its attempt.
+        shop.node.isolate(victim, down_for=45)
+        shop.node.advance(50)
     for run in runs:
         run.result()
     assert shop.peak == 2

@@ -249,6 +249,31 @@ def test_a_pool_holds_back_jobs_only_while_its_threads_wait_long_for_the_gil(mon
     pool.close()
 
 
+def test_a_rejection_after_a_lost_attempt_is_undone(posthorn_node: Any) -> None:
+    effects = []
+
+    def charge() -> None:
+        if effects:
+            raise posthorn.Reject("a duplicate")
+        effects.append("charged")
+        node.sleep(10)
+
+    @posthorn.workflow("pay")
+    async def pay(w: posthorn.WorkflowContext) -> None:
+        try:
+            await w.with_options(attempts=1, undo=lambda: effects.append("refunded")).step(charge)
+        except posthorn.StepRejectedError:
+            raise posthorn.Reject("the code saw a rejection") from None
+
+    node = posthorn_node([pay])
+    run = node.start(pay, "1")
+    node.kill_worker()
+    node.advance(120)
+    described = run.describe()
+    assert (described.failure, effects) == ("the code saw a rejection", ["charged", "refunded"])
+    assert [step.name for step in described.unknown_outcomes] == ["charge"]
+
+
 class Response:
     pass
 
