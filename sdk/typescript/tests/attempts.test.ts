@@ -116,11 +116,14 @@ for (const fields of [step, call]) {
 test('a result that was sent just before a loss is kept, within limits of time, number and size', async t => {
   let time = 0;
   t.mock.method(performance, 'now', () => time);
-  const isKept = async (size: number, laterCount: number, age: number) => {
+  const isKept = async (size: number, laterCount: number, age: number, losesEach = false) => {
     let count = 0;
     const node = new Attempts(call, ({ signal }) => signal && `${++count}`.padEnd(size));
     const { grant, body } = await node.attempt();
-    for (let left = laterCount; left > 0; left--) await node.attempt();
+    for (let left = laterCount; left > 0; left--) {
+      if (losesEach) node.reconnect();
+      await node.attempt();
+    }
     node.reconnect();
     time += age;
     return (await node.attempt({ lost: [grant] })).body === body;
@@ -128,7 +131,9 @@ test('a result that was sent just before a loss is kept, within limits of time, 
   assert.equal(await isKept(1, 1023, 600_000), true);
   assert.equal(await isKept(1, 0, 600_001), false);
   assert.equal(await isKept(1, 1024, 0), false);
-  assert.equal(await isKept(99_000, 340, 0), false);
+  assert.equal(await isKept(99_000, 170, 0), false);
+  assert.equal(await isKept(99_000, 170, 0, true), true);
+  assert.equal(await isKept(99_000, 340, 0, true), false);
 });
 
 test("attempts are aborted after the node's silence, which a task can lower", async t => {

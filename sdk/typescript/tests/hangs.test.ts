@@ -215,10 +215,10 @@ describe('in a process of its own', { concurrency: true }, () => {
   });
 
   test('the time of a paused process does not count', async t => {
-    const code = `${wait(300)} writeSync(1, 'pausing'); process.kill(process.pid, 'SIGSTOP'); ${wait(300)}`;
-    const worker = inProcess(t, code, { limit: 3000 });
+    const code = `${wait(1400)} writeSync(1, 'pausing'); process.kill(process.pid, 'SIGSTOP'); ${wait(500)}`;
+    const worker = inProcess(t, code, { limit: 5000 });
     await until(() => worker.output === 'pausing');
-    const end = Date.now() + 3000;
+    const end = Date.now() + 3500;
     await until(() => Date.now() > end);
     worker.child.kill('SIGCONT');
     await worker.closed;

@@ -105,7 +105,7 @@ function proceed(): void {
   } else {
     hasYielded = false;
     begunCount++;
-    stopHook ??= promiseHooks.onSettled(onSettled) as () => void;
+    stopHook ??= promiseHooks.onSettled(hooks.onSettledInDelivery) as () => void;
     void resolved.then(() => run(delivery));
   }
 }
@@ -132,11 +132,14 @@ function afterRun(recipient: Recipient): void {
   }
 }
 
-function onSettled(promise: Promise<unknown>): void {
-  if (!isDelivering) return;
-  const count = countSettled();
-  settled[settledBefore + (count < settledHalfMax ? count : settledHalfMax + (count % settledHalfMax))] = promise;
-}
+const hooks = {
+  // The watchdog knows this method by its name, which a bundler keeps.
+  onSettledInDelivery(promise: Promise<unknown>): void {
+    if (!isDelivering) return;
+    const count = countSettled();
+    settled[settledBefore + (count < settledHalfMax ? count : settledHalfMax + (count % settledHalfMax))] = promise;
+  },
+};
 
 function end(): void {
   // An async function of the workflow may fail now, and be awaited only after a later event.

@@ -2,12 +2,14 @@ import { Pending } from '../pending.js';
 import type { ResultFields, Task } from '../worker/task.js';
 
 const runningMax = 10_000;
-const lostCountMax = 10_000;
-const recentCountMax = 1024;
+const countMax = 10_000;
 const sizeMax = 32 << 20;
 const ageMax = 600_000;
+const pageCountMax = 512;
+const pageSizeMax = 8 << 20;
 
 interface Kept {
+  readonly grant: string;
   /** The idempotency key, which all attempts of a call share. */
   readonly key: unknown;
   readonly result: ResultFields;
@@ -15,51 +17,35 @@ interface Kept {
   readonly at: number;
 }
 
-/** Results by their grants, the oldest first. */
-class Results {
-  readonly all = new Map<unknown, Kept>();
-  #size = 0;
-
-  constructor(private readonly countMax: number) {}
-
-  add(grant: unknown, kept: Kept): void {
-    this.#size += kept.size - (this.all.get(grant)?.size ?? 0);
-    this.all.set(grant, kept);
-  }
-
-  /** Removes the oldest results until the rest is within the limits. */
-  trim(now: number): void {
-    for (const [grant, { size, at }] of this.all) {
-      if (this.all.size <= this.countMax && this.#size <= sizeMax && now - at <= ageMax) return;
-      this.all.delete(grant);
-      this.#size -= size;
-    }
-  }
-}
-
 /** Keeps the results of attempts across a reconnect, so that a function that has returned does not run again. */
 export class LostAttempts {
   /** The attempts that have lost their connection, and have not ended. */
   readonly #running = new Map<unknown, Pending>();
-  readonly #lost = new Results(lostCountMax);
-  /** The last results of the current connection. The node does not acknowledge them, so each may still be lost. */
-  #recent = new Results(recentCountMax);
+  /** The results of earlier connections by their grants, the oldest first. */
+  readonly #lost = new Map<unknown, Kept>();
+  #lostSize = 0;
+  /** The last two pages of results on this connection. The node does not acknowledge them, so each may still be lost. */
+  #lastPage: Kept[] = [];
+  #page: Kept[] = [];
+  #pageSize = 0;
 
   constructor(private readonly now: () => number) {}
 
   /** The function of this task has returned, and cannot have noticed an abort. */
-  keep({ item }: Task, result: ResultFields): void {
-    const at = this.now();
-    const size = (result.b?.[0] ?? result.reason ?? '').length;
-    (this.#running.has(item.grant) ? this.#lost : this.#recent).add(item.grant, { key: item.key, result, size, at });
-    this.#recent.trim(at);
-    this.#lost.trim(at);
+  keep({ item: { grant, key } }: Task, result: ResultFields): void {
+    const kept = { grant, key, result, size: (result.b?.[0] ?? result.reason ?? '').length, at: this.now() };
+    if (this.#running.has(grant)) {
+      this.#addLost([kept]);
+      return;
+    }
+    if (this.#page.length === pageCountMax || this.#pageSize >= pageSizeMax) this.#turnPage();
+    this.#page.push(kept);
+    this.#pageSize += kept.size;
   }
 
   onConnectionLost(open: Iterable<Task>): void {
-    for (const [grant, kept] of this.#recent.all) this.#lost.add(grant, kept);
-    this.#recent = new Results(recentCountMax);
-    this.#lost.trim(this.now());
+    this.#addLost([...this.#lastPage.splice(0), ...this.#page.splice(0)]);
+    this.#pageSize = 0;
     for (const { item } of open) {
       if (item.do === 'step' || item.do === 'call') this.#running.set(item.grant, new Pending());
       if (this.#running.size > runningMax) this.onEnd(this.#running.keys().next().value);
@@ -77,11 +63,34 @@ export class LostAttempts {
     return Array.isArray(lost) ? this.#answerOr(task, lost, attempt) : attempt();
   }
 
+  #turnPage(): void {
+    this.#lastPage = this.#page;
+    this.#page = [];
+    this.#pageSize = 0;
+    this.#trimLost();
+  }
+
+  #addLost(results: Kept[]): void {
+    for (const kept of results) {
+      this.#lostSize += kept.size - (this.#lost.get(kept.grant)?.size ?? 0);
+      this.#lost.set(kept.grant, kept);
+    }
+    this.#trimLost();
+  }
+
+  #trimLost(): void {
+    for (const { grant, size, at } of this.#lost.values()) {
+      if (this.#lost.size <= countMax && this.#lostSize <= sizeMax && this.now() - at <= ageMax) return;
+      this.#lost.delete(grant);
+      this.#lostSize -= size;
+    }
+  }
+
   async #answerOr(task: Task, grants: unknown[], attempt: () => Promise<void>): Promise<void> {
     for (;;) {
       if (task.isAborted) return;
       const kept = grants
-        .map(grant => this.#lost.all.get(grant))
+        .map(grant => this.#lost.get(grant))
         .find(one => one && one.key === task.item.key && this.now() - one.at <= ageMax);
       if (kept) return task.result(kept.result);
       const running = grants.flatMap(grant => this.#running.get(grant)?.promise ?? []);

@@ -77,7 +77,9 @@ export async function watch(load: NodeJS.Require): Promise<never> {
     // would break streams, and inside a promise hook it would crash V8. A breakpoint in an empty loop does that too.
     function onPaused({ callFrames, hitBreakpoints }: Debugger.PausedEventDataType): void {
       const frames = callFrames.map(({ location }) => ({ url: urls.get(location.scriptId) ?? '', location }));
-      const users = frames.filter(isUserFrame);
+      // In a bundle, the SDK's own promise hook has the URL of the user's code.
+      const hook = callFrames.findIndex(frame => frame.functionName === 'onSettledInDelivery');
+      const users = frames.slice(hook + 1).filter(isUserFrame);
       const isSafe = users[0] && users[0] === frames[0] && (hitBreakpoints?.length || !runsHooks);
       if (isSafe || ++pauses > pausesMax) {
         terminate(users);

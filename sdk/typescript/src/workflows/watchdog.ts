@@ -51,8 +51,9 @@ export function startWatchdog(log: Log): void {
     ownFolders,
     watchesMainThread: isMainThread,
   };
-  // Bundlers that keep the names of functions add calls of `__name`.
-  const source = `const __name = code => code; (${watch})(require);`;
+  // A bundler that keeps the names of functions adds calls of its own helper, such as `__name(nextTick, "nextTick")`.
+  const helper = /([\w$]+)\([\w$]+, ?"nextTick"\)/.exec(String(watch))?.[1];
+  const source = `((${helper ?? ''}) => (${watch})(require))(code => code);`;
   try {
     if (process.features.inspector) inspectorUrl = createRequire(process.execPath)('node:inspector').url;
     // The thread must not load the program's own hooks and preloaded modules.
