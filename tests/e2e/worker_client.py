@@ -78,6 +78,7 @@ class connection:
 
     def __init__(self, t, node, port=None, tls=None, origin=None):
         self.is_silent = False
+        self.heartbeat_count = 0
         self.items = queue.Queue()
         self.lock = threading.Lock()
         self.socket = socket.create_connection(("127.0.0.1", port or node.port), TIMEOUT)
@@ -109,6 +110,7 @@ class connection:
                 items = decode(frame)
                 for item in items:
                     self.items.put(item)
+                self.heartbeat_count += not items
                 if not items and not self.is_silent and not self.lock.locked():
                     self.send()
         self.items.put({"t": "closed"})

@@ -113,6 +113,7 @@ def test_silence_ends_a_connection_unless_the_node_debugs(t):
     task = stopped.expect("task")
     alive, silent = caller(t, node), worker(t, node, SHOP)
     equal((silent.welcome["silenceMax"], stopped.welcome["silenceMax"]), (1000, 0))
+    equal((silent.welcome.get("debug"), stopped.welcome.get("debug")), (None, True))
     silent.is_silent = True
     ends_with(silent, "workers.silence_timeout")
     alive.tell("stock/lamp", "add")
