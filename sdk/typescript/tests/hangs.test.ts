@@ -54,7 +54,7 @@ for (const [mark, loop] of Object.entries(loops)) {
     for (const id of ['a', 'bad', 'b']) node.begin({ do: 'run', actor: `flow/${id}`, history: [begun, ...slept(1)] });
     const [first, bad, last] = await resultsOf(node, 3);
     assert.deepEqual([first!.body, bad!.verdict, bad!.hung, last!.body], ['a', 'stopped', true, 'b']);
-    assert.match(bad!.reason, /did not yield within 160 ms after step \d+ \((sleep|send)/);
+    assert.match(bad!.reason, /did not yield within 200 ms after step \d+ \((sleep|send)/);
     assert.match(bad!.reason, line(mark));
     assert.deepEqual(process.rawListeners('uncaughtException'), listeners);
   });
@@ -149,7 +149,7 @@ test('a replay that takes longer than the silence limit keeps its connection', a
 
 test('a test node stops a run that exceeds its patience', async t => {
   const flow = workflow('flow', async w => (w.id === 'bad' ? block() : 'fine'));
-  const node = await testNode([flow], { patience: '2s', log() {} });
+  const node = await testNode([flow], { patience: '1s', log() {} });
   t.after(() => node.close());
   const { state, problem } = await (await node.start(flow, 'bad')).describe();
   assert.deepEqual([state, await node.call(flow, 'good').start()], ['stopped', 'fine']);
@@ -216,7 +216,7 @@ describe('in a process of its own', { concurrency: true }, () => {
 
   test('the time of a paused process does not count', async t => {
     const code = `${wait(1400)} writeSync(1, 'pausing'); process.kill(process.pid, 'SIGSTOP'); ${wait(500)}`;
-    const worker = inProcess(t, code, { limit: 5000 });
+    const worker = inProcess(t, code, { limit: 4000 });
     await until(() => worker.output === 'pausing');
     const end = Date.now() + 3500;
     await until(() => Date.now() > end);

@@ -6,7 +6,7 @@ import type { RunDescription } from 'posthorn';
 import { History } from './sagas/history.js';
 import { Ledger } from './sagas/ledger.js';
 import { MessageLedger } from './sagas/messages.js';
-import type { Statement } from './sagas/program.js';
+import { Dice, generate, type Statement } from './sagas/program.js';
 
 async function playHistories(t: TestContext, usualCount: number, nodes?: number): Promise<void> {
   const { SAGA_SEED, SAGA_COUNT } = process.env;
@@ -40,19 +40,27 @@ test('a seed repeats its history', async () => {
   }
 });
 
+/** Few programs begin with a child that times out in a slow step, and then cleans up. */
+function interruptsSlowStep(seed: number): boolean {
+  const [, child, body] = generate(new Dice(seed)).statements;
+  return child?.op === 'child' && child.time !== undefined && body?.op === 'slowStep' && body.cleansUp;
+}
+
 // To save time, each search starts at a seed that has found the defect before.
 for (const [defect, promise, first] of [
-  ['cancel_forgotten', 'neither undone nor named', 44],
-  ['child_not_rerun', 'the result of an undone round', 31],
-  ['failed_undo_counts', 'neither undone nor named', 31],
+  ['cancel_forgotten', 'neither undone nor named', 60],
+  ['child_not_rerun', 'the result of an undone round', 36],
+  ['failed_undo_counts', 'neither undone nor named', 55],
   ['outcome_lost', 'neither undone nor named', 4],
-  ['update_unanswered', 'an update is never answered', 1],
-  ['cleanup_early', 'a step went on during the clean-up', 1],
+  ['update_unanswered', 'an update is never answered', 2],
+  ['cleanup_early', 'a step went on during the clean-up', 17_975],
   ['reuse_joins', 'a start has ignored its policy', 1],
-  ['reset_drops_signals', 'a signal is lost', 1],
+  ['reset_drops_signals', 'a signal is lost', 119],
 ] as const) {
   test(`the model finds the planted defect ${defect}`, async t => {
-    for (let seed: number = first; seed < first + 500; seed++) {
+    for (let seed: number = first, left = 500; left > 0; seed++) {
+      if (defect === 'cleanup_early' && !interruptsSlowStep(seed)) continue;
+      left--;
       const broken = await new History({ seed, defect }).play();
       if (broken.some(line => line.includes(promise))) return t.diagnostic(`seed ${seed}`);
     }

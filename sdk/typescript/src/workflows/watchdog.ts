@@ -24,8 +24,6 @@ export interface Hang {
   readonly lines: string[];
 }
 
-/** The node ignores a result that comes after the timeout of its task. */
-const timeoutShare = 0.8;
 const int32Max = 2 ** 31 - 1;
 const nameSizeMax = 512;
 const linesMax = 10;
@@ -71,7 +69,7 @@ export function startWatchdog(log: Log): void {
 export function beginWatch(run: string, timeout: number, policy: HangPolicy): void {
   state[slots.settledCount] = 0;
   if (!policy.isWatched || inspectorUrl() !== undefined) return;
-  state[slots.interruptAfter] = Math.min(timeout * timeoutShare, Silence.timeToBlock(), int32Max);
+  state[slots.interruptAfter] = Math.min(timeout, Silence.timeToBlock(), int32Max);
   state[slots.giveUpAfter] = Math.min(timeout, int32Max);
   state[slots.exits] = Number(policy.exits);
   state[slots.nameSize] = sharedName.write(run);
