@@ -102,12 +102,13 @@ def test_a_blocked_caller_renews_within_its_frame_or_may_reconnect(t):
 
 
 def test_a_call_in_a_cpp_worker_outlasts_its_token(t):
-    node, key = node_with_key(t)
-    folder = pathlib.Path(t.directory).resolve()
-    client, fresh = caller(t, node), key.token()
+    key, folder = Key(), pathlib.Path(t.directory).resolve()
+    fresh, nodes = key.token(), [t.node(options=static_flags(t, key))]
 
     def connect(token):
-        secret = folder / f"token-{token[-8:]}"
+        # A repetition on a slow machine must not meet the earlier worker or its call.
+        node = nodes.pop() if nodes else t.node(f"node-{token[-8:]}", options=static_flags(t, key))
+        client, secret = caller(t, node), folder / f"token-{token[-8:]}"
         write_secret(secret, token)
         served = cpp_worker(t, node, "jobs", environment={"POSTHORN_TOKEN_FILE": str(secret)}).serving()
         call = client.start("request", to="job/0", type="Pass", body=body({"how": "wait", "to": str(folder / "go")}), within=0)
@@ -116,9 +117,9 @@ def test_a_call_in_a_cpp_worker_outlasts_its_token(t):
         write_secret(secret, fresh)
         poll("the worker renews", lambda: counted(node, "protocol_tokens_renewed_total") or not witness.items.empty(), WITHIN)
         require(witness.items.empty(), "the token has expired before its renewal")
-        return served, call, witness
+        return served, client, call, witness
 
-    served, call, witness = before_expiry(key, connect)
+    served, client, call, witness = before_expiry(key, connect)
     ends_with(witness, "has expired")
     (folder / "go").touch()
     require(client.reply(call)["type"] != "posthorn.error", "the call has failed")
