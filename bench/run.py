@@ -32,7 +32,7 @@ HERE = pathlib.Path(__file__).resolve().parent
 MANUAL_SECONDS_MAX = 1800
 LONG_CASE_FACTOR = 8
 # Longer experiments, each with options and a report of its own. Each is the script of that name in this folder.
-STUDIES = ("compare", "versions", "instructions", "few", "across", "replicated", "shards", "everywhere", "curves", "lists", "watched",
+STUDIES = ("compare", "versions", "instructions", "steps", "few", "across", "replicated", "shards", "everywhere", "curves", "lists", "watched",
            "answers_under_load", "protocols", "shovel", "topics", "encrypted", "quiet", "calls", "workers", "commits", "regions")
 
 
