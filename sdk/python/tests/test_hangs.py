@@ -84,7 +84,7 @@ def check_that_it_stops(hang: Callable[[], Any]) -> None:
         run.start()
         result = run.end(1)
         assert (result["verdict"], result["hung"], result["entries"]) == ("stopped", True, [])
-        assert "did not yield for 0.3 s after step 2 (function 'second')" in result["reason"]
+        assert "did not yield for 0.4 s after step 2 (function 'second')" in result["reason"]
         assert result["reason"].endswith(f"\n    at {line_of(__file__, hang.__name__)}")
         assert "ended" not in result and sys.gettrace() is tracer
         assert run.start(run.history[:1])["verdict"] == "waiting"
@@ -186,7 +186,7 @@ def test_a_replay_that_makes_progress_may_exceed_the_limit(scripted_run: Any) ->
             await w.sleep(1)
             compute_for(0.1 if is_slow else 0)
 
-    run = scripted_run(flow, timeout=1, check_replay=False)
+    run = scripted_run(flow, timeout=0.75, check_replay=False)
     history = run.history_after(*range(1, 9))
     is_slow.append(True)
     assert run.start(history)["verdict"] == "done"
@@ -200,7 +200,7 @@ def test_code_is_not_blamed_while_another_thread_holds_the_gil(scripted_run: Any
         holder.join()
         compute_for(thread_watchdog()._current.charged + 0.01)
 
-    assert scripted_run(wait_for_gil, timeout=1, check_replay=False).start()["verdict"] == "done"
+    assert scripted_run(wait_for_gil, timeout=0.75, check_replay=False).start()["verdict"] == "done"
 
 
 def test_a_late_tick_counts_only_by_the_cpu_time_of_the_code() -> None:
@@ -212,7 +212,10 @@ def test_a_late_tick_counts_only_by_the_cpu_time_of_the_code() -> None:
 
 @pytest.mark.parametrize("debugger", ["node", "tracer"])
 def test_debugged_code_is_not_interrupted(scripted_run: Any, debugger: str) -> None:
-    run, tracer = scripted_run(lambda w: compute_for(TIMEOUT), timeout=TIMEOUT, check_replay=False), sys.gettrace()
+    run, tracer = (
+        scripted_run(lambda w: compute_for(1.5 * TIMEOUT), timeout=TIMEOUT, check_replay=False),
+        sys.gettrace(),
+    )
     if debugger == "node":
         run.welcome(debug=True)
     else:

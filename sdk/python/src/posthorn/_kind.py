@@ -24,8 +24,8 @@ class KindOptions(TypedDict, total=False):
     """The options of actors and workflows.
 
     Attributes:
-        timeout: A turn or query fails after this time. Workflow code must yield within three quarters of it, and of
-            the node's `workers.silence_timeout`. Default: 30 s.
+        timeout: A turn or query fails after this time. Workflow code must yield within it, and within three
+            quarters of the node's `workers.silence_timeout`. Default: 30 s.
         idle_after: An idle actor or a waiting run then leaves the node's memory. Default: 1 minute.
         max_length: The most messages that may wait for one actor. Default: no limit.
         shard_by: A character. The part of the id before it chooses the shard. Default: the whole id does.

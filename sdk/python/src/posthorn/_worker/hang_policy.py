@@ -5,7 +5,7 @@ from dataclasses import dataclass, field
 
 from .._wire.silence import Silence
 
-# The rest of the time is for the result, which must reach the node before it gives up on the task or the worker.
+# The rest of the silence is for the result, which must reach the node before it drops the worker.
 _SHARE = 0.75
 
 
@@ -19,4 +19,4 @@ class HangPolicy:
 
     def seconds(self, timeout: float) -> float:
         """Returns the limit for a workflow whose turns have this timeout."""
-        return math.inf if self.is_node_debugging else _SHARE * min(timeout, self.silence.limit)
+        return math.inf if self.is_node_debugging else min(timeout, _SHARE * self.silence.limit)
