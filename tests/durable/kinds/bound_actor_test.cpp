@@ -7,6 +7,7 @@
 
 #include <catch2/catch_test_macros.hpp>
 
+#include <algorithm>
 #include <atomic>
 #include <chrono>
 #include <string>
@@ -164,9 +165,13 @@ TEST_CASE("the result of an activity waits until the kind of whoever started it 
   n.open();
   is_ill = false;
   REQUIRE(n.running->add(clerk));
-  CHECK(n.eventually([&] { return answers > 1; }));
+  CHECK(n.eventually([&] {
+    const auto problems = n.running->problems();
+    return std::ranges::any_of(problems, [](const auto& one) { return one.what == problem_kind::failing; });
+  }));
   REQUIRE(n.running->add(orders));
   CHECK(n.eventually([&] { return n.balance("order/1") == 42; }));
+  CHECK(answers == 1);
 }
 
 TEST_CASE("a turn publishes to the actors that are bound, awake or asleep", "[bound]") {

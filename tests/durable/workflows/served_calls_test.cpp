@@ -83,8 +83,10 @@ TEST_CASE_METHOD(exports, "a slow call in a worker is listed, and stops at its t
   CHECK_FALSE(has(problem_kind::worker_stuck));
 }
 
-TEST_CASE_METHOD(exports, "an invalid result of a call fails its attempt", "[served-calls]") {
-  worker.on_send = [damages_body = GENERATE(false, true)](workers::item& sent) {
+TEST_CASE_METHOD(exports, "an invalid verdict fails its attempt, and an invalid result its call",
+                 "[served-calls]") {
+  const bool damages_body = GENERATE(false, true);
+  worker.on_send = [damages_body](workers::item& sent) {
     if (!sent.head.contains("verdict")) return;
     if (damages_body) {
       sent.bodies.at(0) = "not Cap'n Proto.";
@@ -95,7 +97,7 @@ TEST_CASE_METHOD(exports, "an invalid result of a call fails its attempt", "[ser
   start(0);
   node.advance(5min);
   CHECK_THAT(field("failure"), ContainsSubstring("the worker's result is invalid"));
-  CHECK(worker.task_count == 4);
+  CHECK(worker.task_count == (damages_body ? 1 : 4));
 }
 
 }  // namespace served_calls_test
