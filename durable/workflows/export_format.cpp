@@ -67,6 +67,7 @@ json::object exported_entry(const history_entry& entry) {
     if (spec.result_type != 0) out["resultTypeId"] = std::to_string(spec.result_type);
   }
   set("resumesLosers", entry.resumes_losers);
+  set("repeat", is_end ? entry.outcome.is_repeat : spec.is_repeat);
   if (const auto& carried = is_end ? entry.outcome.result : spec.input) export_value(*carried, out);
   return out;
 }
@@ -156,6 +157,7 @@ step_spec imported_spec(const export_fields& from) {
   out.undoes = from.count("undoes");
   out.answers = from.count("answers");
   out.refusal = from.text("reason");
+  out.is_repeat = from.flag("repeat");
   return out;
 }
 
@@ -170,6 +172,7 @@ history_entry imported_entry(const export_fields& from) {
   } else {
     out.outcome = {from.choice<step_end>("end", exported_ends), imported_value(from), from.text("reason"),
                    from.flag("rejected")};
+    out.outcome.is_repeat = from.flag("repeat");
     out.is_closing = from.flag("closing");
   }
   return out;

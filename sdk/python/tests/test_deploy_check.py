@@ -4,6 +4,7 @@ import io
 import os
 import subprocess
 import sys
+from contextlib import suppress
 from dataclasses import astuple
 
 import pytest
@@ -75,6 +76,30 @@ def test_a_check_notices_the_undo_functions_that_the_code_no_longer_reaches(post
     assert [astuple(one) for one in posthorn.check_runs([order(1)], node).stopping] == [
         (run.name, reason) for run in runs[1:]
     ]
+
+
+@pytest.mark.parametrize("failures", [0, 1])
+def test_a_rejected_step_needs_its_undo_only_after_an_earlier_attempt(posthorn_node, failures):
+    errors = [posthorn.Reject("taken"), *[OSError("no reply")] * failures]
+
+    def charge():
+        raise errors.pop()
+
+    def payment(has_step):
+        @posthorn.workflow("payment")
+        async def code(w):
+            if has_step and w.version("charge", 1) == 1:
+                with suppress(posthorn.StepError):
+                    await w.with_options(undo=effects.clear).step(charge)
+            await w.signal(go)
+
+        return code
+
+    node = posthorn_node([payment(True)])
+    node.start("payment", "1")
+    node.advance(60)
+    assert not errors
+    assert len(posthorn.check_runs([payment(False)], node).stopping) == failures
 
 
 def check_lines(lines, kind=large):

@@ -71,6 +71,23 @@ test('a check notices the undo functions that the code no longer reaches', async
   );
 });
 
+for (const failures of [0, 1]) {
+  test(`a step that is rejected after ${failures} failures needs ${failures} undo functions`, async t => {
+    const errors = [reject('taken'), ...Array.from({ length: failures }, () => new Error('no reply'))];
+    const payment = (hasStep: boolean) =>
+      workflow('payment', async w => {
+        if (hasStep && w.version('charge', 1) === 1)
+          await w.step('charge', () => Promise.reject(errors.pop()), { undo: () => {} }).catch(() => {});
+        await w.signal(go);
+      });
+    const node = await nodeWith(t, payment(true));
+    await node.start(payment(true), '1', {});
+    await node.advance('1m');
+    assert.equal(errors.length, 0);
+    assert.equal((await checkRuns([payment(false)], node)).stopping.length, failures);
+  });
+}
+
 test('a history of several pages passes with its own code, and never if a line is missing', async t => {
   const large = workflow('large', async w => {
     w.onCancel(() => w.sleep('1h'));

@@ -5,6 +5,8 @@ import type { Entry } from '../workflows/history.js';
 export interface ExportedEntry extends Entry {
   json?: string;
   hidden?: boolean;
+  /** An earlier attempt of the step may have had its effect. */
+  repeat?: boolean;
   /** The step at which the code has given the function that this one runs. */
   function?: number;
 }

@@ -64,11 +64,9 @@ function pendingUndos(entries: ExportedEntry[]): ExportedEntry[] {
   const settled = new Set(
     entries.filter(entry => entry.kind === 'compensate' && isSettled(entry)).map(entry => entry.function),
   );
+  const repeated = new Set(entries.filter(entry => entry.repeat).map(entry => entry.step));
+  const hadNoEffect = (step = 0) => lastOfStep.get(step)?.rejected && !repeated.has(step);
   return entries.filter(
-    entry =>
-      entry.kind === 'on_failure' &&
-      entry.function &&
-      !settled.has(entry.step) &&
-      !lastOfStep.get(entry.undoes ?? 0)?.rejected,
+    entry => entry.kind === 'on_failure' && entry.function && !settled.has(entry.step) && !hadNoEffect(entry.undoes),
   );
 }

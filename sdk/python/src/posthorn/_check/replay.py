@@ -54,7 +54,9 @@ def _pending_undos(entries: list[Item]) -> Iterator[Item]:
         for entry in entries
         if entry.get("kind") == "compensate" and last_of_step[entry["step"]].get("end") in ("done", "skipped")
     }
+    repeated = {entry.get("step") for entry in entries if entry.get("repeat")}
+    without_effect = {step for step, entry in last_of_step.items() if entry.get("rejected")} - repeated
     for entry in entries:
         is_pending = entry.get("kind") == "on_failure" and entry.get("function") and entry["step"] not in settled
-        if is_pending and not last_of_step.get(entry.get("undoes"), {}).get("rejected"):
+        if is_pending and entry.get("undoes") not in without_effect:
             yield entry
