@@ -102,9 +102,8 @@ public:
   std::optional<answer> take_due_work(outgoing& sent, const occasion& when) override {
     if (!kept_.empty()) *is_woken_ = false;
     std::erase_if(kept_, [&when](const auto& one) {
-      auto& attempts = one.second->attempts;
-      attempts.update();
-      return attempts.state.so_far().overdue == 0 && one.second->kept_until <= when.now;
+      one.second->attempts.update();
+      return expiry_of(*one.second) <= when.now;
     });
     const auto unsaved = next_unsaved(when.now);
     return unsaved ? std::optional{store_progress(*unsaved, sent, when)} : std::nullopt;
@@ -118,9 +117,7 @@ public:
       const auto& next = call->attempts.pending();
       if (next.what == decision::type::wait && next.until > node_.now()) due = std::min(due, next.until);
     }
-    for (const auto& [at, call] : kept_) {
-      if (call->attempts.state.so_far().overdue == 0) due = std::min(due, call->kept_until);
-    }
+    for (const auto& [at, call] : kept_) due = std::min(due, expiry_of(*call));
     return due != never ? std::optional{due} : std::nullopt;
   }
 
@@ -175,7 +172,7 @@ public:
 
 private:
   using call_map = std::map<sequence, std::unique_ptr<queued_call>>;
-  static constexpr std::int64_t never = INT64_MAX;
+  static constexpr std::int64_t never = INT64_MAX, retention = 3'600'000;
 
   static std::string_view type_of(const envelope& message) {
     return text_property(message.properties(), property::type).value_or("");
@@ -415,19 +412,25 @@ private:
 
   // Between its deliveries, a call stays in memory only if the mailbox does not know all about its attempts.
   void keep(std::unique_ptr<queued_call> call, const answer& how, bool has_left, std::int64_t now) {
-    constexpr std::int64_t retention = 3'600'000;
     if (!has_left && call->last && call->last->is_unsaved) ended_unsaved_.push_back(call->last);
     const auto& so_far = call->attempts.state.so_far();
     const auto next = call->attempts.pending().what;
     const bool has_succeeded = next == decision::type::succeed && !call->attempts.state.is_cancelled();
     const bool needs_memory = has_succeeded ? !has_left : so_far.lost != 0 || so_far.stop_by != 0;
     if (!needs_memory && so_far.overdue == 0) return;
-    call->kept_until = has_succeeded && has_left ? now
+    call->kept_until = !needs_memory ? now
                        : next == decision::type::ask_for_permit && !has_left
                            ? never
                            : now + how.retry_delay + retention;
     const auto at = call->request.at;
     kept_[at] = std::move(call);
+  }
+
+  // A cancellation may still ask about a lost attempt after its stop time.
+  [[nodiscard]] static std::int64_t expiry_of(const queued_call& kept) {
+    const auto& so_far = kept.attempts.state.so_far();
+    if (so_far.overdue != 0) return never;
+    return std::max(kept.kept_until, so_far.stop_by != 0 ? so_far.stop_by + retention : 0);
   }
 
   void reply_rejected(raw_turn& turn, const std::string& why) override {
@@ -479,7 +482,6 @@ private:
       call->attempts.cancel();
       all.overdue += call->attempts.state.so_far().overdue;
       all.stop_by = std::max(all.stop_by, call->attempts.state.so_far().stop_by);
-      call->kept_until = std::max(now, all.stop_by) + 2 * check_delay_max;
     }
     if (times.cancelled_at == 0) return;
     // The thread may belong to the handler that a rebuild has replaced.

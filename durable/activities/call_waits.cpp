@@ -1,7 +1,7 @@
 #include "durable/activities/call_waits.hpp"
 
-#include "durable/activities/forgotten_calls.hpp"
 #include "durable/activities/stored_calls.hpp"
+#include "durable/calls/call_replies.hpp"
 #include "durable/controls/limits/limit_messages.hpp"
 #include "durable/controls/limits/permits.hpp"
 #include "durable/kinds/call_options.hpp"
@@ -18,9 +18,7 @@ public:
     for (std::size_t count = 0; count < page_size; ++count) {
       const auto call = calls_of(turn).first_after(last);
       if (!call) return {};
-      const auto options = call_options::of(call->request.message->properties());
-      wait_checks::probe(turn,
-                         {permits::actor_of_limit(options.limit_or(turn.context().kind.name)), call->ticket});
+      wait_checks::probe(turn, {permits::actor_of_limit(limit_of(turn, *call)), call->ticket});
       last = call->ticket;
     }
     return last;
@@ -39,10 +37,24 @@ public:
     permits::wait(turn, options.limit_or(turn.context().kind.name), options.limit_key, call->ticket);
   }
 
-  bool on_forget(raw_turn& turn) const override { return release_stored_calls(turn); }
+  bool on_forget(raw_turn& turn) const override {
+    std::string last;
+    for (std::size_t count = 0; count < page_size; ++count) {
+      const auto call = calls_of(turn).first_after(last);
+      if (!call) return false;
+      permits::leave(turn, limit_of(turn, *call), call->ticket);
+      calls::reply_forgotten(turn, later_caller_of(turn.self(), *call->request.message, {}));
+      calls_of(turn).erase(call->ticket, call->idempotency_key);
+      last = call->ticket;
+    }
+    return true;
+  }
 
 private:
   static stored_calls calls_of(const raw_turn& turn) { return stored_calls{*turn.context().entries}; }
+  static std::string limit_of(const raw_turn& turn, const limited_call& call) {
+    return call_options::of(call.request.message->properties()).limit_or(turn.context().kind.name);
+  }
 };
 
 }  // namespace

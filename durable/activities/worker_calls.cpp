@@ -4,7 +4,6 @@
 #include "broker/interfaces/requests.hpp"
 #include "broker/node_context.hpp"
 #include "broker/queues/dead_letters/recalled_requests.hpp"
-#include "durable/activities/forgotten_calls.hpp"
 #include "durable/activities/worker_queue.hpp"
 #include "durable/calls/call_heartbeat.hpp"
 #include "durable/calls/call_replies.hpp"
@@ -119,6 +118,15 @@ public:
     if (how.what == calls::attempt_end::type::done || (is_current && state_.is_running()) ||
         (is_final && !state_.is_cancelled()))
       on_end(how);
+  }
+
+  void forget(const std::string& key) {
+    key_ = key;
+    if (!load()) return;
+    // The caller of a cancelled call waits for a confirmation that no attempt is running, which this turn cannot give.
+    if (const auto caller = reply_address::parse(call_.caller); caller && !state_.is_cancelled())
+      calls::reply_forgotten(turn_, *caller);
+    erase();
   }
 
   // --- after a loss of data ---
@@ -436,7 +444,11 @@ public:
   void on_answer(raw_turn& turn, const open_wait& wait, request_state state) const override {
     if (state != request_state::present) worker_turn{turn, *policy_}.on_wait_lost(wait);
   }
-  bool on_forget(raw_turn& turn) const override { return release_stored_calls(turn); }
+  bool on_forget(raw_turn& turn) const override {
+    const auto page = turn.map_page(calls_map, "", page_size);
+    for (const auto& one : page) worker_turn{turn, *policy_}.forget(one.key);
+    return !page.empty() && !turn.map_page(calls_map, page.back().key, 1).empty();
+  }
 
 private:
   std::shared_ptr<const worker_policy> policy_;

@@ -1,8 +1,10 @@
 #include "durable/calls/call_replies.hpp"
 
 #include "base/json_text.hpp"
+#include "base/readable_text.hpp"
 #include "base/time_span.hpp"
 #include "durable/turns/stop_times.hpp"
+#include "durable/turns/wait_checks.hpp"
 
 #include <algorithm>
 
@@ -46,6 +48,13 @@ void reply_rejected(raw_turn& turn, const reply_address& caller, std::string_vie
   const auto text = json_text(boost::json::value(why));
   turn.post_raw(caller.to, {std::string{error_reply_type}, std::as_bytes(std::span{text}), body_format::json},
                 {.correlation = caller.correlation, .headers = &headers}, /*must_exist=*/false);
+}
+
+void reply_forgotten(raw_turn& turn, const reply_address& caller) {
+  wait_checks::try_release(turn, [&] {
+    turn.reply_error(caller, "the call was erased, because " + in_quotes(turn.self()) + " was forgotten",
+                     raw_turn::reply_way::deferred);
+  });
 }
 
 }  // namespace posthorn::calls

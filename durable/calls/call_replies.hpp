@@ -23,5 +23,7 @@ void confirm_cancellation(raw_turn& turn, const reply_address& run, decision::ty
 // `may_be_running` says that an earlier attempt may not have ended.
 void reply_rejected(raw_turn& turn, const reply_address& caller, std::string_view why, const record& so_far,
                     bool may_be_running, raw_turn::reply_way way);
+// An operator forgets the call's queue with this turn.
+void reply_forgotten(raw_turn& turn, const reply_address& caller);
 
 }  // namespace posthorn::calls
