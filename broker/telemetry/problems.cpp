@@ -125,7 +125,8 @@ std::string remedy_of(const problem& which) {
     case problem_kind::unknown_type:
       return "start a program that handles this type, or give the type an alias";
     case problem_kind::dead_letters: return "posthorn messages send-back" + queue;
-    case problem_kind::poison_message: return "fix the handler, then send the dead letter back or delete it";
+    case problem_kind::poison_message:
+      return "fix the handler, then retry the run, or send the dead letter back or delete it";
     case problem_kind::workflow_stopped:
       return "start a program whose code fits this run, or end it with `posthorn workflows cancel`";
     case problem_kind::reply_lost:

@@ -115,4 +115,16 @@ TEST_CASE("a permit that is not renewed is lost before its lease ends", "[limits
   CHECK(leases.next_request(1900).value().at("release").as_array().size() == 1);
 }
 
+TEST_CASE("the permit of a lost attempt is released at its stop time", "[limits]") {
+  const control::call_outcome granted{boost::json::parse(R"({"lease": 1000, "held": [true]})").as_object()};
+  permits::held_leases leases;
+  leases.add(1, 7, /*stop_time=*/5000, [] {});
+  REQUIRE(leases.next_request(0));
+  leases.on_reply(granted, 10);
+  leases.erase(1, /*stop_by=*/5100);
+  CHECK(leases.next_due() == 5100);
+  CHECK_FALSE(leases.next_request(5099));
+  CHECK(leases.next_request(5100).value().at("release").as_array().size() == 1);
+}
+
 }  // namespace limited_calls_test
