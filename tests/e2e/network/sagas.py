@@ -49,7 +49,7 @@ def check_cancelled_calls_leave_the_queue(t, node, kill_and_start):
     equal([step["result"]["body"]["count"] for step in wait_for_run(node, "sale/answered", "cancelled")["late_successes"]], [7])
 
     kill_and_start()
-    equal(wait_for_run(node, "sale/lost", "cancelled")["unknown_outcomes"], [])
+    equal([step["name"] for step in wait_for_run(node, "sale/lost", "cancelled")["unknown_outcomes"]], ["till"])
     channel = worker(t, node)
     poll("only the wanted call is left", lambda: channel.count("till")[0] == 1, WITHIN)
     equal(json.loads(channel.get("till").body), {"by": "wanted"})
