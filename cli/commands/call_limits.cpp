@@ -180,7 +180,7 @@ void add_call_limit_options(CLI::App& verb, call_limit_options& o) {
           [](const std::string& given) { return duration_from(given) ? "" : "write a duration like 15s"; })
       ->option_text("TIME");
   verb.add_flag("--if-missing", o.if_missing, "Leave an existing limit as it is");
-  verb.add_flag("--all-kinds", o.all_kinds, "Apply another user's limit to all kinds (administrators)");
+  verb.add_flag("--all-kinds", o.all_kinds, "Apply the limit to all kinds (administrators)");
 }
 
 }  // namespace
