@@ -7,6 +7,7 @@ The two paths are programs bench/actors/counter_node. One caller awaits runs of 
 of its run's start and end. Workers are not counted. The builds alternate, and the table has the medians of the rounds.
 """
 import argparse
+import base64
 import contextlib
 import http.client
 import os
@@ -15,6 +16,7 @@ import statistics
 import subprocess
 import sys
 import tempfile
+import time
 import types
 from collections.abc import Iterator
 
@@ -25,6 +27,7 @@ import typescript_sdk  # type: ignore[import]  # launcher.py puts it on the impo
 
 STEPS_PER_RUN = 3
 WARM_UP_RUNS = 30
+HEADERS = {"Content-Type": "application/json", "Authorization": "Basic " + base64.b64encode(b"guest:guest").decode()}
 THREADS, CPP_WORKER, FUNCTION = "an activity on threads", "an activity in a C++ worker", "w.step in TypeScript"
 
 
@@ -47,11 +50,23 @@ def worker_for(case: str, program: str, port: int) -> Iterator[None]:
         yield
 
 
+def await_service(port: int) -> None:
+    deadline = time.monotonic() + 90
+    launcher.wait_for(port)
+    while time.monotonic() < deadline:
+        with contextlib.closing(http.client.HTTPConnection("127.0.0.1", port, timeout=120)) as connection:
+            connection.request("GET", "/api/health/checks/is-in-service")
+            if connection.getresponse().status == 200:
+                return
+        time.sleep(0.1)
+    raise SystemExit("the node has not started")
+
+
 def await_runs(case: str, port: int, ids: range) -> None:
     path, body = ("three/{}/start", '{"n":1}') if case == FUNCTION else ("native_three/{}/Job", '{"steps":1}')
     with contextlib.closing(http.client.HTTPConnection("127.0.0.1", port, timeout=120)) as connection:
         for number in ids:
-            connection.request("POST", "/actors/" + path.format(number), body, {"Content-Type": "application/json"})
+            connection.request("POST", "/actors/" + path.format(number), body, HEADERS)
             response = connection.getresponse()
             if b":4}" not in (result := response.read()):
                 raise SystemExit(f"run {number} ended with {response.status}: {result!r}")
@@ -67,7 +82,7 @@ def instructions_per_step(case: str, program: str, runs: int) -> float:
         environment = {**os.environ, **({"COUNTER_IN_WORKER": "1"} if case == CPP_WORKER else {})}
         with subprocess.Popen(command, env=environment, stdout=subprocess.DEVNULL, stderr=subprocess.PIPE, text=True) as node:
             try:
-                launcher.wait_for(http_port)
+                await_service(http_port)
                 launcher.wait_for(port)
                 with worker_for(case, program, port):
                     await_runs(case, http_port, range(WARM_UP_RUNS))
