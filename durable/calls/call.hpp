@@ -44,7 +44,7 @@ struct policy {
   [[nodiscard]] policy with(const call_options& own) const;
 };
 
-// What a call knows about its earlier attempts.
+// The record of the earlier attempts of a call.
 struct record {
   std::uint32_t failed = 0, lost = 0, overdue = 0;
   std::int64_t stop_by = 0;  // All lost attempts were asked to stop by then. 0: none was lost.

@@ -1,4 +1,4 @@
-// What a run makes of lost attempts and of results that cannot be stored.
+// These tests cover the outcomes of lost attempts, and of results that cannot be stored.
 
 import assert from 'node:assert/strict';
 import { type TestContext, test } from 'node:test';
