@@ -1,3 +1,5 @@
+import type { Site } from './strict.js';
+
 type Json = string | number | boolean | null | undefined | readonly Json[] | { readonly [key: string]: Json };
 
 /** The type of a value after it was stored as JSON. For example, a `Date` becomes a string. */
@@ -46,7 +48,7 @@ export function portableJson(value: unknown, what: string): string {
 }
 
 /** Encodes a result, which may be missing. */
-export function resultJson(value: unknown, what: string): string | undefined {
+export function resultJson(value: unknown, what: string, _site?: Site): string | undefined {
   return value === undefined ? undefined : portableJson(value, what);
 }
 

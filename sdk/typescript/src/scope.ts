@@ -1,8 +1,9 @@
 // Tracks which handler is running, so that a client can refuse calls that would deadlock or be repeated.
 
 import { AsyncLocalStorage } from 'node:async_hooks';
+import type { Site } from './strict.js';
 
-export interface Scope {
+export interface Scope extends Site {
   readonly of: 'turn' | 'query' | 'workflow';
   readonly isOpen: boolean;
   readonly traceparent?: string;

@@ -54,7 +54,7 @@ export class App extends Client {
  */
 export async function serve(service: string, kinds: readonly Kind[], options: ServeOptions = {}): Promise<App> {
   const { release, shards, replicas, concurrency, cache, checkReplay, drainTimeout, exitOnHang, ...client } = options;
-  const { handleSignals = true, timeout, openCallsMax, openBytesMax, ...connection } = client;
+  const { handleSignals = true, strict, timeout, openCallsMax, openBytesMax, ...connection } = client;
   const worker = new Worker(service, kinds, new SocketTransport(connection), options);
   if (process.env[checkVariable]) return checkInsteadOfServing(service, kinds, { ...connection, timeout });
   // Results must not wait behind calls during an alarm. So the first call opens a second connection.

@@ -5,7 +5,7 @@ import { messageJson, resultJson } from '../json.js';
 import { addressOf, type Kind, outgoing, type PublishOptions, publication, stub } from '../kind.js';
 import type { Scope } from '../scope.js';
 import { Bodies, bytesAt, type Item, type MessageFields, type TurnsItem } from '../wire/items.js';
-import type { Task } from '../worker/task.js';
+import type { Task, TaskHost } from '../worker/task.js';
 import type { ActorKind } from './actor-kind.js';
 import { askId } from './messages.js';
 import type { Deferred, Envelope, ReminderTime, TimerTime, Turn } from './turn.js';
@@ -37,6 +37,14 @@ export class TurnRecorder implements Turn<object, unknown, string>, Scope {
     this.#task = task;
     this.#message = task.item.messages![at]!;
     this.bodies = new Bodies(task.bodyMax);
+  }
+
+  get host(): TaskHost {
+    return this.#task.host;
+  }
+
+  get name(): string {
+    return this.self;
   }
 
   get id(): string {

@@ -16,6 +16,8 @@ const host: TaskHost = {
   bodyMax: 16 << 20,
   environment: realEnvironment,
   hangPolicy: { isWatched: true, exits: false },
+  strict: false,
+  warn() {},
   log() {},
   send() {},
   mayStartFunction: () => false,

@@ -1,11 +1,12 @@
 import type { Environment } from '../environment.js';
 import type { Log } from '../log.js';
 import { Pending } from '../pending.js';
+import type { Site, Strictness } from '../strict.js';
 import type { Item, TaskItem } from '../wire/items.js';
 import type { HangPolicy } from '../workflows/watchdog.js';
 
 /** What a task needs from the connection that delivered it. */
-export interface TaskHost {
+export interface TaskHost extends Strictness {
   readonly bodyMax: number;
   readonly environment: Environment;
   readonly log: Log;
@@ -63,6 +64,11 @@ export class Task<T extends TaskItem = TaskItem> {
     this.#controller ??= new AbortController();
     if (this.#abortReason) this.#controller.abort(this.#abortReason);
     return this.#controller.signal;
+  }
+
+  /** Returns the site of the user's code that this task runs, which is defined at `origin`. */
+  siteOf(origin: Site['origin']): Site {
+    return { host: this.host, name: this.item.actor, origin };
   }
 
   /** Returns a number that is unique in this task. */

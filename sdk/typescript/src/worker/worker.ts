@@ -9,6 +9,8 @@ import type { Kind } from '../kind.js';
 import { type Log, logToStderr } from '../log.js';
 import { Pending } from '../pending.js';
 import { describeError } from '../source-lines.js';
+import { isStrict } from '../strict.js';
+import { Warnings } from '../warnings.js';
 import { features } from '../wire/features.js';
 import type { Item, TaskItem, TurnsItem, Welcome } from '../wire/items.js';
 import type { Transport } from '../wire/transport.js';
@@ -22,6 +24,8 @@ import { Service, type ServiceOptions } from './service.js';
 import { Task, type TaskHost } from './task.js';
 
 export interface WorkerOptions extends ServiceOptions {
+  /** Refuses code that may give a wrong result, instead of warning of it. Default: true if `POSTHORN_STRICT` is 1. */
+  strict?: boolean;
   /** How many actors, queries, and steps or calls of each kind may run at once in this process. Default: 1,024 each. */
   concurrency?: { turns?: number; queries?: number; steps?: number };
   /** Limits the waiting runs that stay in memory. Any other run is replayed at its next event. */
@@ -48,7 +52,9 @@ const creditBytes = 32 << 20;
 export class Worker {
   readonly service: Service;
   readonly cache: ExecutionCache;
+  readonly strict: boolean;
   readonly #options: WorkerOptions;
+  readonly #warnings: Warnings;
   readonly #drainTimeout: number;
   readonly #checkReplay: boolean;
   readonly #hangPolicy: HangPolicy;
@@ -70,7 +76,9 @@ export class Worker {
   ) {
     this.service = new Service(service, kinds, options);
     this.cache = new ExecutionCache(options.cache);
+    this.strict = isStrict(options);
     this.#options = options;
+    this.#warnings = new Warnings(options.log ?? logToStderr);
     this.#drainTimeout = Math.min(milliseconds(options.drainTimeout ?? '25s'), 2 ** 31 - 1);
     this.#checkReplay = options.checkReplay ?? process.env.POSTHORN_DEV === '1';
     this.#hangPolicy = { isWatched: true, exits: exitsOnHang(options) };
@@ -109,6 +117,11 @@ export class Worker {
     return this.#until(() => this.busy === 0);
   }
 
+  /** Logs a text once, and has the node list it as a problem. */
+  warn(kind: string, text: string): void {
+    this.#warnings.add(kind, text);
+  }
+
   /** Takes no new tasks, waits for the open ones, and disconnects. */
   close(): Promise<void> {
     this.#closing ??= this.#drain();
@@ -133,7 +146,7 @@ export class Worker {
     else if (item.t === 'welcome') this.#onWelcome(item as Welcome);
   }
 
-  #onWelcome({ bodyMax, debug }: Welcome): void {
+  #onWelcome({ bodyMax, debug, features: known }: Welcome): void {
     this.#hangPolicy.isWatched = !debug;
     // A grant counts only on its own connection, so a task that outlives it sends nothing.
     const host: TaskHost = {
@@ -141,6 +154,8 @@ export class Worker {
       environment: this.environment,
       log: this.#options.log ?? logToStderr,
       hangPolicy: this.#hangPolicy,
+      strict: this.strict,
+      warn: (kind, text) => this.warn(kind, text),
       send: item => {
         if (this.#host === host) this.transport.send(item);
       },
@@ -153,6 +168,7 @@ export class Worker {
       },
     };
     this.#host = host;
+    this.#warnings.onConnection(known?.includes('warnings') ? host.send : undefined);
     serving.publish({ service: this.service.name, release: this.service.release });
     this.#starting?.resolve();
     this.#starting = undefined;
