@@ -83,6 +83,7 @@ list_test_packages() {
   if wants dashboard; then packages+=(python3-websockets); fi
   if wants install; then packages+=(curl); fi
   if wants sdk package || wants_clients; then packages+=(python3-build python3-pytest python3-setuptools python3-venv python3-websockets python3-wheel); fi
+  if wants sdk; then packages+=(python3-hypothesis); fi
   if wants suites || wants_clients; then packages+=(python3-celery python3-kombu python3-gevent python3-tornado); fi
   # A system that has Java, Go, Chromium or Node.js from elsewhere keeps them: those packages and Debian's exclude each other.
   if wants_clients; then
@@ -384,8 +385,8 @@ install_kafka_clients() {
 # Debian 12 lacks Pydantic 2 and ruff, and has the oldest Python and websockets that the SDK supports. tests/stages/python.sh uses these.
 install_current_python() {
   local prefix=${XDG_CACHE_HOME:-$HOME/.cache}/posthorn/python
-  [[ ! -x $prefix/bin/ruff ]] || return 0
-  install_from_conda "$prefix" python=3.13 pydantic=2 websockets pytest mypy=1.20 ruff=0.16 && return 0
+  [[ ! -x $prefix/bin/ruff || ! -x $prefix/bin/hypothesis ]] || return 0
+  install_from_conda "$prefix" python=3.13 pydantic=2 websockets pytest hypothesis=6.170 mypy=1.20 ruff=0.16 && return 0
   say "The lint of the Python SDK and its tests with current libraries will be skipped: micromamba is missing, or could not install them."
 }
 

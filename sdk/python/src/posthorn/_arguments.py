@@ -1,5 +1,6 @@
 """Checks of arguments, for programs that use no type checker."""
 
+import os
 from collections.abc import Container, Iterable
 
 
@@ -26,3 +27,15 @@ def check_options(options: Iterable[str], known: Container[str], owner: str) -> 
     for name in options:
         if name not in known:
             raise TypeError(f"{owner} has no option '{name}'")
+
+
+def check_switch(given: object, option: str, variable: str, default: bool) -> bool:
+    """Returns an option that is true or false. If it is missing, an environment variable of 0 or 1 sets it."""
+    if isinstance(given, bool):
+        return given
+    if given is not None:
+        raise TypeError(f"'{option}' must be True or False, but is {given!r}")
+    text = os.environ.get(variable)
+    if text and text not in ("0", "1"):
+        raise ValueError(f"{variable} must be 0 or 1, but is {text!r}")
+    return text == "1" if text else default

@@ -12,6 +12,7 @@ A frame omits the item's own fields that are `None`. In nested objects, `None` i
 
 CONTROLS = "workflow-controls"
 ACTIVITIES = "activities"
+WARNINGS = "warnings"
 FEATURES = [CONTROLS, ACTIVITIES, "wait-reasons"]
 
 

@@ -3,15 +3,18 @@
 import asyncio
 from collections.abc import Callable, Iterable
 from contextlib import suppress
+from functools import partial
 from typing import Any, TypeVar, cast
 
 from .._codec import dump_json
 from .._environment import REAL_ENVIRONMENT, Environment
 from .._kind import Kind
 from .._source_lines import describe_error
-from .._wire.items import FEATURES, Item
+from .._strict import Strictness, WarningLog, strictness
+from .._wire.items import FEATURES, WARNINGS, Item
 from .._wire.transport import Transport
 from ..errors import ClosedError, PosthornError
+from .forgotten_work import watch_forgotten_work
 from .hang_policy import HangPolicy
 from .kept_results import KeptResults
 from .options import WorkerOptions, WorkerSettings
@@ -34,14 +37,16 @@ class Dispatcher:
         environment: Environment = REAL_ENVIRONMENT,
     ) -> None:
         self.settings = WorkerSettings(options)
-        self.service = Service(service, definitions, self.settings)
+        self._threads: Threads | None = None
+        self._warnings = WarningLog(logger)
+        self.service = Service(service, definitions, self.settings, self._strictness_of)
+        self._strictness = {name: self._strictness_of(name) for name in self.service.kinds}
         self.transport = transport
         self.environment = environment
         self.hang_policy = HangPolicy(self.settings.exit_on_hang)
         # The node does not acknowledge results. Those of this connection are apart, so that they evict no lost ones.
         self.sent_results = KeptResults()
         self.lost_results = KeptResults()
-        self._threads: Threads | None = None
         self._session: _Session | None = None
         self._shared: dict[object, Any] = {}
         # The event loop refers to its tasks only weakly.
@@ -56,6 +61,7 @@ class Dispatcher:
         if self._threads is not None or self._closing is not None:
             raise RuntimeError("a worker can be started only once")
         self._threads = Threads(self.environment)
+        watch_forgotten_work()
         hello = {"t": "hello", "features": FEATURES, "credit": self.settings.credit, "manifest": 0}
         self.transport.open({**hello, "b": [dump_json(self.service.manifest)]}, self)
         await self._answered.wait()
@@ -87,6 +93,11 @@ class Dispatcher:
         while self._shared:
             self._shared.popitem()[1].close()
 
+    def warn(self, kind: str, text: str) -> None:
+        """Any thread may call this."""
+        if self._warnings.add(kind, text) and self._threads is not None:
+            self._threads.post(self._send_warnings)
+
     def abandon(self, reason: str) -> None:
         """Aborts all tasks. They send nothing any more."""
         session, self._session = self._session, None
@@ -117,16 +128,30 @@ class Dispatcher:
 
     def _on_welcome(self, welcome: Item) -> None:
         assert self._threads is not None
-        self._session = _Session(self, self._threads, welcome["bodyMax"])
+        self._session = _Session(self, self._threads, welcome["bodyMax"], WARNINGS in welcome.get("features", ()))
+        self._send_warnings()
         self.hang_policy.silence = self._session.silence
         self.hang_policy.is_node_debugging = bool(welcome.get("debug"))
         logger.info("serving '%s', release %s", self.service.name, self.service.release)
         self._answered.set()
 
+    def _strictness_of(self, kind: str) -> Strictness:
+        return Strictness(self.settings.strict, partial(self.warn, kind))
+
+    def _send_warnings(self) -> None:
+        if self._session is not None:
+            self._session.send_warnings(self._warnings.all())
+
     def _begin(self, task: Task) -> None:
-        kind = self.service.kinds.get(task.item["actor"].partition("/")[0])
-        if kind is None or not kind.start_in_thread(task):
-            self._running[task] = asyncio.create_task(self._run(kind, task))
+        name = task.item["actor"].partition("/")[0]
+        kind = self.service.kinds.get(name)
+        # The task's thread or coroutine gets a copy of this context.
+        token = strictness.set(self._strictness.get(name))
+        try:
+            if kind is None or not kind.start_in_thread(task):
+                self._running[task] = asyncio.create_task(self._run(kind, task))
+        finally:
+            strictness.reset(token)
 
     async def _run(self, kind: Kind | None, task: Task) -> None:
         try:
@@ -175,7 +200,7 @@ class Dispatcher:
 class _Session:
     """The tasks of one connection. A grant counts only there, so a task that outlives it sends nothing."""
 
-    def __init__(self, worker: Dispatcher, threads: Threads, body_max: int) -> None:
+    def __init__(self, worker: Dispatcher, threads: Threads, body_max: int, takes_warnings: bool) -> None:
         self.body_max = body_max
         self.environment = worker.environment
         self.hang_policy = worker.hang_policy
@@ -184,6 +209,8 @@ class _Session:
         self.threads = threads
         self.tasks: dict[str, Task] = {}
         self._worker = worker
+        self._takes_warnings = takes_warnings
+        self._warning_count = 0
         self._is_open = True
         self._emptied = asyncio.Event()
 
@@ -197,6 +224,16 @@ class _Session:
     def send(self, item: Item) -> None:
         if self._is_open:
             self._worker.transport.send(item)
+
+    def warn(self, kind: str, text: str) -> None:
+        self._worker.warn(kind, text)
+
+    def send_warnings(self, warnings: list[tuple[str, str]]) -> None:
+        """Sends those that this connection has not carried yet."""
+        if self._takes_warnings:
+            for kind, text in warnings[self._warning_count :]:
+                self.send({"t": "warning", "kind": kind, "text": text})
+            self._warning_count = len(warnings)
 
     def keep(self, task: Task, result: Item) -> None:
         (self._worker.sent_results if self._is_open else self._worker.lost_results).add(task.item["grant"], result)

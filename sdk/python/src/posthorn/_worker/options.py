@@ -3,8 +3,9 @@
 import os
 from typing import TypedDict
 
-from .._arguments import check_integer, check_options
+from .._arguments import check_integer, check_options, check_switch
 from .._duration import Duration, seconds
+from .._strict import is_strict
 
 _CREDIT_TASKS = 128
 _CREDIT_BYTES = 32 << 20
@@ -14,6 +15,8 @@ class WorkerOptions(TypedDict, total=False):
     """The options of a worker.
 
     Attributes:
+        strict: Refuses code that would give a wrong result without an error. Otherwise, such code gets a warning.
+            Default: `POSTHORN_STRICT` is 1.
         release: The name of this version of the code. Default: `POSTHORN_RELEASE`, or a hash of the program's files.
         shards: The number of shards in a cluster.
         replicas: The number of nodes that store each shard.
@@ -28,6 +31,7 @@ class WorkerOptions(TypedDict, total=False):
             Default: true, unless `POSTHORN_EXIT_ON_HANG` is 0.
     """
 
+    strict: bool
     release: str
     shards: int
     replicas: int
@@ -54,19 +58,8 @@ class WorkerSettings:
         self.cached_bytes = check_integer(options.get("cached_bytes", 128 << 20), "'cached_bytes'", 0)
         self.check_replay = options.get("check_replay", os.environ.get("POSTHORN_DEV") == "1")
         self.drain_seconds = seconds(options.get("drain_timeout", 25))
-        self.exit_on_hang = _exit_on_hang(options)
-
-
-def _exit_on_hang(options: WorkerOptions) -> bool:
-    given: object = options.get("exit_on_hang")
-    if isinstance(given, bool):
-        return given
-    if given is not None:
-        raise TypeError(f"'exit_on_hang' must be True or False, but is {given!r}")
-    variable = os.environ.get("POSTHORN_EXIT_ON_HANG") or "1"
-    if variable not in ("0", "1"):
-        raise ValueError(f"POSTHORN_EXIT_ON_HANG must be 0 or 1, but is {variable!r}")
-    return variable == "1"
+        self.exit_on_hang = check_switch(options.get("exit_on_hang"), "exit_on_hang", "POSTHORN_EXIT_ON_HANG", True)
+        self.strict = is_strict(options.get("strict"))
 
 
 def _credit(options: WorkerOptions, name: str) -> dict[str, int]:

@@ -42,6 +42,9 @@ class TaskHost(Protocol):
     def send(self, item: Item) -> None:
         """Does nothing after the connection has ended."""
 
+    def warn(self, kind: str, text: str) -> None:
+        """Logs a warning about the code of a kind, and reports it to the node, once. Any thread may call it."""
+
     def keep(self, task: "Task", result: Item) -> None:
         """Keeps the result of an attempt for a later task that lists this one as lost."""
 
