@@ -293,7 +293,7 @@ def test_any_callable_has_a_result():
 
     for function in (Maker(), Maker().__call__, functools.partial(Maker(), 1), Point):
         assert result_codec(function).decode(b'{"x":1}', "result") == Point(1)
-    assert result_codec(len) is result_codec(lambda: 1) is ANY
+    assert result_codec(len).converter is result_codec(lambda: 1).converter is ANY.converter
 
 
 def test_pydantic_validates_its_own_types():

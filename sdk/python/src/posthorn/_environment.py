@@ -1,5 +1,6 @@
 """The time, random values and threads of workers and clients. A test node replaces them, so that a seed repeats."""
 
+import decimal
 import time
 from collections.abc import Callable
 from concurrent.futures import Executor, Future
@@ -20,6 +21,8 @@ class Environment:
     """Runs `def` handlers in place of the worker's own threads."""
     wait: Callable[[Future[Any]], Any] = Future.result
     """Blocks the thread of a handler until the event loop has ended the future."""
+    decimal_context: Callable[[], decimal.Context] = decimal.getcontext
+    """Returns the program's context. Each handler gets a copy, so that its changes do not reach the others."""
 
 
 REAL_ENVIRONMENT = Environment(True, lambda: time.monotonic() * 1000, SystemRandom().random, uuid4)

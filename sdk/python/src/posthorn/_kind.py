@@ -8,7 +8,7 @@ from dataclasses import dataclass
 from typing import TYPE_CHECKING, Any, Concatenate, ParamSpec, TypedDict, TypeVar
 
 from ._arguments import check_options, check_string
-from ._codec import ANY, Signature
+from ._codec import ANY, BY_NAME, Codec, Signature
 from ._duration import Duration, milliseconds
 
 if TYPE_CHECKING:
@@ -98,7 +98,7 @@ class Handler:
     is_query: bool = False
 
     def message(self, args: Sequence[Any], kwargs: Mapping[str, Any]) -> Message:
-        return Message(self.type, self.signature.encode(args, kwargs), self.kind)
+        return Message(self.type, self.signature.encode(args, kwargs, self.kind.is_remote), self.kind)
 
 
 def kind_of(definition: object) -> Kind:
@@ -126,12 +126,12 @@ def message(handler: Callable[Concatenate[Any, P], object], /, *args: P.args, **
 
 
 def untyped_message(type: str, value: object = None) -> Message:
-    return Message(check_string(type, "the type of a message"), message_json(value))
+    return Message(check_string(type, "the type of a message"), message_json(value, BY_NAME))
 
 
-def message_json(value: object) -> bytes:
+def message_json(value: object, codec: Codec[Any] = ANY) -> bytes:
     """Encodes a message without a type hint. A missing one is an empty object."""
-    return b"{}" if value is None else ANY.encode(value, "message")
+    return b"{}" if value is None else codec.encode(value, "message")
 
 
 def publication(exchange: str, routing_key: str, type: str | None) -> dict[str, Any]:

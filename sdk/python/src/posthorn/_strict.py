@@ -64,9 +64,15 @@ def is_strict(option: object) -> bool:
     return check_switch(option, "strict", "POSTHORN_STRICT", False)
 
 
-def client_strictness(option: object = None) -> Strictness:
-    return Strictness(is_strict(option), lambda text: _client_warnings.add("unsafe code", text))
+def own_strictness(option: object) -> Strictness | None:
+    """Returns the strictness of a client, or `None` if it has no option and so follows the code that uses it."""
+    checked = is_strict(option)
+    return None if option is None else Strictness(checked, _log_client_warning)
 
 
 def current_strictness() -> Strictness:
-    return strictness.get() or client_strictness()
+    return strictness.get() or Strictness(is_strict(None), _log_client_warning)
+
+
+def _log_client_warning(text: str) -> None:
+    _client_warnings.add("unsafe code", text)

@@ -111,7 +111,7 @@ class ActorKind(Kind):
 
     def _check_hints(self) -> None:
         """Compiles the hints that the manifest does not contain, so that a mistake stops the worker's start."""
-        self.state.dump(self.state.parse(None))
+        self.state.check_class()
         _ = [one._codec for one in self.maps.values()], [method.answer_codec for method in self.replies.values()]
 
 

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import decimal
 from collections.abc import Callable
 from functools import partial
 from typing import TYPE_CHECKING, Any
@@ -9,6 +10,7 @@ from typing import TYPE_CHECKING, Any
 from .._scope import running
 from .._source_lines import describe_error
 from .._wire.items import Bodies, Item, body_at
+from .._worker.forgotten_work import ForgottenWork
 from .._worker.task import Task
 from ..errors import Reject, TooLargeError
 from .answer import handler_of_ask
@@ -31,6 +33,7 @@ class ActorTask:
         self._state = body_at(item, item.get("state")) or None
         self._version: int = item.get("version", 0)
         self._messages: list[Item] = item.get("messages", [])
+        self._decimal_context = task.host.environment.decimal_context()
         self._at = 0
         self._is_over = False
 
@@ -64,10 +67,10 @@ class ActorTask:
 
     def _block_for_turns(self) -> None:
         while (method := self._next_method()) and not method.awaits:
-            turn = self._open(method)
+            turn, work = self._open(method)
             try:
                 state, call = self._prepare(method)
-                outcome = self._success(method, turn, state, call())
+                outcome = self._success(method, turn, work, state, call())
             except BaseException as error:
                 outcome = self._failure(error, method)
             finally:
@@ -75,10 +78,10 @@ class ActorTask:
             self._task.host.threads.post(self._send, *outcome)
 
     async def _await_turn(self, method: Method) -> None:
-        turn = self._open(method)
+        turn, work = self._open(method)
         try:
             state, call = self._prepare(method)
-            outcome = self._success(method, turn, state, await self._task.call(call))
+            outcome = self._success(method, turn, work, state, await self._task.call(call))
         except Exception as error:
             outcome = self._failure(error, method)
         finally:
@@ -93,10 +96,11 @@ class ActorTask:
         fields = {"verdict": "done", "b": bodies.all, **self._store(body, bodies)}
         self._task.host.threads.post(self._send, *self._advance(fields, True))
 
-    def _open(self, method: Method) -> Recorder:
+    def _open(self, method: Method) -> tuple[Recorder, ForgottenWork]:
         turn = Recorder(self._kind, self._task, self._at, "query" if method.role == "query" else "turn")
         running.set(turn)
-        return turn
+        decimal.setcontext(self._decimal_context.copy())
+        return turn, ForgottenWork(method.function)
 
     def _prepare(self, method: Method) -> tuple[object, Callable[[], Any]]:
         message = self._messages[self._at]
@@ -104,12 +108,17 @@ class ActorTask:
         state = self._kind.state.parse(self._state, self._version)
         return state, partial(method.function, state, *args, **kwargs)
 
-    def _success(self, method: Method, turn: Recorder, state: object, result: object) -> tuple[Item, bool]:
+    def _success(
+        self, method: Method, turn: Recorder, work: ForgottenWork, state: object, result: object
+    ) -> tuple[Item, bool]:
         turn.is_open = False
+        work.check()
+        if turn.copies:
+            turn.copies.check(state, method.function)
         reply = turn.bodies.add(_reply_of(method, turn, result), "the result")
         fields = {"verdict": "done", "reply": reply, "effects": turn.effects or None, "b": turn.bodies.all}
         if method.role != "query":
-            fields |= self._store(self._kind.state.dump(state), turn.bodies)
+            fields |= self._store(self._kind.state.dump(state, method.function), turn.bodies)
         return self._advance(fields, turn.ends_task)
 
     def _store(self, body: bytes | None, bodies: Bodies) -> Item:

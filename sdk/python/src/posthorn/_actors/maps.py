@@ -7,7 +7,10 @@ from typing import Any, Generic, TypeVar, get_args, overload
 from .._arguments import check_integer, check_string
 from .._codec import Codec, codec_of
 from .._codec.hints import resolve_in
+from .._codec.parts import is_mutable
+from .._source_lines import line_in_task
 from .._wire.items import body_at
+from .map_copies import Copy, MapCopies
 from .recorder import MapWrites, Recorder, current_recorder
 
 V = TypeVar("V")
@@ -22,8 +25,8 @@ class Map(Generic[V]):
     """A collection of an actor that is stored entry by entry, and so may be large.
 
     Keys are strings of 1 to 200 bytes, in sorted order. Writes are committed with the turn, and its own reads see them
-    at once. A read returns a copy, so assign a changed value again. It waits for the node, so an `async def` handler
-    uses `aget`, `apage` and `aitems`.
+    at once. A read returns a copy, so assign a changed value again: a strict service fails the turn otherwise. A read
+    waits for the node, so an `async def` handler uses `aget`, `apage` and `aitems`.
 
     Example:
         @posthorn.actor("cart")
@@ -42,23 +45,27 @@ class Map(Generic[V]):
     def __setitem__(self, key: str, value: V) -> None:
         body = self._codec.encode(value, self._what)
         self._turn.record("put", body, map=self._name, key=_check_key(key))
-        self._writes.entries[key] = body
+        self._replace(key, body)
+        self._watch(key, value, body)
 
     def __delitem__(self, key: str) -> None:
         """Does nothing if the key is missing."""
         self._turn.record("erase", map=self._name, key=_check_key(key))
-        self._writes.entries[key] = None
+        self._replace(key, None)
 
     def clear(self) -> None:
         """Removes all entries."""
-        self._turn.record("clear", map=self._name)
-        self._turn.maps[self._name] = MapWrites(is_cleared=True)
+        turn = self._turn
+        turn.record("clear", map=self._name)
+        turn.maps[self._name] = MapWrites(is_cleared=True)
+        if turn.copies:
+            turn.copies.clear(self._name)
 
     def __getitem__(self, key: str) -> V:
         body = self._turn.wait(self._find(key))
         if body is None:
             raise KeyError(key)
-        return self._codec.decode(body, self._what)
+        return self._value_of(key, body)
 
     def __contains__(self, key: str) -> bool:
         return self._turn.wait(self._find(key)) is not None
@@ -67,7 +74,7 @@ class Map(Generic[V]):
         return (key for key, _ in self.items())
 
     def __bool__(self) -> bool:
-        return bool(self.page(count=1))
+        return bool(self._turn.wait(self._page("", 1)))
 
     @overload
     def get(self, key: str) -> V | None: ...
@@ -75,7 +82,8 @@ class Map(Generic[V]):
     def get(self, key: str, default: V | D) -> V | D: ...
     def get(self, key: str, default: object = None) -> object:
         """Returns the value, or `default` if the key is missing."""
-        return self._turn.wait(self.aget(key, default))
+        body = self._turn.wait(self._find(key))
+        return default if body is None else self._value_of(key, body)
 
     @overload
     async def aget(self, key: str) -> V | None: ...
@@ -84,20 +92,15 @@ class Map(Generic[V]):
     async def aget(self, key: str, default: object = None) -> object:
         """Like `get`, for `async def` handlers."""
         body = await self._find(key)
-        return default if body is None else self._codec.decode(body, self._what)
+        return default if body is None else self._value_of(key, body)
 
     def page(self, *, after: str = "", count: int = _PAGE_SIZE) -> dict[str, V]:
         """Returns the `count` entries that follow the key `after`. Only the last page has fewer."""
-        return self._turn.wait(self.apage(after=after, count=count))
+        return {key: self._value_of(key, body) for key, body in self._turn.wait(self._page(after, count)).items()}
 
     async def apage(self, *, after: str = "", count: int = _PAGE_SIZE) -> dict[str, V]:
         """Like `page`, for `async def` handlers."""
-        check_string(after, "'after'", _KEY_SIZE_MAX)
-        check_integer(count, "'count'")
-        own = {key: body for key, body in self._writes.entries.items() if key > after}
-        entries = {} if self._writes.is_cleared else await self._stored_entries(after, count, own)
-        entries |= {key: body for key, body in own.items() if body is not None}
-        return {key: self._codec.decode(entries[key], self._what) for key in sorted(entries)[:count]}
+        return {key: self._value_of(key, body) for key, body in (await self._page(after, count)).items()}
 
     def items(self) -> Iterator[tuple[str, V]]:
         """Yields all entries, which it reads page by page."""
@@ -131,6 +134,29 @@ class Map(Generic[V]):
     @property
     def _writes(self) -> MapWrites:
         return self._turn.maps.setdefault(self._name, MapWrites())
+
+    def _value_of(self, key: str, body: bytes) -> V:
+        value = self._codec.decode(body, self._what)
+        self._watch(key, value, body)
+        return value
+
+    def _watch(self, key: str, value: V, body: bytes) -> None:
+        if is_mutable(value) and (turn := self._turn).of != "query":
+            turn.copies = turn.copies or MapCopies()
+            turn.copies.add(Copy(self._name, key, value, body, self._codec, line_in_task()))
+
+    def _replace(self, key: str, body: bytes | None) -> None:
+        self._writes.entries[key] = body
+        if copies := self._turn.copies:
+            copies.replace_entry(self._name, key)
+
+    async def _page(self, after: str, count: int) -> dict[str, bytes]:
+        check_string(after, "'after'", _KEY_SIZE_MAX)
+        check_integer(count, "'count'")
+        own = {key: body for key, body in self._writes.entries.items() if key > after}
+        entries = {} if self._writes.is_cleared else await self._stored_entries(after, count, own)
+        entries |= {key: body for key, body in own.items() if body is not None}
+        return {key: entries[key] for key in sorted(entries)[:count]}
 
     async def _find(self, key: str) -> bytes | None:
         writes = self._writes

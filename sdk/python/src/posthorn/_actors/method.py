@@ -27,7 +27,7 @@ class Method:
         hints = [self.signature.hint(one.name) for one in self.signature.parameters]
         if len(hints) != 1 or (get_origin(hints[0]) or hints[0]) not in (Answer, Any):
             raise TypeError(f"{self.function.__qualname__}() must have one parameter, a posthorn.Answer")
-        return codec_of(*get_args(hints[0]) or [Any])
+        return codec_of(*get_args(hints[0]) or [Any], use="reply")
 
     def arguments(self, message: Item, body: bytes | None) -> tuple[tuple[Any, ...], dict[str, Any]]:
         """Rejects an invalid message, because a retry could not succeed."""

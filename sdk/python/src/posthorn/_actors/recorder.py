@@ -9,6 +9,7 @@ from typing import TYPE_CHECKING, Any, TypeVar
 from .._scope import running
 from .._wire.items import Bodies, Item, without_none
 from .._worker.task import Task
+from .map_copies import MapCopies
 
 if TYPE_CHECKING:
     from .actor_kind import ActorKind
@@ -33,9 +34,11 @@ class Recorder:
         self.at = at
         self.of = of
         self.is_open = True
+        self.now = task.now()
         self.bodies = Bodies(task.body_max)
         self.effects: list[Item] = []
         self.maps: dict[str, MapWrites] = {}
+        self.copies: MapCopies | None = None
         self.replies_later = False
         self.ends_task = False
 

@@ -3,13 +3,16 @@
 import copy
 import dataclasses
 import inspect
-from collections.abc import Callable, Mapping
+from collections.abc import Callable, Iterator, Mapping
 from functools import cached_property, partial
 from typing import Any, TypeAlias
 
 from .._arguments import check_integer
 from .._codec import ANY, Codec, codec_of
-from .._codec.records import UNKNOWN_FIELDS
+from .._codec.instances import UNKNOWN_FIELDS
+from .._codec.parts import is_mutable
+from .._source_lines import line_of_function, with_line
+from .._strict import current_strictness
 from .maps import Map
 
 Migration: TypeAlias = Callable[[dict[str, Any]], dict[str, Any]]
@@ -36,7 +39,7 @@ class StateFormat:
     def parse(self, body: bytes | None, version: int | None = None) -> Any:
         """Returns a new object in the current version. It keeps the fields that this program does not know."""
         if not body:
-            return self._class()
+            return self._codec.from_json({}, "state")
         if version is None or version == self.version:
             return self._codec.decode(body, "state")
         if version > self.version:
@@ -45,14 +48,22 @@ class StateFormat:
         for target in range(version + 1, self.version + 1):
             if target not in self._migrations:
                 raise LookupError(f"the state has version {version}: add a migration to version {target}")
-            data = codec_of(dict).to_json(self._migrations[target](data), f"result of the migration to {target}")
+            data = codec_of(dict).with_defaults(self._migrations[target](data), f"result of the migration to {target}")
         return self._codec.from_json(data, "state")
 
-    def dump(self, state: object) -> bytes:
+    def dump(self, state: object, handler: object = None) -> bytes:
+        """A warning about the state names the line of the handler."""
         if not vars(state).keys() <= self._attributes:
             name = min(vars(state).keys() - self._attributes)
             raise TypeError(f"self.{name} would be lost: declare it in {self._class.__name__} with a type hint")
-        return self._codec.encode(state, "state")
+        return self._codec.encode(state, "state", handler or self._class)
+
+    def check_class(self) -> None:
+        """Finds a mistake in the class at the worker's start."""
+        self.dump(self.parse(None))
+        for base, name, value in _class_attributes(self._class):
+            if name not in self._attributes and is_mutable(value):
+                current_strictness().refuse(with_line(_shared_by_all(base, name), line_of_function(base)), TypeError)
 
 
 def members_of(cls: type) -> dict[str, Any]:
@@ -81,11 +92,22 @@ def _check_fields(cls: type) -> None:
             raise TypeError(f"{name} is both a field and a method")
         if field.init and field.default is field.default_factory is dataclasses.MISSING:
             raise TypeError(f"{name} needs a default, which is its value in a new actor")
+    for base, name, value in _class_attributes(cls):
+        if isinstance(value, list | dict | set):
+            raise TypeError(_shared_by_all(base, name))
+
+
+def _class_attributes(cls: type) -> Iterator[tuple[type, str, object]]:
+    """Yields those that are not declared as constants, each with the class that defines it."""
     for base in cls.__mro__:
         for name, value in vars(base).items():
-            is_constant = name.isupper() or name.startswith("__") or not isinstance(value, list | dict | set)
+            is_constant = name.isupper() or name.startswith("__")
             if not is_constant and not _is_class_variable(inspect.get_annotations(base).get(name)):
-                raise TypeError(f"all actors would share {base.__name__}.{name}: make it a field, or a ClassVar")
+                yield base, name, value
+
+
+def _shared_by_all(base: type, name: str) -> str:
+    return f"all actors would share {base.__name__}.{name}: make it a field, or a ClassVar"
 
 
 def _is_class_variable(hint: object) -> bool:

@@ -66,8 +66,8 @@ class Turn:
 
     @property
     def now(self) -> datetime:
-        """The node's time, in UTC."""
-        return datetime_of(self._item["now"])
+        """The node's time at the start of this turn, in UTC."""
+        return datetime_of(self._recorder.now)
 
     @property
     def attempts(self) -> int:

@@ -104,7 +104,7 @@ class AsyncClient:
             await client.call(Stock.add, "lamp", count=5)
             await client.call("stock/lamp", "add", {"count": 5})
         """
-        target, message = resolve(first, second, args, kwargs)
+        target, message = self._requests.encode(resolve, first, second, args, kwargs)
         return target.reply.decode(await self._requests.request(target.name, message, target.nature), "reply")
 
     @overload
@@ -124,7 +124,7 @@ class AsyncClient:
     async def query(self, to: str, type: str, message: object = None, /) -> Any: ...
     async def query(self, first: Any, second: str, /, *args: Any, **kwargs: Any) -> Any:
         """Is like `call`, but only for a query. It reads an actor without a write, so a turn may use it."""
-        target, message = resolve(first, second, args, kwargs)
+        target, message = self._requests.encode(resolve, first, second, args, kwargs)
         if message.kind and target.nature != "query":
             raise TypeError(f"'{message.type}' of the kind '{message.kind.name}' is not a query")
         return target.reply.decode(await self._requests.request(target.name, message, "query"), "reply")
@@ -137,7 +137,7 @@ class AsyncClient:
     async def send(self, to: str, type: str, message: object = None, /) -> None: ...
     async def send(self, first: Any, second: str, /, *args: Any, **kwargs: Any) -> None:
         """Is like `call`, but returns when the message is durable. A queue may get it twice after a reconnect."""
-        target, message = resolve(first, second, args, kwargs)
+        target, message = self._requests.encode(resolve, first, second, args, kwargs)
         await self._requests.send(target.name, message, target.nature)
 
     @overload
@@ -146,21 +146,25 @@ class AsyncClient:
     async def start(self, workflow: str, id: str, input: object = None, /) -> AsyncRun[Any]: ...
     async def start(self, workflow: Any, id: str, /, *args: Any, **kwargs: Any) -> AsyncRun[Any]:
         """Starts a run, and returns when that is durable. If the id has a run, `reuse` decides. It needs no worker."""
-        return await self._start(run_target(workflow, id), input_of(workflow, args, kwargs))
+        return await self._start(run_target(workflow, id), self._requests.encode(input_of, workflow, args, kwargs))
 
     async def signal_with_start(
         self, workflow: Workflow[P, R], id: str, signal: Signal[T], value: T, /, *args: P.args, **kwargs: P.kwargs
     ) -> AsyncRun[R]:
         """Signals a run, and first starts it with the further arguments if there is none. Both happen, or neither."""
-        message = Signal.checked(signal).message(value)
-        return await self._start(run_target(workflow, id), input_of(workflow, args, kwargs), message)
+        message = self._requests.encode(Signal.checked(signal).message, value)
+        return await self._start(
+            run_target(workflow, id), self._requests.encode(input_of, workflow, args, kwargs), message
+        )
 
     async def update_with_start(
         self, workflow: Workflow[P, Any], id: str, update: Update[T, R], value: T, /, *args: P.args, **kwargs: P.kwargs
     ) -> R:
         """Is like `signal_with_start`, but returns the reply to an update. The run stays if its code refuses that."""
-        message = Update.checked(update).message(value)
-        body = await self._request_start(run_target(workflow, id), input_of(workflow, args, kwargs), message)
+        message = self._requests.encode(Update.checked(update).message, value)
+        body = await self._request_start(
+            run_target(workflow, id), self._requests.encode(input_of, workflow, args, kwargs), message
+        )
         return update.decode_reply(body)
 
     @overload

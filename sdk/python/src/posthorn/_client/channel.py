@@ -6,6 +6,7 @@ import os
 from abc import ABC, abstractmethod
 
 from .._environment import REAL_ENVIRONMENT
+from .._strict import Strictness
 from .._wire.items import Item
 from .calls import Call, Calls, closed_error
 from .options import ClientSettings
@@ -15,6 +16,7 @@ class Channel(ABC):
     """The coroutines of a blocking client's channel block their thread, and never suspend. Times are milliseconds."""
 
     environment = REAL_ENVIRONMENT
+    strictness: Strictness | None
     timeout: float
     """The default timeout of a call."""
     poll_timeout = math.inf
@@ -36,6 +38,7 @@ class LoopChannel(Channel):
     """Runs the connection on the event loop of its first call."""
 
     def __init__(self, settings: ClientSettings) -> None:
+        self.strictness = settings.strictness
         self.timeout = settings.timeout
         self._settings = settings
         self._calls: Calls | None = None

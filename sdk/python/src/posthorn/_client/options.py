@@ -7,6 +7,7 @@ from typing import Any, TypedDict, cast
 from .._arguments import check_integer, check_options, check_string
 from .._duration import Duration, time_limit
 from .._environment import REAL_ENVIRONMENT
+from .._strict import own_strictness
 from .._wire.settings import ConnectionOptions
 from .._wire.socket_transport import SocketTransport
 from .._workflows.workflow import IdReuse, check_reuse
@@ -17,11 +18,14 @@ class ClientOptions(ConnectionOptions, total=False):
     """The options of a client, beside those of its connection. Here, `connect_timeout` is 10 s by default.
 
     Attributes:
+        strict: Refuses a message that would arrive changed. Otherwise, it gets a warning. Default: the setting of the
+            handler that is running, or else `POSTHORN_STRICT` is 1.
         timeout: The default timeout of a call. `None` sets no limit. Default: 60 s.
         open_calls_max: Further calls raise `OverloadedError`. Default: 100,000.
         open_bytes_max: The same for the total size of their messages. Default: 64 MiB.
     """
 
+    strict: bool
     timeout: Duration | None
     open_calls_max: int
     open_bytes_max: int
@@ -62,6 +66,7 @@ class ClientSettings:
     def __init__(self, options: ClientOptions) -> None:
         check_options(options, ClientOptions.__annotations__, "a client")
         rest: dict[str, Any] = {"connect_timeout": 10, **options}
+        self.strictness = own_strictness(rest.pop("strict", None))
         self.timeout = timeout_of(rest.pop("timeout", 60))
         self._limits = CallLimits(
             check_integer(rest.pop("open_calls_max", CallLimits.count), "'open_calls_max'"),

@@ -1,16 +1,19 @@
 """Builds the `call` items of a client, and turns the errors in their replies into exceptions."""
 
-from collections.abc import Container
-from typing import Any, Unpack
+from collections.abc import Callable, Container
+from typing import Any, TypeVar, Unpack
 
 from .. import errors
 from .._codec import ANY
 from .._kind import Message
 from .._scope import current_scope
+from .._strict import strictness
 from .._wire.items import Item, body_at, without_none
 from .calls import Call, Nature
 from .channel import Channel
 from .options import CallOptions, check_call_options, timeout_of
+
+T = TypeVar("T")
 
 _ADVICE = {
     "turn": "inside a turn, a client can only query: use send, ask or publish of posthorn.turn()",
@@ -37,6 +40,16 @@ class Requests:
 
     def with_options(self, **options: Unpack[CallOptions]) -> "Requests":
         return Requests(self.channel, **(self.options | options))
+
+    def encode(self, function: Callable[..., T], /, *args: object) -> T:
+        """Calls a function that encodes a message, under the client's option `strict`."""
+        if self.channel.strictness is None:
+            return function(*args)
+        token = strictness.set(self.channel.strictness)
+        try:
+            return function(*args)
+        finally:
+            strictness.reset(token)
 
     async def request(self, to: str, message: Message, nature: Nature) -> bytes | None:
         """Returns the body of the actor's reply."""

@@ -48,6 +48,7 @@ class _ConnectionThread(threading.Thread):
 
 class ThreadChannel(Channel):
     def __init__(self, settings: ClientSettings) -> None:
+        self.strictness = settings.strictness
         self.timeout = settings.timeout
         self._settings = settings
         # A signal handler may close the client while its thread holds the lock.

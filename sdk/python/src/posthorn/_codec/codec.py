@@ -2,47 +2,87 @@
 
 from functools import lru_cache
 from types import NoneType
-from typing import Any, Generic, TypeVar, cast
+from typing import Any, Generic, Literal, TypeVar, cast
 
+from .._source_lines import line_in_task, line_of_function, with_line
+from .._strict import current_strictness
 from ..errors import DecodeError, EncodeError
 from .compiler import UNTYPED, Compiler
 from .converter import Converter, Mismatch, Schema, SchemaWriter
-from .text import dump_json, parse_json
+from .losses import Loss, tolerating
+from .text import dump_json, dump_unicode, literals, parse_json, parse_with_literals
+from .unset_fields import Unset, unset_form
 
 T = TypeVar("T")
 
 
 class Codec(Generic[T]):
-    """In all methods, `what` names the value in an error, such as "message" or "state"."""
+    """In all methods, `what` names the value in an error, such as "message" or "state".
 
-    def __init__(self, converter: Converter) -> None:
+    A value that would come back changed is an `EncodeError` in strict code, and gets a warning in any other. The text
+    names the user's line that is running, or else the line of the function `source`.
+    """
+
+    __slots__ = ("_has_decimals", "_source", "_unset", "converter")
+
+    def __init__(
+        self, converter: Converter, unset: Unset = Unset.WRITTEN, has_decimals: bool = False, source: object = None
+    ) -> None:
         self.converter = converter
+        self._unset = unset
+        self._has_decimals = has_decimals
+        self._source = source
 
-    def encode(self, value: T, what: str) -> bytes:
-        return dump_json(self.to_json(value, what))
+    def of(self, source: object) -> "Codec[T]":
+        """Returns a codec for the values that a function makes."""
+        return Codec(self.converter, self._unset, self._has_decimals, source)
+
+    def for_remote(self) -> "Codec[T]":
+        """Returns a codec for messages to another program, whose defaults may differ from those of the hints."""
+        unset = Unset.OMITTED_IF_NONE if self._unset is Unset.OMITTED else self._unset
+        return Codec(self.converter, unset, self._has_decimals, self._source)
+
+    def encode(self, value: T, what: str, source: object = None) -> bytes:
+        source = source or self._source
+        return self._dump(self._for_body(value, what, source), what, source)
 
     def encode_result(self, value: T, what: str) -> bytes | None:
         """A result of `None` has no body."""
-        data = self.to_json(value, what)
-        return None if data is None else dump_json(data)
+        data = self._for_body(value, what, self._source)
+        return None if data is None else self._dump(data, what, self._source)
 
     def decode(self, body: bytes | None, what: str) -> T:
         """A missing body is `None` if the type allows that, or else an empty object. The type `None` takes any body."""
         if not body or self.converter.exact is NoneType:
             return self.from_json(None if self.converter.accepts(None) else {}, what)
         try:
-            data = parse_json(body)
+            data, numbers = parse_with_literals(body) if self._has_decimals else (parse_json(body), None)
         except ValueError as error:
             raise DecodeError(f"the {what} is not JSON: {error}") from None
-        return self.from_json(data, what)
+        if not numbers:
+            return self.from_json(data, what)
+        token = literals.set(numbers)
+        try:
+            return self.from_json(data, what)
+        finally:
+            literals.reset(token)
 
-    def to_json(self, value: T, what: str) -> Any:
+    def to_json(self, value: T, what: str, source: object = None) -> Any:
         try:
             return self.converter.encode(value)
-        except (Mismatch, ValueError, OverflowError) as error:
-            raise EncodeError(f"invalid {what}: {error}") from None
-        except RecursionError:
-            raise EncodeError(f"invalid {what}: it contains itself, or is nested too deeply") from None
+        except Loss as loss:
+            data = self.with_defaults(value, what)
+            self._refuse(what, str(loss), source)
+            return data
+        except (Mismatch, ValueError, OverflowError, RecursionError) as error:
+            raise _encode_error(what, error) from None
+
+    def with_defaults(self, value: T, what: str) -> Any:
+        """Returns the JSON data with all fields. It neither warns nor refuses if that would come back changed."""
+        try:
+            return tolerating(self.converter.encode, value)
+        except (Mismatch, ValueError, OverflowError, RecursionError) as error:
+            raise _encode_error(what, error) from None
 
     def from_json(self, data: Any, what: str) -> T:
         try:
@@ -56,21 +96,68 @@ class Codec(Generic[T]):
         """Returns the JSON Schema for OpenAPI, unless the type is `Any` or `None`."""
         return None if self.converter.exact is NoneType else SchemaWriter().of(self.converter) or None
 
+    def _for_body(self, value: T, what: str, source: object) -> Any:
+        if self._unset is Unset.WRITTEN:
+            return self.to_json(value, what, source)
+        token = unset_form.set(self._unset)
+        try:
+            return self.to_json(value, what, source)
+        finally:
+            unset_form.reset(token)
 
-ANY: Codec[Any] = Codec(UNTYPED)
+    def _dump(self, data: object, what: str, source: object) -> bytes:
+        try:
+            return dump_unicode(data)
+        except UnicodeEncodeError:
+            problem = "a string has half of a surrogate pair, which would become U+FFFD: replace it, or use bytes"
+            self._refuse(what, problem, source)
+            return dump_json(data)
+
+    def _refuse(self, what: str, problem: str, source: object) -> None:
+        line = line_in_task() or line_of_function(source)
+        current_strictness().refuse(with_line(f"the {what} would change: {problem}", line), EncodeError)
 
 
-def codec_of(hint: Any, *, keeps_unknown: bool = False) -> Codec[Any]:
+class _Unchecked(Codec[Any]):
+    __slots__ = ()
+
+    def to_json(self, value: Any, what: str, source: object = None) -> Any:
+        return self.with_defaults(value, what)
+
+    def _refuse(self, what: str, problem: str, source: object) -> None:
+        return
+
+
+ANY: Codec[Any] = _Unchecked(UNTYPED)
+"""Encodes values for a reader that has hints of its own, so it cannot tell how they will come back."""
+
+BY_NAME: Codec[Any] = _Unchecked(UNTYPED, Unset.OMITTED_BY_NAME)
+"""The same for messages to a receiver that is given by its name."""
+
+
+def _encode_error(what: str, error: Exception) -> EncodeError:
+    problem = "it contains itself, or is nested too deeply" if isinstance(error, RecursionError) else error
+    return EncodeError(f"invalid {what}: {problem}")
+
+
+def codec_of(hint: Any, *, keeps_unknown: bool = False, use: Literal["message", "reply"] = "message") -> Codec[Any]:
     """Raises `TypeError` if the hint has no form in JSON. Stored values keep their unknown fields."""
+    unset = Unset.MARKED if keeps_unknown else Unset.WRITTEN if use == "reply" else Unset.OMITTED
     # Unions are equal in any order, but their order decides how ambiguous data is read.
     spelling = "" if isinstance(hint, type) else repr(hint)
     try:
         hash(hint)
     except TypeError:
-        return _compile.__wrapped__(hint, keeps_unknown, spelling)
-    return _compile(hint, keeps_unknown, spelling)
+        return _compile.__wrapped__(hint, unset, spelling)
+    return _compile(hint, unset, spelling)
+
+
+def compiled_codec(compiler: Compiler, converter: Converter, unset: Unset) -> Codec[Any]:
+    """The codec pays for Pydantic and for `Decimal` only if the compiler has met them."""
+    return Codec(converter, unset if compiler.has_models else Unset.WRITTEN, compiler.has_decimals)
 
 
 @lru_cache(maxsize=1024)
-def _compile(hint: Any, keeps_unknown: bool, _spelling: str) -> Codec[Any]:
-    return Codec(Compiler(keeps_unknown).compile(hint))
+def _compile(hint: Any, unset: Unset, _spelling: str) -> Codec[Any]:
+    compiler = Compiler(unset is Unset.MARKED)
+    return compiled_codec(compiler, compiler.compile(hint), unset)

@@ -4,6 +4,7 @@ import dataclasses
 import inspect
 import typing
 from collections import Counter, OrderedDict, abc, deque
+from decimal import Decimal
 from enum import Enum
 from functools import lru_cache
 from types import NoneType, UnionType
@@ -12,8 +13,10 @@ from typing import Any, get_args, get_origin
 from .containers import Array, Dictionary, FixedArray
 from .converter import Converter, Mismatch, Reference, Schema, SchemaWriter, describe_class
 from .hints import WRAPPERS, field_hint, json_name, layers_of, substitute
+from .instances import Instance
+from .losses import lose
 from .pydantic_types import PydanticType, needs_pydantic
-from .records import Field, Instance, Record
+from .records import Field, Record
 from .scalars import SCALARS, Choice, enum_converter
 from .unions import Nullable, OneOf
 
@@ -34,7 +37,17 @@ class Untyped(Converter):
 
     def encode(self, value: Any) -> Any:
         cls: type = type(value)
-        return value if cls is str else _converter_of_class(cls).encode(value)
+        if cls is str:
+            return value
+        data = _converter_of_class(cls).encode(value)
+        # The converter of `str` returns a subclass as it is.
+        read = str if isinstance(data, str) else type(data)
+        if read is not cls:
+            lose(
+                f"{describe_class(cls)} has no type hint here, so it would come back as {describe_class(read)}: "
+                "add a hint, for which a lambda must become a `def`"
+            )
+        return data
 
     def decode(self, data: Any) -> Any:
         return data
@@ -64,6 +77,8 @@ class Compiler:
     """Raises `TypeError` for a hint that has no form in JSON."""
 
     def __init__(self, keeps_unknown: bool = False) -> None:
+        self.has_decimals = False
+        self.has_models = False
         self._rest = UNTYPED if keeps_unknown else None
         self._named: dict[object, Converter] = {}
 
@@ -74,7 +89,8 @@ class Compiler:
         if hint in (None, typing.NoReturn, typing.Never):
             return SCALARS[NoneType]
         if needs_pydantic(hint):
-            return PydanticType(hint, UNTYPED)
+            self.has_decimals = self.has_models = True
+            return PydanticType(hint, UNTYPED, is_stored=self._rest is not None)
         if origin in WRAPPERS:
             return self.compile(arguments[0] if arguments else Any)
         if origin is typing.Literal:
@@ -98,6 +114,7 @@ class Compiler:
     def _class(self, hint: Any, cls: type, arguments: tuple[Any, ...]) -> Converter:
         first, second, *_ = *arguments, Any, Any
         if cls in SCALARS:
+            self.has_decimals |= cls is Decimal
             return SCALARS[cls]
         if issubclass(cls, Enum):
             return enum_converter(cls)
@@ -106,7 +123,7 @@ class Compiler:
         if cls is tuple and arguments and Ellipsis not in arguments:
             return FixedArray([self.compile(argument) for argument in arguments])
         if cls in _ARRAYS:
-            return Array(_ARRAYS[cls], self.compile(first))
+            return Array(_ARRAYS[cls], cls, self.compile(first))
         if cls in _DICTIONARIES:
             return Dictionary(_DICTIONARIES[cls], self.compile(first), self.compile(int if cls is Counter else second))
         raise TypeError(f"{cls.__name__} has no form in JSON: use a dataclass, a TypedDict or a model of Pydantic 2")
@@ -130,7 +147,7 @@ class Compiler:
             required = {name for name, parameter in parameters.items() if parameter.default is parameter.empty}
             if extra := required.difference(names):
                 raise TypeError(f"the constructor of {cls.__name__} needs '{min(extra)}', which is not a field")
-            record = Instance(cls, [name for name in names if name not in parameters], self._rest)
+            record = Instance(cls, [name for name in names if name not in parameters], self._rest, UNTYPED)
         self._named[hint] = record
         fields = []
         for name in names:

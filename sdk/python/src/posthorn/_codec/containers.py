@@ -6,6 +6,7 @@ from itertools import repeat
 from typing import Any
 
 from .converter import Converter, Mismatch, Schema, SchemaWriter
+from .losses import lose
 from .scalars import SCALARS
 from .text import dump_json
 
@@ -16,27 +17,37 @@ def _convert_items(functions: Iterable[Callable[[Any], Any]], items: Iterable[An
         for convert, item in zip(functions, items, strict=False):
             converted.append(convert(item))
     except Mismatch as mismatch:
-        raise mismatch.within(len(converted)) from None
+        raise mismatch.within_item(len(converted)) from None
     return converted
+
+
+def _lose_class(value: object, cls: type) -> None:
+    lose(f"{type(value).__name__} would come back as {cls.__name__}: convert it, or change the hint")
 
 
 class Array(Converter):
     expected = "a list"
     exact: type
 
-    def __init__(self, cls: type, item: Converter) -> None:
+    def __init__(self, cls: type, hinted: type, item: Converter) -> None:
         self.exact = cls
+        # A set equals a frozenset.
+        self._hinted = Set if issubclass(hinted, Set) else hinted
         self._item = item
 
     def encode(self, value: Any) -> Any:
         if self.exact is deque and getattr(value, "maxlen", None) is not None:
             raise Mismatch("a deque would lose its maxlen: remove old items yourself")
         if type(value) is list or (isinstance(value, Sequence) and not isinstance(value, str)):
-            return _convert_items(repeat(self._item.encode), value)
-        if isinstance(value, Set):
+            items = _convert_items(repeat(self._item.encode), value)
+        elif isinstance(value, Set):
             # The order of a set differs between processes, but equal values must have equal bytes.
-            return sorted(_convert_items(repeat(self._item.encode), value), key=dump_json)
-        raise self.mismatch(value)
+            items = sorted(_convert_items(repeat(self._item.encode), value), key=dump_json)
+        else:
+            raise self.mismatch(value)
+        if type(value) is not self.exact and not isinstance(value, self._hinted):
+            _lose_class(value, self.exact)
+        return items
 
     def decode(self, data: Any) -> Any:
         if not isinstance(data, list):
@@ -59,7 +70,10 @@ class FixedArray(Converter):
         self._items = items
 
     def encode(self, value: Any) -> Any:
-        return _convert_items((item.encode for item in self._items), self._checked(value))
+        items = _convert_items((item.encode for item in self._items), self._checked(value))
+        if not isinstance(value, tuple):
+            _lose_class(value, tuple)
+        return items
 
     def decode(self, data: Any) -> Any:
         return tuple(_convert_items((item.decode for item in self._items), self._checked(data)))
@@ -102,7 +116,7 @@ class Dictionary(Converter):
             try:
                 converted[key_of(key)] = value_of(value)
             except Mismatch as mismatch:
-                raise mismatch.within(key) from None
+                raise mismatch.within_item(key) from None
         return converted
 
     def _encode_key(self, key: object) -> str:

@@ -23,9 +23,17 @@ class Mismatch(Exception):
         self.path.insert(0, key)
         return self
 
+    def within_item(self, key: object) -> "Mismatch":
+        """Adds a key or an index, as opposed to the name of a field."""
+        return self.within(key)
+
     def __str__(self) -> str:
-        path = "".join(f"[{key}]" if isinstance(key, int) else f".{key}" for key in self.path[:_PATH_LENGTH_MAX])
+        path = "".join(map(_step_of_path, self.path[:_PATH_LENGTH_MAX]))
         return f"{path.removeprefix('.')}: {self.problem}" if path else self.problem
+
+
+def _step_of_path(key: object) -> str:
+    return "[]" if key is Ellipsis else f"[{key}]" if isinstance(key, int) else f".{key}"
 
 
 def describe_class(cls: type) -> str:

@@ -1,12 +1,18 @@
 """Leaves Pydantic's types to Pydantic 2. It is imported only when a hint needs it."""
 
 import importlib
+from collections.abc import Iterator
 from contextlib import suppress
+from decimal import Decimal
 from types import UnionType
 from typing import Any, Union, get_args, get_origin
 
 from .converter import Converter, Mismatch, Schema, SchemaWriter
-from .text import dump_json
+from .losses import tolerating
+from .parts import all_parts, is_model, parts_of
+from .pydantic_comparison import Comparison
+from .text import dump_json, literal_of, literals
+from .unset_fields import MARK, Tree, fields_to_mark, fields_to_omit, mark_unset
 
 _SCHEMA_DEPTH_MAX = 16
 _SCHEMA_REFERENCES_MAX = 100
@@ -24,53 +30,86 @@ def needs_pydantic(hint: Any) -> bool:
 class PydanticType(Converter):
     """`untyped` gives large integers and NaN their forms."""
 
-    def __init__(self, hint: Any, untyped: Converter) -> None:
+    def __init__(self, hint: Any, untyped: Converter, is_stored: bool) -> None:
         self._pydantic = importlib.import_module("pydantic")
         self._adapter = self._pydantic.TypeAdapter(hint)
         self._untyped = untyped
+        self._is_stored = is_stored
+        described = repr(self._adapter.core_schema)
+        self._has_sets = "'set'" in described or "'frozenset'" in described
         if isinstance(hint, type):
             self.exact = hint
             self.expected = f"a {hint.__name__} object"
 
     def encode(self, value: Any) -> Any:
-        """Reads the data back, because Pydantic does not check assignments, and may write aliases that it ignores."""
-        for by_alias in (True, False):
-            data = self._dump(value, by_alias)
-            with suppress(Mismatch):
-                if self.decode(data) == value:
-                    return data
-        # A valid value may also differ, as with NaN, private attributes or a validator that converts.
-        data = self._dump(value, True)
-        if b'"**********"' in dump_json(data):
-            raise Mismatch("Pydantic masks a secret, so it would be lost: give its field a serializer")
-        self._check_classes(value, self.decode(data))
+        data = self._readable_form(value)
+        if isinstance(data, dict) and (unset := fields_to_mark(value)):
+            data[MARK] = unset
         return data
 
-    def _check_classes(self, value: Any, read: Any) -> None:
-        """Pydantic drops the fields of a subclass, and reads a union as its first member that fits."""
-        if isinstance(value, self._pydantic.BaseModel) and isinstance(read, self._pydantic.BaseModel):
-            written, other = type(value), type(read)
-            if not issubclass(_unparameterized(written), _unparameterized(other)) or (
-                written.model_fields.keys() - other.model_fields.keys()
-            ):
-                advice = "name it in the hint, and give models with the same fields a Literal field"
-                raise Mismatch(f"a {written.__name__} would be read as a {other.__name__}: {advice}")
-            value, read = vars(value), vars(read)
-        if isinstance(value, dict) and isinstance(read, dict):
-            for key in filter(read.__contains__, value):
-                self._check_classes(value[key], read[key])
-        elif isinstance(value, list | tuple) and isinstance(read, list | tuple):
-            for pair in zip(value, read, strict=False):
-                self._check_classes(*pair)
+    def decode(self, data: Any) -> Any:
+        if self._is_stored and isinstance(data, dict) and MARK in data:
+            value = self._validate({key: part for key, part in data.items() if key != MARK})
+            mark_unset(value, data[MARK])
+            return value
+        value = self._validate(data)
+        if literals.get():
+            # Pydantic makes a float of each number, also for a Decimal. It reads a string exactly.
+            decimals = {part for part in all_parts(value) if isinstance(part, Decimal) and part.is_finite()}
+            if decimals and (exact := _with_exact_numbers(data, decimals)) != data:
+                return self._validate(exact)
+        return value
 
-    def _dump(self, value: object, by_alias: bool) -> Any:
+    def schema(self, writer: SchemaWriter) -> Schema:
         try:
-            dumped = self._adapter.dump_python(value, mode="json", by_alias=by_alias, round_trip=True, warnings=False)
+            schema = self._adapter.json_schema()
+        except self._pydantic.PydanticUserError:
+            return {}
+        return dict(tolerating(self._untyped.encode, _without_references(schema)))
+
+    def _readable_form(self, value: Any) -> Any:
+        """Reads the data back, because Pydantic does not check assignments, and may write aliases that it ignores."""
+        omitted = fields_to_omit(value)
+        for data in self._forms(value, omitted):
+            with suppress(Mismatch):
+                if self._validate(data) == value:
+                    return data
+        written = self._dump(value, True, {})
+        if b'"**********"' in dump_json(written):
+            raise Mismatch("Pydantic masks a secret, so it would be lost: give its field a serializer")
+        # A valid value may also differ, as with NaN or a private attribute that is not data.
+        comparison = Comparison(self._untyped, self._is_stored)
+        for data in self._forms(value, omitted):
+            with suppress(Mismatch):
+                if comparison.is_kept(value, self._validate(data)):
+                    return data
+        comparison.check(value, self._validate(written))
+        return written
+
+    def _forms(self, value: Any, omitted: Tree) -> Iterator[Any]:
+        for exclude in (omitted, {}) if omitted else ({},):
+            yield self._dump(value, True, exclude)
+            yield self._dump(value, False, exclude)
+            data = self._dump(value, True, exclude)
+            if _add_validation_aliases(value, data):
+                yield data
+
+    def _dump(self, value: object, by_alias: bool, exclude: Tree) -> Any:
+        try:
+            dumped = self._adapter.dump_python(
+                value, mode="json", by_alias=by_alias, exclude=exclude or None, round_trip=True, warnings=False
+            )
         except ValueError as error:
             raise Mismatch(str(error)) from None
-        return self._untyped.encode(dumped)
+        data = tolerating(self._untyped.encode, dumped)
+        if self._has_sets:
+            # The order of a set differs between processes, but equal values must have equal bytes.
+            for part, form in reversed(list(_pairs(value, data))):
+                if isinstance(part, set | frozenset) and isinstance(form, list):
+                    form.sort(key=dump_json)
+        return data
 
-    def decode(self, data: Any) -> Any:
+    def _validate(self, data: Any) -> Any:
         try:
             return self._adapter.validate_json(dump_json(data))
         except self._pydantic.ValidationError as error:
@@ -82,16 +121,50 @@ class PydanticType(Converter):
             mismatch.path += first["loc"]
             raise mismatch from None
 
-    def schema(self, writer: SchemaWriter) -> Schema:
-        try:
-            schema = self._adapter.json_schema()
-        except self._pydantic.PydanticUserError:
-            return {}
-        return dict(self._untyped.encode(_without_references(schema)))
+
+def _pairs(value: Any, data: Any) -> Iterator[tuple[Any, Any]]:
+    """Yields the value and its parts, each with its JSON data. It skips what a serializer has reshaped."""
+    yield value, data
+    if getattr(type(value), "__pydantic_root_model__", False):
+        yield from _pairs(value.root, data)
+    elif isinstance(data, dict) and not isinstance(value, dict):
+        for name, part in parts_of(value):
+            if (key := _written_key(value, name, data)) in data:
+                yield from _pairs(part, data[key])
+    elif isinstance(data, dict | list) and len(parts := list(parts_of(value))) == len(data):
+        for (_, part), (_, form) in zip(parts, parts_of(data), strict=True):
+            yield from _pairs(part, form)
 
 
-def _unparameterized(model: Any) -> Any:
-    return model.__pydantic_generic_metadata__["origin"] or model
+def _written_key(value: Any, name: str, data: dict[str, Any]) -> str:
+    alias = type(value).model_fields[name].serialization_alias if is_model(value) else None
+    return str(alias) if alias in data else name
+
+
+def _add_validation_aliases(value: Any, data: Any) -> bool:
+    """Repeats each field under the name that its model reads. Other programs may read the name that it writes."""
+    has_added = False
+    for part, form in list(_pairs(value, data)):
+        for name, field in type(part).model_fields.items() if is_model(part) and isinstance(form, dict) else ():
+            aliases = getattr(field.validation_alias, "choices", [field.validation_alias])
+            alias = next((one for one in aliases if isinstance(one, str)), None)
+            if alias and alias not in form and (key := _written_key(part, name, form)) in form:
+                form[alias] = form[key] if part.model_config.get("extra", "ignore") == "ignore" else form.pop(key)
+                has_added = True
+    return has_added
+
+
+def _with_exact_numbers(data: Any, decimals: set[Decimal]) -> Any:
+    if isinstance(data, dict):
+        return {key: _with_exact_numbers(part, decimals) for key, part in data.items()}
+    if isinstance(data, list):
+        return [_with_exact_numbers(part, decimals) for part in data]
+    if isinstance(data, float) and (rounded := Decimal(repr(data))) in decimals:
+        with suppress(ArithmeticError):
+            if Decimal(literal_of(data)) == rounded:
+                return data
+        return literal_of(data)
+    return data
 
 
 def _without_references(schema: Schema) -> Any:

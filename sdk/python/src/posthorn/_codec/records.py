@@ -1,11 +1,9 @@
-"""Converters for objects with named fields: TypedDicts, dataclasses, named tuples and the parameters of handlers."""
+"""The converter for dictionaries with named fields: TypedDicts and the parameters of handlers."""
 
 from collections.abc import Iterable, Mapping
 from typing import Any, NamedTuple
 
 from .converter import Converter, Mismatch, Schema, SchemaWriter
-
-UNKNOWN_FIELDS = "__posthorn_unknown__"
 
 
 class Field(NamedTuple):
@@ -35,7 +33,7 @@ class Record(Converter):
     def encode(self, value: Any) -> Any:
         if type(value) is not dict and not isinstance(value, Mapping):
             raise self.mismatch(value)
-        unknown = {} if value.keys() <= self._names else _without(value, self._names)
+        unknown = {} if value.keys() <= self._names else without(value, self._names)
         if unknown and self._rest is None:
             raise Mismatch("is unknown").within(next(iter(unknown)))
         data = {}
@@ -47,12 +45,12 @@ class Record(Converter):
                     raise Mismatch("is missing")
             except Mismatch as mismatch:
                 raise mismatch.within(name) from None
-        return data | self._rest.encode(_without(unknown, self._keys)) if unknown and self._rest else data
+        return data | self._rest.encode(without(unknown, self._keys)) if unknown and self._rest else data
 
     def decode(self, data: Any) -> Any:
         values = self._decode_fields(data)
         if self._rest is not None and len(data) > len(values):
-            values |= _without(data, self._keys | self._names)
+            values |= without(data, self._keys | self._names)
         return values
 
     def schema(self, writer: SchemaWriter) -> Schema:
@@ -83,48 +81,5 @@ class Record(Converter):
         return values
 
 
-class Instance(Record):
-    """Its values are objects of a class. `late` names the fields that the constructor does not take."""
-
-    def __init__(self, cls: type, late: list[str], rest: Converter | None) -> None:
-        super().__init__(rest)
-        self.exact = cls
-        self.expected = f"a {cls.__name__} object"
-        self._late = late
-
-    def encode(self, value: Any) -> Any:
-        if type(value) is not self.exact:
-            self._check_subclass(value)
-        data = {}
-        for name, key, converter, _ in self.fields:
-            try:
-                data[key] = converter.encode(getattr(value, name))
-            except Mismatch as mismatch:
-                raise mismatch.within(name) from None
-        if self._rest is not None:
-            data.update(getattr(value, UNKNOWN_FIELDS, ()))
-        return data
-
-    def decode(self, data: Any) -> Any:
-        values = self._decode_fields(data)
-        has_unknown = self._rest is not None and len(data) > len(values)
-        late = [(name, values.pop(name)) for name in self._late if name in values] if self._late else ()
-        try:
-            instance = self.exact(**values)
-        except ValueError as error:
-            raise Mismatch(str(error)) from None
-        for name, value in late:
-            object.__setattr__(instance, name, value)
-        if has_unknown and hasattr(instance, "__dict__"):
-            vars(instance)[UNKNOWN_FIELDS] = _without(data, self._keys)
-        return instance
-
-    def _check_subclass(self, value: object) -> None:
-        if not isinstance(value, self.exact):
-            raise self.mismatch(value)
-        if len(getattr(value, "__dataclass_fields__", ())) > len(getattr(self.exact, "__dataclass_fields__", ())):
-            raise Mismatch(f"a {type(value).__name__} would lose fields as {self.expected}: name it in the hint")
-
-
-def _without(entries: Mapping[str, Any], keys: set[str]) -> dict[str, Any]:
+def without(entries: Mapping[str, Any], keys: set[str]) -> dict[str, Any]:
     return {key: value for key, value in entries.items() if key not in keys}

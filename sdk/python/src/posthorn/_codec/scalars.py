@@ -5,15 +5,21 @@ import re
 from collections.abc import Callable, Iterable
 from contextlib import suppress
 from datetime import date, datetime, time, timedelta
-from decimal import Decimal
+from decimal import Context, Decimal, InvalidOperation
 from enum import Enum, Flag
 from types import NoneType
 from typing import Any
 from uuid import UUID
 
 from .converter import Converter, Mismatch, Schema, SchemaWriter
+from .losses import lose
+from .text import literal_of
 
 _EXACT_MAX = 2**53
+# A float has all microseconds of a shorter time.
+_EXACT_DAYS_MAX = 10_000
+# With the context of the program, an invalid string might become NaN.
+_RAISING = Context(traps=[InvalidOperation])
 _DIGITS = re.compile(r"-?[0-9]{1,4300}")
 
 
@@ -65,6 +71,8 @@ class Float(Scalar):
         if not isinstance(value, float | int):
             raise self.mismatch(value)
         if math.isfinite(value):
+            if float(value) != value:
+                lose("the integer has too many digits for a float: use the hint int")
             return float(value)
         return "NaN" if math.isnan(value) else "Infinity" if value > 0 else "-Infinity"
 
@@ -151,8 +159,25 @@ def _bytes_converter(cls: type) -> Converter:
     return Converted(cls, "an array of bytes", list, parse, type="array", format="bytes", items=items)
 
 
+def _write_time(value: time) -> str:
+    if value.tzinfo is not None and value.utcoffset() is None:
+        lose("a time would lose its time zone: store the name of the zone in a field of its own")
+    return time.isoformat(value)
+
+
+def _write_timedelta(value: timedelta) -> float:
+    seconds = timedelta.total_seconds(value)
+    is_exact = abs(value.days) < _EXACT_DAYS_MAX or (
+        seconds < timedelta.max.total_seconds() and timedelta(seconds=seconds) == value
+    )
+    if not is_exact:
+        lose("the timedelta is too long for its precision: round it to seconds, or use None for 'never'")
+    return seconds
+
+
 def _iso_converter(cls: type[date | time], format: str) -> Converter:
-    return Converted(cls, f"a {format} in ISO 8601", cls.isoformat, cls.fromisoformat, type="string", format=format)
+    write = _write_time if cls is time else cls.isoformat
+    return Converted(cls, f"a {format} in ISO 8601", write, cls.fromisoformat, type="string", format=format)
 
 
 SCALARS: dict[type, Converter] = {
@@ -167,8 +192,10 @@ SCALARS: dict[type, Converter] = {
     date: _iso_converter(date, "date"),
     time: _iso_converter(time, "time"),
     timedelta: Converted(
-        timedelta, "a number of seconds", timedelta.total_seconds, lambda data: timedelta(seconds=data), type="number"
+        timedelta, "a number of seconds", _write_timedelta, lambda data: timedelta(seconds=data), type="number"
     ),
     UUID: Converted(UUID, "a UUID", str, UUID, type="string", format="uuid"),
-    Decimal: Converted(Decimal, "a decimal number", str, lambda data: Decimal(str(data)), type="string"),
+    Decimal: Converted(
+        Decimal, "a decimal number", str, lambda data: Decimal(literal_of(data), _RAISING), type="string"
+    ),
 }

@@ -5,13 +5,17 @@ import re
 from collections import abc
 from collections.abc import Callable, Mapping, Sequence
 from functools import cached_property, partial
-from typing import Any, get_args, get_origin
+from typing import Any, Literal, get_args, get_origin
 
+from .._source_lines import line_of_function, with_line
+from .._strict import current_strictness
 from ..errors import DecodeError
-from .codec import ANY, Codec, codec_of
+from .codec import Codec, codec_of, compiled_codec
 from .compiler import UNTYPED, Compiler
 from .hints import names_in, resolve
+from .parts import is_equal, is_mutable, unshared
 from .records import Record
+from .unset_fields import Unset
 
 _JSON_TYPE = re.compile(r"[^;]*[/+]json\s*(;|$)", re.IGNORECASE)
 
@@ -31,6 +35,7 @@ class Signature:
             raise TypeError(f"{self._name}() lacks its first parameter")
         self.parameters = parameters = parameters[skip:]
         self._positional = [one.name for one in parameters if one.kind is not one.KEYWORD_ONLY]
+        self._mutable_defaults = {one.name: one.default for one in parameters if is_mutable(one.default)}
         self._is_whole = any(one.kind is one.POSITIONAL_ONLY for one in parameters)
         if any(one.kind in (one.VAR_POSITIONAL, one.VAR_KEYWORD) for one in parameters):
             raise TypeError(f"{self._name}() cannot have *args or **kwargs: take the whole message, as in (m: dict, /)")
@@ -42,10 +47,11 @@ class Signature:
 
     @cached_property
     def result(self) -> Codec[Any]:
-        return result_codec(self._function, self._owner)
+        return result_codec(self._function, self._owner, "reply")
 
     @cached_property
-    def _input(self) -> Codec[Any]:
+    def input(self) -> Codec[Any]:
+        """The codec of the message."""
         compiler, fields, record = Compiler(), [], Record()
         for one in self.parameters:
             try:
@@ -53,14 +59,14 @@ class Signature:
             except TypeError as error:
                 raise TypeError(f"the parameter '{one.name}' of {self._name}(): {error}") from None
         record.define(fields)
-        return Codec(fields[0].converter if self._is_whole else record)
+        return compiled_codec(compiler, fields[0].converter if self._is_whole else record, Unset.OMITTED)
 
     def form(self) -> dict[str, Any]:
         """Returns the handler's entry in a manifest."""
-        schemas = {"schema": self._input.schema(), "reply": self.result.schema()}
+        schemas = {"schema": self.input.schema(), "reply": self.result.schema()}
         return {name: schema for name, schema in schemas.items() if schema is not None}
 
-    def encode(self, args: Sequence[Any], kwargs: Mapping[str, Any]) -> bytes:
+    def encode(self, args: Sequence[Any], kwargs: Mapping[str, Any], is_remote: bool = False) -> bytes:
         """Arguments that are not passed are not sent, so the receiver's defaults apply."""
         if len(args) > len(self._positional):
             raise TypeError(f"{self._name}() takes {len(self._positional)} positional arguments, but got {len(args)}")
@@ -75,7 +81,7 @@ class Signature:
             value = dict(zip(self._positional, args, strict=False), **kwargs)
             if len(value) < len(args) + len(kwargs):
                 raise TypeError(f"{self._name}() got an argument both by position and by name")
-        return self._input.encode(value, f"message for {self._name}()")
+        return (self.input.for_remote() if is_remote else self.input).encode(value, f"message for {self._name}()")
 
     def decode(
         self, body: bytes | None, what: str = "message", content_type: str | None = None
@@ -84,32 +90,63 @@ class Signature:
         if not self.parameters:
             return (), {}
         if self._is_whole:
+            if (not body or body == b"{}") and self._takes_default(body, content_type):
+                return (unshared(self.parameters[0].default),), {}
             return (self._decode_whole(body or b"", what, content_type),), {}
-        return (), self._decode_json(body, what, content_type)
+        arguments = self._decode_json(body, what, content_type)
+        # Python would pass the same object to all actors and runs.
+        for name, default in self._mutable_defaults.items():
+            if name not in arguments:
+                arguments[name] = unshared(default)
+        return (), arguments
+
+    def _takes_default(self, body: bytes | None, content_type: str | None) -> bool:
+        """Decides for a missing message, which is an empty body, or `{}` from a caller that has no hints."""
+        default, converter = self.parameters[0].default, self.input.converter
+        is_raw = converter.exact is bytes or (content_type and not _JSON_TYPE.match(content_type))
+        if default is inspect.Parameter.empty or default is Ellipsis or is_raw:
+            return False
+        if body and converter is not UNTYPED:
+            # Such a caller also sends `{}` for `None`.
+            return not converter.accepts({}) and not converter.accepts(None)
+        if body and (default is None or isinstance(default, Mapping)):
+            return False
+        try:
+            if is_equal(self.input.decode(body, "message"), default):
+                return False
+        except DecodeError:
+            return True
+        strictness = current_strictness()
+        if not strictness.is_strict:
+            text = f"{self._name}() got no message, and its default applies only in a strict service: send a value"
+            strictness.warn(with_line(text, line_of_function(self._function)))
+        return strictness.is_strict
 
     def _decode_json(self, body: bytes | None, what: str, content_type: str | None) -> Any:
         if content_type and not _JSON_TYPE.match(content_type):
             raise DecodeError(f"the {what} is not JSON: its content type is '{content_type}'")
-        return self._input.decode(body, what)
+        return self.input.decode(body, what)
 
     def _decode_whole(self, body: bytes, what: str, content_type: str | None) -> Any:
         try:
             return self._decode_json(body, what, content_type)
         except DecodeError:
-            converter = self._input.converter
+            converter = self.input.converter
             claims_json = content_type is None or _JSON_TYPE.match(content_type)
             if converter.exact is bytes or (converter is UNTYPED and not claims_json):
                 return body
             raise
 
 
-def result_codec(function: Callable[..., Any], owner: type | None = None) -> Codec[Any]:
-    """Returns the codec for the return hint of any callable."""
+def result_codec(
+    function: Callable[..., Any], owner: type | None = None, use: Literal["message", "reply"] = "message"
+) -> Codec[Any]:
+    """Returns the codec for the return hint of any callable. Like a message, a step's result is read by its hint."""
     try:
         hint = _hint_of(function, "return", owner)
         if get_origin(hint) in (abc.Awaitable, abc.Coroutine):
             hint = (Any, *get_args(hint))[-1]
-        return ANY if hint is Any else codec_of(hint)
+        return codec_of(hint, use=use).of(function)
     except TypeError as error:
         raise TypeError(f"the result of {getattr(function, '__qualname__', function)}(): {error}") from None
 

@@ -6,7 +6,10 @@ from itertools import takewhile
 from typing import Any
 
 from .converter import Converter, Mismatch, Schema, SchemaWriter
-from .records import Instance, Record
+from .instances import Instance
+from .losses import Loss, is_checking, lose
+from .parts import is_same
+from .records import Record
 
 
 class Nullable(Converter):
@@ -43,6 +46,12 @@ class OneOf(Converter):
         reader = next((rival for rival in rivals if rival.accepts(data)), None)
         if reader and reader.exact is not str and reader.decode(data) != value:
             raise Mismatch("it would be read as another member of its union: reorder them, or use separate fields")
+        if (
+            reader
+            and is_checking()
+            and not (member.accepts(data) and is_same(member.decode(data), reader.decode(data)))
+        ):
+            lose(f"{type(value).__name__} would be read as another member of its union: use separate fields")
         return data
 
     def decode(self, data: Any) -> Any:
@@ -71,7 +80,7 @@ class OneOf(Converter):
                 return member, use(member)
             except Mismatch as mismatch:
                 mismatches.append(mismatch)
-        raise max([self.mismatch(given), *mismatches], key=lambda one: len(one.path))
+        raise max([self.mismatch(given), *mismatches], key=lambda one: (isinstance(one, Loss), len(one.path)))
 
 
 def _exact_first(members: Iterable[Converter], value: object) -> list[Converter]:

@@ -1,6 +1,7 @@
 """Runs the tasks that a transport delivers."""
 
 import asyncio
+import decimal
 from collections.abc import Callable, Iterable
 from contextlib import suppress
 from functools import partial
@@ -154,6 +155,7 @@ class Dispatcher:
             strictness.reset(token)
 
     async def _run(self, kind: Kind | None, task: Task) -> None:
+        decimal.setcontext(self.environment.decimal_context().copy())
         try:
             if kind is None:
                 raise LookupError(f"this worker does not serve the kind of '{task.item['actor']}'")

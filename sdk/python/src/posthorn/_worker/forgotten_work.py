@@ -2,21 +2,15 @@
 
 import asyncio
 import gc
-import os
 import sys
-import sysconfig
 import warnings
 from collections.abc import Coroutine
 from contextvars import ContextVar
 from types import FrameType
 from typing import Any
 
-from .._source_lines import is_user_file, line_of_caller, line_of_function, with_line
+from .._source_lines import ASYNCIO_FOLDER, is_library_file, is_user_file, line_of_function, with_line
 from .._strict import current_strictness
-
-_ASYNCIO_FOLDER = os.path.dirname(asyncio.__file__) + os.sep
-_STANDARD_FOLDER = sysconfig.get_path("stdlib") + os.sep
-_LIBRARY_FOLDERS = (f"{os.sep}site-packages{os.sep}", f"{os.sep}dist-packages{os.sep}")
 
 
 class ForgottenWork:
@@ -40,10 +34,10 @@ class ForgottenWork:
             if mistake := _mistake_of(task):
                 current_strictness().refuse(with_line(mistake, line))
 
-    def add_coroutine(self, coroutine: Any) -> None:
+    def add_coroutine(self, coroutine: Any, dropper: FrameType | None) -> None:
         if self._is_open and self._coroutine is None:
             text = f"the coroutine {coroutine.__qualname__}() was never awaited, so it has not run: add `await`"
-            self._coroutine = with_line(text, _line_of(sys._getframe(2), self._function) or self._own_line())
+            self._coroutine = with_line(text, _line_of(dropper, self._function) or line_of_function(self._function))
 
     def add_task(self, task: asyncio.Future[Any], creator: FrameType) -> None:
         if self._is_open and (line := _line_of(creator, self._function)):
@@ -53,9 +47,6 @@ class ForgottenWork:
     def _drop_if_harmless(self, task: asyncio.Future[Any]) -> None:
         if not _mistake_of(task):
             del self._tasks[task]
-
-    def _own_line(self) -> str | None:
-        return line_of_function(self._function) or line_of_caller()
 
 
 _watching: ContextVar[ForgottenWork | None] = ContextVar("posthorn.forgotten_work", default=None)
@@ -76,11 +67,11 @@ def _mistake_of(task: asyncio.Future[Any]) -> str | None:
 
 def _line_of(frame: FrameType | None, function: object) -> str | None:
     """Returns `None` for a library's code, which may keep tasks of its own, as for a pool of connections."""
-    while frame is not None and frame.f_code.co_filename.startswith(_ASYNCIO_FOLDER):
+    while frame is not None and frame.f_code.co_filename.startswith(ASYNCIO_FOLDER):
         frame = frame.f_back
     if frame is None or not is_user_file(file := frame.f_code.co_filename):
         return None
-    if file.startswith(_STANDARD_FOLDER) or any(folder in file for folder in _LIBRARY_FOLDERS):
+    if is_library_file(file):
         package = str(getattr(function, "__module__", "")).partition(".")[0]
         if frame.f_globals.get("__name__", "").partition(".")[0] != package:
             return None
@@ -113,7 +104,7 @@ class _CoroutineHook:
     def __call__(self, coroutine: Coroutine[Any, Any, Any]) -> None:
         # The garbage collector may destroy the coroutines of any other code.
         if (work := _watching.get()) and not self._is_collecting:
-            work.add_coroutine(coroutine)
+            work.add_coroutine(coroutine, sys._getframe().f_back)
         self._previous(coroutine)
 
     def _on_collection(self, phase: str, _info: object) -> None:

@@ -52,7 +52,7 @@ class TaskHost(Protocol):
 
 
 class Task:
-    """Other threads may read its attributes, and call `next_number` and `log`. All else belongs to the event loop."""
+    """Other threads may read its attributes, and call `next_number`, `now` and `log`. The rest is for the loop."""
 
     def __init__(self, item: Item, host: TaskHost) -> None:
         self.item = item
@@ -63,9 +63,15 @@ class Task:
         self.is_aborted = False
         self.abort_reason = ""
         self.next_number = itertools.count(1).__next__
+        self._arrived_at = host.environment.now()
         self._on_abort: list[Callable[[], object]] = []
         self._reads: dict[int, asyncio.Future[Item]] = {}
         self._unsent_reads: deque[Item] = deque()
+
+    def now(self) -> int:
+        """Returns the node's time in milliseconds: that of the task, plus the real time since it has arrived."""
+        environment = self.host.environment
+        return int(self.item.get("now", 0) + (environment.now() - self._arrived_at if environment.is_real_time else 0))
 
     def log(self, text: str, error: BaseException | None = None) -> None:
         logger.error("%s: %s", self.item["actor"], text, exc_info=error)

@@ -1,5 +1,6 @@
 """The time, the random values and the threads of a test's workers and client."""
 
+import decimal
 from collections.abc import Callable
 from concurrent.futures import Executor, Future
 from functools import partial
@@ -24,6 +25,7 @@ class _LockstepExecutor(Executor):
 
 def simulated_environment(simulation: Simulation, seed: int) -> Environment:
     random, lockstep = Random(seed), simulation.lockstep
+    decimal_context = decimal.getcontext()
     return Environment(
         is_real_time=False,
         now=lambda: simulation.clock.now,
@@ -31,4 +33,5 @@ def simulated_environment(simulation: Simulation, seed: int) -> Environment:
         uuid=lambda: UUID(int=random.getrandbits(128), version=4),
         executor=_LockstepExecutor(simulation),
         wait=lambda future: lockstep.block(future) if lockstep.is_in_thread() else future.result(),
+        decimal_context=lambda: decimal_context,
     )

@@ -1,0 +1,140 @@
+"""The converter for dataclasses and named tuples."""
+
+import dataclasses
+from collections.abc import Callable, Iterable
+from functools import cached_property, partial
+from typing import Any
+
+from .converter import Converter, Mismatch
+from .losses import Loss, check_attributes, is_checking, lose, tolerating
+from .parts import is_mutable, unshared
+from .records import Field, Record, without
+
+UNKNOWN_FIELDS = "__posthorn_unknown__"
+
+
+class Instance(Record):
+    """Its values are objects of a class. `late` names the fields that the constructor does not take."""
+
+    def __init__(self, cls: type, late: list[str], rest: Converter | None, untyped: Converter) -> None:
+        super().__init__(rest)
+        self.exact = cls
+        self.expected = f"a {cls.__name__} object"
+        self._late = late
+        self._untyped = untyped
+        self._has_dict = bool(cls.__dictoffset__)
+        self._has_own_constructor = _has_own_constructor(cls)
+        defaults, factories = _defaults_of(cls)
+        # Python gives the same default to all objects. The second of each pair is a copy that no code can change.
+        self._shared = {name: (value, unshared(value)) for name, value in defaults.items() if is_mutable(value)}
+        makers: dict[str, Callable[[], Any]] = {
+            **{name: partial(unshared, original) for name, (_, original) in self._shared.items()},
+            **{name: partial(_made_by, factory) for name, factory in factories.items()},
+        }
+        self._makers = [(name, make) for name, make in makers.items() if name not in late]
+
+    def define(self, fields: Iterable[Field]) -> None:
+        super().define(fields)
+        caches = (name for base in self.exact.__mro__ for name, one in vars(base).items() if _is_cache(one))
+        self._attributes = {*self._names, *caches, UNKNOWN_FIELDS, "__orig_class__"}
+
+    def encode(self, value: Any) -> Any:
+        if type(value) is not self.exact:
+            self._check_subclass(value)
+        data = self._encode_fields(value)
+        if self._shared:
+            self._check_defaults(value, data)
+        has_more = self._has_dict and not value.__dict__.keys() <= self._attributes
+        if (has_more or self._has_own_constructor) and is_checking():
+            self._check_by_reading(value, data, has_more)
+        if self._rest is not None:
+            data.update(getattr(value, UNKNOWN_FIELDS, ()))
+        return data
+
+    def decode(self, data: Any) -> Any:
+        values = self._decode_fields(data)
+        has_unknown = self._rest is not None and len(data) > len(values)
+        late = [(name, values.pop(name)) for name in self._late if name in values] if self._late else ()
+        try:
+            for name, make in self._makers:
+                if name not in values:
+                    values[name] = make()
+            instance = self.exact(**values)
+        except ValueError as error:
+            raise Mismatch(str(error)) from None
+        for name in self._late:
+            if name in self._shared and getattr(instance, name) is self._shared[name][0]:
+                object.__setattr__(instance, name, unshared(self._shared[name][1]))
+        for name, value in late:
+            object.__setattr__(instance, name, value)
+        if has_unknown and self._has_dict:
+            vars(instance)[UNKNOWN_FIELDS] = without(data, self._keys)
+        return instance
+
+    def _encode_fields(self, value: object) -> dict[str, Any]:
+        data = {}
+        for name, key, converter, _ in self.fields:
+            try:
+                data[key] = converter.encode(getattr(value, name))
+            except Mismatch as mismatch:
+                raise mismatch.within(name) from None
+        return data
+
+    def _check_subclass(self, value: object) -> None:
+        if not isinstance(value, self.exact):
+            raise self.mismatch(value)
+        name = type(value).__name__
+        if len(getattr(value, "__dataclass_fields__", ())) > len(getattr(self.exact, "__dataclass_fields__", ())):
+            raise Mismatch(f"a {name} would lose fields as {self.expected}: name it in the hint")
+        lose(f"a {name} would come back as {self.expected}: name both in the hint, and give each a Literal field")
+
+    def _check_defaults(self, value: object, data: dict[str, Any]) -> None:
+        for name, key, converter, _ in self.fields:
+            is_shared = name in self._shared and getattr(value, name) is self._shared[name][0]
+            if is_shared and data[key] != tolerating(converter.encode, self._shared[name][1]):
+                lose(
+                    f"code has changed the default of {self.exact.__name__}.{name}, which all its objects share: "
+                    "use dataclasses.field(default_factory=...)"
+                )
+
+    def _check_by_reading(self, value: object, data: dict[str, Any], has_more: bool) -> None:
+        """The constructor runs again at each read. It may change a field, reject it, or restore another attribute."""
+        name = self.exact.__name__
+        try:
+            read = self.decode(data)
+            again = tolerating(self._encode_fields, read)
+        except Exception:
+            raise Loss(f"the constructor of {name} would reject its fields: keep them valid") from None
+        for field in self.fields:
+            if again[field.key] != data[field.key]:
+                problem = f"the constructor of {name} would change it at each read: convert it before the construction"
+                raise Loss(problem).within(field.name)
+        if has_more:
+            check_attributes(without(vars(value), self._attributes), vars(read), self._untyped)
+
+
+def _has_own_constructor(cls: Any) -> bool:
+    if not dataclasses.is_dataclass(cls):
+        # A named tuple can have a constructor only in a subclass.
+        return "_fields" not in vars(cls)
+    is_generated = getattr(getattr(vars(cls).get("__init__"), "__code__", None), "co_filename", "").startswith("<")
+    return hasattr(cls, "__post_init__") or not is_generated
+
+
+def _defaults_of(cls: Any) -> tuple[dict[str, Any], dict[str, Callable[[], Any]]]:
+    """Returns the defaults, and the factories that may return shared objects."""
+    if not dataclasses.is_dataclass(cls):
+        return cls._field_defaults, {}
+    fields = dataclasses.fields(cls)
+    factories: dict[str, Any] = {field.name: field.default_factory for field in fields}
+    return {field.name: field.default for field in fields}, {
+        name: factory for name, factory in factories.items() if factory not in (dataclasses.MISSING, list, dict, set)
+    }
+
+
+def _made_by(factory: Callable[[], Any]) -> Any:
+    return unshared(factory())
+
+
+def _is_cache(member: object) -> bool:
+    return isinstance(member, cached_property)

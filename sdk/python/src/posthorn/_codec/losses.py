@@ -1,0 +1,51 @@
+"""Reports values that have a form in JSON, but would come back changed."""
+
+from collections.abc import Callable
+from contextvars import ContextVar
+from typing import Any, TypeVar
+
+from .converter import Converter, Mismatch
+
+T = TypeVar("T")
+
+_is_tolerant: ContextVar[bool] = ContextVar("posthorn.is_tolerant", default=False)
+
+
+class Loss(Mismatch):
+    """Its path has no keys or indexes, so that one mistake has one text, without the user's data."""
+
+    def within_item(self, key: object) -> Mismatch:
+        return self.within(Ellipsis)
+
+
+def lose(problem: str) -> None:
+    """Raises `Loss`, unless it is called within `tolerating`."""
+    if not _is_tolerant.get():
+        raise Loss(problem)
+
+
+def is_checking() -> bool:
+    """Returns false if a search for losses would be in vain."""
+    return not _is_tolerant.get()
+
+
+def tolerating(encode: Callable[[Any], T], value: object, is_tolerant: bool = True) -> T:
+    token = _is_tolerant.set(is_tolerant)
+    try:
+        return encode(value)
+    finally:
+        _is_tolerant.reset(token)
+
+
+def check_attributes(written: dict[str, Any], read: dict[str, Any], untyped: Converter) -> None:
+    """Compares attributes that are not fields. One without a form in JSON, such as a lock, is not data."""
+
+    def form(value: object) -> object:
+        try:
+            return tolerating(untyped.encode, value)
+        except (Mismatch, RecursionError):
+            return Ellipsis
+
+    for name, value in written.items():
+        if (data := form(value)) is not Ellipsis and (name not in read or form(read[name]) != data):
+            lose(f"its attribute '{name}' would be lost: make it a field, or a cached_property if it is a cache")
