@@ -1,4 +1,8 @@
-import type { Site } from './strict.js';
+import { missingJson } from './missing-message.js';
+import { comesBackEqual, findChange } from './plain-data.js';
+import type { Tolerance } from './receivers.js';
+import { currentScope } from './scope.js';
+import { refuseOrWarn, type Site } from './strict.js';
 
 type Json = string | number | boolean | null | undefined | readonly Json[] | { readonly [key: string]: Json };
 
@@ -17,23 +21,53 @@ export type Stored<T> = unknown extends T
             ? undefined
             : { [K in keyof T]: Stored<T[K]> };
 
+interface Encoding {
+  /** Refuses or warns of a value that would come back changed. Without it, such a value passes. */
+  readonly site?: Site | undefined;
+  readonly tolerance?: Tolerance | undefined;
+  /** The top-level fields that a report may name. Other keys may be the user's data. */
+  readonly fields?: readonly string[] | undefined;
+  readonly isPortable?: boolean;
+}
+
 /** Like `JSON.stringify`, but throws for values that it would lose, such as a `Map` or `NaN`. */
-export function toJson(
-  value: unknown,
-  what: string,
-  stringify: (value: unknown) => string | undefined = JSON.stringify,
-): string {
+export function toJson(value: unknown, what: string, encoding: Encoding = {}): string {
+  const { site, isPortable } = encoding;
   let text: string | undefined;
+  let isEqual: boolean;
   try {
-    text = stringify(value);
+    text = isPortable ? stringifyWithBigints(value) : JSON.stringify(value);
+    isEqual = comesBackEqual(value, site?.host.strict ?? false);
+    // A replacer is slow, and bytes leave one of these traces without it.
+    if (!isEqual && isPortable && /\{(?:\}|"0":|"type":"Buffer")/.test(text ?? ''))
+      text = JSON.stringify(value, portableForm);
   } catch (error) {
     throw new TypeError(`${what} is not JSON: ${error instanceof Error ? error.message : error}`);
   }
   if (text === undefined) throw new TypeError(`${what} is not JSON: it is of the type ${typeof value}`);
-  // Each lost value leaves one of these two, so most values need no second pass.
-  const loss = text.includes('{}') || text.includes('null') ? findLoss(value) : undefined;
+  // Each lost value leaves one of these two.
+  const loss = !isEqual && (text.includes('{}') || text.includes('null')) && findLoss(value);
   if (loss) throw new TypeError(`${what} is not JSON: ${loss.path.join('.') || 'it'} is ${loss.found}`);
-  return wellFormed(text);
+  const json = wellFormed(text);
+  const change = site && !isEqual && describeChange(value, json, what, encoding);
+  if (change) refuseOrWarn(site, change);
+  if (site && json !== text)
+    refuseOrWarn(site, `${what} contains half of a surrogate pair, which becomes U+FFFD: use toWellFormed()`);
+  return json;
+}
+
+/** Says which part of `value` its encoding `json` does not bring back. */
+export function describeChange(
+  value: unknown,
+  json: string,
+  what: string,
+  { tolerance, fields }: Encoding,
+): string | undefined {
+  const change = findChange(value, tolerance?.(json) ?? (() => false));
+  if (!change) return undefined;
+  const field = fields?.find(name => name === change.path[0]);
+  const place = field === undefined ? what : `the field '${field}' of ${what}`;
+  return `${place} contains ${change.what}, which JSON does not bring back: ${change.advice}`;
 }
 
 /** Replaces each half of a surrogate pair with U+FFFD, as UTF-8 does. `JSON.stringify` escapes it, which the node refuses. */
@@ -43,18 +77,23 @@ export function wellFormed(json: string): string {
 }
 
 /** Like `toJson`, but writes a bigint as a string of digits, and bytes as an array of numbers. */
-export function portableJson(value: unknown, what: string): string {
-  return toJson(value, what, stringifyPortably);
+export function portableJson(
+  value: unknown,
+  what: string,
+  site: Site | undefined = currentScope(),
+  tolerance?: Tolerance,
+): string {
+  return toJson(value, what, { site, tolerance, isPortable: true });
 }
 
 /** Encodes a result, which may be missing. */
-export function resultJson(value: unknown, what: string, _site?: Site): string | undefined {
-  return value === undefined ? undefined : portableJson(value, what);
+export function resultJson(value: unknown, what: string, site?: Site): string | undefined {
+  return value === undefined ? undefined : portableJson(value, what, site);
 }
 
-/** Encodes a message. A missing one is an empty object. */
-export function messageJson(message: unknown): string {
-  return message === undefined ? '{}' : portableJson(message, 'the message');
+/** Encodes a message, which may be missing. */
+export function messageJson(message: unknown, site?: Site, tolerance?: Tolerance): string {
+  return message === undefined ? missingJson : portableJson(message, 'the message', site, tolerance);
 }
 
 export function fromJson(text: string | undefined): unknown {
@@ -62,15 +101,13 @@ export function fromJson(text: string | undefined): unknown {
 }
 
 // A state does not get these forms, because its next turn would read another type than its code declares.
-function stringifyPortably(value: unknown): string | undefined {
+function stringifyWithBigints(value: unknown): string | undefined {
   try {
-    // A replacer is slow, and bytes leave one of these traces without it.
-    const text = JSON.stringify(value);
-    if (!/\{(?:\}|"0":|"type":"Buffer")/.test(text)) return text;
+    return JSON.stringify(value);
   } catch {
     // Unless a bigint was the cause, the second pass throws again.
+    return JSON.stringify(value, portableForm);
   }
-  return JSON.stringify(value, portableForm);
 }
 
 /** Returns the forms in which the other languages read 64-bit integers and bytes. */

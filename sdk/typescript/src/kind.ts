@@ -3,6 +3,9 @@
 import { checkNoOthers, checkString } from './arguments.js';
 import { type Duration, milliseconds } from './duration.js';
 import { messageJson, type Stored } from './json.js';
+import { consumerTolerance, toleranceOf } from './receivers.js';
+import type { Schema } from './schema.js';
+import type { Site } from './strict.js';
 
 /**
  * A kind of actors or runs, as its callers see it.
@@ -89,12 +92,22 @@ export function stub<T>(dispatch: Dispatch): T {
   return new Proxy({ dispatch }, stubTraps) as T;
 }
 
-export function outgoing(to: string, type: string | { name: string }, message: unknown): Outgoing {
-  return {
-    to: checkString(to, 'the receiver'),
-    type: checkString(typeof type === 'object' ? type.name : type, 'the type of a message'),
-    body: messageJson(message),
-  };
+/** A handler or workflow needs no `site`. */
+export function outgoing(
+  to: string,
+  type: string | { name: string; schema?: Schema | undefined },
+  message: unknown,
+  site?: Site,
+): Outgoing {
+  checkString(to, 'the receiver');
+  const name = checkString(typeof type === 'object' ? type.name : type, 'the type of a message');
+  const tolerance = toleranceOf(to, name, typeof type === 'object' ? type.schema : undefined);
+  const isForQueue = tolerance === consumerTolerance;
+  return { to, type: name, body: isForQueue ? consumerJson(message, site) : messageJson(message, site, tolerance) };
+}
+
+function consumerJson(message: unknown, site: Site | undefined): string {
+  return message === undefined ? '{}' : messageJson(message, site, consumerTolerance);
 }
 
 export interface PublishOptions {
@@ -103,11 +116,17 @@ export interface PublishOptions {
 }
 
 /** Returns the checked fields of a publish. */
-export function publication(exchange: string, routingKey: string, message: unknown, type: string | undefined) {
+export function publication(
+  exchange: string,
+  routingKey: string,
+  message: unknown,
+  type: string | undefined,
+  site?: Site,
+) {
   return {
     exchange: checkString(exchange, 'the exchange'),
     routingKey: checkString(routingKey, 'the routing key'),
     type: type === undefined ? undefined : checkString(type, 'the type of a message'),
-    body: messageJson(message),
+    body: consumerJson(message, site),
   };
 }

@@ -1,4 +1,5 @@
 import { handled, reject } from './errors.js';
+import { copyDefaults, hasNestedDefault } from './schema-defaults.js';
 
 /** A validator that implements Standard Schema, as those of Zod, Valibot and ArkType do. */
 export interface Schema<Input = unknown, Output = Input> {
@@ -21,12 +22,15 @@ interface Issue {
 }
 
 const listedIssuesMax = 10;
+const sharing = new WeakMap<Schema, boolean>();
 
 /** Returns the schema's output, or a promise of it. Throws a `Rejection` if the value is invalid. */
 export function validate(schema: Schema | undefined, value: unknown, what: string): unknown {
   if (!schema) return value;
   const result = schema['~standard'].validate(value);
-  return result instanceof Promise ? result.then(late => outputOf(late, what)) : outputOf(result, what);
+  const finish = (done: Validation<unknown>) =>
+    mayShareDefault(schema) ? copyDefaults(outputOf(done, what), value) : outputOf(done, what);
+  return result instanceof Promise ? result.then(finish) : finish(result);
 }
 
 /** Like `validate`, for workflows, which can wait only for steps. */
@@ -37,6 +41,18 @@ export function validateNow(schema: Schema | undefined, value: unknown, what: st
   throw new TypeError(`the schema of the ${what} is asynchronous, which a workflow cannot replay`);
 }
 
+/** Returns the schema's output. There is none if the value is invalid, or if the schema throws or is asynchronous. */
+export function trySchema(schema: Schema, value: unknown): { readonly value: unknown } | undefined {
+  try {
+    const result = schema['~standard'].validate(value);
+    if (!(result instanceof Promise)) return result.issues ? undefined : result;
+    handled(result);
+  } catch {
+    // The receiver reports this when it validates the message.
+  }
+  return undefined;
+}
+
 /** Returns the JSON Schema for OpenAPI, if the library can make one. */
 export function jsonSchemaOf(schema: Schema | undefined): object | undefined {
   try {
@@ -45,6 +61,17 @@ export function jsonSchemaOf(schema: Schema | undefined): object | undefined {
     // Libraries throw for types that JSON Schema cannot express. Such messages are still validated.
     return undefined;
   }
+}
+
+/** Returns true if the JSON Schema has a default that contains an object or an array, or if making it fails. */
+function mayShareDefault(schema: Schema): boolean {
+  let shares = sharing.get(schema);
+  if (shares === undefined) {
+    const described = jsonSchemaOf(schema);
+    shares = described ? hasNestedDefault(described) : schema['~standard'].jsonSchema !== undefined;
+    sharing.set(schema, shares);
+  }
+  return shares;
 }
 
 function outputOf(result: Validation<unknown>, what: string): unknown {

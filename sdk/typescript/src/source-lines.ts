@@ -11,6 +11,7 @@ export type UserFunction = (...args: never) => unknown;
 const ownUrl = /^(file:.*\/)source-lines\.[jt]s$/.exec(import.meta.url)?.[1];
 export const ownFolders = ownUrl ? [ownUrl, fileURLToPath(ownUrl)] : [];
 const summarySizeMax = 1000;
+const stackDepth = 24;
 const definitions = new WeakMap<UserFunction, string | undefined>();
 
 /** Returns an error with the user's part of its stack. If that is empty, it names `origin`, a line or a function. */
@@ -24,6 +25,17 @@ export function describeError(error: unknown, origin?: string | UserFunction): s
 
 export function withLine(text: string, line: string | undefined): string {
   return line ? `${text}\n    at ${line}` : text;
+}
+
+/** Makes an error whose stack reaches the user's code. By default, it would end among the SDK's own frames. */
+export function withDeepStack<E extends Error>(make: () => E): E {
+  const limit = Error.stackTraceLimit;
+  Reflect.set(Error, 'stackTraceLimit', Math.max(limit, stackDepth));
+  try {
+    return make();
+  } finally {
+    Reflect.set(Error, 'stackTraceLimit', limit);
+  }
 }
 
 /** Returns `file:line:column` of the user's code that is running, or that made `error`. */

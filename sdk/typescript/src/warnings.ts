@@ -1,4 +1,5 @@
-import type { Log } from './log.js';
+import { type Log, logToStderr } from './log.js';
+import { isStrict, type Strictness } from './strict.js';
 import type { Item } from './wire/items.js';
 
 const countMax = 256;
@@ -27,4 +28,10 @@ export class Warnings {
     this.#send = send;
     for (const item of this.#items.values()) send?.(item);
   }
+}
+
+/** Returns the strictness of a client that has no worker, and so can only log its warnings. */
+export function clientStrictness(options: { strict?: boolean; log?: Log }): Strictness {
+  const warnings = new Warnings(options.log ?? logToStderr);
+  return { strict: isStrict(options), warn: (kind, text) => warnings.add(kind, text) };
 }

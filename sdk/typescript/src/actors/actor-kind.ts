@@ -2,6 +2,7 @@ import { types } from 'node:util';
 import { checkString } from '../arguments.js';
 import { milliseconds } from '../duration.js';
 import { kindOptions } from '../kind.js';
+import { definedKinds } from '../receivers.js';
 import { jsonSchemaOf, type Schema } from '../schema.js';
 import { lineOfCaller } from '../source-lines.js';
 import type { ActorDefinition, ActorOptions } from './actor.js';
@@ -66,12 +67,13 @@ export class ActorKind {
     this.#subscriptions = subscriptions ?? [];
     this.#options = actorOptions(name, options);
     this.#checkNames(schemas);
+    definedKinds.set(name, type => (this.messages.get(type) ?? this.queries.get(type))?.schema);
   }
 
   /** Returns the value of each index. An actor without a state has none. */
   indexValues(stateJson: string | undefined): Record<string, string | null> | undefined {
     if (this.#indexes.length === 0) return undefined;
-    const state = stateJson === undefined ? undefined : this.state.parse(stateJson, this.state.version);
+    const state = stateJson === undefined ? undefined : this.state.parse(stateJson, this.state.version).state;
     return Object.fromEntries(
       this.#indexes.map(([name, compute]) => {
         const value = (state && compute(state)) ?? null;

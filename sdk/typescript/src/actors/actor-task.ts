@@ -2,11 +2,15 @@ import { Rejection } from '../errors.js';
 import { validate } from '../schema.js';
 import { runInScope } from '../scope.js';
 import { describeError } from '../source-lines.js';
+import { refuseOrWarn, type Site } from '../strict.js';
 import { Bodies, type MessageFields, type TurnsItem, textAt } from '../wire/items.js';
 import type { Task } from '../worker/task.js';
 import type { ActorKind, Handler } from './actor-kind.js';
 import { handlerOfAsk, inputOf } from './messages.js';
 import { TurnRecorder } from './turn-recorder.js';
+
+const unawaitedRead =
+  'the handler has returned before a read of a map or `turn.key()` has ended, so the code after it never runs: await it';
 
 /** Runs a task of the sort `turns`, `query` or `index`. */
 export class ActorTask {
@@ -14,6 +18,7 @@ export class ActorTask {
   #state: string | undefined;
   #version: number;
   readonly #messages: MessageFields[];
+  readonly #arrivedAt: number;
 
   constructor(
     private readonly kind: ActorKind,
@@ -22,6 +27,7 @@ export class ActorTask {
     this.#state = textAt(task.item, task.item.state) || undefined;
     this.#version = task.item.version ?? 0;
     this.#messages = task.item.messages ?? [];
+    this.#arrivedAt = task.host.environment.now();
   }
 
   /** Handlers that do not await all run before this returns. */
@@ -35,21 +41,30 @@ export class ActorTask {
       try {
         const query = message.answers === undefined ? kind.queries.get(message.type) : undefined;
         handler = query ?? this.#handlerOf(message);
-        let input = validate(handler.schema, inputOf(task.item, message), 'message');
+        const site = task.siteOf(handler.code);
+        let input = validate(handler.schema, inputOf(task.item, message, handler, site), 'message');
         if (input instanceof Promise) input = await input;
-        turn = new TurnRecorder(kind, task, at, query ? 'query' : 'turn', kind.state.parse(this.#state, this.#version));
+        const { state, cleared } = kind.state.parse(this.#state, this.#version, site);
+        turn = new TurnRecorder(kind, task, at, query ? 'query' : 'turn', state, this.#timeOfTurn(at), handler.code);
         let result = invoke(handler, turn, input);
         if (isThenable(result)) {
           handler.awaits = true;
           result = await result;
         }
-        if (!task.isAborted) this.#succeed(turn, result);
+        if (!task.isAborted) this.#succeed(turn, result, cleared, site);
       } catch (error) {
         if (!task.isAborted) this.#fail(at, error, handler);
       } finally {
         if (turn) turn.isOpen = false;
       }
     }
+  }
+
+  /** The earlier turns of a batch take time. */
+  #timeOfTurn(at: number): number {
+    const { item, host } = this.task;
+    if (at === 0 || !host.environment.isRealTime) return item.now;
+    return item.now + Math.floor(host.environment.now() - this.#arrivedAt);
   }
 
   #handlerOf({ type, answers }: MessageFields): Handler {
@@ -59,19 +74,28 @@ export class ActorTask {
     return handler;
   }
 
-  #succeed(turn: TurnRecorder, result: unknown): void {
+  #succeed(turn: TurnRecorder, result: unknown, cleared: readonly string[], site: Site): void {
     const { at, bodies, effects } = turn;
+    if (this.task.waitsForNode) refuseOrWarn(site, unawaitedRead);
     const reply = bodies.add(turn.replyOf(result), 'the result');
     const end = at === this.#messages.length - 1 || turn.has('unstash') || turn.has('forget');
-    if (turn.of === 'query') this.task.result({ at, verdict: 'done', reply, b: bodies.all }, end);
-    else this.#sendState(at, this.kind.state.stringify(turn.state), bodies, end, reply, effects);
+    if (turn.of === 'query') {
+      this.task.result({ at, verdict: 'done', reply, b: bodies.all }, end);
+      return;
+    }
+    const json = this.kind.state.stringify(turn.state, cleared, site);
+    turn.checkMapCopies();
+    this.#sendState(at, json, bodies, end, reply, effects);
+    turn.hasSucceeded = true;
   }
 
   #refresh(): void {
     const format = this.kind.state;
     try {
       const isCurrent = this.#state === undefined || this.#version === format.version;
-      const state = isCurrent ? this.#state : format.stringify(format.parse(this.#state, this.#version));
+      const site = this.task.siteOf(this.kind.definedAt);
+      const parsed = isCurrent ? undefined : format.parse(this.#state, this.#version, site);
+      const state = parsed ? format.stringify(parsed.state, parsed.cleared, site) : this.#state;
       this.#sendState(0, state, new Bodies(this.task.bodyMax), true);
     } catch (error) {
       this.#fail(0, error);

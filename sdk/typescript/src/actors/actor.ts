@@ -62,7 +62,7 @@ type Signatures<H, Schemas> = {
 
 export interface ActorDefinition<State, Maps, Schemas, Replies extends string, Index extends string, On, Queries>
   extends ActorOptions {
-  /** The state of a new actor. It also supplies the top-level fields that a stored state lacks. */
+  /** The state of a new actor. It also supplies the top-level fields that a stored state has never had. */
   state?: State;
   /** The schema version of the state. Raise it when the state's meaning changes. Default: 0. */
   version?: number;

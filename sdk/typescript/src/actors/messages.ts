@@ -2,7 +2,9 @@
 
 import { isUtf8 } from 'node:buffer';
 import { reject } from '../errors.js';
-import { fromJson } from '../json.js';
+import { losesDigits } from '../exact-numbers.js';
+import { isMissing, missingValue, type Reader, standsForMissing } from '../missing-message.js';
+import { type Site, warnAt } from '../strict.js';
 import { bytesAt, type Item, type MessageFields, textAt } from '../wire/items.js';
 import type { Answer } from './turn.js';
 
@@ -16,29 +18,46 @@ export function handlerOfAsk(id: string): string {
 }
 
 /** Returns parsed JSON, the bytes of any other body, or the `Answer` to an ask. */
-export function inputOf(task: Item, message: MessageFields): unknown {
+export function inputOf(task: Item, message: MessageFields, reader: Reader = {}, site?: Site): unknown {
   const { answers: id, type } = message;
-  if (id === undefined) return bodyOf(task, message);
+  if (id === undefined) return bodyOf(task, message, reader, site);
   const failure = (reason: string, timedOut: boolean): Answer => ({ id, ok: false, reason, timedOut });
   if (type === 'posthorn.due') return failure('no reply came in time', true);
   if (type === 'posthorn.error') return failure(String(bodyOf(task, message)), false);
   return { id, ok: true, value: type === 'posthorn.done' ? undefined : bodyOf(task, message) } satisfies Answer;
 }
 
-function bodyOf(task: Item, { body, contentType }: MessageFields): unknown {
+/** A strict service rejects a message whose numbers would be rounded. `json` must be valid. */
+export function checkDigits(json: string, site: Site): void {
+  if (!losesDigits(json)) return;
+  const text = 'the message has a number with more digits than JavaScript keeps: send it as a string';
+  // The mistake is the sender's, who gets this reason. So it has no line of this program.
+  if (site.host.strict) throw reject(text);
+  warnAt(site, text);
+}
+
+function bodyOf(task: Item, { body, contentType }: MessageFields, reader: Reader = {}, site?: Site): unknown {
+  let text: string | undefined;
+  let value: unknown;
   if (contentType === undefined || /^[^;]*[/+]json\s*(;|$)/i.test(contentType)) {
+    text = textAt(task, body);
+    if (isMissing(text) || standsForMissing(text, reader)) return site ? missingValue(reader, site) : {};
     try {
-      return fromJson(textAt(task, body) || '{}');
+      value = JSON.parse(text!);
     } catch (error) {
       throw reject(`the message is not JSON: ${(error as Error).message}`);
     }
+  } else {
+    const bytes = Buffer.from(bytesAt(task, body) ?? []);
+    if (contentType !== '' || !isUtf8(bytes)) return bytes;
+    // MQTT 3 and Kafka have no content type.
+    try {
+      text = bytes.toString();
+      value = JSON.parse(text);
+    } catch {
+      return bytes;
+    }
   }
-  const bytes = Buffer.from(bytesAt(task, body) ?? []);
-  if (contentType !== '' || !isUtf8(bytes)) return bytes;
-  // MQTT 3 and Kafka have no content type.
-  try {
-    return JSON.parse(bytes.toString());
-  } catch {
-    return bytes;
-  }
+  if (site) checkDigits(text!, site);
+  return value;
 }

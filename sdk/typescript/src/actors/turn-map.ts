@@ -1,10 +1,12 @@
 import { checkInteger, checkString } from '../arguments.js';
 import { handled } from '../errors.js';
 import { fromJson, toJson } from '../json.js';
+import type { Site } from '../strict.js';
 import { type Item, textAt } from '../wire/items.js';
 import type { ActorMap, PageOptions } from './maps.js';
 
-interface MapOwner {
+interface MapOwner extends Site {
+  addCopy(value: unknown, map: string, key: string, json: string | undefined): void;
   read(fields: object): Promise<Item>;
   record(effect: { do: string; [field: string]: unknown }, body?: string): void;
 }
@@ -25,9 +27,10 @@ export class TurnMap implements ActorMap<unknown> {
   ) {}
 
   set(key: string, value: unknown): void {
-    const json = toJson(value, `the value for the map '${this.name}'`);
+    const json = toJson(value, `the value for the map '${this.name}'`, { site: this.turn });
     this.turn.record({ do: 'put', map: this.name, key: checkKey(key) }, json);
     this.#writes.set(key, json);
+    this.turn.addCopy(value, this.name, key, json);
   }
 
   delete(key: string): void {
@@ -42,9 +45,10 @@ export class TurnMap implements ActorMap<unknown> {
   }
 
   get(key: string): Promise<unknown> {
-    if (this.#writes.has(checkKey(key)) || this.#isCleared) return Promise.resolve(fromJson(this.#writes.get(key)));
+    if (this.#writes.has(checkKey(key)) || this.#isCleared)
+      return Promise.resolve(this.#copyOf(key, this.#writes.get(key)));
     return handled(
-      this.turn.read({ what: 'get', map: this.name, key }).then(value => fromJson(textAt(value, value.body))),
+      this.turn.read({ what: 'get', map: this.name, key }).then(value => this.#copyOf(key, textAt(value, value.body))),
     );
   }
 
@@ -60,6 +64,12 @@ export class TurnMap implements ActorMap<unknown> {
     }
   }
 
+  #copyOf(key: string, json: string | undefined): unknown {
+    const value = fromJson(json);
+    this.turn.addCopy(value, this.name, key, json);
+    return value;
+  }
+
   async #page(after: string, count: number): Promise<[string, unknown][]> {
     const own = new Map([...this.#writes].filter(([key]) => compareBytes(key, after) > 0));
     const stored = this.#isCleared ? [] : await this.#storedEntries(after, count, own);
@@ -67,7 +77,7 @@ export class TurnMap implements ActorMap<unknown> {
       .filter(([, json]) => json !== undefined)
       .sort(([a], [b]) => compareBytes(a, b))
       .slice(0, count)
-      .map(([key, json]) => [key, fromJson(json)]);
+      .map(([key, json]) => [key, this.#copyOf(key, json)]);
   }
 
   /** Returns at least `count` entries that are not hidden, if there are as many. */

@@ -1,12 +1,15 @@
 import { checkInteger, checkNoOthers, checkString } from '../arguments.js';
 import { type Duration, milliseconds, timeLimit } from '../duration.js';
 import { handled } from '../errors.js';
-import { messageJson, resultJson } from '../json.js';
+import { resultJson } from '../json.js';
 import { addressOf, type Kind, outgoing, type PublishOptions, publication, stub } from '../kind.js';
 import type { Scope } from '../scope.js';
+import { lineOfCaller, type UserFunction } from '../source-lines.js';
+import { refuseOrWarn, warnAt } from '../strict.js';
 import { Bodies, bytesAt, type Item, type MessageFields, type TurnsItem } from '../wire/items.js';
 import type { Task, TaskHost } from '../worker/task.js';
 import type { ActorKind } from './actor-kind.js';
+import { MapCopies } from './map-copies.js';
 import { askId } from './messages.js';
 import type { Deferred, Envelope, ReminderTime, TimerTime, Turn } from './turn.js';
 import { TurnMap } from './turn-map.js';
@@ -21,18 +24,25 @@ export class TurnRecorder implements Turn<object, unknown, string>, Scope {
   readonly bodies: Bodies;
   effects: Effect[] | undefined;
   isOpen = true;
+  hasSucceeded = false;
   readonly #kind: ActorKind;
   readonly #task: Task<TurnsItem>;
   readonly #message: MessageFields;
   #maps: Record<string, TurnMap> | undefined;
+  #copies: MapCopies | undefined;
+  #state: object;
+  #isWatchingState = false;
 
   constructor(
     kind: ActorKind,
     task: Task<TurnsItem>,
     readonly at: number,
     readonly of: 'turn' | 'query',
-    public state: object,
+    state: object,
+    readonly now: number,
+    readonly origin: UserFunction,
   ) {
+    this.#state = state;
     this.#kind = kind;
     this.#task = task;
     this.#message = task.item.messages![at]!;
@@ -55,8 +65,14 @@ export class TurnRecorder implements Turn<object, unknown, string>, Scope {
     return this.#task.item.actor;
   }
 
-  get now(): number {
-    return this.#task.item.now;
+  get state(): object {
+    if (this.hasSucceeded) this.#watchForLateChange();
+    return this.#state;
+  }
+
+  set state(state: object) {
+    if (this.hasSucceeded) this.#watchForLateChange();
+    this.#state = state;
   }
 
   get attempts(): number {
@@ -92,7 +108,7 @@ export class TurnRecorder implements Turn<object, unknown, string>, Scope {
 
   send<S>(to: Kind | string, idOrType: string | { name: string }, message?: unknown): S {
     if (typeof to !== 'string') return stub((type, body) => this.send(addressOf(to, idOrType as string), type, body));
-    const { type, body } = outgoing(to, idOrType, message);
+    const { type, body } = outgoing(to, idOrType, message, this);
     return this.record({ do: 'send', to, type }, body) as S;
   }
 
@@ -103,13 +119,13 @@ export class TurnRecorder implements Turn<object, unknown, string>, Scope {
     const to = addressOf(kind, id);
     return stub((type, message) => {
       const ask = askId(this.#task.item.askPrefix, this.#task.nextNumber(), onReply);
-      this.record({ do: 'ask', to, type, within: timeLimit(within), id: ask }, messageJson(message));
+      this.record({ do: 'ask', to, type, within: timeLimit(within), id: ask }, outgoing(to, type, message, this).body);
       return ask;
     });
   }
 
   publish(exchange: string, routingKey: string, message: unknown, options?: PublishOptions): void {
-    const { type, body } = publication(exchange, routingKey, message, options?.type);
+    const { type, body } = publication(exchange, routingKey, message, options?.type, this);
     this.record({ do: 'publish', exchange, routingKey, type }, body);
   }
 
@@ -119,7 +135,7 @@ export class TurnRecorder implements Turn<object, unknown, string>, Scope {
   }
 
   reply(caller: Deferred, value: unknown): void {
-    if (checkString(caller, 'the caller')) this.record({ do: 'reply', caller }, resultJson(value, 'the reply'));
+    if (checkString(caller, 'the caller')) this.record({ do: 'reply', caller }, resultJson(value, 'the reply', this));
   }
 
   replyError(caller: Deferred, reason: string): void {
@@ -174,13 +190,27 @@ export class TurnRecorder implements Turn<object, unknown, string>, Scope {
     this.effects.push(effect);
   }
 
+  /** Remembers a value that the code has read from a map, or has written to it. */
+  addCopy(value: unknown, map: string, key: string, json: string | undefined): void {
+    if (typeof value !== 'object' || json === undefined || this.of === 'query') return;
+    this.#copies ??= new MapCopies();
+    this.#copies.add(value, { map, key, json, effectCount: this.effects?.length ?? 0 });
+  }
+
+  checkMapCopies(): void {
+    const map = this.#copies?.findLostChange(this.effects ?? [], this.#state);
+    if (map === undefined) return;
+    const advice = 'call `set` after the change, or change a copy';
+    refuseOrWarn(this, `the handler has changed a value of the map '${map}', but has not stored it: ${advice}`);
+  }
+
   has(effect: string): boolean {
     return this.effects?.some(one => one.do === effect) ?? false;
   }
 
   /** Encodes the handler's result as the reply of this turn. */
   replyOf(result: unknown): string | undefined {
-    if (!this.has('defer') && !this.has('stash')) return resultJson(result, 'the result');
+    if (!this.has('defer') && !this.has('stash')) return resultJson(result, 'the result', this);
     if (result === undefined || result === this.#caller) return undefined;
     throw new TypeError('a handler that defers or stashes cannot also return a reply');
   }
@@ -195,12 +225,41 @@ export class TurnRecorder implements Turn<object, unknown, string>, Scope {
       throw new TypeError(`reminders and timers go to the actor itself: pass the kind '${kind.name}' first`);
     return stub((type, message) => {
       if (!kind.messages.has(type)) throw new TypeError(`the kind '${kind.name}' has no handler '${type}'`);
-      this.record({ ...effect, name: checkString(name, 'the name'), type }, messageJson(message));
+      this.record(
+        { ...effect, name: checkString(name, 'the name'), type },
+        outgoing(this.self, type, message, this).body,
+      );
     });
   }
 
   #checkOpen(): void {
-    if (!this.isOpen) throw new Error(`the turn of '${this.self}' has ended: await all its work in the handler`);
+    if (this.isOpen) return;
+    // The code that has outlived its turn may swallow the exception.
+    if (this.hasSucceeded) warnAt(this, 'the code uses a turn that has ended: await all its work in the handler');
+    throw new Error(`the turn of '${this.self}' has ended: await all its work in the handler`);
+  }
+
+  /** The turn is committed, so even a strict service can only warn. Code that only reads the state is correct. */
+  #watchForLateChange(): void {
+    if (this.#isWatchingState) return;
+    this.#isWatchingState = true;
+    const before = snapshotOf(this.#state);
+    const access = new Error();
+    queueMicrotask(() => {
+      this.#isWatchingState = false;
+      if (snapshotOf(this.#state) === before) return;
+      const text =
+        'the code has changed the state after its turn has ended, which is lost: await all its work in the handler';
+      warnAt(this.#task.siteOf(lineOfCaller(access) ?? this.origin), text);
+    });
+  }
+}
+
+function snapshotOf(state: object): string | undefined {
+  try {
+    return JSON.stringify(state);
+  } catch {
+    return undefined;
   }
 }
 

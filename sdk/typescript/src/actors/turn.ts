@@ -40,7 +40,7 @@ export interface View<Maps = unknown> {
   readonly id: string;
   /** The actor's name, `kind/id`. */
   readonly self: string;
-  /** The node's time, in milliseconds since 1970. */
+  /** The node's time at the start of this turn, in milliseconds since 1970. */
   readonly now: number;
   readonly envelope: Envelope;
   /** Aborts when the result can no longer count, as after a timeout. Pass it to `fetch` and its like. */

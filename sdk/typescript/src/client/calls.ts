@@ -24,6 +24,8 @@ export interface CallOptions extends WaitOptions {
 }
 
 export interface ClientOptions {
+  /** Refuses a message that would arrive changed, instead of warning of it. Default: true if `POSTHORN_STRICT` is 1. */
+  strict?: boolean;
   /** The default timeout of a call. Default: 60 s. */
   timeout?: Duration;
   /** Further calls fail with `overloaded`. Default: 100,000. */

@@ -9,12 +9,13 @@ import {
   addressOf,
   type Kind,
   type MessageOf,
-  outgoing,
   type PublishOptions,
   type ReplyOf,
   type Sender,
   stub,
 } from '../kind.js';
+import type { Strictness } from '../strict.js';
+import { clientStrictness } from '../warnings.js';
 import type { Transport } from '../wire/transport.js';
 import type { Signal } from '../workflows/signal.js';
 import type { Update } from '../workflows/update.js';
@@ -54,9 +55,14 @@ export class Client {
   protected readonly calls: Calls;
   readonly #requests: Requests;
 
-  constructor(via: Transport | Calls, options: ClientOptions = {}, environment = realEnvironment) {
+  constructor(
+    via: Transport | Calls,
+    options: ClientOptions = {},
+    environment = realEnvironment,
+    strictness: Strictness = clientStrictness(options),
+  ) {
     this.calls = via instanceof Calls ? via : new Calls(via, options, environment);
-    this.#requests = new Requests(this.calls);
+    this.#requests = new Requests(this.calls, strictness);
     this.limits = new Limits(this.#requests);
     this.jobs = new Jobs(this.#requests, this.calls);
     this.schedules = new Schedules(this.#requests, environment.uuid);
@@ -66,7 +72,7 @@ export class Client {
   call<M, Q>(kind: Kind<M, Q>, id: string): Caller<M & Q, CallOptions> {
     const to = addressOf(kind, id);
     return stub((type, message, options) =>
-      this.#requests.request(outgoing(to, type, message), natureOf(kind, type), options),
+      this.#requests.request(this.#requests.encode(to, type, message, options), natureOf(kind, type), options),
     );
   }
 
@@ -76,7 +82,7 @@ export class Client {
     return stub((type, message, options) => {
       if (kind instanceof ActorKind && !kind.queries.has(type))
         throw new TypeError(`the kind '${kind.name}' has no query '${type}'`);
-      return this.#requests.request(outgoing(to, type, message), 'query', options);
+      return this.#requests.request(this.#requests.encode(to, type, message), 'query', options);
     });
   }
 
@@ -85,9 +91,13 @@ export class Client {
   /** Sends to a queue or an actor by its name. A queue may get the message twice after a reconnect. */
   send(to: string, type: string, message?: unknown, options?: CallOptions): Promise<void>;
   send(target: Kind | string, idOrType: string, message?: unknown, options?: CallOptions): unknown {
-    if (typeof target === 'string') return this.#requests.send(outgoing(target, idOrType, message), 'change', options);
+    const requests = this.#requests;
+    if (typeof target === 'string')
+      return requests.send(requests.encode(target, idOrType, message, options), 'change', options);
     const to = addressOf(target, idOrType);
-    return stub((type, body, given) => this.#requests.send(outgoing(to, type, body), natureOf(target, type), given));
+    return stub((type, body, given) =>
+      requests.send(requests.encode(to, type, body, given), natureOf(target, type), given),
+    );
   }
 
   /** Publishes JSON to an exchange, and resolves when it is durable. It may arrive twice after a reconnect. */

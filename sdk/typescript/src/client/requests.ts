@@ -1,9 +1,11 @@
 import { checkNoOthers, checkString } from '../arguments.js';
 import { PosthornError, Rejection } from '../errors.js';
 import { fromJson, portableJson } from '../json.js';
-import { type Outgoing, type PublishOptions, publication } from '../kind.js';
+import { type Outgoing, outgoing, type PublishOptions, publication } from '../kind.js';
+import { missingJson } from '../missing-message.js';
 import { type Schema, validateNow } from '../schema.js';
 import { currentScope } from '../scope.js';
+import type { Strictness } from '../strict.js';
 import type { CallOptions, Calls, Nature, WaitOptions } from './calls.js';
 
 const advice = {
@@ -14,7 +16,18 @@ const advice = {
 
 /** Builds the `call` items of a client. Mistakes in the program throw at once, so that their stack has its line. */
 export class Requests {
-  constructor(private readonly calls: Calls) {}
+  constructor(
+    private readonly calls: Calls,
+    private readonly host: Strictness,
+  ) {}
+
+  /** Encodes a message of the user's. */
+  encode(to: string, type: Parameters<typeof outgoing>[1], message: unknown, options?: CallOptions): Outgoing {
+    const encoded = outgoing(to, type, message, { host: this.host, name: to });
+    // The node compares the bytes of calls with the same key, and version 0.4 may have made the first of them.
+    const keepsOldForm = encoded.body === missingJson && options?.key !== undefined && !this.host.strict;
+    return keepsOldForm ? { ...encoded, body: '{}' } : encoded;
+  }
 
   request<T>({ to, type, body }: Outgoing, nature: Nature, options: CallOptions = {}): Promise<T> {
     const traceparent = check(options, nature === 'query');
@@ -34,7 +47,7 @@ export class Requests {
     { type, ...options }: PublishOptions & WaitOptions,
   ): Promise<void> {
     if ('key' in options) throw new TypeError("a publish has no option 'key'");
-    const { body, ...fields } = publication(exchange, routingKey, message, type);
+    const { body, ...fields } = publication(exchange, routingKey, message, type, { host: this.host, name: exchange });
     const item = { t: 'call', do: 'publish', ...fields, traceparent: check(options), body: 0, b: [body] };
     return this.calls.make(item, 'idempotent', options) as Promise<void>;
   }

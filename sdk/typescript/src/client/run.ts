@@ -115,7 +115,7 @@ export class Run<Result = unknown, Progress = unknown> {
   /** Sends a signal, and resolves when it is durable. The run keeps it until its code waits for it. */
   signal<T>(signal: Signal<unknown, T>, ...args: Arguments<NoInfer<T>, [options?: CallOptions]>): Promise<void>;
   signal(signal: Signal, value?: unknown, options?: CallOptions): Promise<void> {
-    const message = outgoing(this.name, signal, value);
+    const message = this.#requests.encode(this.name, signal, value, options);
     return refuseInvalid(signal.schema, message, 'signal') ?? this.#requests.send(message, 'change', options);
   }
 
@@ -125,7 +125,7 @@ export class Run<Result = unknown, Progress = unknown> {
     ...args: Arguments<NoInfer<I>, [options?: CallOptions]>
   ): Promise<Stored<R>>;
   update(update: Update, input?: unknown, options?: CallOptions): Promise<unknown> {
-    const message = outgoing(this.name, update, input);
+    const message = this.#requests.encode(this.name, update, input, options);
     return refuseInvalid(update.schema, message, 'update') ?? this.#requests.request(message, 'change', options);
   }
 

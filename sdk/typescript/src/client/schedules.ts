@@ -86,6 +86,9 @@ export class Schedules {
       definition;
     checkNoOthers(others, 'a schedule');
     checkString(name, 'the name of a schedule');
+    const receiver = workflow === undefined ? to : `${nameOf(workflow)}/`;
+    // This refuses or warns of an input that would arrive changed. The node reports a missing receiver or type.
+    if (input !== undefined && receiver) this.#requests.encode(receiver, type ?? 'start', input);
     const target = { workflow: nameOf(workflow), to, type: nameOf(type), input, time_field: timeField };
     const times = { cron, time_zone: timeZone, overlap, missed, grace: milliseconds(grace), paused };
     return this.#requests.control('schedules.put', { name, ...times, ...target }, 'idempotent', options);

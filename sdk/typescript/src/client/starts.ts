@@ -1,4 +1,4 @@
-import { addressOf, outgoing } from '../kind.js';
+import { addressOf } from '../kind.js';
 import { checkReuse, type IdReuse } from '../workflows/id-reuse.js';
 import type { Signal } from '../workflows/signal.js';
 import type { Update } from '../workflows/update.js';
@@ -26,8 +26,8 @@ export function requestStart<T>(
   { reuse, ...options }: StartOptions = {},
 ): Promise<T> {
   const to = addressOf(workflow, id);
-  const start = outgoing(to, 'start', input);
-  const signal = message && outgoing(to, message.type, message.body);
+  const start = requests.encode(to, 'start', input, options);
+  const signal = message && requests.encode(to, message.type, message.body, options);
   // The parts are already JSON, and may be large.
   const fields = [`"input":${start.body}`];
   if (checkReuse(reuse)) fields.push(`"reuse":"${reuse}"`);

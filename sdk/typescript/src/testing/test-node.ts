@@ -1,9 +1,11 @@
+import { clearedField } from '../actors/state-format.js';
 import { checkInteger, checkNoOthers } from '../arguments.js';
 import { Client } from '../client/client.js';
 import { type Duration, milliseconds } from '../duration.js';
-import { PosthornError } from '../errors.js';
+import { handled, PosthornError } from '../errors.js';
 import { addressOf, type Kind } from '../kind.js';
 import { logToStderr } from '../log.js';
+import { clientStrictness } from '../warnings.js';
 import type { WorkerOptions } from '../worker/worker.js';
 import { type Fault, Network, type Problem } from './network.js';
 import type { Simulation } from './simulation.js';
@@ -52,13 +54,18 @@ export class TestNode extends Client {
   declare protected readonly calls: TestCalls;
   readonly #network: Network;
   readonly #simulation: Simulation;
-  readonly #workers = new Set<TestWorker>();
+  readonly #workers: Set<TestWorker>;
   readonly #draining = new Set<TestWorker>();
   #deployment: Deployment;
   #lastName = 0;
 
   constructor(network: Network, options: WorkerOptions, timeout?: Duration) {
-    super(new TestCalls(network, new CallTransport(network), { timeout }));
+    const workers = new Set<TestWorker>();
+    const own = clientStrictness(options);
+    // As after `serve`, the client's warnings are problems of a worker.
+    const warn = (kind: string, text: string) => ([...workers].at(-1) ?? own).warn(kind, text);
+    super(new TestCalls(network, new CallTransport(network), { timeout }), {}, undefined, { strict: own.strict, warn });
+    this.#workers = workers;
     this.#network = network;
     this.#simulation = network.simulation;
     this.#deployment = { kinds: [], options };
@@ -151,7 +158,13 @@ export class TestNode extends Client {
 
   /** Returns the committed state of an actor, if it has one. It needs no worker. */
   state<State = unknown>(kind: Kind, id: string): Promise<State | undefined> {
-    return this.#inspect({ do: 'state', actor: addressOf(kind, id) });
+    const stored = this.#inspect<object | undefined>({ do: 'state', actor: addressOf(kind, id) });
+    return handled(
+      stored.then(state => {
+        if (typeof state === 'object' && state !== null) Reflect.deleteProperty(state, clearedField);
+        return state as State | undefined;
+      }),
+    );
   }
 
   /** Collects what is published from now on. The returned function takes the messages so far. */

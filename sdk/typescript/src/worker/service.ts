@@ -1,6 +1,8 @@
 import { ActorKind } from '../actors/actor-kind.js';
 import { checkString } from '../arguments.js';
 import type { Kind } from '../kind.js';
+import { withLine } from '../source-lines.js';
+import type { Strictness } from '../strict.js';
 import { ActivityKind } from '../workflows/activity-kind.js';
 import { WorkflowKind } from '../workflows/workflow-kind.js';
 import { releaseOf } from './release.js';
@@ -50,6 +52,17 @@ export class Service {
           files.filter(file => file !== undefined),
         ));
     this.manifest = { ...contents, release: this.release };
+  }
+
+  /** Refuses or warns of the mistakes that a definition shows before any task. */
+  checkDefinitions(host: Strictness): void {
+    for (const kind of this.#kinds.values()) {
+      if (!(kind instanceof ActorKind)) continue;
+      const flaw = kind.state.flawOfInitial();
+      if (flaw === undefined) continue;
+      if (host.strict) throw new TypeError(withLine(`the kind '${kind.name}' is refused: ${flaw}`, kind.definedAt));
+      host.warn(kind.name, withLine(flaw, kind.definedAt));
+    }
   }
 
   kindOf(actor: string): ServedKind | undefined {

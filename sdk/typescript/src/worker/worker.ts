@@ -83,6 +83,7 @@ export class Worker {
     this.#checkReplay = options.checkReplay ?? process.env.POSTHORN_DEV === '1';
     this.#hangPolicy = { isWatched: true, exits: exitsOnHang(options) };
     this.#lostAttempts = new LostAttempts(environment.now);
+    this.service.checkDefinitions(this);
   }
 
   /** Resolves when a node has accepted the manifest. */
