@@ -1,4 +1,5 @@
 import { serve } from 'posthorn';
 import { kinds, setUp } from './billing.js';
 
-await setUp(await serve('billing', kinds), { acme: 'Europe/Berlin', globex: 'America/New_York' });
+const app = await serve('billing', kinds, { strict: true });
+await setUp(app, { acme: 'Europe/Berlin', globex: 'America/New_York' });

@@ -29,7 +29,7 @@ test('the examples of the README and the manual compile and run', async t => {
     import { cart } from './cart.ts';
     import { order } from './order.ts';
     import { stock } from './stock.ts';
-    const app = await serve('shop', [stock, cart, order]);
+    const app = await serve('shop', [stock, cart, order], { strict: true });
     await import('./client.ts');
     await import('./buy.ts');
     await app.call(cart, 'anna').put({ sku: 'lamp', count: 2 });
