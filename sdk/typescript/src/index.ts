@@ -1,7 +1,7 @@
 export { type Actor, type ActorDefinition, type ActorOptions, actor, type Subscription } from './actors/actor.js';
 export { type ActorMap, type MapOf, map, type PageOptions, type ReadonlyActorMap } from './actors/maps.js';
 export type { Answer, Deferred, Envelope, ReminderTime, TimerTime, Turn, View } from './actors/turn.js';
-export { checkRuns, type RunSource } from './check/check-runs.js';
+export { type CheckOptions, checkRuns, type RunSource } from './check/check-runs.js';
 export type { DeployReport, Finding, VersionUse } from './check/report.js';
 export type { CallOptions, WaitOptions } from './client/calls.js';
 export type { Client, ClientOptions, FindOptions } from './client/client.js';

@@ -1,6 +1,7 @@
 import { checkInsteadOfServing, checkVariable } from './check/checked-program.js';
 import { Client, type ClientOptions } from './client/client.js';
 import type { ConnectOptions } from './connect.js';
+import { realEnvironment } from './environment.js';
 import type { Kind } from './kind.js';
 import { SocketTransport } from './wire/socket-transport.js';
 import type { Transport } from './wire/transport.js';
@@ -19,7 +20,7 @@ export class App extends Client {
   readonly #worker: Worker;
 
   constructor(worker: Worker, transport: Transport, options: ClientOptions, handleSignals: boolean) {
-    super(transport, options);
+    super(transport, options, realEnvironment, worker);
     const unregister = handleSignals ? drainOnSignal(() => this.close()) : undefined;
     this.#worker = worker;
     this.closed = worker.closed.finally(() => {
@@ -56,7 +57,8 @@ export async function serve(service: string, kinds: readonly Kind[], options: Se
   const { release, shards, replicas, concurrency, cache, checkReplay, drainTimeout, exitOnHang, ...client } = options;
   const { handleSignals = true, strict, timeout, openCallsMax, openBytesMax, ...connection } = client;
   const worker = new Worker(service, kinds, new SocketTransport(connection), options);
-  if (process.env[checkVariable]) return checkInsteadOfServing(service, kinds, { ...connection, timeout });
+  if (process.env[checkVariable])
+    return checkInsteadOfServing(service, kinds, { ...connection, timeout }, worker.strict);
   // Results must not wait behind calls during an alarm. So the first call opens a second connection.
   const callTransport = new SocketTransport({ ...connection, connectTimeout: undefined }, true);
   const app = new App(worker, callTransport, client, handleSignals);

@@ -11,7 +11,7 @@ import { Worker } from '#internal/worker/worker.js';
 // biome-ignore lint/suspicious/noExplicitAny: tests read any field of an item.
 export type Plain = Record<string, any>;
 
-const bodyFields = new Set(['body', 'state', 'reply', 'progress', 'stepResult', 'manifest']);
+const bodyFields = new Set(['body', 'state', 'reply', 'progress', 'stepResult', 'manifest', 'note']);
 export const limits = { bodyMax: 100_000, frameMax: 400_000 };
 
 export function plain({ b = [], ...fields }: Item): Plain {

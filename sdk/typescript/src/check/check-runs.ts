@@ -1,6 +1,8 @@
 import { createReadStream } from 'node:fs';
+import { checkNoOthers } from '../arguments.js';
 import { Client } from '../client/client.js';
 import type { Kind } from '../kind.js';
+import { isStrict } from '../strict.js';
 import { WorkflowKind } from '../workflows/workflow-kind.js';
 import { type ExportedRun, isOpen, readExport } from './exported-runs.js';
 import { openRuns } from './open-runs.js';
@@ -10,6 +12,11 @@ import { DeployReport, type VersionUse } from './report.js';
 /** A client or a test node stands for its open runs. The file `-` is the standard input. */
 export type RunSource = Client | { file: string } | { text: string };
 
+export interface CheckOptions {
+  /** Checks the code as a strict service, and fails for each warning. Default: true if `POSTHORN_STRICT` is 1. */
+  strict?: boolean;
+}
+
 /**
  * Replays runs against the workflows among `kinds`, and lists those that would stop. It runs no step, and registers no release.
  *
@@ -17,8 +24,14 @@ export type RunSource = Client | { file: string } | { text: string };
  * const report = await checkRuns([order], { file: 'runs.jsonl' });
  * assert.ok(report.passed, report.text);
  */
-export async function checkRuns(kinds: readonly Kind[], source: RunSource): Promise<DeployReport> {
-  const checker = new Checker(kinds);
+export async function checkRuns(
+  kinds: readonly Kind[],
+  source: RunSource,
+  options: CheckOptions = {},
+): Promise<DeployReport> {
+  const { strict, ...others } = options;
+  checkNoOthers(others, 'checkRuns');
+  const checker = new Checker(kinds, isStrict({ strict }));
   try {
     if (checker.workflows.size === 0) throw new Error('the code has no workflow to check');
     const runs = source instanceof Client ? openRuns(source, checker.workflows.keys()) : readExport(linesOf(source));
@@ -48,7 +61,10 @@ class Checker {
   readonly #report = new DeployReport();
   readonly #versions = new Map<string, VersionUse>();
 
-  constructor(kinds: readonly Kind[]) {
+  constructor(
+    kinds: readonly Kind[],
+    private readonly strict: boolean,
+  ) {
     for (const kind of kinds) if (kind instanceof WorkflowKind) this.workflows.set(kind.name, kind);
   }
 
@@ -60,10 +76,13 @@ class Checker {
     if (!workflow) return skip(`the code has no workflow '${kind}'`);
     if (typeof run.entries[0]?.json !== 'string')
       return skip('it is a run of a C++ program: check it with that program');
-    const { stopReason, versions } = await checkReplay(workflow, run);
+    const { stopReason, warnings, versions } = await checkReplay(workflow, run, this.strict);
     if (isOpen(run)) for (const [change, version] of versions) this.#count(kind, change, version);
-    if (stopReason === undefined) this.#report.passedCount++;
-    else this.#report.stopping.push({ run: run.name, reason: oneLine(stopReason) });
+    const findingOf = (reason: string) => ({ run: run.name, reason: oneLine(reason) });
+    const reason = stopReason ?? (this.strict ? warnings[0] : undefined);
+    if (reason !== undefined) return void this.#report.stopping.push(findingOf(reason));
+    this.#report.passedCount++;
+    this.#report.warnings.push(...warnings.map(findingOf));
   }
 
   finish(failure?: string): DeployReport {

@@ -23,9 +23,10 @@ export async function checkInsteadOfServing(
   service: string,
   kinds: readonly Kind[],
   options: ConnectOptions,
+  strict: boolean,
 ): Promise<never> {
   openCount++;
-  const report = await reportFor(kinds, options).catch(error =>
+  const report = await reportFor(kinds, options, strict).catch(error =>
     Object.assign(new DeployReport(), { failure: error.message }),
   );
   hasFailed ||= !report.passed;
@@ -34,7 +35,9 @@ export async function checkInsteadOfServing(
   return new Promise(() => {});
 }
 
-async function reportFor(kinds: readonly Kind[], options: ConnectOptions): Promise<DeployReport> {
+async function reportFor(kinds: readonly Kind[], options: ConnectOptions, strict: boolean): Promise<DeployReport> {
   const { file, url } = JSON.parse(process.env[checkVariable]!) as CheckRequest;
-  return checkRuns(kinds, file === undefined ? await connect(url === undefined ? options : { url }) : { file });
+  return checkRuns(kinds, file === undefined ? await connect(url === undefined ? options : { url }) : { file }, {
+    strict,
+  });
 }

@@ -1,23 +1,25 @@
 import { realEnvironment } from '../environment.js';
+import { withLine } from '../source-lines.js';
 import type { TaskHost } from '../worker/task.js';
-import { explainStall } from '../workflows/diagnosis.js';
+import { diagnose, isSuspect } from '../workflows/diagnosis.js';
 import { Execution, type Program } from '../workflows/execution.js';
 import type { Entry } from '../workflows/history.js';
 import { type ExportedEntry, type History, isOpen } from './exported-runs.js';
 
 export interface Verdict {
   stopReason: string | undefined;
+  warnings: string[];
   /** The number that the run has for each guard. */
   versions: Map<string, number>;
 }
 
+const warningsMax = 10;
+
 /** This host has no connection, so a replay cannot reach a node. */
-const host: TaskHost = {
+const offline: Omit<TaskHost, 'strict' | 'warn'> = {
   bodyMax: 16 << 20,
   environment: realEnvironment,
   hangPolicy: { isWatched: true, exits: false },
-  strict: false,
-  warn() {},
   log() {},
   send() {},
   mayStartFunction: () => false,
@@ -26,18 +28,22 @@ const host: TaskHost = {
 };
 
 /** Replays a history as a worker would, and runs none of its step functions. */
-export async function checkReplay(program: Program, run: History): Promise<Verdict> {
+export async function checkReplay(program: Program, run: History, strict: boolean): Promise<Verdict> {
   const history = historyForCode(run.entries);
   const guards = history.filter(entry => entry.kind === 'version');
-  const execution = new Execution(program, run.name, history, host);
+  const warnings = new Set<string>();
+  const warn = (_: string, text: string) => void (warnings.size < warningsMax && warnings.add(text));
+  const execution = new Execution(program, run.name, history, { ...offline, strict, warn });
+  execution.onDoubt = text => warn('', withLine(text, program.definedAt));
   await execution.replay();
   const versions = new Map(execution.versions);
   for (const { name, body } of guards) versions.set(name!, Number(body));
-  return { stopReason: await stopReasonOf(execution, run), versions };
+  const stopReason = await stopReasonOf(execution, run);
+  return { stopReason, warnings: [...warnings], versions };
 }
 
 async function stopReasonOf(execution: Execution, run: History): Promise<string | undefined> {
-  if (!execution.ending && !execution.firstAwaited) execution.stop(await explainStall(execution));
+  if (isSuspect(execution)) await diagnose(execution);
   const reason = execution.ending?.verdict === 'stopped' ? execution.ending.reason : undefined;
   // A run that compensates needs its code only for its undo functions.
   if (reason && run.state !== 'compensating' && run.state !== 'compensation_failed') return reason;

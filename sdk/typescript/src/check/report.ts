@@ -18,6 +18,8 @@ export class DeployReport {
   passedCount = 0;
   /** The runs that would stop, at once or when they compensate. */
   readonly stopping: Finding[] = [];
+  /** The runs that would go on, but may give a wrong result. A strict check lists them in `stopping` instead. */
+  readonly warnings: Finding[] = [];
   /** The runs that could not be read, or whose workflow the code lacks. */
   readonly unchecked: Finding[] = [];
   versions: VersionUse[] = [];
@@ -33,6 +35,7 @@ export class DeployReport {
   get text(): string {
     const lines = [
       ...this.stopping.map(({ run, reason }) => `${run} would stop: ${reason}`),
+      ...this.warnings.map(({ run, reason }) => `${run} may give a wrong result: ${reason}`),
       ...this.unchecked.map(({ run, reason }) => `${run} was not checked: ${reason}`),
       ...this.versions.map(
         ({ workflow, change, version, runs }) =>

@@ -15,7 +15,9 @@ Usage: posthorn check [OPTIONS] [FILE]
 
   FILE                     The program that calls serve() (app.ts)
   --url URL                Check the open runs of this node, not the program's
-  --runs EXPORT            Check a file of \`workflows export\`, or - for stdin`;
+  --runs EXPORT            Check a file of \`workflows export\`, or - for stdin
+
+If the service is strict, a warning also fails the check.`;
 
 const options = { url: { type: 'string' }, runs: { type: 'string' }, help: { type: 'boolean', short: 'h' } } as const;
 

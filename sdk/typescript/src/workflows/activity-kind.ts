@@ -1,5 +1,6 @@
 import { inputOf } from '../actors/messages.js';
 import { checkFunction, checkInteger, checkNoOthers, checkString } from '../arguments.js';
+import { definedKinds } from '../receivers.js';
 import { jsonSchemaOf, type Schema, validate } from '../schema.js';
 import { lineOfCaller } from '../source-lines.js';
 import type { MessageFields, TaskItem } from '../wire/items.js';
@@ -27,6 +28,7 @@ export class ActivityKind {
     if (concurrency !== undefined) checkInteger(concurrency, "'concurrency'");
     this.#schema = input;
     this.#options = { ...policyOf(name, policy), concurrency, deadLetterExchange };
+    definedKinds.set(name, () => input);
   }
 
   manifest(): object {
@@ -40,7 +42,8 @@ export class ActivityKind {
     const origin = { what: 'a call', definedAt };
     const item = task.item as TaskItem & MessageFields;
     try {
-      const input = await validate(this.#schema, inputOf(item, item), 'input');
+      const message = inputOf(item, item, { code, schema: this.#schema }, task.siteOf(definedAt));
+      const input = await validate(this.#schema, message, 'input');
       const result = await runAttempt(task, origin, call => code(call, input));
       if (result) task.result(result);
     } catch (error) {

@@ -61,7 +61,7 @@ export function reportFailure(task: Task, { what, definedAt }: Origin, error: un
 function resultOf(task: Task, { what, definedAt }: Origin, value: unknown): ResultFields {
   let advice = 'Return plain data, or nothing';
   try {
-    const body = resultJson(value, 'the result');
+    const body = resultJson(value, 'the result', task.siteOf(definedAt));
     if (body === undefined) return { verdict: 'done' };
     advice = 'Store the data elsewhere, and return a reference to it';
     return { verdict: 'done', body: 0, b: [checkSize(body, task.bodyMax, 'the result')] };

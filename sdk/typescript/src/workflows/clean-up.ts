@@ -1,6 +1,7 @@
 import { isFailure } from '../errors.js';
 import { lineOfCaller, withLine } from '../source-lines.js';
-import type { Execution, OpenStep } from './execution.js';
+import type { OpenStep } from './cursor.js';
+import type { Execution } from './execution.js';
 import type { Entry } from './history.js';
 
 type Handler = (reason: string) => unknown;

@@ -3,12 +3,12 @@
 // discard that queue without harm to other code.
 
 import { promiseHooks } from 'node:v8';
-import { handled } from '../errors.js';
 import { Pending } from '../pending.js';
 import { type Scope, setScope } from '../scope.js';
 import { Silence } from '../wire/silence.js';
 import type { TaskHost } from '../worker/task.js';
-import { beginWatch, countSettled, endWatch, type Hang, startWatchdog } from './watchdog.js';
+import { onChild, onSettled } from './readers.js';
+import { beginWatch, countHook, endWatch, type Hang, startWatchdog } from './watchdog.js';
 
 /** The execution that a delivery resumes. */
 export interface Recipient extends Scope {
@@ -17,12 +17,17 @@ export interface Recipient extends Scope {
   /** The time for one delivery. */
   readonly timeout: number;
   onHang(hang: Hang): void;
+  /** Gets the promises that a delivery has rejected, in that order. */
+  onRejected(promise: Promise<unknown>, error: unknown): void;
+  /** Follows those calls, before the caller of `deliver` goes on. */
+  onDelivered(): void;
 }
 
 interface Delivery {
   readonly recipient: Recipient;
   readonly code: () => void;
   readonly ended: Pending;
+  readonly settled: Promise<unknown>[];
 }
 
 /** Of more settled promises in one delivery, only the first and the last are kept, since the code may never end. */
@@ -38,9 +43,9 @@ let isScheduled = false;
 /** No tick or microtask of other code can be queued. */
 let isQuiet = false;
 let hasYielded = false;
-let isDelivering = false;
-const settled: Promise<unknown>[] = [];
-let settledBefore = 0;
+/** The promises that the running delivery has settled. There are none between deliveries. */
+let settled: Promise<unknown>[] | undefined;
+let settledCount = 0;
 let stopHook: (() => void) | undefined;
 
 const resolved = Promise.resolve();
@@ -52,7 +57,7 @@ const { setImmediate } = globalThis;
 export function deliver(recipient: Recipient, code: () => void): Promise<void> {
   const ended = new Pending();
   if (recipient.host.hangPolicy.isWatched) startWatchdog(recipient.host.log);
-  queue.push({ recipient, code, ended });
+  queue.push({ recipient, code, ended, settled: [] });
   schedule();
   return ended.promise;
 }
@@ -105,24 +110,28 @@ function proceed(): void {
   } else {
     hasYielded = false;
     begunCount++;
-    stopHook ??= promiseHooks.onSettled(hooks.onSettledInDelivery) as () => void;
+    stopHook ??= promiseHooks.createHook({
+      init: hooks.onInitInDelivery,
+      settled: hooks.onSettledInDelivery,
+    }) as () => void;
     void resolved.then(() => run(delivery));
   }
 }
 
 // The code runs in a microtask, because V8 ends a termination when it leaves the microtask queue.
-function run({ recipient, code }: Delivery): void {
+function run(delivery: Delivery): void {
+  const { recipient, code } = delivery;
   nextTick(afterRun, recipient);
   setScope(recipient);
-  isDelivering = true;
-  settledBefore = settled.length;
+  settled = delivery.settled;
+  settledCount = 0;
   beginWatch(recipient.name, recipient.timeout, recipient.host.hangPolicy);
   code();
 }
 
 function afterRun(recipient: Recipient): void {
   const hang = endWatch();
-  isDelivering = false;
+  settled = undefined;
   setScope(undefined);
   if (hang) {
     recipient.onHang(hang);
@@ -132,19 +141,30 @@ function afterRun(recipient: Recipient): void {
   }
 }
 
+// The watchdog knows these methods by their names, which a bundler keeps.
 const hooks = {
-  // The watchdog knows this method by its name, which a bundler keeps.
+  onInitInDelivery(promise: Promise<unknown>, parent: Promise<unknown> | undefined): void {
+    if (!settled) return;
+    countHook();
+    if (parent) onChild(promise, parent);
+  },
+
   onSettledInDelivery(promise: Promise<unknown>): void {
-    if (!isDelivering) return;
-    const count = countSettled();
-    settled[settledBefore + (count < settledHalfMax ? count : settledHalfMax + (count % settledHalfMax))] = promise;
+    if (!settled) return;
+    countHook();
+    onSettled(promise);
+    const count = settledCount++;
+    settled[count < settledHalfMax ? count : settledHalfMax + (count % settledHalfMax)] = promise;
   },
 };
 
 function end(): void {
-  // An async function of the workflow may fail now, and be awaited only after a later event.
-  for (const promise of settled.splice(0)) handled(promise);
-  for (const { ended } of queue.splice(0, begunCount)) ended.resolve();
+  for (const { recipient, ended, settled: promises } of queue.splice(0, begunCount)) {
+    // An async function of the workflow may fail now, and be awaited only after a later event.
+    for (const promise of promises) promise.catch(error => recipient.onRejected(promise, error));
+    void resolved.then(() => recipient.onDelivered());
+    ended.resolve();
+  }
   begunCount = 0;
   if (between) isQuiet = false;
   between?.resolve();

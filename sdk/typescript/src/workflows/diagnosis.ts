@@ -5,48 +5,51 @@ import { currentScope } from '../scope.js';
 import { lineOfCaller, lineOfFunction, withLine } from '../source-lines.js';
 import { Execution } from './execution.js';
 import { type Entry, entryInWords, isEvent, type StepSpec, stepInWords } from './history.js';
+import { stackTrace } from './stack-trace.js';
 
 /** Up to this many entries, a history is checked at every event. */
-const shortHistory = 512;
-const comparedFields = ['body', 'within', 'until', 'routingKey', 'answers', 'reason'] as const;
+export const shortHistory = 512;
+const comparedFields = ['body', 'until', 'routingKey', 'answers', 'reason'] as const;
+const oversightsMax = 10;
 
-/** A replay that also compares the messages and durations of the entries from `first` on. */
-class StrictReplay extends Execution {
-  constructor(
-    original: Execution,
-    private readonly first: number,
-  ) {
+/** A replay that also compares the messages and durations of the entries that `original` has made. */
+class ComparingReplay extends Execution {
+  readonly #first: number;
+
+  constructor(original: Execution) {
     super(original.program, original.name, [...original.history], original.host);
+    this.#first = original.givenCount;
   }
 
-  override start(spec: StepSpec): Entry | undefined {
-    const entry = super.start(spec);
-    if (
-      entry &&
-      this.matched > this.first &&
-      spec.kind !== 'run' &&
-      comparedFields.some(field => entry[field] !== spec[field])
-    ) {
-      this.stop(withLine(`${stepInWords(spec)} has other arguments`, lineOfCaller()));
-    }
-    return entry;
+  protected override checkRecorded(entry: Entry, spec: StepSpec): void {
+    // The time that is left of a deadline depends on the task.
+    const limit = spec.due === undefined ? 'within' : 'due';
+    if (this.matched < this.#first || spec.kind === 'run') super.checkRecorded(entry, spec);
+    else if (entry[limit] !== spec[limit] || comparedFields.some(field => entry[field] !== spec[field]))
+      this.stop(withLine(`${stepInWords(spec)} has other arguments`, lineOfCaller(stackTrace())));
   }
 }
 
-/** Returns how a replay differs from `original`, whose entries from `first` on are new. */
-export async function findNondeterminism(original: Execution, first: number): Promise<string | undefined> {
+/**
+ * Replays `original`, whose entries from `first` on are new. Returns how the replay differs, or else the execution to keep.
+ * That is the replay, so that the functions of steps see what they would see after a restart.
+ */
+export async function checkByReplay(original: Execution, first: number): Promise<Execution | string> {
   const { length } = original.history;
   // A longer history is checked 16 times while it doubles, and at its end, so that the total cost stays linear.
   const stride = 2 ** Math.floor(Math.log2(length)) / 16;
   if (length > shortHistory && !original.ending && Math.floor((first - 1) / stride) === Math.floor(length / stride))
-    return undefined;
-  const replay = new StrictReplay(original, first);
+    return original;
+  const replay = new ComparingReplay(original);
   await replay.replay();
   const difference = differenceOf(original, replay);
-  return (
-    difference &&
-    `its code is not deterministic. Take times and random values from \`w\`, and let steps return their results. In a replay, ${difference}`
-  );
+  if (difference)
+    return `its code is not deterministic. Take times and random values from \`w\`, and let steps return their results. In a replay, ${difference}`;
+  // The original reports these.
+  replay.progress = replay.attributes = undefined;
+  replay.logLines.length = 0;
+  replay.unsentNotes = original.unsentNotes;
+  return replay;
 }
 
 function differenceOf(original: Execution, replay: Execution): string | undefined {
@@ -60,8 +63,52 @@ function differenceOf(original: Execution, replay: Execution): string | undefine
   );
 }
 
+/** Returns true if `diagnose` may find a mistake. */
+export function isSuspect({ ending, firstAwaited, unawaited }: Execution): boolean {
+  if (!ending) return !firstAwaited;
+  if (ending.verdict !== 'done' && ending.verdict !== 'continued') return false;
+  return unawaited.oversights().length > 0 || unawaited.lateStarts().length > 0;
+}
+
+/** Reports code that waits for no step, or that has ended without awaiting its steps. */
+export async function diagnose(execution: Execution): Promise<void> {
+  if (execution.ending) await reportOversights(execution);
+  else execution.stop(await explainStall(execution));
+}
+
+/** Only this replay pays for a stack trace of each step. */
+async function reportOversights(original: Execution): Promise<void> {
+  const replay = new Execution(original.program, original.name, [...original.history], original.host);
+  replay.tracesSteps = true;
+  const hasLosers = await replayAndFindLosers(replay);
+  const found = ({ unawaited }: Execution) => [...unawaited.oversights(), ...(hasLosers ? [] : unawaited.lateStarts())];
+  // Code that is not deterministic may not get as far in the replay.
+  const oversights = found(replay.ending?.verdict === original.ending?.verdict ? replay : original);
+  for (const { text, trace } of oversights.slice(0, oversightsMax)) original.refuse(text, trace && lineOfCaller(trace));
+}
+
+/** Returns true if the last delivery has decided a race, or has failed a `Promise.all`. Their other steps may stay open. */
+async function replayAndFindLosers(replay: Execution): Promise<boolean> {
+  const origins = new WeakMap<Promise<unknown>, Error>();
+  const last = { entry: undefined as Entry | undefined, origins: [] as Error[] };
+  const stopHooks = promiseHooks.createHook({
+    init(promise, parent) {
+      if (parent === undefined && currentScope() === replay) origins.set(promise, stackTrace(8));
+    },
+    settled(promise) {
+      const origin = origins.get(promise);
+      if (!origin) return;
+      if (last.entry !== replay.lastEntry) Object.assign(last, { entry: replay.lastEntry, origins: [] });
+      last.origins.push(origin);
+    },
+  });
+  await replay.replay().finally(() => stopHooks());
+  const frame = new RegExp(`\\.(race|any${replay.unawaited.hasRejected ? '|all' : ''}) \\(<anonymous>\\)`);
+  return last.origins.some(origin => frame.test(String(origin.stack)));
+}
+
 /** Explains why the code waits although no step is open. Only this replay pays for a stack trace of each `await`. */
-export async function explainStall({ program, name, history, host }: Execution): Promise<string> {
+async function explainStall({ program, name, history, host }: Execution): Promise<string> {
   const replay = new Execution(program, name, [...history], host);
   const tracedFrom = history.findLastIndex(isEvent) - shortHistory;
   const awaits = new Map<Promise<unknown>, Error>();

@@ -50,12 +50,18 @@ export class ExecutionCache {
     return code ? [cached!.execution, code] : undefined;
   }
 
-  keep(execution: Execution, grant: string): void {
+  /** `successor` is a replay of the execution, which takes its place. */
+  keep(execution: Execution, grant: string, successor = execution): void {
     const before = this.#runs.get(execution.name);
     this.drop(execution.name);
     if (execution.size > this.#sizeMax) return;
     const passed = before?.execution === execution ? before.passed : new Set();
-    this.#runs.set(execution.name, { execution, passed: passed.add(grant), size: execution.size, head: grant });
+    this.#runs.set(execution.name, {
+      execution: successor,
+      passed: passed.add(grant),
+      size: execution.size,
+      head: grant,
+    });
     this.#size += execution.size;
     while (this.#runs.size > this.#countMax || this.#size > this.#sizeMax) this.drop(this.#runs.keys().next().value!);
   }

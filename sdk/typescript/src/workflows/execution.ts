@@ -1,13 +1,17 @@
-import { isFailure, Rejection } from '../errors.js';
-import { fromJson, resultJson } from '../json.js';
+import { isFailure } from '../errors.js';
+import { resultJson } from '../json.js';
+import type { Schema } from '../schema.js';
 import { currentScope } from '../scope.js';
 import { describeError, lineOfCaller, lineOfFunction, type UserFunction, withLine } from '../source-lines.js';
 import { checkSize } from '../wire/items.js';
 import type { Task, TaskHost } from '../worker/task.js';
 import type { Attributes } from './attributes.js';
+import { Cursor, type OpenStep } from './cursor.js';
 import { deliver, type Recipient } from './deliveries.js';
-import { type Entry, entryInWords, isEvent, isStartOf, type StepSpec, stepInWords } from './history.js';
-import { PassedSteps } from './passed-steps.js';
+import { digestOf, subjectOf } from './digest.js';
+import { type Entry, entryInWords, isEvent, isPassive, isStartOf, type StepSpec, stepInWords } from './history.js';
+import { stackTrace } from './stack-trace.js';
+import { Unawaited } from './unawaited.js';
 import type { Hang } from './watchdog.js';
 
 export interface Program {
@@ -15,12 +19,10 @@ export interface Program {
   readonly definedAt: string | undefined;
   /** The time limit of a turn. */
   readonly timeout: number;
-  run(execution: Execution, input: unknown): Promise<unknown>;
-}
-
-export interface OpenStep {
-  readonly spec: StepSpec;
-  onEvent(event: Entry): void;
+  /** The schema of the input. */
+  readonly schema: Schema | undefined;
+  readonly revisions: ReadonlyMap<string, number>;
+  run(execution: Execution, begun: Entry): Promise<unknown>;
 }
 
 export interface Ending {
@@ -32,8 +34,6 @@ export interface Ending {
 }
 
 const stepsMax = 100_000;
-/** An estimate of the memory for an entry without its body. */
-const entrySize = 200;
 
 /**
  * One pass through the code of a run. While `matched` is less than the length of the history, the code is replayed,
@@ -43,29 +43,43 @@ export class Execution implements Recipient {
   readonly of = 'workflow';
   readonly isOpen = true;
   /** The steps that wait for an event, by their numbers. */
-  readonly open = new Map<number, OpenStep>();
+  readonly open: Map<number, OpenStep>;
+  /** The length of the history before the code ran. */
+  readonly givenCount: number;
   /** The functions of open steps and of compensations. */
   readonly functions = new Map<number, UserFunction>();
   /** The number of those functions that are running. */
   attemptCount = 0;
+  hasRunFunction = false;
   /** The first use of `w` outside of a delivery. */
   misuse: Error | undefined;
   /** Lines for the worker's log. */
-  readonly warnings: string[] = [];
-  matched = 0;
-  size = 0;
-  /** The time of the last event. */
-  now = 0;
+  readonly logLines: string[] = [];
+  /** The entries whose notes the node lacks. */
+  unsentNotes: Entry[] = [];
+  unawaited = new Unawaited();
+  /** The input or the event that has resumed the code last. */
+  lastEntry!: Entry;
+  /** That entry is new, or was recorded after version 0.4. */
+  followsNewRules = false;
+  /** The `now` of the last task. */
+  taskTime = 0;
+  /** Whether each step keeps the stack of its start. */
+  tracesSteps = false;
+  /** The deploy check sets it, to learn where an entry without a note may replay differently. */
+  onDoubt: ((text: string) => void) | undefined;
   progress: string | undefined;
   /** The changes since the last result. */
   attributes: Attributes | undefined;
   ending: Ending | undefined;
   hasCodeEnded = false;
   isCleaningUp = false;
-  // These two are made on demand, since most runs have no guard.
+  /** The run has stopped at a mistake that only a strict service refuses. */
+  isRefused = false;
+  readonly #cursor: Cursor;
+  // These two are made on demand, since most runs need neither.
   #versions: Map<string, number> | undefined;
-  #passed: PassedSteps | undefined;
-  #stepCount = 0;
+  #changedSubjects: Set<string> | undefined;
   #isMakingValue = false;
 
   constructor(
@@ -73,7 +87,37 @@ export class Execution implements Recipient {
     readonly name: string,
     readonly history: Entry[],
     readonly host: TaskHost,
-  ) {}
+  ) {
+    this.#cursor = new Cursor(history);
+    this.open = this.#cursor.open;
+    this.givenCount = history.length;
+  }
+
+  get origin(): string | undefined {
+    return this.program.definedAt;
+  }
+
+  get matched(): number {
+    return this.#cursor.matched;
+  }
+
+  get size(): number {
+    return this.#cursor.size;
+  }
+
+  get stepCount(): number {
+    return this.#cursor.stepCount;
+  }
+
+  /** The time of the code. */
+  get now(): number {
+    return this.lastEntry.since ?? this.lastEntry.at!;
+  }
+
+  /** The time from which a new deadline counts. After an outage, it is later than the time of the code. */
+  get present(): number {
+    return Math.max(this.taskTime, this.lastEntry.at!);
+  }
 
   get timeout(): number {
     return Math.min(this.program.timeout, this.host.environment.patience);
@@ -81,7 +125,7 @@ export class Execution implements Recipient {
 
   /** The entry that the code must repeat next. There is none after the replay. */
   get expected(): Entry | undefined {
-    return this.history[this.matched];
+    return this.#cursor.expected;
   }
 
   /** The guards that the code has asked for, with the numbers that it got. */
@@ -105,18 +149,20 @@ export class Execution implements Recipient {
   /** Runs the code through its history. It stops if the task is aborted. */
   async replay(task?: Task): Promise<void> {
     if (this.expected?.e !== 'begun') return this.stop('its history does not begin with its input');
-    const begun = this.#pass(this.expected);
-    this.now = begun.at!;
+    const cursor = this.#cursor;
+    const begun = cursor.pass(this.expected);
+    this.#resumeBy(begun, this.history.length === 1);
     await deliver(this, () => {
-      if (this.#mayResume(task)) void this.#runCode(() => this.program.run(this, parseInput(begun.body)));
+      if (this.#mayResume(task)) void this.#runCode(() => this.program.run(this, begun));
     });
-    while (this.ending?.verdict !== 'stopped') {
-      const next = this.#seek(entry => isEvent(entry) && this.open.has(entry.step), true);
-      if (!next) return;
+    while (!this.#hasStopped) {
+      const next = cursor.seek(entry => isEvent(entry) && this.open.has(entry.step), true);
+      if (!this.hasCodeEnded) this.#checkWithdrawals();
+      if (!next || this.#hasStopped) return;
       if (this.accepts(next)) await this.deliver(next, task);
-      else if (this.#isCancellation(next)) this.#skipCleanUp(next);
+      else if (cursor.isCancellation(next)) this.#skipCleanUp(next);
       // A run whose code has ended stays open until its sends have left, and records outcomes meanwhile.
-      else if (this.hasCodeEnded && isEvent(next) && this.open.has(next.step)) this.#close(this.#pass(next).step);
+      else if (this.hasCodeEnded && isEvent(next) && this.open.has(next.step)) this.#close(cursor.pass(next).step);
       else this.#stopAtUnexpected(next);
     }
   }
@@ -130,9 +176,8 @@ export class Execution implements Recipient {
     const step = this.open.get(event.step)!;
     return deliver(this, () => {
       if (!this.#mayResume(task)) return;
-      this.#pass(event);
-      this.#close(event.step);
-      this.now = event.at!;
+      this.#resumeBy(event, !this.expected);
+      this.#close(this.#cursor.pass(event).step);
       step.onEvent(event);
     });
   }
@@ -158,12 +203,11 @@ export class Execution implements Recipient {
   start(spec: StepSpec): Entry | undefined {
     if (!this.mayRecord()) return undefined;
     const expected = this.#seekStart(spec);
-    if (expected && this.#isCancellation(expected)) return undefined;
-    if (expected && !isStartOf(expected, spec)) this.#mismatch(expected, `has ${stepInWords(spec)}`);
+    if (expected && this.#cursor.isCancellation(expected)) return undefined;
     if (!expected) this.#checkNew(spec);
-    if (this.ending) return undefined;
-    this.#stepCount++;
-    return this.#pass(expected ?? { e: 'started', step: this.#stepCount, ...spec });
+    else if (isStartOf(expected, spec)) this.checkRecorded(expected, spec);
+    else this.#mismatch(expected, `has ${stepInWords(spec)}`);
+    return this.ending ? undefined : this.#cursor.pass(expected ?? this.#newEntry(spec));
   }
 
   /** Returns true if the history has this step next. */
@@ -175,10 +219,8 @@ export class Execution implements Recipient {
   withdraw(step: number): void {
     const open = this.open.get(step);
     if (!open || !this.mayRecord()) return;
-    const matches = (entry: Entry) => entry.end === 'withdrawn' && entry.step === step;
-    const entry = this.#seek(matches) ?? { e: 'ended', step, end: 'withdrawn' };
-    if (matches(entry)) this.#close(this.#pass(entry).step);
-    else if (!this.#isCancellation(entry)) this.#mismatch(entry, `withdraws ${stepInWords(open.spec)}`);
+    this.#cursor.withdraw(step, open.spec);
+    this.#close(step);
   }
 
   /** Returns the number of a guard. After a rollback, the recorded one may exceed `newest`. */
@@ -186,9 +228,9 @@ export class Execution implements Recipient {
     this.#versions ??= new Map();
     const known = this.#versions.get(change);
     if (known !== undefined) return known;
-    const recorded = this.#passed?.versions.get(change) ?? this.#recordVersion(change, newest);
+    const recorded = this.#cursor.passed?.versions.get(change) ?? this.#recordVersion(change, newest);
     const version = Math.min(recorded, newest);
-    if (recorded > newest) this.#passedSteps().isFromOtherCode = true;
+    if (recorded > newest) this.#cursor.passedSteps().isFromOtherCode = true;
     this.#versions.set(change, version);
     return version;
   }
@@ -196,6 +238,7 @@ export class Execution implements Recipient {
   /** Abandons the workflow's code, whose open steps the node has withdrawn, and runs `code` instead. */
   cleanUp(code: () => Promise<void>): void {
     this.isCleaningUp = true;
+    this.unawaited = new Unawaited();
     for (const step of this.open.keys()) this.#close(step);
     void this.#runCode(code);
   }
@@ -224,11 +267,34 @@ export class Execution implements Recipient {
     this.ending ??= { verdict: 'stopped', reason };
   }
 
+  warn(text: string, line: string | undefined): void {
+    this.host.warn(this.name.split('/', 1)[0]!, withLine(text, line ?? this.origin));
+  }
+
+  /** Stops a strict run at a mistake that version 0.4 has ignored, also if the code has ended. Otherwise it warns. */
+  refuse(text: string, line: string | undefined, cause?: string): void {
+    if (this.#hasStopped) return;
+    this.isRefused = this.host.strict && this.followsNewRules;
+    if (!this.isRefused) this.warn(text, line);
+    else
+      this.ending = { verdict: 'stopped', reason: cause ? `${text}. ${cause}` : withLine(text, line ?? this.origin) };
+  }
+
+  onRejected(promise: Promise<unknown>, error: unknown): void {
+    this.unawaited.onRejected(promise, error);
+  }
+
+  onDelivered(): void {
+    for (const error of this.unawaited.takeBugs()) {
+      const [what, line] = error instanceof Error ? [error.name, lineOfCaller(error)] : ['an exception', undefined];
+      const text = `its code threw ${what} in an async function that no code awaits. Catch it there, or fix its cause`;
+      this.refuse(text, line, describeError(error, this.origin));
+    }
+  }
+
   stopAtException(error: unknown): void {
     if (!this.ending)
-      this.stop(
-        `its code threw an exception after step ${this.#stepCount}: ${describeError(error, this.program.code)}`,
-      );
+      this.stop(`its code threw an exception after step ${this.stepCount}: ${describeError(error, this.program.code)}`);
   }
 
   onHang({ limit, lines }: Hang): void {
@@ -239,6 +305,35 @@ export class Execution implements Recipient {
     // An earlier mistake is the likely cause, because the steps of a stopped run never end.
     const earlier = this.ending?.verdict === 'stopped' ? `${this.ending.reason}\nThen ` : '';
     this.ending = { verdict: 'stopped', reason: earlier + reason, hung: true };
+  }
+
+  /** Compares what the code gives a step with what it gave before. */
+  protected checkRecorded(entry: Entry, spec: StepSpec): void {
+    if (entry.digest === undefined) return;
+    const subject = subjectOf(spec);
+    const revision = this.program.revisions.get(subject) ?? 0;
+    if ((entry.revision ?? 0) !== revision || (digestOf(spec) ?? entry.digest) === entry.digest) return;
+    // A loop would pay for a stack trace in each round.
+    if (this.#changedSubjects?.has(subject)) return;
+    this.#changedSubjects ??= new Set();
+    this.#changedSubjects.add(subject);
+    const text =
+      `its code gives ${spec.kind} '${subject}' other data than its history has recorded. ` +
+      'Take times, random values and settings from `w`. ' +
+      `For a change on purpose, use \`w.version\`, or the option \`revisions: { '${subject}': ${revision + 1} }\``;
+    const line = lineOfCaller(stackTrace());
+    if (this.host.strict) this.stop(withLine(text, line ?? this.origin));
+    else this.warn(text, line);
+  }
+
+  get #hasStopped(): boolean {
+    return this.ending?.verdict === 'stopped';
+  }
+
+  #resumeBy(entry: Entry, isNew: boolean): void {
+    this.lastEntry = entry;
+    this.followsNewRules = isNew || entry.since !== undefined || entry.note !== undefined;
+    this.unawaited.onDelivery();
   }
 
   /** The code may have stopped while a delivery was queued, and its task may have timed out behind other runs. */
@@ -271,54 +366,44 @@ export class Execution implements Recipient {
       );
   }
 
-  #isCancellation(entry: Entry): boolean {
-    return isEvent(entry) && this.open.get(entry.step)?.spec.kind === 'on_cancel';
-  }
-
   /** The code had ended before its run was cancelled, so no handler is registered any more. */
   #skipCleanUp(cancellation: Entry): void {
-    this.#close(this.#pass(cancellation).step);
+    this.#close(this.#cursor.pass(cancellation).step);
     this.ending = { verdict: 'done' };
   }
 
   #recordVersion(change: string, newest: number): number {
     const spec = { kind: 'version', name: change, body: String(newest) };
-    if (this.mayRecord() && !this.hasRecorded(spec) && this.expected) return 0;
+    if (this.mayRecord() && !this.hasRecorded(spec) && this.#cursor.isReplaying) return 0;
     return Number(this.start(spec)?.body ?? newest);
   }
 
   #checkNew(spec: StepSpec): void {
-    const repeated = this.#passed?.repeatedBy(spec);
+    this.#checkWithdrawals();
+    const repeated = this.#cursor.passed?.repeatedBy(spec);
     if (repeated) this.#mismatch(repeated, 'would repeat it as a later step');
-    if (this.#stepCount === stepsMax) this.stop(`it has ${stepsMax} steps: use continueAsNew to bound its history`);
+    if (this.stepCount === stepsMax) this.stop(`it has ${stepsMax} steps: use continueAsNew to bound its history`);
     this.guard(() => checkSize(spec.body ?? '', this.host.bodyMax, 'the value'));
   }
 
-  #passedSteps(): PassedSteps {
-    this.#passed ??= new PassedSteps(this.history, entry => this.#isCancellation(entry));
-    return this.#passed;
+  #checkWithdrawals(): void {
+    const codeDoes = this.#cursor.rewindToUnpaired();
+    if (codeDoes) this.#mismatch(this.expected!, codeDoes);
+  }
+
+  #newEntry(spec: StepSpec): Entry {
+    const entry: Entry = { e: 'started', step: this.stepCount + 1, ...spec };
+    if (isPassive(spec)) {
+      if (spec.within !== undefined) entry.due ??= this.present + spec.within;
+      return entry;
+    }
+    entry.digest = digestOf(spec);
+    if (entry.digest) entry.revision = this.program.revisions.get(subjectOf(spec)) || undefined;
+    return entry;
   }
 
   #seekStart(spec: StepSpec): Entry | undefined {
-    return this.#seek(entry => isStartOf(entry, spec));
-  }
-
-  /** Passes the entries before one that `matches`, if `PassedSteps` allows that. Returns the next entry in any case. */
-  #seek(matches: (entry: Entry) => boolean, isIdle = false): Entry | undefined {
-    if (!this.expected || matches(this.expected)) return this.expected;
-    const found = this.#passedSteps().find(this.matched, matches, isIdle);
-    for (const entry of this.history.slice(this.matched, found)) {
-      if (this.#pass(entry).e !== 'started') continue;
-      this.#stepCount++;
-      this.#passedSteps().add(entry);
-    }
-    return this.expected;
-  }
-
-  #pass(entry: Entry): Entry {
-    this.history[this.matched++] = entry;
-    this.size += entrySize + (entry.body?.length ?? 0) + (entry.reason?.length ?? 0);
-    return entry;
+    return this.#cursor.seek(entry => isStartOf(entry, spec));
   }
 
   #close(step: number): void {
@@ -336,15 +421,7 @@ export class Execution implements Recipient {
   }
 
   #mismatch(entry: Entry, codeDoes: string): void {
-    const line = (currentScope() === this && lineOfCaller()) || lineOfFunction(this.program.code);
+    const line = (currentScope() === this && lineOfCaller(stackTrace())) || lineOfFunction(this.program.code);
     this.stop(withLine(`its history has ${entryInWords(entry)}, where the code ${codeDoes}`, line));
-  }
-}
-
-function parseInput(json: string | undefined): unknown {
-  try {
-    return fromJson(json || '{}');
-  } catch (error) {
-    throw new Rejection(`the input is not JSON: ${(error as Error).message}`);
   }
 }

@@ -12,6 +12,8 @@ export interface StepSpec {
   policy?: object;
   undoes?: number;
   until?: number;
+  /** The date of the deadline. The code gives it only for a step that starts again. */
+  due?: number;
   reuse?: string;
   answers?: number;
   reason?: string;
@@ -22,12 +24,19 @@ export interface Entry extends Partial<StepSpec> {
   e: string;
   step: number;
   at?: number;
+  /** The date from which the event counts. Entries of version 0.4 lack it. */
+  since?: number;
+  digest?: number;
+  revision?: number;
+  /** How the code has read the body, in JSON. */
+  note?: string;
   end?: string;
   rejected?: boolean;
 }
 
 export function entryOf(item: Item, fields: unknown): Entry {
-  return { ...(fields as Entry), body: textAt(item, (fields as Item).body) };
+  const { body, note } = fields as Item;
+  return { ...(fields as Entry), body: textAt(item, body), note: textAt(item, note) };
 }
 
 /** Returns the history of a task with all its pages. */
@@ -42,6 +51,11 @@ export async function readHistory(task: Task): Promise<Entry[]> {
 /** Returns true for an outcome that comes from outside, and resumes the code. */
 export function isEvent({ e, end }: Entry): boolean {
   return e === 'ended' && (end === 'done' || end === 'failed' || end === 'timed_out');
+}
+
+/** Returns true for a step that only waits. It can start again after a withdrawal, and has a `due` if it has a limit. */
+export function isPassive({ kind }: StepSpec): boolean {
+  return kind === 'sleep' || kind === 'signal' || kind === 'update';
 }
 
 export function isStartOf(entry: Entry, spec: StepSpec): boolean {

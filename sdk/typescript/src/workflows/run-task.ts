@@ -1,10 +1,13 @@
 import { describeError } from '../source-lines.js';
 import { Bodies } from '../wire/items.js';
 import type { ResultFields, Task } from '../worker/task.js';
-import { explainStall, findNondeterminism } from './diagnosis.js';
+import { checkByReplay, diagnose, isSuspect } from './diagnosis.js';
 import { Execution, type Program } from './execution.js';
 import type { ExecutionCache } from './execution-cache.js';
 import { type Entry, entryInWords, entryOf, readHistory } from './history.js';
+
+/** A result has at most this many notes. The others follow with later results. */
+const notesMax = 500;
 
 /** Runs a task of the sort `run`: finds or replays the execution, delivers the event, and reports the new entries. */
 export async function advanceRun(
@@ -18,6 +21,7 @@ export async function advanceRun(
     ? new Execution(program, item.actor, await readHistory(task), task.host)
     : cache.claim(item.actor, item.previous);
   if (!execution) return task.miss();
+  execution.taskTime = item.now;
   let known = execution.history.length;
   if (item.history) await execution.replay(task);
 
@@ -29,14 +33,15 @@ export async function advanceRun(
     known++;
   }
 
-  if (!execution.ending && !execution.firstAwaited) execution.stop(await explainStall(execution));
-  if (checkReplay && !item.probe && execution.ending?.verdict !== 'stopped') {
-    const reason = await findNondeterminism(execution, known);
-    if (reason) discardNewEntries(execution, known, reason);
-  }
+  if (isSuspect(execution)) await diagnose(execution);
+  // With steps after its input, the history would look like one of version 0.4, in which such a mistake only warns.
+  if (execution.isRefused && known === 1) discardNewEntries(execution, known, execution.ending!.reason!);
+  const isChecked = checkReplay && !item.probe && execution.ending?.verdict !== 'stopped';
+  const checked = isChecked ? await checkByReplay(execution, known) : execution;
+  if (typeof checked === 'string') discardNewEntries(execution, known, checked);
   if (task.isAborted) return;
   report(task, execution, known);
-  if (!item.probe) retain(task, execution, cache);
+  if (!item.probe) retain(task, execution, cache, typeof checked === 'string' ? execution : checked);
 }
 
 /** Delivers the end of a function in its `step` task, which saves a `run` task. The task stays open if that fails. */
@@ -45,8 +50,9 @@ export async function advanceAfterStep(task: Task, cache: ExecutionCache, event:
   const execution = !task.isAborted && cached?.accepts(event) && cache.claim(cached.name, task.item.previous);
   if (!execution) return;
   const known = execution.history.length + 1;
+  execution.taskTime = task.item.now;
   await execution.deliver(event);
-  if (!execution.ending && !execution.firstAwaited) execution.stop(await explainStall(execution));
+  if (isSuspect(execution)) await diagnose(execution);
   report(task, execution, known, event);
   retain(task, execution, cache);
 }
@@ -59,16 +65,17 @@ function discardNewEntries(execution: Execution, known: number, reason: string):
 }
 
 function report(task: Task, execution: Execution, known: number, stepEnd?: Entry): void {
+  const { since } = stepEnd ?? ((task.item.event ?? {}) as Entry);
   try {
-    task.result(resultOf(execution, known, stepEnd));
+    task.result(resultOf(execution, known, since, stepEnd));
   } catch (error) {
     discardNewEntries(execution, known, describeError(error, execution.program.code));
-    task.result(resultOf(execution, known, stepEnd));
+    task.result(resultOf(execution, known, since, stepEnd));
   }
   execution.progress = execution.attributes = undefined;
 }
 
-function resultOf(execution: Execution, known: number, stepEnd: Entry | undefined): ResultFields {
+function resultOf(execution: Execution, known: number, since?: number, stepEnd?: Entry): ResultFields {
   const { ending, history, matched } = execution;
   const bodies = new Bodies(execution.host.bodyMax);
   return {
@@ -78,6 +85,9 @@ function resultOf(execution: Execution, known: number, stepEnd: Entry | undefine
     entries: history
       .slice(known)
       .map(entry => (entry.body === undefined ? entry : { ...entry, body: bodies.add(entry.body, 'the value') })),
+    // If the code has stopped before it acted on a message, the repaired code may read that in another way.
+    notes: ending?.verdict === 'stopped' && history.length <= known ? undefined : takeNotes(execution, bodies),
+    since,
     body: bodies.add(ending?.body, 'the result'),
     progress: bodies.add(execution.progress, 'the progress'),
     attributes: execution.attributes,
@@ -88,10 +98,22 @@ function resultOf(execution: Execution, known: number, stepEnd: Entry | undefine
   };
 }
 
-function retain(task: Task, execution: Execution, cache: ExecutionCache): void {
+/** Takes the newest notes first, so that the note of an event is stored with it. */
+function takeNotes({ unsentNotes, host }: Execution, bodies: Bodies): object[] | undefined {
+  if (unsentNotes.length === 0) return undefined;
+  const notes: object[] = [];
+  for (let size = 0; unsentNotes.length > 0 && notes.length < notesMax && size < host.bodyMax / 4; ) {
+    const { step = 0, note } = unsentNotes.pop()!;
+    size += note!.length;
+    notes.push({ step, body: bodies.add(note, 'the note') });
+  }
+  return notes;
+}
+
+function retain(task: Task, execution: Execution, cache: ExecutionCache, successor = execution): void {
   const { ending } = execution;
-  for (const warning of execution.warnings.splice(0)) task.log(warning);
+  for (const line of execution.logLines.splice(0)) task.log(line);
   if (ending?.verdict === 'stopped') task.log(`the run has stopped: ${ending.reason}`);
-  if (!ending) cache.keep(execution, task.item.grant);
+  if (!ending) cache.keep(execution, task.item.grant, successor);
   else cache.drop(execution.name);
 }

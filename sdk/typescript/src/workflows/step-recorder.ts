@@ -1,6 +1,6 @@
 import { checkFunction, checkInteger, checkString } from '../arguments.js';
 import { type Duration, dateOf, type Instant, milliseconds, timeLimit } from '../duration.js';
-import { fromJson, messageJson, portableJson, resultJson } from '../json.js';
+import { fromJson, portableJson, resultJson } from '../json.js';
 import { addressOf, type Kind, type Outgoing, outgoing, type PublishOptions, publication, stub } from '../kind.js';
 import { lineOfCaller, type UserFunction, withLine } from '../source-lines.js';
 import { answerAll } from './answers.js';
@@ -18,6 +18,7 @@ import type {
 import type { Execution } from './execution.js';
 import type { StepSpec } from './history.js';
 import { checkReuse } from './id-reuse.js';
+import { checkNextInput } from './notes.js';
 import type { Signal } from './signal.js';
 import { deadlineOf, policyOf } from './step-options.js';
 import type { Update } from './update.js';
@@ -120,7 +121,7 @@ export class StepRecorder implements WorkflowContext {
         '`w.any` needs an object or an array of at least one step: use Promise.race for other promises',
       );
     }
-    return this.#execution.mayRecord() ? (Wait.any(entries) as Promise<F>) : entries[0]![1].then();
+    return this.#execution.mayRecord() ? (Wait.any(this.#execution, entries) as Promise<F>) : entries[0]![1].then();
   }
 
   send<S>(to: Kind | string, idOrType: string | { name: string }, message?: unknown): S {
@@ -179,7 +180,11 @@ export class StepRecorder implements WorkflowContext {
   continueAsNew(input?: unknown): Promise<never> {
     if (this.#execution.isCleaningUp)
       this.#execution.stop(withLine('its clean-up code uses `w.continueAsNew`', lineOfCaller()));
-    if (this.#execution.mayRecord()) this.#execution.finish({ verdict: 'continued', body: messageJson(input) });
+    if (this.#execution.mayRecord()) {
+      const { body } = outgoing(this.self, 'start', input);
+      checkNextInput(this.#execution, this.#execution.program.schema, body);
+      this.#execution.finish({ verdict: 'continued', body });
+    }
     // The run is over, so this step is not recorded, and never ends.
     return new Wait(this.#execution, { kind: 'sleep' });
   }

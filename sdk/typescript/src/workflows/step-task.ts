@@ -2,6 +2,7 @@ import type { UserFunction } from '../source-lines.js';
 import type { ResultFields, Task } from '../worker/task.js';
 import { reportFailure, runAttempt } from './attempt.js';
 import type { UndoContext } from './context.js';
+import { shortHistory } from './diagnosis.js';
 import { Execution, type Program } from './execution.js';
 import type { ExecutionCache } from './execution-cache.js';
 import { readHistory } from './history.js';
@@ -23,7 +24,8 @@ export async function attemptStep(
   const startedAt = environment.now();
   const found = cache.findFunction(item.actor, item.previous, step) ?? (await replayFunction(program, task));
   if (!found) return;
-  const [execution, code] = found;
+  const [execution, code] = checkReplay && found[0].hasRunFunction ? await freshFunction(task, found) : found;
+  execution.hasRunFunction = true;
   const origin = { what: `step ${step}`, definedAt: program.definedAt };
   let result: ResultFields | undefined;
   execution.attemptCount++;
@@ -35,16 +37,30 @@ export async function attemptStep(
     return reportFailure(task, origin, error);
   } finally {
     execution.attemptCount--;
+    // The run may go on in another execution than the one that the function has misused.
+    if (execution.misuse) cache.findFunction(item.actor, item.previous, step)?.[0].stop(execution.misuse.message);
   }
   if (!result) return;
   const mayAdvance = item.mayAdvance && result.verdict === 'done' && environment.isRealTime && !checkReplay;
   // With another open step, the node might record that one's end first, and the run would need a replay.
   if (mayAdvance && execution.awaitsOnly(step)) {
     const took = Math.floor(environment.now() - startedAt);
+    const at = item.now + took;
+    const since = item.inOrder ? at : undefined;
     if (took <= advanceTimeMax)
-      await advanceAfterStep(task, cache, { e: 'ended', step, at: item.now + took, end: 'done', body: result.b?.[0] });
+      await advanceAfterStep(task, cache, { e: 'ended', step, at, since, end: 'done', body: result.b?.[0] });
   }
   if (!task.hasEnded) task.result(result);
+}
+
+/** Takes the function from a new replay, so that it shares no variable with an earlier attempt or a parallel step. */
+async function freshFunction(task: Task, found: [Execution, UserFunction]): Promise<[Execution, UserFunction]> {
+  const [{ program, name, history }] = found;
+  if (history.length > shortHistory) return found;
+  const execution = new Execution(program, name, [...history], task.host);
+  await execution.replay(task);
+  const code = execution.functions.get(task.item.step as number);
+  return code ? [execution, code] : found;
 }
 
 /** Ends the task if it finds no function. */

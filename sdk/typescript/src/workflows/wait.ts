@@ -1,24 +1,38 @@
-import { handled, Rejection, StepError } from '../errors.js';
+import { handled, StepError } from '../errors.js';
 import { fromJson } from '../json.js';
 import { Pending } from '../pending.js';
-import { type Schema, validateNow } from '../schema.js';
+import type { Schema } from '../schema.js';
 import { lineOfCaller, lineOfFunction, withLine } from '../source-lines.js';
 import { requestOf } from './answers.js';
-import type { Execution, OpenStep } from './execution.js';
-import { type Entry, type StepSpec, stepInWords } from './history.js';
+import type { OpenStep } from './cursor.js';
+import type { Execution } from './execution.js';
+import { type Entry, isPassive, type StepSpec, stepInWords } from './history.js';
+import { EntryReader } from './notes.js';
+import { stackTrace } from './stack-trace.js';
 import type { Step } from './step.js';
+import type { Effect } from './unawaited.js';
+
+type Race = (winner: Wait<unknown>) => void;
 
 /** A step that waits for its outcome. It is not a native promise, because awaiting a withdrawn step starts it again. */
-export class Wait<T> implements Step<T>, OpenStep {
-  /** It is 0 if the run was over before the start. */
+export class Wait<T> implements Step<T>, OpenStep, Effect {
+  /** It is 0 if the run was over or cancelled before the start. */
   number = 0;
+  isRead = false;
+  readonly trace: Error | undefined;
   readonly #execution: Execution;
   readonly #outcome = new Pending<T>();
   #state: 'open' | 'withdrawn' | 'ended' = 'open';
-  #dueAt: number | undefined;
+  #hasStarted = false;
+  /** The deadline of a sleep, signal or update. */
+  #due: number | undefined;
+  /** The deadline by the rules of version 0.4. A node of that version does not record `due`. */
+  #dueByOldRules: number | undefined;
+  /** The time from which its end counts, and the position of the execution then. */
+  #endedAt: { time: number; index: number; stepCount: number } | undefined;
   #isAwaited = false;
   /** The open calls of `any` that contain this step. */
-  #races: (() => void)[] = [];
+  #races: Race[] = [];
 
   constructor(
     execution: Execution,
@@ -27,25 +41,42 @@ export class Wait<T> implements Step<T>, OpenStep {
   ) {
     this.#execution = execution;
     this.#start();
+    if (isPassive(spec)) return;
+    if (execution.tracesSteps) this.trace = stackTrace();
+    execution.unawaited.onStart(this);
   }
 
-  /** Resolves with the first of `steps` to end, and withdraws the others. */
-  static any<K>(steps: [K, Wait<unknown>][]): Promise<{ key: K; value: unknown }> {
+  /** Resolves with the one of `entries` whose end counts first, and withdraws the others. */
+  static any<K>(execution: Execution, entries: [K, Wait<unknown>][]): Promise<{ key: K; value: unknown }> {
     return new Promise((resolve, reject) => {
-      const decide = (): boolean => {
-        const first = steps.find(([, step]) => step.#state === 'ended');
-        if (!first) return false;
-        for (const [, step] of steps) step.#leave(decide);
-        first[1].#outcome.promise.then(value => resolve({ key: first[0], value }), reject);
-        return true;
+      const steps = entries.map(([, step]) => step);
+      const isInOrder = execution.lastEntry.since !== undefined;
+      let ended: Wait<unknown> | undefined;
+      for (const step of steps) {
+        step.#read();
+        step.#endIfOverdue();
+        if (step.#endedAt && (!ended || (isInOrder && step.#hasEndedBefore(ended)))) ended = step;
+      }
+      const decide: Race = first => {
+        for (const step of steps) step.#leave(decide);
+        const [key, winner] = entries.find(([, step]) => step === first) ?? entries[steps.indexOf(ended!)]!;
+        winner.#outcome.promise.then(value => resolve({ key, value }), reject);
       };
-      for (const [, step] of steps) step.#endIfOverdue();
-      if (decide()) return;
-      for (const [, step] of steps) {
-        step.#resume();
+      if (ended && !(isInOrder && steps.some(step => step.#mayCountBefore(ended)))) return decide(ended);
+      for (const step of steps) {
+        if (!ended || isPassive(step.spec)) step.#resume();
         step.#races.push(decide);
       }
+      if (!ended) return;
+      // Only the node knows whether an earlier message waits. It compares that with a sleep that stands for the step.
+      const standIn = new Wait(execution, { kind: 'sleep', within: 1, due: ended.#endedAt!.time });
+      standIn.#races.push(decide);
+      steps.push(standIn);
     });
+  }
+
+  get isOpen(): boolean {
+    return this.#state === 'open';
   }
 
   get [Symbol.toStringTag](): 'Step' {
@@ -58,6 +89,7 @@ export class Wait<T> implements Step<T>, OpenStep {
     onError?: ((error: unknown) => B | PromiseLike<B>) | null,
   ): Promise<A | B> {
     const execution = this.#execution;
+    this.#read();
     if (this.#state === 'ended' || execution.mayRecord()) {
       this.#isAwaited = true;
       this.#endIfOverdue();
@@ -104,54 +136,85 @@ export class Wait<T> implements Step<T>, OpenStep {
     const execution = this.#execution;
     const { kind, name = '' } = this.spec;
     try {
-      const value = validateNow(this.schema, fromJson(event.body || '{}'), kind);
-      this.#succeed(kind === 'update' ? requestOf(execution, name, event.step, value) : value);
+      const reading = new EntryReader(execution, event, kind as 'signal' | 'update', name, {
+        schema: this.schema,
+      }).read();
+      if (reading?.error) {
+        if (kind === 'update') requestOf(execution, name, event.step).refuse(reading.error.message);
+        else if (!execution.expected) execution.logLines.push(`skipped a signal '${name}': ${reading.error.message}`);
+        this.#start();
+      } else if (reading) {
+        this.#succeed(kind === 'update' ? requestOf(execution, name, event.step, reading.value) : reading.value);
+      }
     } catch (error) {
-      if (!(error instanceof Rejection || error instanceof SyntaxError)) execution.stopAtException(error);
-      else if (kind === 'update') requestOf(execution, name, event.step).refuse(error.message);
-      else if (!execution.expected) execution.warnings.push(`skipped a signal '${name}': ${error.message}`);
-      this.#start();
+      execution.stopAtException(error);
     }
   }
 
   /** A step that starts again keeps its deadline. */
   #nextSpec(): StepSpec {
-    if (this.#dueAt === undefined) return this.spec;
-    if (this.spec.until) return { ...this.spec, until: this.#dueAt };
-    return { ...this.spec, within: Math.max(this.#dueAt - this.#execution.now, 1) };
+    const due = this.#due;
+    if (!this.#hasStarted) return this.spec;
+    if (due === undefined) return { ...this.spec, within: undefined };
+    if (this.spec.until) return { ...this.spec, until: due };
+    return { ...this.spec, within: Math.max(due - this.#execution.present, 1), due };
   }
 
   #start(): void {
     const execution = this.#execution;
     const entry = execution.start(this.#nextSpec());
+    this.number = entry?.step ?? 0;
+    this.#state = 'open';
     if (!entry) return;
     // The recorded limit counts, since the code's may have changed after the node set its timer.
-    if (entry.within || entry.kind === 'sleep') this.#dueAt ??= entry.until || execution.now + (entry.within ?? 0);
-    this.number = entry.step;
-    this.#state = 'open';
+    if (!this.#hasStarted && isPassive(this.spec) && (entry.within || entry.kind === 'sleep')) {
+      this.#dueByOldRules = entry.until || execution.lastEntry.at! + (entry.within ?? 0);
+      this.#due = entry.until || entry.due || this.#dueByOldRules;
+    }
+    this.#hasStarted = true;
     execution.open.set(entry.step, this);
   }
 
-  #leave(race: () => void): void {
+  #read(): void {
+    this.isRead = true;
+    this.#execution.unawaited.onRead(this);
+  }
+
+  #hasEndedBefore(other: Wait<unknown>): boolean {
+    const [mine, theirs] = [this.#endedAt!, other.#endedAt!];
+    return (mine.time - theirs.time || mine.index - theirs.index) < 0;
+  }
+
+  /** The node has ordered only the steps that were open when `ended` ended. */
+  #mayCountBefore(ended: Wait<unknown>): boolean {
+    const { time, stepCount } = ended.#endedAt!;
+    const mayBeEarlier = this.#isForMessage || (this.spec.kind === 'sleep' && this.#due! < time);
+    return mayBeEarlier && (this.#state === 'withdrawn' || (this.#state === 'open' && this.number > stepCount));
+  }
+
+  #leave(race: Race): void {
     this.#races = this.#races.filter(other => other !== race);
     if (this.#state !== 'open' || this.#isAwaited || this.#races.length > 0) return;
     this.#state = 'withdrawn';
     this.#execution.withdraw(this.number);
   }
 
-  // A sleep that is overdue must win against signals that wait.
+  // Without `since`, the node does not order the events, and a sleep that is overdue must win against waiting signals.
   #endIfOverdue(): void {
-    if (this.#state === 'withdrawn' && this.spec.kind === 'sleep' && this.#execution.now >= this.#dueAt!)
-      this.#succeed(undefined);
+    const { lastEntry, now } = this.#execution;
+    if (this.#state !== 'withdrawn' || this.spec.kind !== 'sleep' || lastEntry.since !== undefined) return;
+    if (now >= this.#dueByOldRules!) this.#succeed(undefined);
   }
 
   #resume(): void {
-    const { isCleaningUp, open } = this.#execution;
-    // Starting such a step again would also resume the cancelled code.
-    if (this.#state === 'open' && isCleaningUp && !open.has(this.number))
-      this.#stopAtAwait('the cancellation has withdrawn: start a new step');
+    const execution = this.#execution;
+    // Starting such a step again would also resume the cancelled code. Version 0.4 did so if its last start was ignored.
+    if (this.#state === 'open' && execution.isCleaningUp && !execution.open.has(this.number)) {
+      if (this.number === 0 && this.#hasStarted && execution.hasRecorded(this.spec)) this.#start();
+      else this.#stopAtAwait('the cancellation has withdrawn: start a new step');
+    }
     if (this.#state !== 'withdrawn') return;
-    if (this.spec.kind === 'sleep' || this.#isForMessage) this.#start();
+    if (isPassive(this.spec)) this.#start();
     else this.#stopAtAwait('`w.any` has withdrawn: use Promise.race to leave the losers running');
   }
 
@@ -166,12 +229,17 @@ export class Wait<T> implements Step<T>, OpenStep {
   }
 
   #fail(error: StepError): void {
+    this.#execution.unawaited.onFailure(this, error);
+    // `isRead` already says whether the code awaits the step itself.
+    handled(this.#outcome.promise);
     this.#outcome.reject(error);
     this.#end();
   }
 
   #end(): void {
+    const { now, matched, stepCount } = this.#execution;
     this.#state = 'ended';
-    for (const decide of this.#races) decide();
+    this.#endedAt = { time: Math.min(now, this.#due ?? now), index: matched, stepCount };
+    for (const decide of this.#races) decide(this as Wait<unknown>);
   }
 }

@@ -13,8 +13,8 @@ export const slots = {
   nameSize: 4,
   /** The watchdog sets this to 1 before it terminates the code. */
   isInterrupted: 5,
-  /** How many promises the delivery has settled. */
-  settledCount: 6,
+  /** How often the delivery has run a promise hook. */
+  hookCount: 6,
 } as const;
 
 export interface Frame {
@@ -77,8 +77,8 @@ export async function watch(load: NodeJS.Require): Promise<never> {
     // would break streams, and inside a promise hook it would crash V8. A breakpoint in an empty loop does that too.
     function onPaused({ callFrames, hitBreakpoints }: Debugger.PausedEventDataType): void {
       const frames = callFrames.map(({ location }) => ({ url: urls.get(location.scriptId) ?? '', location }));
-      // In a bundle, the SDK's own promise hook has the URL of the user's code.
-      const hook = callFrames.findIndex(frame => frame.functionName === 'onSettledInDelivery');
+      // In a bundle, the SDK's own promise hooks have the URL of the user's code.
+      const hook = callFrames.findIndex(frame => /^on(Init|Settled)InDelivery$/.test(frame.functionName));
       const users = frames.slice(hook + 1).filter(isUserFrame);
       const isSafe = users[0] && users[0] === frames[0] && (hitBreakpoints?.length || !runsHooks);
       if (isSafe || ++pauses > pausesMax) {
@@ -156,7 +156,7 @@ export async function watch(load: NodeJS.Require): Promise<never> {
     if (!isRunning(delivery)) return;
     const limit = state[slots.interruptAfter]!;
     const cpuTimeBefore = readUsage().cpuTime;
-    let [slept, own, ownAtLastPromise, settledCount] = [0, 0, 0, state[slots.settledCount]];
+    let [slept, own, ownAtLastPromise, hookCount] = [0, 0, 0, state[slots.hookCount]];
     // A thread that other processes starve is not at fault, so it must have had a share of the time for itself.
     while (time < limit || own < limit / 4) {
       const passed = await nextTick();
@@ -165,8 +165,8 @@ export async function watch(load: NodeJS.Require): Promise<never> {
       time += passed;
       slept += sleeps ? passed : 0;
       own = slept + cpuTime - cpuTimeBefore;
-      if (settledCount !== state[slots.settledCount]) ownAtLastPromise = own;
-      settledCount = state[slots.settledCount];
+      if (hookCount !== state[slots.hookCount]) ownAtLastPromise = own;
+      hookCount = state[slots.hookCount];
     }
 
     let giveUpAt = Math.max(state[slots.giveUpAfter]!, time + interruptTimeMax);

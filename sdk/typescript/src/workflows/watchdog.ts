@@ -67,7 +67,7 @@ export function startWatchdog(log: Log): void {
  * The caller must have queued a tick that calls `endWatch`.
  */
 export function beginWatch(run: string, timeout: number, policy: HangPolicy): void {
-  state[slots.settledCount] = 0;
+  state[slots.hookCount] = 0;
   if (!policy.isWatched || inspectorUrl() !== undefined) return;
   state[slots.interruptAfter] = Math.min(timeout, Silence.timeToBlock(), int32Max);
   state[slots.giveUpAfter] = Math.min(timeout, int32Max);
@@ -78,9 +78,9 @@ export function beginWatch(run: string, timeout: number, policy: HangPolicy): vo
   Atomics.notify(state, slots.delivery);
 }
 
-/** Counts a settled promise. Returns how many the delivery has settled before it. */
-export function countSettled(): number {
-  return state[slots.settledCount]!++ >>> 0;
+/** Counts a call of a promise hook. */
+export function countHook(): void {
+  state[slots.hookCount]!++;
 }
 
 /** Returns `undefined` unless the code was interrupted. */

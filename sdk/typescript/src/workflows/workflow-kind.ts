@@ -1,11 +1,16 @@
 import { checkString } from '../arguments.js';
 import { milliseconds } from '../duration.js';
+import { Rejection } from '../errors.js';
 import { kindOptions } from '../kind.js';
-import { jsonSchemaOf, type Schema, validateNow } from '../schema.js';
+import { definedKinds } from '../receivers.js';
+import { jsonSchemaOf, type Schema } from '../schema.js';
 import { lineOfCaller } from '../source-lines.js';
 import type { WorkflowContext } from './context.js';
+import { checkRevisions } from './digest.js';
 import type { Execution, Program } from './execution.js';
+import type { Entry } from './history.js';
 import { checkReuse, type IdReuse } from './id-reuse.js';
+import { EntryReader } from './notes.js';
 import { definedSignals, type Signal } from './signal.js';
 import { type Accepted, StepRecorder } from './step-recorder.js';
 import { definedUpdates, type Update } from './update.js';
@@ -17,26 +22,29 @@ export class WorkflowKind implements Program {
   readonly schema: Schema | undefined;
   readonly reuse: IdReuse;
   readonly timeout: number;
+  readonly revisions: ReadonlyMap<string, number>;
   readonly #options: object;
   readonly #listed: Partial<Accepted>;
   #fixed: Accepted | undefined;
 
   constructor(
     readonly name: string,
-    { input, signals, updates, reuse, retention, ...common }: WorkflowOptions & { input?: Schema },
+    { input, signals, updates, reuse, retention, revisions, ...common }: WorkflowOptions & { input?: Schema },
     readonly code: (w: WorkflowContext, input: unknown) => Promise<unknown>,
   ) {
     checkString(name, 'the name of a kind');
     this.schema = input;
     this.reuse = checkReuse(reuse) ?? 'refuse';
     this.timeout = milliseconds(common.timeout ?? '30s') || Number.POSITIVE_INFINITY;
+    this.revisions = checkRevisions(revisions);
     this.#listed = { signals, updates };
     this.#options = { ...kindOptions(name, common), retention: milliseconds(retention), reuse: this.reuse };
+    definedKinds.set(name, type => (type === 'start' ? input : undefined));
   }
 
-  run(execution: Execution, input: unknown): Promise<unknown> {
+  run(execution: Execution, begun: Entry): Promise<unknown> {
     const { code } = this;
-    return code(new StepRecorder(execution, this.#accepted), validateNow(this.schema, input, 'input'));
+    return code(new StepRecorder(execution, this.#accepted), this.#inputOf(execution, begun));
   }
 
   manifest(): object {
@@ -48,6 +56,14 @@ export class WorkflowKind implements Program {
       updates: declare(this.#accepted.updates),
       options: this.#options,
     };
+  }
+
+  /** Throws if the code must not run. */
+  #inputOf(execution: Execution, begun: Entry): unknown {
+    const reading = new EntryReader(execution, begun, 'input', '', this).read();
+    if (reading && !reading.error) return reading.value;
+    const error = reading?.error ?? new Rejection('the run has stopped');
+    throw error instanceof SyntaxError ? new Rejection(`the input is not JSON: ${error.message}`) : error;
   }
 
   /** The first manifest fixes the defaults. */

@@ -1,0 +1,258 @@
+// Reads the input, signals and updates of a run. A note records each first reading, so that a replay can repeat it.
+
+import { checkDigits } from '../actors/messages.js';
+import { Rejection } from '../errors.js';
+import { fromJson } from '../json.js';
+import { isMissing, missingJson, missingValue, type Reader, standsForMissing } from '../missing-message.js';
+import { type Schema, trySchema, validateNow } from '../schema.js';
+import { lineOfCaller, withLine } from '../source-lines.js';
+import type { Execution } from './execution.js';
+import { comparableJson, compare, type Difference, fill, omit, restore } from './fields.js';
+import type { Entry } from './history.js';
+
+/** docs/worker-protocol.md specifies the first three fields. */
+interface Note {
+  as: 'taken' | 'skipped' | 'refused';
+  value?: unknown;
+  ignored?: string[];
+  /** The paths that a later schema has added to `value`. The code may lack them again after a rollback. */
+  added?: string[];
+  /** The schema does not accept its own defaults as input, as with a `Date` or a transform. */
+  derived?: true;
+  /** The value has a cycle or is too large, so a replay cannot compare it. */
+  opaque?: true;
+  /** The sender has left the message out, and a strict service has read that as `undefined`. */
+  absent?: true;
+}
+
+export type Reading = { value: unknown; error?: undefined } | { error: Error };
+
+interface Candidate extends Difference {
+  readonly value: unknown;
+  /** The fields that the code gets now, although it ignored them at first. */
+  readonly gained: string[];
+}
+
+const opaque: Note = { as: 'taken', opaque: true };
+const listedPathsMax = 5;
+
+/** One reading of an entry's value. */
+export class EntryReader {
+  readonly #isMissing: boolean;
+  #isAbsent = false;
+
+  constructor(
+    private readonly execution: Execution,
+    private readonly entry: Entry,
+    private readonly sort: 'input' | 'signal' | 'update',
+    private readonly name: string,
+    private readonly reader: Reader,
+  ) {
+    this.#isMissing = isMissing(entry.body) || standsForMissing(entry.body, reader);
+  }
+
+  /** Returns `undefined` if the run has stopped. Throws if the schema has a bug. */
+  read(): Reading | undefined {
+    const { note: text } = this.entry;
+    if (text === undefined) return this.execution.followsNewRules ? this.#readFirst() : this.#readWithoutNote();
+    const note = JSON.parse(text) as Note;
+    if (note.as === 'taken') return this.#readAgain(note);
+    // A refused input has failed its run, so only an operator's retry replays it.
+    if (this.sort === 'input') return this.#readFirst();
+    return { error: new Rejection(this.execution.expected?.reason ?? `invalid ${this.sort}`) };
+  }
+
+  /** The message as it was sent. */
+  get #body(): string | undefined {
+    if (this.#isAbsent) return undefined;
+    return this.#isMissing ? '{}' : this.entry.body;
+  }
+
+  get #subject(): string {
+    return this.sort === 'input' ? 'the input' : `the ${this.sort} '${this.name}'`;
+  }
+
+  #parse(decode: () => unknown): Reading {
+    try {
+      return { value: validateNow(this.reader.schema, decode(), this.sort) };
+    } catch (error) {
+      if (error instanceof Rejection || error instanceof SyntaxError) return { error };
+      throw error;
+    }
+  }
+
+  /** Parses a copy of a value that no sender has given, for which a transform may throw. */
+  #tryToParse(input: unknown): { readonly value: unknown } | undefined {
+    try {
+      return { value: validateNow(this.reader.schema, fromJson(JSON.stringify(input)), this.sort) };
+    } catch {
+      return undefined;
+    }
+  }
+
+  #decodeFirst(): unknown {
+    if (this.#isMissing) {
+      const value = missingValue(this.reader, this.execution);
+      this.#isAbsent = value === undefined;
+      return value;
+    }
+    const value = JSON.parse(this.entry.body!);
+    checkDigits(this.entry.body!, this.execution);
+    return value;
+  }
+
+  #decodeAgain(): unknown {
+    // That object reports its use as a number, as it did at first.
+    const missing = this.#isMissing && !this.#isAbsent && missingValue(this.reader, this.execution);
+    return missing || fromJson(this.#body);
+  }
+
+  #readFirst(): Reading {
+    const reading = this.#parse(() => this.#decodeFirst());
+    const { schema } = this.reader;
+    if (this.sort === 'input' && !schema && !this.#isMissing) return reading;
+    if (reading.error) this.#record({ as: this.sort === 'signal' ? 'skipped' : 'refused' });
+    else if (!schema || isWrittenAs(reading.value, this.#body)) this.#record({ as: 'taken' });
+    else this.#record(this.#noteFor(fromJson(comparableJson(reading.value))));
+    return reading;
+  }
+
+  #record(note: Note): void {
+    const absent = this.#isAbsent || undefined;
+    const text = JSON.stringify({ ...note, absent });
+    const fits = Buffer.byteLength(text) <= this.execution.host.bodyMax;
+    this.entry.note = fits ? text : JSON.stringify({ ...opaque, absent });
+    this.execution.unsentNotes.push(this.entry);
+  }
+
+  #noteFor(value: unknown): Note {
+    if (value === undefined) return opaque;
+    const body = fromJson(this.#body);
+    const { changed, missing, added } = compare(body, value);
+    if (changed.length + missing.length + added.length === 0) return { as: 'taken' };
+    const isDerived = (added.length > 0 || this.#isAbsent) && !this.#tryToParse(fill(body, value));
+    return { as: 'taken', value, ignored: missing.length > 0 ? missing : undefined, derived: isDerived || undefined };
+  }
+
+  /** The history does not say how the entry was read, so only the deploy check can point to what may have changed. */
+  #readWithoutNote(): Reading {
+    // A node of version 0.4 stores no notes, but only a later SDK sends this body.
+    const isNewSender = this.entry.body === missingJson;
+    const reading = this.#parse(() => (isNewSender ? this.#decodeFirst() : fromJson(this.#body)));
+    const { onDoubt } = this.execution;
+    if (!onDoubt) return reading;
+    const doubt = 'and the history does not say whether the earlier code did';
+    if (reading.error) {
+      onDoubt(`its code ${this.sort === 'signal' ? 'skips' : 'refuses'} ${this.#subject} as invalid, ${doubt}`);
+    } else {
+      const { missing } = differenceOf(fromJson(this.#body), reading.value);
+      if (missing.length > 0) onDoubt(`its code ignores ${inWords(missing)} of ${this.#subject}, ${doubt}`);
+    }
+    return reading;
+  }
+
+  #readAgain(note: Note): Reading | undefined {
+    this.#isAbsent = note.absent === true;
+    const recorded = 'value' in note ? JSON.stringify(note.value) : (this.#body ?? 'null');
+    const plain = this.#parse(() => this.#decodeAgain());
+    if (!this.reader.schema && !('value' in note)) return plain;
+    if (!plain.error && (note.opaque || isWrittenAs(plain.value, recorded))) return plain;
+
+    const candidates = this.#candidates(note, JSON.parse(recorded));
+    const best = candidates.find(isSame) ?? candidates.find(one => one.changed.length === 0);
+    if (best) return this.#accept(best, note, recorded);
+    const problem = candidates[0]
+      ? `its schema now gives another value for ${inWords(candidates[0].changed)}`
+      : `its schema now rejects it (${plain.error?.message})`;
+    const advice = 'Keep the meaning of its fields, and give each new field a default';
+    return this.#stop(`its code has already taken ${this.#subject}, but ${problem}. ${advice}`);
+  }
+
+  #stop(reason: string): undefined {
+    this.execution.stop(withLine(reason, this.execution.origin));
+    return undefined;
+  }
+
+  /**
+   * Parses the body with and without the recorded defaults, and with and without the fields that were ignored.
+   * The recorded value itself is never parsed, because it may be the output of a transform.
+   */
+  #candidates(note: Note, recorded: unknown): Candidate[] {
+    const optional = new Set(note.added);
+    const whole = omit(fromJson(this.#body), optional);
+    const ignored = new Set(note.ignored);
+    const candidates: Candidate[] = [];
+    for (const body of ignored.size > 0 ? [omit(whole, ignored), whole] : [whole]) {
+      for (const hasDefaults of [true, false]) {
+        const reading = this.#tryToParse(hasDefaults ? fill(body, recorded) : body);
+        if (!reading) continue;
+        let { value } = reading;
+        if ((hasDefaults || note.derived) && differenceOf(recorded, value).changed.length > 0)
+          value = restore(value, whole, recorded);
+        const { changed, missing, added } = differenceOf(recorded, value);
+        const gained = body === whole ? added.filter(path => ignored.has(path)) : [];
+        candidates.push({ value, changed, missing: missing.filter(path => !optional.has(path)), added, gained });
+        if (isSame(candidates.at(-1)!)) return candidates;
+      }
+    }
+    return candidates;
+  }
+
+  #accept({ value, missing, added, gained }: Candidate, note: Note, recorded: string): Reading | undefined {
+    const { execution } = this;
+    const before = `its code has already taken ${this.#subject}`;
+    const doubt =
+      missing.length > 0
+        ? `${before}, but now ignores ${inWords(missing)}. Keep each field in the schema while open runs have it`
+        : gained.length > 0 && `${before} without ${inWords(gained)}, but now gets it. Give each new field a default`;
+    if (doubt && execution.host.strict) return this.#stop(doubt);
+    if (doubt) execution.warn(doubt, execution.origin);
+    // Two calls of `Date.now` may agree, so a constant default cannot be told from a computed one.
+    if (added.length > 0 && gained.length === 0) {
+      const extended = fill(JSON.parse(recorded), fromJson(comparableJson(value)));
+      const derived = note.derived ?? this.#noteFor(extended).derived;
+      this.#record({ ...note, value: extended, added: [...(note.added ?? []), ...added], derived });
+    }
+    return { value };
+  }
+}
+
+/** Refuses a new input that contains the output of a transform, to which the schema would apply that transform again. */
+export function checkNextInput(execution: Execution, schema: Schema | undefined, json: string): void {
+  const { body, note = '{}' } = execution.history[0]!;
+  const { value: given } = JSON.parse(note) as Note;
+  const parsed = schema && given !== undefined && trySchema(schema, JSON.parse(json));
+  if (!parsed) return;
+  const next = JSON.parse(json);
+  const transformed = new Set(compare(fromJson(body), given).changed);
+  const { changed: assigned } = compare(given, next);
+  const twice = differenceOf(next, parsed.value).changed.filter(
+    path => transformed.has(path) && !assigned.includes(path),
+  );
+  if (twice.length === 0) return;
+  const text = `\`w.continueAsNew\` passes ${inWords(twice)} through the schema's transform a second time`;
+  execution.refuse(`${text}. Pass the input as a client would`, lineOfCaller());
+}
+
+function isSame({ changed, missing, gained }: Candidate): boolean {
+  return changed.length + missing.length + gained.length === 0;
+}
+
+/** This is the usual case, and is faster than `compare`. */
+function isWrittenAs(value: unknown, json: string | undefined): boolean {
+  try {
+    return JSON.stringify(value) === json;
+  } catch {
+    return false;
+  }
+}
+
+function differenceOf(recorded: unknown, value: unknown): Difference {
+  return compare(recorded, fromJson(comparableJson(value)));
+}
+
+function inWords(paths: string[]): string {
+  const names = [...new Set(paths.map(path => path.replace(/(?<=^|\.)\d+(?=\.|$)/g, '*')))].slice(0, listedPathsMax);
+  if (names[0] === '') return 'the whole message';
+  return `the field${names.length > 1 ? 's' : ''} ${names.map(name => `'${name}'`).join(', ')}`;
+}
