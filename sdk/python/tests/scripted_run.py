@@ -24,7 +24,7 @@ def with_bodies(value, convert):
     if not isinstance(value, dict):
         return value
     return {
-        name: convert(one) if name in ("body", "progress", "stepResult") else with_bodies(one, convert)
+        name: convert(one) if name in ("body", "note", "progress", "stepResult") else with_bodies(one, convert)
         for name, one in value.items()
     }
 
@@ -54,12 +54,14 @@ class ScriptedTransport:
 
 
 class ScriptedRun:
-    def __init__(self, code, *others, timeout=None, **options):
+    def __init__(self, code, *others, timeout=None, revisions=None, **options):
         async def awaiting(w):
             result = code(w)
             return await result if inspect.isawaitable(result) else result
 
-        flow = posthorn.workflow("flow", timeout=timeout)(code if inspect.iscoroutinefunction(code) else awaiting)
+        flow = posthorn.workflow("flow", timeout=timeout, revisions=revisions)(
+            code if inspect.iscoroutinefunction(code) else awaiting
+        )
         self.history, self.previous = [BEGUN], None
         self._grants, self._transport, self._loop = itertools.count(1), ScriptedTransport(), asyncio.new_event_loop()
         self._worker = Dispatcher(
@@ -103,6 +105,13 @@ class ScriptedRun:
 
     def _advance(self, **fields):
         result = self.one(**fields)
+        for note in result.get("notes", ()):
+            self.history = [
+                {**entry, "note": note["body"]}
+                if entry["e"] != "started" and entry.get("step", 0) == note["step"]
+                else entry
+                for entry in self.history
+            ]
         self.history += result["entries"]
         self.previous = result["grant"]
         return result

@@ -59,7 +59,14 @@ def test_a_step_records_its_undo_at_once_and_its_function_runs_only_on_a_task(sc
         return (await w.with_options(attempts=5, undo=lambda: refund()).step(charge, 7)).cents
 
     assert run.start()["entries"] == [
-        {"e": "started", "step": 1, "kind": "function", "name": "charge", "policy": {"attempts": 5}},
+        {
+            "e": "started",
+            "step": 1,
+            "kind": "function",
+            "name": "charge",
+            "policy": {"attempts": 5},
+            "digest": 1790921346,
+        },
         {"e": "started", "step": 2, "kind": "on_failure", "name": "charge", "undoes": 1},
     ]
     paid = run.one(do="step", step=1, key="k", previous=run.previous)["body"]
@@ -418,19 +425,10 @@ def test_other_mistakes_stop_the_run_with_a_line(scripted_run, reason, code):
 
 
 @pytest.mark.parametrize("check_replay", [True, False])
-def test_the_replay_check_finds_a_clock_and_a_step_that_changes_a_variable(scripted_run, check_replay):
-    async def changing(w):
-        items = []
-        await w.step(items.append, 1)
-        return items
-
+def test_the_replay_check_finds_a_clock(scripted_run, check_replay):
     clock = itertools.count()
-    timed = scripted_run(lambda w: w.send("queue", "time", next(clock)), check_replay=check_replay).start()
-    run = scripted_run(changing, check_replay=check_replay)
-    run.start()
-    run.one(do="step", step=1, previous=run.previous)
-    for result in (timed, run.end(1)):
-        assert "not deterministic" in result["reason"] if check_replay else result["verdict"] == "done"
+    result = scripted_run(lambda w: w.send("queue", "time", next(clock)), check_replay=check_replay).start()
+    assert "not deterministic" in result["reason"] if check_replay else result["verdict"] == "done"
 
 
 @pytest.mark.parametrize("limit", [{"cached_runs": 2}, {"cached_bytes": 25_000}])

@@ -36,8 +36,8 @@ def test_generated_workflows_replay_in_another_process():
     command = [os.environ.get("POSTHORN_TEST_PYTHON", sys.executable), random_workflows.__file__, count]
     environment = {**os.environ, "PYTHONPATH": str(Path(posthorn.__file__).parents[1])}
     export = subprocess.check_output(command, env=environment, text=True, timeout=600)
-    report = posthorn.check_runs([random_workflows.generated], io.StringIO(export))
-    assert str(report) == f"{count} passed, 0 would stop, 0 not checked"
+    report = posthorn.check_runs([random_workflows.generated], io.StringIO(export), strict=False)
+    assert (report.passed_count, report.stopping, report.unchecked) == (int(count), [], [])
 
 
 def test_wait_for_has_the_same_entries_in_every_version_of_python(scripted_run):
@@ -277,18 +277,18 @@ def test_an_evicted_execution_leaves_no_entry_warning_or_log(scripted_run, caplo
 
 
 def test_an_execution_is_not_unwound_while_one_of_its_functions_runs(scripted_run):
-    async def count(items):
-        run.cache.close()
-        return len(items)
+    async def code(w):
+        async def count():
+            run.cache.close()
+            return len(items)
 
-    @scripted_run
-    async def run(w):
         items = [1, 2]
         try:
-            await w.step(count, items)
+            await w.step(count)
         finally:
             items.clear()
 
+    run = scripted_run(code, check_replay=False)
     run.start()
     assert run.one(do="step", step=1, previous=run.previous)["body"] == 2
     assert run.one(do="step", step=1, history=run.history)["body"] == 2

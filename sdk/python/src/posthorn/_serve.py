@@ -67,7 +67,9 @@ class Worker:
         """
         if os.environ.get(CHECK_VARIABLE):
             service = self._dispatcher.service
-            await check_instead_of_serving(service.name, service.kinds.values(), self._connection)
+            await check_instead_of_serving(
+                service.name, service.kinds.values(), self._connection, self._dispatcher.settings.strict
+            )
         try:
             await self._dispatcher.start()
         except asyncio.CancelledError:

@@ -7,6 +7,7 @@ from typing import TextIO, TypeAlias
 
 from .._client.client import Client
 from .._kind import kind_of
+from .._strict import is_strict
 from .._workflows.workflow import Workflow
 from .exported_runs import ExportedRun, read_export
 from .open_runs import open_runs
@@ -16,18 +17,19 @@ from .report import DeployReport, Finding, VersionUse, one_line
 RunSource: TypeAlias = Client | str | os.PathLike[str] | TextIO
 
 
-def check_runs(kinds: Iterable[object], source: RunSource) -> DeployReport:
+def check_runs(kinds: Iterable[object], source: RunSource, *, strict: bool | None = None) -> DeployReport:
     """Replays runs against the workflows among `kinds`. It runs no step, and registers no release.
 
     Args:
         kinds: The definitions, as for `serve`.
         source: A blocking client or a test node for its open runs; or an export, as a path or an open text file.
+        strict: As for `serve`. A run with a warning then fails the check. Default: `POSTHORN_STRICT` is 1.
 
     Example:
         report = posthorn.check_runs([order], "runs.jsonl")
         assert report.passed, str(report)
     """
-    checker = _Checker(kinds)
+    checker = _Checker(kinds, is_strict(strict))
     try:
         if not checker.workflows:
             raise ValueError("the code has no workflow to check")
@@ -50,7 +52,8 @@ def _runs_of(source: RunSource, workflows: Iterable[str]) -> Iterator[ExportedRu
 
 
 class _Checker:
-    def __init__(self, kinds: Iterable[object]) -> None:
+    def __init__(self, kinds: Iterable[object], strict: bool) -> None:
+        self._is_strict = strict
         self.workflows = {
             one.name: one for one in map(kind_of, kinds) if isinstance(one, Workflow) and not one.is_remote
         }
@@ -68,7 +71,11 @@ class _Checker:
             self._replay(kind, run)
 
     def _replay(self, kind: str, run: ExportedRun) -> None:
-        reason, versions = replay_run(self.workflows[kind], run)
+        reason, warnings, versions = replay_run(self.workflows[kind], run, self._is_strict)
+        if self._is_strict:
+            reason = reason or next(iter(warnings), None)
+        else:
+            self.report.warnings += (Finding(run.name, one_line(text)) for text in warnings)
         if run.is_open:
             self.versions.update((kind, change, version) for change, version in versions.items())
         if reason is None:

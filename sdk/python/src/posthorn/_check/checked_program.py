@@ -22,11 +22,13 @@ FAILED = 91
 _checks: list[asyncio.Task[DeployReport]] = []
 
 
-async def check_instead_of_serving(service: str, kinds: Iterable[object], connection: ConnectionOptions) -> None:
+async def check_instead_of_serving(
+    service: str, kinds: Iterable[object], connection: ConnectionOptions, strict: bool
+) -> None:
     """Never returns. The process ends when all workers that have started together are checked."""
 
     async def check() -> DeployReport:
-        report = await asyncio.to_thread(_report_for, kinds, connection)
+        report = await asyncio.to_thread(_report_for, kinds, connection, strict)
         print(f"service {service}\n{report}", flush=True)
         return report
 
@@ -36,12 +38,12 @@ async def check_instead_of_serving(service: str, kinds: Iterable[object], connec
     os._exit(PASSED if all(reports) else FAILED)
 
 
-def _report_for(kinds: Iterable[object], connection: ConnectionOptions) -> DeployReport:
+def _report_for(kinds: Iterable[object], connection: ConnectionOptions, strict: bool) -> DeployReport:
     request = json.loads(os.environ[CHECK_VARIABLE])
     if (file := request.get("file")) is not None:
-        return check_runs(kinds, sys.stdin if file == "-" else file)
+        return check_runs(kinds, sys.stdin if file == "-" else file, strict=strict)
     try:
         with Client(**connection) if request.get("url") is None else Client(url=request["url"]) as client:
-            return check_runs(kinds, client)
+            return check_runs(kinds, client, strict=strict)
     except (PosthornError, ValueError) as error:
         return DeployReport(failure=str(error))

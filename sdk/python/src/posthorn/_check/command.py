@@ -9,7 +9,7 @@ from collections.abc import Sequence
 
 from .checked_program import CHECK_VARIABLE, FAILED, PASSED
 
-SUMMARY = "List the runs that a deploy of this code would stop. No step runs."
+SUMMARY = "List the runs that a deploy of this code would stop. It is strict if the service is. No step runs."
 
 
 def main(words: Sequence[str]) -> int:

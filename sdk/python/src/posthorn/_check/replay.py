@@ -1,10 +1,12 @@
 """Replays an exported history as a worker would, and runs none of its functions."""
 
 from collections.abc import Iterator
+from contextvars import copy_context
 from itertools import takewhile
-from typing import Any
+from typing import Any, NamedTuple
 
 from .._environment import REAL_ENVIRONMENT
+from .._strict import Strictness, strictness
 from .._wire.items import Item
 from .._workflows.execution import Execution
 from .._workflows.history import Entry
@@ -14,12 +16,30 @@ from .exported_runs import ExportedRun
 _BODY_MAX = 16 << 20
 
 
-def replay_run(workflow: Workflow[..., Any], run: ExportedRun) -> tuple[str | None, dict[str, int]]:
-    """Returns why the run would stop, and the number that it has for each guard."""
+class Replayed(NamedTuple):
+    stop_reason: str | None
+    warnings: list[str]
+    versions: dict[str, int]
+    """The number that the run has for each guard."""
+
+
+class _CheckedExecution(Execution):
+    reports_doubts = True
+
+
+def replay_run(workflow: Workflow[..., Any], run: ExportedRun, is_strict: bool) -> Replayed:
+    warnings: dict[str, None] = {}
+    context = copy_context()
+    context.run(strictness.set, Strictness(is_strict, warnings.setdefault))
+    reason, versions = context.run(_replay, workflow, run)
+    return Replayed(reason, list(warnings), versions)
+
+
+def _replay(workflow: Workflow[..., Any], run: ExportedRun) -> tuple[str | None, dict[str, int]]:
     before_compensations = takewhile(lambda entry: entry.get("kind") != "compensate", run.entries)
     history = [_as_for_worker(entry) for entry in before_compensations if not entry.get("hidden")]
     guards = {entry.name or "": int(entry.body or 0) for entry in history if entry.kind == "version"}
-    with Execution(workflow, run.name, history, _BODY_MAX, REAL_ENVIRONMENT) as execution:
+    with _CheckedExecution(workflow, run.name, history, _BODY_MAX, REAL_ENVIRONMENT) as execution:
         while execution.replay_slice():
             pass
         execution.stop_if_stalled()
@@ -39,8 +59,8 @@ def _stop_reason(execution: Execution, run: ExportedRun) -> str | None:
 
 
 def _as_for_worker(exported: Item) -> Entry:
-    text = exported.get("json")
-    entry = Entry.of(exported, text.encode() if text else None)
+    text, note = exported.get("json"), exported.get("note")
+    entry = Entry.of(exported, text.encode() if text else None, note.encode() if note else None)
     if entry.kind in ("run", "version", "sleep", "answer"):
         entry.type = None
     return entry

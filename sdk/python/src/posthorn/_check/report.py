@@ -6,7 +6,7 @@ from dataclasses import dataclass, field
 
 @dataclass(frozen=True)
 class Finding:
-    """A run, as `kind/id`, with the reason why it has not passed."""
+    """A run, as `kind/id`, with the reason why it has not passed, or with a warning."""
 
     run: str
     reason: str
@@ -34,6 +34,7 @@ class DeployReport:
         stopping: The runs that would stop, at once or when they compensate.
         unchecked: The runs that could not be read, or whose workflow the code lacks.
         failure: The reason if the check could not be completed.
+        warnings: The runs that would go on, but may give a wrong result. A strict check lists them in `stopping`.
     """
 
     passed_count: int = 0
@@ -41,6 +42,7 @@ class DeployReport:
     unchecked: list[Finding] = field(default_factory=list)
     versions: list[VersionUse] = field(default_factory=list)
     failure: str | None = None
+    warnings: list[Finding] = field(default_factory=list)
 
     @property
     def passed(self) -> bool:
@@ -54,6 +56,7 @@ class DeployReport:
         lines = [
             *(f"{one.run} would stop: {one.reason}" for one in self.stopping),
             *(f"{one.run} was not checked: {one.reason}" for one in self.unchecked),
+            *(f"{one.run} has a warning: {one.reason}" for one in self.warnings),
             *map(str, self.versions),
             f"{self.passed_count} passed, {len(self.stopping)} would stop, {len(self.unchecked)} not checked",
             *([] if self.failure is None else [f"the check has failed: {self.failure}"]),

@@ -13,6 +13,7 @@ from .._worker.task import Task
 from ..errors import DecodeError, PosthornError, Reject
 from .attempt import Call, run_attempt
 from .function_kind import FunctionKind, check_name
+from .plain_data import Arguments
 
 P = ParamSpec("P")
 R = TypeVar("R")
@@ -69,7 +70,7 @@ class Activity(FunctionKind, Generic[P, R_co]):
         except (DecodeError, Reject) as error:
             task.result({"verdict": "rejected", "reason": str(error)})
         else:
-            await run_attempt(task, Call(self._function, args, kwargs, self.signature.result), "the call")
+            await run_attempt(task, Call(self._function, Arguments(args, kwargs), self.signature.result), "the call")
 
 
 class _Decorator(Protocol):

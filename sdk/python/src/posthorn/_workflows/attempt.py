@@ -5,7 +5,7 @@ from __future__ import annotations
 import asyncio
 import inspect
 import threading
-from collections.abc import Callable, Mapping, Sequence
+from collections.abc import Callable
 from dataclasses import dataclass
 from typing import Any
 
@@ -13,10 +13,12 @@ from .._codec import ANY, Codec
 from .._scope import current_scope, running
 from .._source_lines import describe_error, line_of_function, with_line
 from .._wire.items import Bodies, Item, body_at
+from .._worker.forgotten_work import ForgottenWork
 from .._worker.task import Task
 from ..errors import AbortedError, PosthornError, Reject, TooLargeError
 from .execution import Misuse
 from .heartbeats import Heartbeats
+from .plain_data import Arguments
 
 _NOT_STARTED = object()
 _POLL_SECONDS = 0.005
@@ -26,8 +28,7 @@ _CAUSE_SIZE_MAX = 1000
 @dataclass(frozen=True, slots=True)
 class Call:
     function: Callable[..., Any]
-    args: Sequence[Any]
-    kwargs: Mapping[str, Any]
+    arguments: Arguments
     result: Codec[Any] | None
     """A compensation has none, since no code reads its result."""
     undone: Codec[Any] | None = None
@@ -142,7 +143,8 @@ class Attempt:
         task = self._task
         if task.is_aborted or not task.host.silence.allows_start or not self._start_or_abort.acquire(blocking=False):
             return _NOT_STARTED
-        return self._call.function(*self._call.args, **self._call.kwargs)
+        arguments = self._call.arguments.for_attempt()
+        return self._call.function(*arguments.args, **arguments.kwargs)
 
     def _undone(self) -> Codec[Any]:
         if self._call.undone is None:
@@ -172,11 +174,12 @@ async def result_of_attempt(task: Task, call: Call, what: str) -> Item | None:
     heartbeats = Heartbeats(task)
     current = Attempt(task, call, heartbeats)
     token = running.set(current)
+    work = ForgottenWork(call.function)
     try:
         value = await current._run()
         if value is _NOT_STARTED:
             return None
-        result = _result_of_value(task, call, value, what)
+        result = _failure_for(work, task, what) or _result_of_value(task, call, value, what)
         if not current._has_noticed_abort:
             task.host.keep(task, result)
     except Misuse as error:
@@ -192,6 +195,16 @@ async def result_of_attempt(task: Task, call: Call, what: str) -> Item | None:
         running.reset(token)
         heartbeats.close()
     return result
+
+
+def _failure_for(work: ForgottenWork, task: Task, what: str) -> Item | None:
+    """The function has had its effects, so it is not retried."""
+    try:
+        work.check()
+    except RuntimeError as error:
+        task.log(f"{what} failed: {error}")
+        return {"verdict": "failed", "reason": str(error), "final": True}
+    return None
 
 
 def _result_of_value(task: Task, call: Call, value: object, what: str) -> Item:

@@ -18,8 +18,11 @@ from .activity import Activity
 from .clean_up import CancelHandler, CleanUp
 from .execution import Ending
 from .history import Entry
+from .lines import calling_line
 from .loop import Abandoned
 from .messages import Signal, Update
+from .notes import Subject
+from .readers import Reader
 from .receiving import Receive, UpdateRequest, answer_all
 from .run_logger import RunLogger
 from .step import Race, Sleep, Step, Wait
@@ -197,13 +200,17 @@ class WorkflowContext(Steps):
             return make()
         start = Entry(kind="run", name=name)
         try:
-            if not execution.cursor.has_next(start):
+            if not (is_recorded := execution.cursor.has_next(start)):
                 execution.is_making_value = True
                 try:
                     start.body = codec.encode_result(make(), what)
                 finally:
                     execution.is_making_value = False
-            return codec.decode((execution.start(start) or start).body, what)
+            start = execution.start(start) or start
+            value = codec.decode(start.body, what)
+            if is_recorded:
+                execution.notes.check_ignored(Subject(start, Reader(codec, what), start, calling_line()), value)
+            return value
         except Exception as error:
             # If the workflow caught this exception, its replay would differ.
             execution.stop_at(error)

@@ -105,7 +105,7 @@ class Cursor:
             self.history.append(entry)
         self.matched += 1
         self.step_count += entry.e == "started"
-        self.size += _ENTRY_SIZE + len(entry.body or b"") + len(entry.reason or "")
+        self.size += _ENTRY_SIZE + len(entry.body or b"") + len(entry.note or b"") + len(entry.reason or "")
         return entry
 
     def _pass_withdrawal(self, entry: Entry) -> bool:

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import asyncio
+import decimal
 import time
 from collections.abc import Awaitable, Callable
 from contextvars import Context
@@ -13,16 +14,21 @@ from typing import TYPE_CHECKING, Any, Literal, Self
 from .._environment import Environment
 from .._scope import running
 from .._source_lines import describe_error, line_of_function, with_line
+from .._strict import Strictness, current_strictness, strictness
 from .._wire.items import check_size
 from .._worker.hang_policy import HangPolicy
 from .._worker.task import logger
 from ..errors import TooLargeError
 from .blocking_io import watch_blocking_io
 from .cursor import Cursor, Mismatch, OpenStep
+from .decimal_context import use_decimal_context
 from .failures import decisive_error, failure_reason
 from .history import Entry
 from .lines import running_line, waiting_lines
 from .loop import WorkflowLoop
+from .notes import Notes
+from .plain_data import digest_of_message
+from .unawaited import Unawaited
 from .watchdog import thread_watchdog
 
 if TYPE_CHECKING:
@@ -33,6 +39,7 @@ Code = Callable[[], Awaitable[bytes | None]]
 
 _STEPS_MAX = 100_000
 _SLICE_SECONDS = 0.05
+TIMED_KINDS = ("sleep", "signal", "update")
 # Unwinding may follow a hang at once, so it gets only a part of the limit.
 _UNWIND_SHARE = 0.1
 
@@ -49,11 +56,15 @@ class Misuse(RuntimeError):
 
 
 class Execution:
-    """Belongs to the worker's event loop. Each user holds it in a `with` block, and the last one closes it."""
+    """Belongs to the worker's event loop. Each user holds it in a `with` block, and the last one closes it.
+
+    It takes its strictness and the program's decimal context from the context of its caller.
+    """
 
     of = "workflow"
     is_open = True
     traceparent = None
+    reports_doubts = False
 
     def __init__(
         self,
@@ -77,7 +88,19 @@ class Execution:
         """The functions of open steps and of compensations."""
         self.versions: dict[str, int] = {}
         """The guards that the code has asked for, with the numbers that it got."""
+        self.revisions = workflow.revisions
         self.now = 0
+        """The time of the code."""
+        self.event_at = 0
+        self.task_at = 0
+        """The date at which the node has sent the current task."""
+        self.is_in_order = False
+        """The last event has a `since`. Otherwise the code follows the rules of version 0.4."""
+        self.is_event_new = False
+        """No execution has seen the last event before."""
+        self.end_count = 0
+        self.steps_without_replay = 0
+        """Counts the attempts that have taken their functions from this execution despite the replay check."""
         self.progress: bytes | None = None
         self.attributes: dict[str, str | None] = {}
         """The changes since the last result."""
@@ -93,6 +116,13 @@ class Execution:
         self._holders = 0
         self._context = Context()
         self._context.run(running.set, self)
+        service = current_strictness()
+        self.is_strict = service.is_strict
+        self.strictness = Strictness(service.is_strict, service.warn)
+        """This one only warns while the code replays entries of version 0.4."""
+        self._context.run(strictness.set, self.strictness)
+        self.notes = Notes(self)
+        self.unawaited = self._context.run(Unawaited, self)
 
     def __enter__(self) -> Self:
         self.hold()
@@ -118,6 +148,11 @@ class Execution:
     @property
     def size(self) -> int:
         return self.cursor.size
+
+    @property
+    def present(self) -> int:
+        """A new deadline counts from this date. After an outage, it is later than the time of the code."""
+        return max(self.task_at, self.event_at)
 
     @property
     def stop_reason(self) -> str | None:
@@ -180,10 +215,14 @@ class Execution:
             interrupter.end()
         return False
 
-    def deliver(self, event: Entry) -> None:
+    def deliver(self, event: Entry, is_new: bool = True) -> None:
         """Ends an open step, and lets the code run until it waits."""
         step = self._close(event)
-        self.now = event.at or self.now
+        self.event_at = event.at or self.event_at
+        self.now = event.since or self.event_at
+        self.is_in_order, self.is_event_new = event.since is not None, is_new
+        if step.start.kind != "on_cancel":
+            self.strictness.is_strict = self.is_strict and (is_new or self.is_in_order)
         self._run(lambda: step.on_event(event))
 
     def may_record(self) -> bool:
@@ -206,15 +245,34 @@ class Execution:
             self.stop_here(f"it has {_STEPS_MAX} steps: use `w.continue_as_new` to bound its history")
             return None
         try:
-            if start.body and not self.cursor.has_next(start):
+            if start.body and not start.digest and start.kind not in ("run", "version"):
+                start.digest = digest_of_message(start.body, start.routingKey)
+            if start.digest and self.revisions:
+                start.revision = self.revisions.get(start.revised_name) or None
+            if self.cursor.is_replaying and self.cursor.has_next(start):
+                self.compare_digests(start, self.history[self.cursor.matched])
+            elif start.body:
                 check_size(start.body, self.body_max, "the value")
-            return self.cursor.start(start)
+            return None if self.ending else self.cursor.start(start)
         except (Mismatch, TooLargeError) as error:
             self.stop_here(str(error))
             return None
 
+    def compare_digests(self, start: Entry, recorded: Entry) -> None:
+        if recorded.digest and start.digest and recorded.digest != start.digest and recorded.revision == start.revision:
+            name = start.revised_name
+            self.refuse(
+                f"its code gives '{name}' other data than its history has recorded. Sort sets, and take times and "
+                "random values from `w`. If the change is on purpose, guard it with `w.version`, or give the workflow "
+                f"the option revisions={{{name!r}: {(start.revision or 0) + 1}}}",
+                running_line(self.workflow.module) or line_of_function(self.workflow),
+            )
+
     def start_waiting(self, step: OpenStep) -> Entry | None:
-        if recorded := self.start(step.start):
+        start = step.start
+        if start.within is not None and start.due is None and start.kind in TIMED_KINDS:
+            start.due = self.present + start.within
+        if recorded := self.start(start):
             self.cursor.open[recorded.step] = step
         return recorded
 
@@ -237,6 +295,7 @@ class Execution:
         self.is_cleaning_up = True
         while self.cursor.open:
             self.functions.pop(self.cursor.open.popitem()[0], None)
+        self.unawaited.forget()
         self.loop.create_task(self._run_code(code))
 
     def finish(self, ending: Ending) -> None:
@@ -247,6 +306,24 @@ class Execution:
 
     def stop(self, reason: str) -> None:
         self.ending = self.ending or Ending("stopped", reason=reason)
+
+    def overrule(self, reason: str) -> None:
+        """Stops the run, even if its code has returned."""
+        if not self.stop_reason:
+            self.ending = Ending("stopped", reason=reason)
+
+    def refuse(self, text: str, line: str | None, stops: bool | None = None) -> None:
+        """Stops a strict run, and warns in any other. The text must not vary with the run or its values."""
+        text = with_line(text, line or line_of_function(self.workflow))
+        if self.is_strict if stops is None else stops:
+            self.overrule(text)
+        else:
+            self.strictness.warn(text)
+
+    def doubt(self, text: str, line: str | None) -> None:
+        """Only the check before a deploy reports what a history of version 0.4 cannot confirm."""
+        if self.reports_doubts:
+            self.refuse(text, line, stops=False)
 
     def stop_here(self, reason: str) -> None:
         """Names the line at which the code runs, or else those at which it waits."""
@@ -273,8 +350,16 @@ class Execution:
         if begun is None or begun.e != "begun":
             self.stop("its history does not begin with its input")
             return
-        self.now = self.cursor.advance(begun).at or 0
-        self._run(lambda: self.loop.create_task(self._run_code(lambda: self.workflow.execute(self, begun.body))))
+        self.now = self.event_at = self.cursor.advance(begun).at or 0
+        self.is_event_new = begun.note is None and len(self.history) == 1
+        self.strictness.is_strict = self.is_strict and (self.is_event_new or begun.note is not None)
+        program = decimal.getcontext()
+
+        def first() -> None:
+            use_decimal_context(self, program)
+            self.loop.create_task(self._run_code(lambda: self.workflow.execute(self, begun)))
+
+        self._run(first)
 
     def _replay_event(self) -> bool:
         event = self.cursor.seek(self.cursor.is_awaited, is_idle=True)
@@ -286,7 +371,7 @@ class Execution:
             awaited = self._first_awaited() or "something that is not a step"
             raise Mismatch(event, "ends" if self.ending else f"waits for {awaited}")
         if self.ending is None:
-            self.deliver(event)
+            self.deliver(event, is_new=False)
         # A run whose code has ended stays open until its sends have left, and records outcomes meanwhile.
         elif self._close(event).start.kind == "on_cancel":
             self.ending = Ending("done")
@@ -297,9 +382,10 @@ class Execution:
         return self.cursor.open.pop(event.step)
 
     def _run(self, first: Callable[[], object]) -> None:
-        self.loop.failed_tasks.clear()
         try:
             self._context.run(self.loop.run, first)
+            if not self.stop_reason and (self.ending or self.loop.failed):
+                self._context.run(self.unawaited.check)
         except Exception as error:
             self.stop_at(error)
         if self.hang:

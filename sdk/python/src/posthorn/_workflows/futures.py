@@ -22,6 +22,10 @@ class WorkflowFuture(asyncio.Future[T]):
         self._number = self._number or next(self.numbers)
         return self._number
 
+    def set_exception(self, exception: type | BaseException, /) -> None:
+        super().set_exception(exception)
+        self.get_loop().failed.append(self)  # type: ignore[attr-defined]
+
 
 class WorkflowGather(WorkflowFuture[Any], asyncio.tasks._GatheringFuture):  # type: ignore[name-defined, misc]
     """The future of `asyncio.gather`."""
@@ -31,13 +35,11 @@ class WorkflowTask(asyncio.Task[Any]):
     """Gets its number after its constructor, which adds it to asyncio's set of the tasks of all loops."""
 
     number = 0
+    step: object = None
+    """The step that was passed to `create_task` in place of a coroutine."""
 
     def __hash__(self) -> int:
         return self.number or object.__hash__(self)
-
-    @property
-    def has_unseen_error(self) -> bool:
-        return bool(self._log_traceback)
 
     def __del__(self) -> None:
         """Skips asyncio's report of a pending task, since a waiting run is expected to leave memory."""

@@ -5,8 +5,9 @@ from __future__ import annotations
 import asyncio
 import threading
 from collections.abc import Callable
+from typing import Any
 
-from .._codec import ANY
+from .._codec import codec_of
 from .._wire.items import Bodies
 from .._worker.task import Task
 from ..errors import RefusedError
@@ -31,7 +32,7 @@ class Heartbeats:
         if "heartbeatTimeout" not in task.item:
             raise RefusedError("heartbeats are not available until all nodes of the cluster are upgraded")
         bodies = Bodies(_PROGRESS_SIZE_MAX)
-        bodies.add(ANY.encode_result(progress, "progress"), "the progress")
+        bodies.add(codec_of(Any).encode_result(progress, "progress"), "the progress")
         with self._lock:
             is_first = self._unsent is None
             self._unsent = bodies.all or self._unsent or []

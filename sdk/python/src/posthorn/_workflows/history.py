@@ -30,10 +30,15 @@ class Entry:
     end: str | None = None
     reason: str | None = None
     rejected: bool | None = None
+    due: int | None = None
+    since: int | None = None
+    digest: int | None = None
+    revision: int | None = None
+    note: bytes | None = None
 
     @staticmethod
-    def of(received: Item, body: bytes | None) -> Entry:
-        return Entry(**{name: value for name, value in received.items() if name in _FIELDS}, body=body)
+    def of(received: Item, body: bytes | None, note: bytes | None) -> Entry:
+        return Entry(**{name: value for name, value in received.items() if name in _FIELDS}, body=body, note=note)
 
     def for_result(self, bodies: Bodies) -> Item:
         sent = {name: value for name in _FIELDS if (value := getattr(self, name)) is not None}
@@ -45,6 +50,20 @@ class Entry:
     def is_event(self) -> bool:
         """Is true for an outcome that comes from outside, and resumes the code."""
         return self.e == "ended" and self.end in ("done", "failed", "timed_out")
+
+    @property
+    def revised_name(self) -> str:
+        """The key of this step in the option `revisions`."""
+        name = self.name or ""
+        if self.kind == "child":
+            return name.partition("/")[0]
+        is_for_activity = self.kind == "call" or (self.type == "call" and "/" not in name and self.kind != "publish")
+        return name if is_for_activity or not self.type else self.type
+
+    @property
+    def label(self) -> str:
+        """Names a step without the id of its receiver, which may be the user's data."""
+        return f"the {self.kind} '{self.revised_name}'"
 
     def is_same_start(self, other: Entry) -> bool:
         return (
@@ -67,11 +86,11 @@ class Entry:
         return f"the unknown entry '{self.end or self.e}'"
 
 
-_FIELDS = dict.fromkeys(field.name for field in fields(Entry) if field.name != "body")
+_FIELDS = dict.fromkeys(field.name for field in fields(Entry) if field.name not in ("body", "note"))
 
 
 def entry_in(item: Item, received: Item) -> Entry:
-    return Entry.of(received, body_at(item, received.get("body")))
+    return Entry.of(received, body_at(item, received.get("body")), body_at(item, received.get("note")))
 
 
 async def read_history(task: Task) -> list[Entry]:

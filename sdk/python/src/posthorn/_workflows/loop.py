@@ -49,12 +49,14 @@ class WorkflowLoop(asyncio.AbstractEventLoop):
         self.execution = execution
         self.tasks: dict[WorkflowTask, None] = {}
         """The tasks that have not ended, the oldest first."""
-        self.failed_tasks: list[WorkflowTask] = []
+        self.failed: list[asyncio.Future[Any]] = []
+        """The tasks, futures and steps that have got an exception since the code last waited."""
         self._numbers = itertools.count(1)
         self._ready: deque[asyncio.Handle] = deque()
         # The callbacks of hidden futures run first, so that other code runs as if these futures did not exist.
         self._urgent: list[asyncio.Handle] = []
         self._started_early: dict[object, WorkflowTask] = {}
+        self._deadlines: dict[float, tuple[float, int | None]] = {}
         self._is_closed = False
 
     def run(self, first: Callable[[], object]) -> None:
@@ -68,7 +70,7 @@ class WorkflowLoop(asyncio.AbstractEventLoop):
         with self._entered(), _ignoring_unawaited_coroutines():
             while self.tasks:
                 thread_watchdog().watch(self.execution, self._unwind_tasks)
-            for held in (self._ready, self._urgent, self._started_early, self.failed_tasks):
+            for held in (self._ready, self._urgent, self._started_early, self.failed):
                 held.clear()
 
     def _run_callbacks(self, first: Callable[[], object]) -> None:
@@ -111,16 +113,25 @@ class WorkflowLoop(asyncio.AbstractEventLoop):
         self, delay: float, callback: Callable[..., object], *args: Any, context: Context | None = None
     ) -> asyncio.TimerHandle:
         timer = _Timer(self.time() + delay, callback, args, self, context)
-        timer.start = Entry(kind="sleep")
-        if delay != math.inf:
-            timer.start.within = round(seconds(max(delay, 0)) * 1000)
-            self.execution.start_waiting(timer)
+        self._start_timer(timer, delay, None)
         return timer
 
     def call_at(  # type: ignore[override]
         self, when: float, callback: Callable[..., object], *args: Any, context: Context | None = None
     ) -> asyncio.TimerHandle:
-        return self.call_later(when - self.time(), callback, *args, context=context)
+        # A deadline that the code uses again, as with `timeout_at` in a loop, stays due at its first date. An equal
+        # number that was computed anew is another deadline, and gets its whole time.
+        first, due = self._deadlines.get(when, (None, None))
+        timer = _Timer(when, callback, args, self, context)
+        self._deadlines[when] = when, self._start_timer(timer, when - self.time(), due if first is when else None)
+        return timer
+
+    def _start_timer(self, timer: _Timer, delay: float, due: int | None) -> int | None:
+        timer.start = Entry(kind="sleep", due=due)
+        if delay == math.inf:
+            return None
+        timer.start.within = round(seconds(max(delay, 0)) * 1000)
+        return (self.execution.start_waiting(timer) or timer.start).due
 
     def _timer_handle_cancelled(self, timer: _Timer) -> None:
         self.execution.withdraw(timer.start.step)
@@ -152,6 +163,7 @@ class WorkflowLoop(asyncio.AbstractEventLoop):
         task = WorkflowTask(_result_of(work) if is_step else work, loop=self, **options)
         task.number = next(self._numbers)
         if is_step:
+            task.step = work
             # A task that is cancelled before its first line has not awaited the step yet.
             task.add_done_callback(lambda _: work.cancel())
         return self._keep(task)
@@ -163,8 +175,8 @@ class WorkflowLoop(asyncio.AbstractEventLoop):
 
     def _forget(self, task: WorkflowTask) -> None:
         del self.tasks[task]
-        if task.has_unseen_error:
-            self.failed_tasks.append(task)
+        if task._log_traceback:
+            self.failed.append(task)
 
     def call_exception_handler(self, context: dict[str, Any]) -> None:
         # The other reports come from the garbage collector, about errors that the code never awaited.

@@ -129,7 +129,7 @@ class Update(RunMessage[T], Generic[T, R]):
 
     @cached_property
     def reply_codec(self) -> Codec[R]:
-        return codec_of(self.reply)
+        return codec_of(self.reply, use="reply")
 
     def decode_reply(self, body: bytes | None) -> R:
         return self.reply_codec.decode(body, "reply")
@@ -138,9 +138,15 @@ class Update(RunMessage[T], Generic[T, R]):
         return without_none({**super().form(), "reply": None if self.reply is None else self.reply_codec.schema()})
 
 
-class _RemoteSignal(Signal[Any]):
+class _Remote(RunMessage[Any]):
+    @cached_property
+    def codec(self) -> Codec[Any]:
+        return codec_of(self.type).for_remote()
+
+
+class _RemoteSignal(_Remote, Signal[Any]):
     defined = {}
 
 
-class _RemoteUpdate(Update[Any, Any]):
+class _RemoteUpdate(_Remote, Update[Any, Any]):
     defined = {}

@@ -11,12 +11,19 @@ from ..errors import DecodeError, Reject
 from .execution import Execution
 from .failures import failure_reason
 from .history import Entry
+from .lines import calling_line
 from .messages import RunMessage, Update
+from .notes import Unreadable
+from .plain_data import digest_of_message, digest_of_text
+from .readers import Reader
 from .run_logger import RunLogger
 from .step import Wait
 
 T = TypeVar("T")
 R = TypeVar("R")
+
+# The words of a refusal may change.
+_REFUSAL_DIGEST = digest_of_text("refused")
 
 
 class UpdateRequest(Generic[T, R]):
@@ -46,7 +53,10 @@ class UpdateRequest(Generic[T, R]):
         if self._execution.may_record() and self._is_answered:
             self._execution.stop_here(f"its code answers the update '{name}' twice")
         self._is_answered = True
-        self._execution.start(Entry(kind="answer", name=name, answers=self._step, body=body, reason=reason))
+        digest = _REFUSAL_DIGEST if reason else digest_of_message(body)
+        self._execution.start(
+            Entry(kind="answer", name=name, answers=self._step, body=body, reason=reason, digest=digest)
+        )
 
 
 class Receive(Wait):
@@ -58,22 +68,23 @@ class Receive(Wait):
             )
         super().__init__(execution, Entry(kind=kind, name=name, within=within))
         self._message = message
+        self._is_flag = kind == "signal" and message.type is None
+        self.line = calling_line()
 
     def settle(self, event: Entry) -> None:
-        is_flag = self._message.kind == "signal" and self._message.type is None
         if event.end == "failed":
             self.fail(event)
-        elif is_flag:
-            self.set_result(event.end == "done")
         elif event.end == "timed_out":
-            self.set_result(None)
+            self.set_result(False if self._is_flag else None)
         else:
             self._take(event)
 
     def _take(self, event: Entry) -> None:
         execution, message = self.execution, self._message
         try:
-            value = message.codec.decode(event.body, message.kind)
+            value = self.read(event, Reader(message.codec, message.kind))
+        except Unreadable:
+            pass
         except (DecodeError, Reject) as error:
             # A sender's mistake must not fail the run. The invalid message stays in the history, and the wait goes on.
             if isinstance(message, Update):
@@ -82,9 +93,9 @@ class Receive(Wait):
                 RunLogger(execution).warning("skipped a signal '%s': %s", message.name, error)
             self.restart()
         else:
-            self.set_result(
-                UpdateRequest(execution, message, event.step, value) if isinstance(message, Update) else value
-            )
+            if isinstance(message, Update):
+                value = UpdateRequest(execution, message, event.step, value)
+            self.set_result(self._is_flag or value)
 
 
 async def answer_all(first: Receive, update: Update[Any, Any], handler: Callable[..., Any]) -> None:
@@ -101,3 +112,4 @@ async def answer_all(first: Receive, update: Update[Any, Any], handler: Callable
                 raise
             request.refuse(reason)
         step = Receive(execution, update)
+        step.line = first.line

@@ -11,18 +11,31 @@ from .history import Entry
 # Up to this many entries, a history is checked at every event.
 _SHORT_HISTORY = 512
 
-_arguments_of = attrgetter("body", "within", "until", "routingKey", "answers", "reason")
+_arguments_of = attrgetter("body", "within", "until", "routingKey", "answers", "reason", "digest")
 
 
-class _StrictReplay(Execution):
-    """Also compares the messages and durations of the entries from `first` on."""
+class Replica(Execution):
+    """Replays the history of another execution, which has already reported what differs from earlier code."""
 
-    def __init__(self, original: Execution, first: int) -> None:
+    def __init__(self, original: Execution) -> None:
         workflow, history = original.workflow, [*original.history]
         super().__init__(
             workflow, original.name, history, original.body_max, original.environment, original.hang_policy
         )
+        self.task_at = original.task_at
+        self.strictness.warn = lambda _: None
+
+
+class _ComparingReplay(Replica):
+    """Also compares the data and the durations of the entries from `first` on."""
+
+    def __init__(self, original: Execution, first: int) -> None:
+        super().__init__(original)
         self._first = first
+
+    def compare_digests(self, start: Entry, recorded: Entry) -> None:
+        if self.cursor.matched < self._first:
+            super().compare_digests(start, recorded)
 
     def start(self, start: Entry) -> Entry | None:
         recorded = super().start(start)
@@ -32,6 +45,16 @@ class _StrictReplay(Execution):
         return recorded
 
 
+def may_replay_for_step(original: Execution) -> bool:
+    """Of the steps of a long history, only some get a replay, so that the total cost stays linear."""
+    original.steps_without_replay += 1
+    length = len(original.history)
+    if length > _SHORT_HISTORY and original.steps_without_replay < length >> 4:
+        return False
+    original.steps_without_replay = 0
+    return True
+
+
 async def find_nondeterminism(original: Execution, first: int) -> str | None:
     """Returns how a replay differs from `original`, whose entries from `first` on are new."""
     length = len(original.history)
@@ -39,7 +62,7 @@ async def find_nondeterminism(original: Execution, first: int) -> str | None:
     shift = length.bit_length() - 5
     if length > _SHORT_HISTORY and not original.ending and (first - 1) >> shift == length >> shift:
         return None
-    with _StrictReplay(original, first) as replay:
+    with _ComparingReplay(original, first) as replay:
         await replay.replay()
         original.hang = replay.hang
         difference = replay.stop_reason or _difference(original, replay)

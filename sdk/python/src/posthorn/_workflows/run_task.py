@@ -10,10 +10,7 @@ from .._worker.task import Task
 from ..errors import TooLargeError
 from .cache import ExecutionCache
 from .execution import Ending, Execution
-from .failures import failure_reason
 from .history import Entry, entry_in, read_history
-from .interrupts import Interrupted
-from .loop import Abandoned
 from .replay_check import find_nondeterminism
 
 if TYPE_CHECKING:
@@ -22,7 +19,9 @@ if TYPE_CHECKING:
 
 async def new_execution(workflow: Workflow[..., Any], task: Task) -> Execution:
     history, host = await read_history(task), task.host
-    return Execution(workflow, task.item["actor"], history, task.body_max, host.environment, host.hang_policy)
+    execution = Execution(workflow, task.item["actor"], history, task.body_max, host.environment, host.hang_policy)
+    execution.task_at = task.item["now"]
+    return execution
 
 
 async def advance_run(workflow: Workflow[..., Any], task: Task) -> None:
@@ -34,6 +33,7 @@ async def advance_run(workflow: Workflow[..., Any], task: Task) -> None:
         task.miss()
         return
     with execution:
+        execution.task_at = item["now"]
         known = await _run_code(task, execution)
         if known is None:
             task.miss()
@@ -107,20 +107,24 @@ def _report(task: Task, execution: Execution, known: int, step_end: Entry | None
     if execution.hang:
         # The interruption may have come between a step and its undo.
         _discard_new_entries(execution, known, execution.stop_reason or execution.hang)
+    since = step_end.since if step_end else task.item.get("event", {}).get("since")
     try:
-        task.result(_result_of(execution, known, step_end))
+        task.result(_result_of(execution, known, since, step_end))
     except TooLargeError as error:
         _discard_new_entries(execution, known, describe_error(error, execution.workflow))
-        task.result(_result_of(execution, known, step_end))
+        task.result(_result_of(execution, known, since, step_end))
     execution.progress, execution.attributes = None, {}
+    execution.notes.mark_sent()
 
 
-def _result_of(execution: Execution, known: int, step_end: Entry | None) -> Item:
+def _result_of(execution: Execution, known: int, since: int | None, step_end: Entry | None) -> Item:
     ending, matched, bodies = execution.ending, execution.cursor.matched, Bodies(execution.body_max)
     return {
         "verdict": ending.verdict if ending else "waiting",
         "reason": ending.reason if ending else None,
         "entries": [entry.for_result(bodies) for entry in execution.history[known:matched]],
+        "notes": execution.notes.for_result(bodies) or None,
+        "since": since,
         "body": bodies.add(ending.body if ending else None, "the result"),
         "progress": bodies.add(execution.progress, "the progress"),
         "attributes": execution.attributes or None,
@@ -133,10 +137,8 @@ def _result_of(execution: Execution, known: int, step_end: Entry | None) -> Item
 
 
 def _retain(task: Task, execution: Execution, cache: ExecutionCache) -> None:
-    for failed in execution.loop.failed_tasks:
-        error = failed.exception() if failed.has_unseen_error else None
-        if error and not failure_reason(error) and not isinstance(error, Abandoned | Interrupted):
-            task.log("a task that the workflow does not await yet has raised an exception", error)
+    while execution.unawaited.bugs:
+        task.log("a task that the workflow does not await yet has raised an exception", execution.unawaited.bugs.pop(0))
     if execution.stop_reason:
         task.log(f"the run has stopped: {execution.stop_reason}")
     if execution.ending:

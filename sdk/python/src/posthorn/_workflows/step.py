@@ -6,12 +6,15 @@ import asyncio
 from collections.abc import Callable, Coroutine, Generator, Sequence
 from contextvars import Context
 from dataclasses import replace
-from typing import TYPE_CHECKING, Any, Self, TypeVar
+from typing import TYPE_CHECKING, Any, NamedTuple, Self, TypeVar
 
 from .._codec import Codec
-from ..errors import DecodeError, StepError, StepRejectedError, StepTimeoutError
-from .execution import Execution
+from ..errors import DecodeError, Reject, StepError, StepRejectedError, StepTimeoutError
+from .execution import TIMED_KINDS, Execution
 from .history import Entry
+from .lines import calling_line
+from .notes import Subject, Unreadable
+from .readers import Reader
 
 T = TypeVar("T")
 
@@ -29,8 +32,19 @@ class Step(_Base[T]):
     """The outcome of a step that has started. It is an `asyncio.Future`, and cancelling it withdraws the step."""
 
 
+class _End(NamedTuple):
+    """Of several ended steps, a race takes the one with the least end."""
+
+    time: int
+    number: int
+    step_count: int
+
+
 class Wait(Step[Any]):
     """A step that waits for an event. After a race has withdrawn it, awaiting it starts it again."""
+
+    end: _End
+    line: str | None = None
 
     def __init__(self, execution: Execution, start: Entry) -> None:
         super().__init__(loop=execution.loop)
@@ -41,8 +55,10 @@ class Wait(Step[Any]):
         recorded = execution.start_waiting(self) or start
         self._hash = start.step
         # The recorded limit counts, since the code's may have changed after the node set its timer.
-        has_deadline = recorded.within or recorded.kind == "sleep"
-        self.due_at = (recorded.until or execution.now + (recorded.within or 0)) if has_deadline else None
+        has_deadline = recorded.kind == "sleep" or (recorded.within and recorded.kind in TIMED_KINDS)
+        # A node of version 0.4 drops `due`, so the rules of that version must not depend on it.
+        self._limit_at = (recorded.until or execution.event_at + (recorded.within or 0)) if has_deadline else None
+        self.due_at = (recorded.until or recorded.due or self._limit_at) if has_deadline else None
 
     def __hash__(self) -> int:
         return self._hash
@@ -59,16 +75,18 @@ class Wait(Step[Any]):
             super().add_done_callback(callback, context=context)
 
     def cancel(self, msg: Any = None) -> bool:
+        self.mark_used()
         if self.done():
-            return False
+            return super().cancel(msg)
         self.execution.withdraw(self.start.step)
         super().cancel(msg)
-        self._decide_races()
+        self._on_end()
         return True
 
     def on_event(self, event: Entry) -> None:
         self.settle(event)
-        self._decide_races()
+        if self.done():
+            self._on_end()
 
     def settle(self, event: Entry) -> None:
         raise NotImplementedError
@@ -76,7 +94,16 @@ class Wait(Step[Any]):
     def end_if_overdue(self) -> None:
         """Only a sleep ends without an event."""
 
+    def mark_used(self) -> None:
+        self.execution.unawaited.steps.pop(self._hash, None)
+
+    def may_count_before(self, end: _End) -> bool:
+        """Returns true if the node may hold an earlier event for this step, which has not ended."""
+        is_early = self.start.kind in ("signal", "update") or (self.due_at is not None and self.due_at < end.time)
+        return is_early and (self.is_withdrawn or self.start.step > end.step_count)
+
     def resume(self) -> None:
+        self.mark_used()
         self.end_if_overdue()
         if self.done() or not self.execution.may_record():
             return
@@ -87,11 +114,11 @@ class Wait(Step[Any]):
 
     def restart(self) -> None:
         """Keeps the deadline."""
-        self.start = replace(self.start, step=0)
+        self.start = replace(self.start, step=0, within=None, due=None)
         if self.start.until:
             self.start.until = self.due_at
         elif self.due_at is not None:
-            self.start.within = max(self.due_at - self.execution.now, 1)
+            self.start.within, self.start.due = max(self.due_at - self.execution.present, 1), self.due_at
         self.is_withdrawn = False
         self.execution.start_waiting(self)
 
@@ -104,13 +131,23 @@ class Wait(Step[Any]):
     def fail(self, event: Entry) -> None:
         error = StepTimeoutError if event.end == "timed_out" else StepRejectedError if event.rejected else StepError
         self.set_exception(error(event.reason or f"{self.start.step_in_words()} has failed", self.start.name or ""))
+        self.execution.loop.failed.append(self)
+
+    def read(self, event: Entry, reader: Reader) -> Any:
+        subject = Subject(event, reader, self.start, self.line)
+        return self.execution.notes.read(subject, self.execution.is_event_new)
 
     def stop_at_await(self, cause: str) -> None:
         self.execution.stop_here(f"its code awaits {self.start.step_in_words()}, which {cause}")
 
-    def _decide_races(self) -> None:
+    def _on_end(self) -> None:
+        execution = self.execution
+        execution.end_count += 1
+        self.end = _End(
+            min(execution.now, self.due_at or execution.now), execution.end_count, execution.cursor.step_count
+        )
         for race in self.races:
-            race.decide()
+            race.decide(self)
 
 
 class Sleep(Wait):
@@ -118,9 +155,11 @@ class Sleep(Wait):
         self.set_result(None)
 
     def end_if_overdue(self) -> None:
-        # A sleep that is overdue must win against signals that wait.
-        if self.is_withdrawn and not self.done() and self.execution.now >= (self.due_at or 0):
+        # Unless the node orders the events, an overdue sleep must win against signals that wait.
+        execution = self.execution
+        if self.is_withdrawn and not (execution.is_in_order or self.done()) and execution.now >= (self._limit_at or 0):
             self.set_result(None)
+            self._on_end()
 
 
 class Request(Wait):
@@ -129,14 +168,26 @@ class Request(Wait):
     def __init__(self, execution: Execution, start: Entry, codec: Codec[Any]) -> None:
         super().__init__(execution, start)
         self._codec = codec
+        self.line = calling_line()
+        execution.unawaited.steps[start.step] = self
+
+    def result(self) -> Any:
+        self.mark_used()
+        return super().result()
+
+    def exception(self) -> BaseException | None:
+        self.mark_used()
+        return super().exception()
 
     def settle(self, event: Entry) -> None:
         if event.end != "done":
             self.fail(event)
             return
         try:
-            self.set_result(self._codec.decode(event.body, "result"))
-        except DecodeError as error:
+            self.set_result(self.read(event, Reader(self._codec, "result")))
+        except Unreadable:
+            pass
+        except (DecodeError, Reject) as error:
             # The step has succeeded, and a corrected hint lets the run go on.
             self.execution.stop_here(f"its code cannot read the result of {self.start.step_in_words()}: {error}")
 
@@ -150,13 +201,17 @@ class Race(Step[Step[Any]]):
     def __init__(self, execution: Execution, steps: Sequence[Wait]) -> None:
         super().__init__(loop=execution.loop)
         self._steps = list(dict.fromkeys(steps))
+        self._ended: Wait | None = None
         for step in self._steps:
+            step.mark_used()
             step.end_if_overdue()
-        self.decide()
-        if not self.done():
-            for step in self._steps:
-                step.resume()
-                step.races.append(self)
+        ended = [step for step in self._steps if step.done()]
+        if not ended:
+            self._wait_for(self._steps)
+        elif execution.is_in_order:
+            self._take_earliest(execution, min(ended, key=lambda step: step.end))
+        else:
+            self.decide(ended[0])
 
     def __hash__(self) -> int:
         return hash(self._steps[0])
@@ -166,18 +221,37 @@ class Race(Step[Step[Any]]):
             self._leave_steps()
         return super().cancel(msg)
 
-    def decide(self) -> None:
-        first = next((step for step in self._steps if step.done()), None)
-        if first is None:
-            return
+    def decide(self, first: Wait) -> None:
+        if self._ended is not None and first is self._steps[-1]:
+            first = self._ended
         self._leave_steps()
         if first.cancelled():
             super().cancel()
         elif error := first.exception():
             self.set_exception(error)
+            first.execution.loop.failed.append(self)
         else:
             self.set_result(first)
+
+    def _take_earliest(self, execution: Execution, ended: Wait) -> None:
+        waiting = [step for step in self._steps if not step.done()]
+        if not any(step.may_count_before(ended.end) for step in waiting):
+            self.decide(ended)
+            return
+        # The node decides between the other steps and a sleep that stands in for the ended one.
+        self._wait_for([step for step in waiting if not step.is_withdrawn or step.start.kind in TIMED_KINDS])
+        self._ended = ended
+        self._steps.append(Sleep(execution, Entry(kind="sleep", within=1, due=ended.end.time)))
+        self._wait_for(self._steps[-1:])
+
+    def _wait_for(self, steps: list[Wait]) -> None:
+        for step in steps:
+            step.resume()
+            step.races.append(self)
 
     def _leave_steps(self) -> None:
         for step in self._steps:
             step.leave(self)
+            if step.done() and not step.cancelled():
+                # The failure of a loser counts as read.
+                step.exception()

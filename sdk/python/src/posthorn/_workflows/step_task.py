@@ -4,12 +4,15 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING, Any
 
-from .._wire.items import body_at
+from .._source_lines import line_of_function, with_line
+from .._wire.items import Item, body_at
 from .._worker.task import Task
 from .attempt import result_of_attempt, run_attempt
 from .cache import ExecutionCache
+from .closures import Closure
 from .execution import Execution
 from .history import Entry
+from .replay_check import Replica, may_replay_for_step
 from .run_task import advance_after_step, new_execution
 
 if TYPE_CHECKING:
@@ -20,12 +23,15 @@ _ADVANCE_MILLISECONDS_MAX = 1000
 
 
 async def attempt_step(workflow: Workflow[..., Any], task: Task) -> None:
-    # The attempt holds its execution, whose `finally` blocks could otherwise change the function's arguments.
+    # The attempt holds its execution, whose `finally` blocks could otherwise change the function's variables.
     step = task.item["step"]
     cached = task.host.shared(ExecutionCache).find(task.item["actor"], task.item.get("previous"))
     if cached and step in cached.functions:
         with cached:
-            await _attempt_and_advance(task, cached, step)
+            if task.host.settings.check_replay and may_replay_for_step(cached):
+                await _attempt_in_replica(task, cached, step)
+            else:
+                await _attempt_and_advance(task, cached, step)
     elif "history" in task.item:
         await _attempt_after_replay(workflow, task, step)
     else:
@@ -42,6 +48,7 @@ async def _attempt_and_advance(task: Task, execution: Execution, step: int) -> N
     may_advance = item.get("mayAdvance") and environment.is_real_time and not task.host.settings.check_replay
     if may_advance and result["verdict"] == "done" and took <= _ADVANCE_MILLISECONDS_MAX:
         event = Entry("ended", step, at=item["now"] + took, end="done", body=body_at(result, result["body"]))
+        event.since = event.at if item.get("inOrder") else None
         advance_after_step(task, execution, event)
     if not task.has_ended:
         task.result(result)
@@ -56,6 +63,47 @@ async def _attempt_after_replay(workflow: Workflow[..., Any], task: Task, step: 
         if is_recorded and step in execution.functions:
             await run_attempt(task, execution.functions[step], f"step {step}")
         else:
-            reason = execution.stop_reason or f"its code does not reach step {step}"
-            task.log(f"the run has stopped: {reason}")
-            task.result({"verdict": "stopped", "reason": reason, "hung": bool(execution.hang) or None})
+            _stop(task, execution, step)
+
+
+async def _attempt_in_replica(task: Task, cached: Execution, step: int) -> None:
+    """Runs the function as it would run after a restart of the worker, and checks the variables that it shares."""
+    twin = cached.functions[step].function
+    with Replica(cached) as replica:
+        await replica.replay(lambda: task.is_aborted)
+        if task.is_aborted:
+            return
+        if step not in replica.functions:
+            _stop(task, replica, step)
+            return
+        call, length = replica.functions[step], len(replica.history)
+        closure = Closure(call.function, twin)
+        line = getattr(replica.cursor.open.get(step), "line", None) or line_of_function(call.function)
+        # If the run has gone on during the replay, its variables have other values.
+        if closure.unequal and len(cached.history) == length:
+            text = f"a step reads {closure.unequal}, which has another value in a replay"
+            if refusal := _refusal(task, cached, f"{text}: take times and random values from `w`", line):
+                task.result(refusal)
+                return
+        result = await result_of_attempt(task, call, f"step {step}")
+        if result and (changed := closure.changed()):
+            text = f"a step changes {changed}, which belongs to the workflow, and a replay does not repeat that"
+            if refusal := _refusal(task, cached, f"{text}: return the new value from the step", line):
+                result = {**refusal, "started": True}
+        if result:
+            task.result(result)
+
+
+def _refusal(task: Task, execution: Execution, text: str, line: str | None) -> Item | None:
+    text = with_line(text, line)
+    if not execution.is_strict:
+        execution.strictness.warn(text)
+        return None
+    task.log(f"the run has stopped: {text}")
+    return {"verdict": "stopped", "reason": text}
+
+
+def _stop(task: Task, execution: Execution, step: int) -> None:
+    reason = execution.stop_reason or f"its code does not reach step {step}"
+    task.log(f"the run has stopped: {reason}")
+    task.result({"verdict": "stopped", "reason": reason, "hung": bool(execution.hang) or None})

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import inspect
+import sys
 from collections.abc import Awaitable, Callable, Mapping, Sequence
 from functools import partial
 from typing import TYPE_CHECKING, Any, Concatenate, ParamSpec, TypeVar, Unpack, overload
@@ -18,6 +19,7 @@ from .execution import Execution
 from .history import Entry
 from .messages import RunMessage, Update
 from .options import POLICY, StepOptions, check_reuse, policy_of
+from .plain_data import Arguments
 from .step import Request, Step
 
 if TYPE_CHECKING:
@@ -51,18 +53,21 @@ class Steps:
     def step(self, function: Callable[..., Any], /, *args: Any, **kwargs: Any) -> Step[Any]:
         """Runs a function that may do I/O, retries it, and records its result in the form of its return hint.
 
-        The arguments are not recorded or copied, so they can be any objects. The function must not use `w`.
+        The arguments can be any objects. Their plain data is copied, and a replay compares its digest.
+        The function must not use `w`.
         """
         options = self._allowed("step", *POLICY, "name", "total_timeout", "undo", "undo_options")
         start = self._function_entry("function", function)
         start.within = time_limit(options.get("total_timeout"))
         undo = self._undo_entry(start)
         codec = result_codec(function)
+        call = self._call_of(function, args, kwargs, codec)
+        start.digest = call.arguments.digest
         step = Request(self._execution, start, codec)
-        self._execution.functions[start.step] = Call(function, args, kwargs, codec)
+        self._execution.functions[start.step] = call
         if undo:
             undo.undoes = start.step
-            self._compensate(undo, Call(options["undo"], (), {}, None, undone=codec))
+            self._compensate(undo, self._call_of(options["undo"], (), {}, None, undone=codec))
         return step
 
     @overload
@@ -145,7 +150,7 @@ class Steps:
         else:
             self._allowed("on_failure", *POLICY, "name")
             check_arguments(target, "the compensation", *args, **kwargs)
-            self._compensate(self._function_entry("on_failure", target), Call(target, args, kwargs, None))
+            self._compensate(self._function_entry("on_failure", target), self._call_of(target, args, kwargs, None))
 
     def _allowed(self, method: str, *names: str) -> Mapping[str, Any]:
         check_options(self._options, names, f"`w.{method}`")
@@ -172,7 +177,24 @@ class Steps:
         check_options(options, POLICY, "an undo")
         return Entry(kind="on_failure", name=start.name, policy=policy_of(options))
 
+    def _call_of(
+        self,
+        function: Callable[..., Any],
+        args: Sequence[Any],
+        kwargs: Mapping[str, Any],
+        result: Codec[Any] | None,
+        undone: Codec[Any] | None = None,
+    ) -> Call:
+        while type(function) is partial:
+            args, kwargs = (*function.args, *args), {**function.keywords, **kwargs}
+            function = function.func
+        names, workflow = sys._getframe(2).f_globals, self._execution.workflow
+        # A mock, a cache or a registry of the program is not the run's data, even if it is a plain list or dataclass.
+        arguments = Arguments.copied(args, kwargs, lambda: {*map(id, [*names.values(), *workflow.outer_values()])})
+        return Call(function, arguments, result, undone)
+
     def _compensate(self, start: Entry, call: Call) -> None:
+        start.digest = call.arguments.digest
         if self._execution.start(start):
             self._execution.functions[start.step] = call
 

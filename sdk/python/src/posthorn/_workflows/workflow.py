@@ -4,11 +4,13 @@ from __future__ import annotations
 
 import inspect
 import math
-from collections.abc import Callable, Coroutine, Sequence
+from collections.abc import Callable, Coroutine, Iterator, Mapping, Sequence
+from contextlib import suppress
 from dataclasses import is_dataclass
 from functools import cached_property
 from typing import Any, Concatenate, Generic, ParamSpec, TypeAlias, TypeVar, Unpack
 
+from .._arguments import check_integer, check_string
 from .._duration import Duration
 from .._kind import KindOptions, manifest_options
 from .._worker.task import Task, TaskHost
@@ -17,8 +19,12 @@ from .cache import ExecutionCache
 from .context import WorkflowContext
 from .execution import Execution
 from .function_kind import FunctionKind, check_name
+from .history import Entry
+from .loop import Abandoned
 from .messages import Signal, Update
+from .notes import Subject, Unreadable
 from .options import IdReuse, check_reuse
+from .readers import InputReader
 from .run_task import advance_run
 from .step_task import attempt_step
 
@@ -28,6 +34,7 @@ P = ParamSpec("P")
 R = TypeVar("R")
 
 _TIMEOUT_MILLISECONDS = 30_000
+_REVISION_MAX = 65_535
 
 Code: TypeAlias = Callable[Concatenate[WorkflowContext, P], Coroutine[Any, Any, R]]
 
@@ -40,17 +47,31 @@ class WorkflowOptions(KindOptions, total=False):
         updates: The updates that the runs accept. Default: all that the program has defined.
         reuse: Applies to a start whose id already has a run. Default: `refuse`.
         retention: An ended run is then forgotten, and its id can start a new one. Default: 7 days.
+        revisions: Raise the number of a step here when you change its data on purpose, so that a replay does not
+            compare it. The key is the name of the function, the activity, the child's workflow or the update, or else
+            the type of the message. Default: 0.
     """
 
     signals: Sequence[Signal[Any]]
     updates: Sequence[Update[Any, Any]]
     reuse: IdReuse
     retention: Duration
+    revisions: Mapping[str, int]
 
 
 def _takes_context(function: Callable[..., object]) -> bool:
     hint = next(iter(inspect.signature(function).parameters.values())).annotation
     return not (hint in (str, int, float, bool) or is_dataclass(hint))
+
+
+def _checked_revisions(revisions: object) -> dict[str, int]:
+    if not isinstance(revisions, Mapping):
+        raise TypeError(f"'revisions' must map names to numbers, as in {{'charge': 1}}, but is {revisions!r}")
+    for name, number in revisions.items():
+        what = f"the revision of '{check_string(name, 'a key of `revisions`')}'"
+        if check_integer(number, what, 0) > _REVISION_MAX:
+            raise ValueError(f"{what} may be at most {_REVISION_MAX}, but is {number}")
+    return dict(revisions)
 
 
 class Workflow(FunctionKind, Generic[P, R]):
@@ -66,11 +87,24 @@ class Workflow(FunctionKind, Generic[P, R]):
         self.timeout: float = self._options.get("timeout", _TIMEOUT_MILLISECONDS) / 1000 or math.inf
         self._signals = self._options.pop("signals", None)
         self._updates = self._options.pop("updates", None)
+        self.revisions = _checked_revisions(self._options.pop("revisions", {}))
 
     def __call__(self, w: WorkflowContext, /, *args: P.args, **kwargs: P.kwargs) -> Coroutine[Any, Any, R]:
         if self.is_remote:
             raise TypeError(f"the code of '{self.name}' is in another program: use `w.child` or a client")
+        if self.revisions and isinstance(w, WorkflowContext):
+            w._execution.revisions = self.revisions | w._execution.revisions
         return self._function(w, *args, **kwargs)
+
+    def outer_values(self) -> Iterator[object]:
+        """Yields the variables that the code takes from the functions in which it is defined."""
+        for cell in getattr(inspect.unwrap(self._function), "__closure__", None) or ():
+            with suppress(ValueError):
+                yield cell.cell_contents
+
+    @cached_property
+    def _input(self) -> InputReader:
+        return InputReader(self.signature)
 
     @cached_property
     def accepted(self) -> dict[str, Any]:
@@ -94,14 +128,17 @@ class Workflow(FunctionKind, Generic[P, R]):
         if cache.find(run, grant):
             cache.drop(run)
 
-    async def execute(self, execution: Execution, body: bytes | None) -> bytes | None:
+    async def execute(self, execution: Execution, begun: Entry) -> bytes | None:
         try:
-            args, kwargs = self.signature.decode(body, "input")
+            value = execution.notes.read(Subject(begun, self._input, None, None), execution.is_event_new)
+        except Unreadable:
+            raise Abandoned from None
         except DecodeError as error:
             # A run that has steps got its input under other hints, so it must stop instead of failing.
             if execution.cursor.is_replaying:
                 raise
             raise Reject(str(error)) from None
+        args, kwargs = self._input.arguments(value)
         result = await self._function(WorkflowContext(execution, {}), *args, **kwargs)
         return self.signature.result.encode_result(result, "result")
 

@@ -1,0 +1,54 @@
+"""Compares the variables that a step's function shares with the workflow's code, in two executions of one history."""
+
+from __future__ import annotations
+
+import inspect
+from collections.abc import Callable
+from contextlib import suppress
+from types import CellType
+from typing import Any
+
+from .plain_data import digest_of_value
+
+
+class Closure:
+    """The variables of a function from a fresh replay. `twin` is the same function from another execution."""
+
+    def __init__(self, function: Callable[..., Any], twin: Callable[..., Any]) -> None:
+        cells, twin_cells = _cells_of(function), _cells_of(twin)
+        # A variable or an object that both executions have belongs to the program, and steps may change it.
+        self._cells = {name: cell for name, cell in cells.items() if cell is not twin_cells.get(name, cell)}
+        values, twin_values = _values_of(self._cells), _values_of(twin_cells)
+        self._shared = {id(value) for name, value in values.items() if value is twin_values.get(name)}
+        self._digests = {name: digest_of_value(value, self._shared) for name, value in values.items()}
+        self.unequal = self._first_difference(twin_values)
+        """Describes a variable that has another value in the twin."""
+
+    def changed(self) -> str | None:
+        """Describes a variable that has changed since the construction."""
+        return self._first_difference(_values_of(self._cells))
+
+    def _first_difference(self, values: dict[str, Any]) -> str | None:
+        digests = self._digests.items()
+        return next((name for name, one in digests if one != digest_of_value(values.get(name), self._shared)), None)
+
+
+def _cells_of(function: Callable[..., Any]) -> dict[str, CellType]:
+    if not inspect.isfunction(function):
+        return {"the object of a method": CellType(getattr(function, "__self__", None))}
+    code = function.__code__
+    positional = zip(
+        reversed(code.co_varnames[: code.co_argcount]), reversed(function.__defaults__ or ()), strict=False
+    )
+    cells = {name: CellType(value) for name, value in [*positional, *(function.__kwdefaults__ or {}).items()]}
+    cells |= zip(code.co_freevars, function.__closure__ or (), strict=True)
+    return {f"the variable '{name}'": cell for name, cell in cells.items()}
+
+
+def _values_of(cells: dict[str, CellType]) -> dict[str, Any]:
+    values = {}
+    for name, cell in cells.items():
+        # A variable that is not assigned yet has an empty cell.
+        with suppress(ValueError):
+            values[name] = cell.cell_contents
+    return values

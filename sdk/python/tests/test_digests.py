@@ -1,0 +1,320 @@
+"""The data of steps: its copies, its digests, and the variables that a step shares with its workflow."""
+
+import copy
+import itertools
+import threading
+import uuid
+from collections import Counter, defaultdict, deque
+from dataclasses import dataclass, field
+from datetime import UTC, datetime
+from decimal import Decimal
+from enum import Enum
+from functools import partial
+from typing import Any, NamedTuple
+from unittest.mock import MagicMock
+
+import pytest
+
+import posthorn
+from posthorn._workflows.plain_data import Arguments, digest_of_message, digest_of_value
+from posthorn._workflows.replay_check import Replica
+from scripted_run import line_of, words
+
+line = partial(line_of, __file__)
+ask = posthorn.Update("quote", None, int)
+global_calls: list[int] = []
+
+
+class Colour(Enum):
+    RED = "red"
+
+
+class Pair(NamedTuple):
+    name: str
+    items: list[int]
+
+
+@dataclass
+class Order:
+    sku: str
+    lines: list[Any] = field(default_factory=list)
+
+
+@dataclass
+class Gateway:
+    lock: Any = field(default_factory=threading.Lock)
+    charges: list[int] = field(default_factory=list)
+
+
+def charge(*_: object, **__: object) -> None:
+    pass
+
+
+@posthorn.activity("card")
+def card(cents: int) -> None:
+    pass
+
+
+@posthorn.workflow("refund")
+async def refund(w: posthorn.WorkflowContext, cents: int) -> None:
+    pass
+
+
+@posthorn.actor("till")
+class Till:
+    def ring(self, cents: int) -> None:
+        pass
+
+
+def copied(*args: object, **kwargs: object) -> Arguments:
+    return Arguments.copied(args, kwargs, set)
+
+
+def test_digests_never_change_because_histories_store_them() -> None:
+    scalars = (None, True, 7, 1.5, "ä", b"x", Decimal("1.50"), uuid.UUID(int=1), datetime(2030, 1, 1, tzinfo=UTC))
+    assert copied(*scalars, colour=Colour.RED).digest == 3160327457
+    assert copied([1, (2,)], {"a": {3, 4}}, Order("lamp"), Pair("a", [])).digest == 4081861576
+    assert digest_of_message('{"b":[1,"ä"],"a":null}'.encode(), "key") == 3629726863
+
+
+def test_a_digest_ignores_the_order_of_keys_and_of_sets_and_leaves_out_other_objects() -> None:
+    assert list({0, 8}) != list({8, 0})
+    assert copied({0, 8}, {"a": 1, "b": 2}, x=1, y=2).digest == copied({8, 0}, {"b": 2, "a": 1}, y=2, x=1).digest
+    assert copied(threading.Lock(), {"cents": 1, "done": print}, Gateway()).digest == copied({"cents": 1}).digest
+    assert digest_of_message(b'{"a":1,"b":2}') == digest_of_message(b'{"b":2,"a":1}')
+    assert copied(MagicMock(spec=list)).digest is None
+
+
+def test_other_values_have_other_digests() -> None:
+    values: list[object] = [None, 0, "0", b"0", False, Decimal(0), [], {}, set(), [1, 2], [2, 1], [[1], 2], [1, [2]]]
+    values += ["a,b", ["a", "b"], {"a": "b"}, {"b": "a"}, Order("a"), Order("b"), Order("a", [1]), "\ud800"]
+    assert len({digest_of_value(value) for value in values}) == len(values)
+
+
+def test_a_copy_keeps_the_classes_and_shares_nothing_that_can_change() -> None:
+    items = [1]
+    given = [Order("a", items), Pair("a", items), deque([items], 3), defaultdict(list, a=items), Counter("aa"), {1}]
+    before, (after,) = copy.deepcopy(given), copied(given).args
+    items.append(2)
+    assert (after, [type(one) for one in after], after[2].maxlen) == (before, [type(one) for one in given], 3)
+    assert after[0].lines is after[1].items
+    assert not {id(one) for one in after} & {id(one) for one in given}
+
+
+def test_a_model_of_pydantic_is_plain_data() -> None:
+    pydantic = pytest.importorskip("pydantic", minversion="2")
+    model = pydantic.create_model("Patch", tags=(list[str], ...), name=(str, "none"))(tags=["a"])
+    before = copied(model)
+    model.tags.append("b")
+    assert (before.args[0].tags, before.args[0].model_fields_set) == (["a"], {"tags"})
+    assert before.digest not in (None, copied(model).digest)
+
+
+def test_a_value_that_contains_itself_or_is_endless_as_a_tree_costs_little() -> None:
+    cycle: list[object] = []
+    cycle += [cycle, cycle]
+    doubled: list[object] = []
+    for _ in range(50):
+        doubled = [doubled, doubled]
+    arguments = copied(cycle, doubled, 10**5000)
+    assert (arguments.args[0] is cycle, arguments.args[1] is doubled) == (True, False)
+    assert arguments.digest == copied(doubled).digest
+
+
+@pytest.mark.parametrize("check_replay", [True, False])
+def test_each_attempt_gets_the_arguments_as_they_were_at_the_call(scripted_run: Any, check_replay: bool) -> None:
+    def send(letter: dict[str, str]) -> str:
+        return letter.pop("to")
+
+    async def code(w: posthorn.WorkflowContext) -> None:
+        letter = {"to": "ann"}
+        first = w.step(send, letter)
+        letter["to"] = "bob"
+        w.on_failure(partial(send, letter))
+        second = w.step(partial(send, letter=letter))
+        letter.clear()
+        await first
+        await second
+
+    run = scripted_run(code, check_replay=check_replay, strict=True)
+    run.start()
+    results = [run.one(do="step", step=step, previous=run.previous) for step in (1, 1, 3, 2, 2)]
+    assert [one.get("body", one["verdict"]) for one in results] == ["ann", "ann", "bob", "done", "done"]
+
+
+def test_connections_mocks_and_objects_of_the_program_are_passed_as_they_are(scripted_run: Any) -> None:
+    outer: list[int] = []
+    others = {"gateway": Gateway(), "mock": MagicMock()}
+
+    def use(lists: list[list[int]], gateway: Gateway, mock: MagicMock) -> None:
+        for one in (*lists, gateway.charges):
+            one.append(1)
+        mock.charge(1)
+
+    async def code(w: posthorn.WorkflowContext) -> None:
+        await w.step(use, [outer, global_calls], **others)  # type: ignore[arg-type]
+
+    global_calls.clear()
+    run = scripted_run(code, strict=True)
+    run.start()
+    run.one(do="step", step=1, previous=run.previous)
+    assert run.end(1)["verdict"] == run.start()["verdict"] == "done"
+    assert outer == global_calls == others["gateway"].charges == [1]  # type: ignore[attr-defined]
+    others["mock"].charge.assert_called_once_with(1)  # type: ignore[attr-defined]
+
+
+async def answer(w: posthorn.WorkflowContext, cents: int) -> None:
+    (await w.update(ask)).reply(cents)
+
+
+STEPS: list[tuple[str, Any]] = [
+    ("charge", lambda w, cents: w.step(charge, Order("lamp", [cents]))),
+    ("charge", lambda w, cents: w.on_failure(charge, cents=cents)),
+    ("charge", lambda w, cents: w.with_options(undo=partial(charge, cents)).step(charge)),
+    ("card", lambda w, cents: w.activity(card, cents)),
+    ("card", lambda w, cents: w.on_failure(card, cents)),
+    ("refund", lambda w, cents: w.child(refund, "1", cents)),
+    ("ring", lambda w, cents: w.call(Till.ring, "1", cents)),
+    ("ring", lambda w, cents: w.send(Till.ring, "1", cents)),
+    ("ring", lambda w, cents: w.with_options(undo=posthorn.message(Till.ring, cents)).call("till/1", "open")),
+    ("paid", lambda w, cents: w.publish("amq.topic", f"paid.{cents}", type="paid")),
+    ("quote", answer),
+]
+
+
+@pytest.mark.parametrize(("name", "step"), STEPS)
+def test_other_data_stops_a_strict_run_and_warns_in_any_other_unless_its_revision_differs(
+    scripted_run: Any, caplog: pytest.LogCaptureFixture, name: str, step: Any
+) -> None:
+    def release(cents: int, **options: Any) -> Any:
+        async def code(w: posthorn.WorkflowContext) -> None:
+            if started := step(w, cents):
+                await started
+            await w.sleep(1)
+
+        return scripted_run(code, **options)
+
+    history = release(100).history_after(*([1] if step is answer else []))
+    assert release(100, strict=True).start(history)["verdict"] == "waiting"
+    assert release(200, strict=True, revisions={name: 1}).start(history)["verdict"] == "waiting"
+    without_digests = [{**entry, "digest": None} for entry in history]
+    assert release(200, strict=True).start(without_digests)["verdict"] == "waiting"
+    assert not caplog.messages
+
+    lenient = release(200, strict=False)
+    assert [lenient.start(history)["verdict"] for _ in range(2)] == ["waiting", "waiting"]
+    (warning,) = caplog.messages
+    stopped = release(200, strict=True).start(history)
+    assert (stopped["verdict"], stopped["entries"], warning) == ("stopped", [], f"flow: {stopped['reason']}")
+    assert f"revisions={{'{name}': 1}}\n    at {__file__}:" in warning
+
+
+def test_a_step_whose_data_differs_does_not_run_after_a_replay(scripted_run: Any) -> None:
+    history = scripted_run(lambda w: w.step(charge, "ann")).history_after()
+    result = scripted_run(lambda w: w.step(charge, "bob"), strict=True).one(do="step", step=1, history=history)
+    assert result["verdict"] == "stopped"
+
+
+def test_the_words_of_a_refusal_may_change_but_it_may_not_become_a_reply(scripted_run: Any) -> None:
+    def release(reason: str | None) -> Any:
+        async def code(w: posthorn.WorkflowContext) -> None:
+            request = await w.update(ask)
+            request.refuse(reason) if reason else request.reply(1)
+
+        return scripted_run(code, strict=True)
+
+    history = release("no").history_after(1)
+    assert [release(reason).start(history)["verdict"] for reason in ("never", None)] == ["done", "stopped"]
+
+
+def test_the_revisions_of_a_workflow_hold_when_another_calls_it_directly(scripted_run: Any) -> None:
+    @posthorn.workflow("part", revisions={"charge": 2})
+    async def part(w: posthorn.WorkflowContext) -> None:
+        await w.step(charge, 1)
+
+    assert scripted_run(lambda w: part(w)).start()["entries"][0]["revision"] == 2
+
+
+@pytest.mark.parametrize("revisions", [["charge"], {"charge": -1}, {"charge": 65_536}, {"charge": "1"}, {charge: 1}])
+def test_invalid_revisions_are_refused(revisions: Any) -> None:
+    with pytest.raises((TypeError, ValueError), match="revision"):
+        posthorn.workflow("revised", revisions=revisions)(answer)
+
+
+@pytest.mark.parametrize("strict", [True, False])
+def test_the_replay_check_finds_a_random_argument(scripted_run: Any, strict: bool) -> None:
+    result = scripted_run(lambda w: w.step(charge, uuid.uuid4()), strict=strict).start()  # random
+    assert (result["verdict"], words(result)) == ("stopped", [])
+    assert "not deterministic" in result["reason"]
+    assert line("random") in result["reason"]
+
+
+async def appends(w: posthorn.WorkflowContext) -> int:
+    items: list[int] = []
+    await w.with_options(name="tool").step(lambda: items.append(1))  # appends
+    return len(items)
+
+
+async def binds(w: posthorn.WorkflowContext) -> int:
+    items: list[int] = []
+    await w.step(items.append, 1)  # binds
+    return len(items)
+
+
+async def assigns(w: posthorn.WorkflowContext) -> int:
+    def tool() -> None:
+        nonlocal count
+        count += 1
+
+    count = 0
+    await w.step(tool)  # assigns
+    return count
+
+
+async def reads(w: posthorn.WorkflowContext) -> int:
+    reference = uuid.uuid4()
+    await w.with_options(name="tool").step(lambda: charge(reference))  # reads
+    return 0
+
+
+@pytest.mark.parametrize("code", [appends, binds, assigns, reads])
+def test_the_replay_check_finds_variables_that_a_step_changes_or_that_differ(
+    scripted_run: Any, caplog: pytest.LogCaptureFixture, code: Any
+) -> None:
+    lenient, strict = (scripted_run(code, strict=is_strict) for is_strict in (False, True))
+    assert lenient.one(do="step", step=1, previous=lenient.start()["grant"])["verdict"] == "done"
+    assert lenient.end(1)["body"] == 0
+    (warning,) = caplog.messages
+    result = strict.one(do="step", step=1, previous=strict.start()["grant"])
+    assert (result["verdict"], result.get("started", False)) == ("stopped", code is not reads)
+    assert warning == f"flow: {result['reason']}"
+    assert warning.endswith(line(code.__name__))
+
+
+def test_a_step_may_change_the_variables_of_its_program(scripted_run: Any) -> None:
+    count, outer = 0, list[int]()
+
+    async def code(w: posthorn.WorkflowContext) -> None:
+        def tool() -> None:
+            nonlocal count
+            count += 1
+            alias.append(cents)
+
+        alias, cents = outer, 5
+        await w.step(tool)
+
+    run = scripted_run(code, strict=True)
+    assert run.one(do="step", step=1, previous=run.start()["grant"])["verdict"] == "done"
+    assert (count, outer) == (1, [5])
+
+
+def test_only_some_steps_of_a_long_history_get_a_replay(scripted_run: Any, monkeypatch: pytest.MonkeyPatch) -> None:
+    async def code(w: posthorn.WorkflowContext) -> None:
+        for step in [w.step(charge) for _ in range(639)]:
+            await step
+
+    run, replays = scripted_run(code), itertools.count()
+    run.start()
+    monkeypatch.setattr("posthorn._workflows.step_task.Replica", lambda one: [next(replays), Replica(one)][1])
+    assert {run.one(do="step", step=step, previous=run.previous)["verdict"] for step in range(1, 201)} == {"done"}
+    assert next(replays) == 5

@@ -1,0 +1,200 @@
+"""Exceptions, failures and steps that workflow code does not await."""
+
+import asyncio
+import warnings
+from collections.abc import Iterator
+from contextlib import suppress
+from functools import partial
+from typing import Any
+
+import pytest
+
+import posthorn
+from posthorn import WorkflowContext
+from scripted_run import BEGUN, line_of, named
+
+line = partial(line_of, __file__)
+FAILED = {"end": "failed", "reason": "no"}
+
+
+@pytest.fixture(autouse=True)
+def no_warning_of_python() -> Iterator[None]:
+    with warnings.catch_warnings():
+        warnings.filterwarnings("ignore", "coroutine .* was never awaited")
+        yield
+
+
+def receipt() -> None:
+    pass
+
+
+async def faulty() -> None:
+    raise KeyError("secret")  # bug
+
+
+async def bug_in_task(w: WorkflowContext) -> None:
+    asyncio.ensure_future(faulty())  # noqa: RUF006
+    await w.sleep(1)
+
+
+async def bug_in_gather(w: WorkflowContext) -> None:
+    asyncio.gather(faulty())
+    await w.sleep(1)
+
+
+async def bug_at_the_end(w: WorkflowContext) -> None:
+    asyncio.ensure_future(faulty())  # noqa: RUF006
+    await asyncio.sleep(0)
+
+
+async def function(w: WorkflowContext) -> None:
+    w.step(receipt)  # function
+
+
+async def call(w: WorkflowContext) -> None:
+    w.call("mailer/secret", "receipt")  # call
+    w.continue_as_new()
+
+
+async def in_task(w: WorkflowContext) -> None:
+    asyncio.create_task(w.activity("mailer", "receipt"))  # noqa: RUF006  # in_task
+
+
+async def failure(w: WorkflowContext) -> None:
+    await asyncio.wait([w.step(receipt)])  # failure
+
+
+async def rejection(w: WorkflowContext) -> None:
+    async def background() -> None:
+        raise posthorn.Reject("secret")  # rejection
+
+    await asyncio.wait([asyncio.create_task(background())])
+
+
+async def coroutine(w: WorkflowContext) -> None:
+    function(w)  # type: ignore[unused-coroutine]  # coroutine
+
+
+def last_result(run: Any, code: Any) -> Any:
+    result = run.start()
+    return run.end(1, since=1000, **FAILED) if code is failure else result
+
+
+@pytest.mark.parametrize(
+    ("code", "mark", "text"),
+    [
+        (bug_in_task, "bug", "a task that no code awaits has raised KeyError"),
+        (bug_in_gather, "bug", "a task that no code awaits has raised KeyError"),
+        (bug_at_the_end, "bug", "a task that no code awaits has raised KeyError"),
+        (function, "function", "without awaiting the function 'receipt'"),
+        (call, "call", "without awaiting the ask 'receipt'"),
+        (in_task, "in_task", "without awaiting the call 'mailer'"),
+        (failure, "failure", "without reading the failure of the function 'receipt'"),
+        (rejection, "rejection", "without reading the failure of a task"),
+        (coroutine, "coroutine", "function() was never awaited"),
+    ],
+)
+def test_a_lost_step_or_error_stops_a_strict_run_and_warns_once_in_any_other(
+    scripted_run: Any, caplog: pytest.LogCaptureFixture, code: Any, mark: str, text: str
+) -> None:
+    lenient = scripted_run(code, strict=False)
+    assert "stopped" not in (last_result(lenient, code)["verdict"], lenient.start()["verdict"])
+    (warning,) = (record.message for record in caplog.records if record.levelname == "WARNING")
+    assert text in warning
+    assert warning.endswith(line(mark))
+    assert "secret" not in warning
+    strict = scripted_run(code, strict=True)
+    for result in (last_result(strict, code), strict.start()):
+        assert (result["verdict"], f"flow: {result['reason']}") == ("stopped", warning)
+
+
+@pytest.mark.parametrize("code", [bug_in_task, function, failure])
+def test_the_replay_of_a_history_of_0_4_only_warns(
+    scripted_run: Any, caplog: pytest.LogCaptureFixture, code: Any
+) -> None:
+    run = scripted_run(code, strict=False)
+    last_result(run, code)
+    history = [{name: one for name, one in entry.items() if name not in ("note", "since")} for entry in run.history]
+    caplog.clear()
+    assert scripted_run(code, strict=True).start(history)["verdict"] != "stopped"
+    assert [record.levelname for record in caplog.records].count("WARNING") == 1
+
+
+async def cancelled(w: WorkflowContext) -> None:
+    w.step(receipt).cancel()
+    asyncio.create_task(w.step(receipt)).cancel()
+
+
+async def cancelled_too_late(w: WorkflowContext) -> None:
+    step = w.step(receipt)
+    await w.sleep(1)
+    step.cancel()
+
+
+async def raced(w: WorkflowContext) -> None:
+    first, second = named(w, "a"), named(w, "b")
+    await w.sleep(1)
+    with suppress(posthorn.StepError):
+        await w.any(first, second, named(w, "c"))
+
+
+async def gathered(w: WorkflowContext) -> None:
+    with suppress(posthorn.StepError):
+        await asyncio.gather(named(w, "a"), named(w, "b"), named(w, "c"))
+
+
+async def polled(w: WorkflowContext) -> None:
+    step = w.step(receipt)
+    await w.sleep(1)
+    assert step.exception()
+
+
+async def caught(w: WorkflowContext) -> None:
+    with suppress(KeyError):
+        await asyncio.wait_for(faulty(), 5)
+    await asyncio.gather(faulty(), faulty(), return_exceptions=True)
+
+
+async def left_waiting(w: WorkflowContext) -> None:
+    async def remind() -> None:
+        await w.sleep(5)
+
+    w.sleep(1)
+    asyncio.create_task(remind())  # noqa: RUF006
+    w.send("queue", "note")
+
+
+@pytest.mark.parametrize("code", [cancelled, cancelled_too_late, raced, gathered, polled, caught, left_waiting])
+def test_correct_code_neither_stops_nor_warns(scripted_run: Any, caplog: pytest.LogCaptureFixture, code: Any) -> None:
+    run = scripted_run(code, strict=True)
+    result = run.start()
+    for entry in result["entries"]:
+        if result["verdict"] == "waiting":
+            result = run.end(entry["step"], since=1000, **(FAILED if entry["kind"] == "function" else {}))
+    assert (result["verdict"], caplog.messages) == ("done", [])
+
+
+def test_a_run_that_fails_or_is_cancelled_need_not_await_its_steps(scripted_run: Any) -> None:
+    async def code(w: WorkflowContext, is_valid: bool = True) -> None:
+        w.on_cancel(lambda _: None)
+        w.step(receipt)
+        if not is_valid:
+            raise posthorn.Reject("invalid")
+        await w.sleep(1)
+
+    run = scripted_run(code, strict=True)
+    assert run.start([*run.history_after(), {"e": "ended", "step": 1, "at": 1000, "end": "done"}])["verdict"] == "done"
+    assert run.start([{**BEGUN, "body": {"is_valid": False}}])["verdict"] == "failed"
+
+
+@pytest.mark.parametrize(("strict", "verdict"), [(True, "failed"), (False, "done")])
+def test_a_step_that_forgets_an_await_fails_for_good_if_it_is_strict(
+    scripted_run: Any, caplog: pytest.LogCaptureFixture, strict: bool, verdict: str
+) -> None:
+    async def careless() -> None:
+        faulty()  # type: ignore[unused-coroutine]  # careless
+
+    run = scripted_run(lambda w: w.step(careless), strict=strict)
+    result = run.one(do="step", step=1, previous=run.start()["grant"])
+    assert (result["verdict"], result.get("final", False)) == (verdict, strict)
+    assert line("careless") in caplog.text
