@@ -8,6 +8,7 @@ import json
 import os
 import sys
 import threading
+from dataclasses import replace
 from types import SimpleNamespace
 
 import pytest
@@ -60,7 +61,7 @@ class Script:
         messages = [{"type": type, "body": at} for at, type in enumerate(types)]
         bodies = [b"%d" % (len(self.functions) + at) for at in range(len(functions))]
         self.functions += functions
-        task = {"t": "task", "do": "turns", "grant": next(self.grants), "actor": "a/1"}
+        task = {"t": "task", "do": "turns", "grant": next(self.grants), "actor": "a/1", "now": 0}
         self.worker.receive({**task, "messages": messages, "b": bodies})
         return task["grant"]
 
@@ -96,6 +97,30 @@ async def await_key():
 
 async def nothing():
     await asyncio.sleep(0)
+
+
+@scripted
+async def test_the_time_of_a_turn_is_that_of_its_start(script):
+    clock = [5000]
+    script.worker.environment = replace(script.worker.environment, now=lambda: clock[0])
+    script.open()
+
+    def take_a_second():
+        clock[0] += 1000
+        return posthorn.turn().now.timestamp()
+
+    results = await script.results(take_a_second, take_a_second, take_a_second)
+    assert [json.loads(one["b"][one["reply"]]) for one in results] == [0, 1, 2]
+
+
+@scripted
+async def test_only_a_node_with_the_feature_gets_the_warnings(script):
+    script.worker.warn("a", "unsafe")
+    script.begin(int)
+    assert await script.names(1) == ["result"]
+    for _ in range(2):
+        script.worker.receive({"t": "welcome", "bodyMax": 10_000, "features": ["warnings"]})
+        assert script.items.get_nowait().items() >= {"t": "warning", "kind": "a", "text": "unsafe"}.items()
 
 
 @scripted

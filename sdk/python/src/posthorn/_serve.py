@@ -111,7 +111,7 @@ def serve(service: str, kinds: Iterable[object], **options: Unpack[ServeOptions]
         UnavailableError: No node answered within `connect_timeout`.
 
     Example:
-        posthorn.serve("shop", [Stock, order])
+        posthorn.serve("shop", [Stock, order], strict=True)
     """
     if asyncio._get_running_loop() is not None:
         raise RuntimeError("serve() blocks: in an asyncio program, use 'async with posthorn.Worker(...)'")

@@ -9,7 +9,7 @@ from typing import Any, TypeAlias
 
 from .._arguments import check_integer
 from .._codec import ANY, Codec, codec_of
-from .._codec.instances import UNKNOWN_FIELDS
+from .._codec.instances import attributes_of
 from .._codec.parts import is_mutable
 from .._source_lines import line_of_function, with_line
 from .._strict import current_strictness
@@ -27,10 +27,9 @@ class StateFormat:
         if "__dataclass_fields__" not in vars(cls):
             _make_dataclass(cls)
         _check_fields(cls)
-        caches = [name for name, value in members_of(cls).items() if isinstance(value, cached_property)]
         self._class = cls
         self._migrations = migrations
-        self._attributes = {UNKNOWN_FIELDS, *caches, *(field.name for field in dataclasses.fields(cls))}
+        self._attributes = attributes_of(cls)
 
     @cached_property
     def _codec(self) -> Codec[Any]:

@@ -1,14 +1,14 @@
 """The converter for dataclasses and named tuples."""
 
 import dataclasses
-from collections.abc import Callable, Iterable
+from collections.abc import Callable
 from functools import cached_property, partial
 from typing import Any
 
 from .converter import Converter, Mismatch
 from .losses import Loss, check_attributes, is_checking, lose, tolerating
 from .parts import is_mutable, unshared
-from .records import Field, Record, without
+from .records import Record, without
 
 UNKNOWN_FIELDS = "__posthorn_unknown__"
 
@@ -22,6 +22,7 @@ class Instance(Record):
         self.expected = f"a {cls.__name__} object"
         self._late = late
         self._untyped = untyped
+        self._attributes = attributes_of(cls)
         self._has_dict = bool(cls.__dictoffset__)
         self._has_own_constructor = _has_own_constructor(cls)
         defaults, factories = _defaults_of(cls)
@@ -32,11 +33,6 @@ class Instance(Record):
             **{name: partial(_made_by, factory) for name, factory in factories.items()},
         }
         self._makers = [(name, make) for name, make in makers.items() if name not in late]
-
-    def define(self, fields: Iterable[Field]) -> None:
-        super().define(fields)
-        caches = (name for base in self.exact.__mro__ for name, one in vars(base).items() if _is_cache(one))
-        self._attributes = {*self._names, *caches, UNKNOWN_FIELDS, "__orig_class__"}
 
     def encode(self, value: Any) -> Any:
         if type(value) is not self.exact:
@@ -113,6 +109,13 @@ class Instance(Record):
             check_attributes(without(vars(value), self._attributes), vars(read), self._untyped)
 
 
+def attributes_of(cls: Any) -> set[str]:
+    """Returns the names of the fields, and of the attributes that need not be stored."""
+    caches = (name for base in cls.__mro__ for name, one in vars(base).items() if isinstance(one, cached_property))
+    fields = cls._fields if issubclass(cls, tuple) else (field.name for field in dataclasses.fields(cls))
+    return {*fields, *caches, UNKNOWN_FIELDS, "__orig_class__"}
+
+
 def _has_own_constructor(cls: Any) -> bool:
     if not dataclasses.is_dataclass(cls):
         # A named tuple can have a constructor only in a subclass.
@@ -134,7 +137,3 @@ def _defaults_of(cls: Any) -> tuple[dict[str, Any], dict[str, Callable[[], Any]]
 
 def _made_by(factory: Callable[[], Any]) -> Any:
     return unshared(factory())
-
-
-def _is_cache(member: object) -> bool:
-    return isinstance(member, cached_property)

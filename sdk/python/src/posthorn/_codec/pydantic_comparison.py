@@ -1,12 +1,22 @@
 """Compares a value with what Pydantic has read from its JSON, and names the first difference."""
 
-from typing import Any
+from enum import IntEnum
+from types import NoneType, UnionType
+from typing import Any, Union, get_args, get_origin
 
 from .converter import Converter, Mismatch, describe_class
+from .instances import attributes_of
 from .losses import check_attributes, lose, tolerating
 from .parts import is_dataclass_object, is_equal, is_model, parts_of
+from .records import without
 
 _ADVICE = "name it in the hint, and give models with the same fields a Literal field"
+
+
+class _Demand(IntEnum):
+    NOTHING = 0
+    EQUAL = 1
+    SAME_CLASS = 2
 
 
 class Comparison:
@@ -24,22 +34,25 @@ class Comparison:
         return True
 
     def check(self, value: Any, read: Any) -> None:
-        self._check(value, read, self._is_stored)
+        self._check(value, read, _Demand.EQUAL if self._is_stored else _Demand.NOTHING)
 
-    def _check(self, value: Any, read: Any, must_be_equal: bool) -> None:
+    def _check(self, value: Any, read: Any, demand: _Demand) -> None:
         if is_model(value) and is_model(read):
             self._check_model(value, read)
         elif is_dataclass_object(value) and type(value) is type(read):
-            self._check_parts(value, read, True)
+            self._check_dataclass(value, read, max(demand, _Demand.EQUAL))
         elif isinstance(value, dict) and isinstance(read, dict):
-            self._check_parts(value, read, must_be_equal)
-            if must_be_equal and value.keys() != read.keys():
+            self._check_parts(value, read, demand)
+            if demand and value.keys() != read.keys():
                 lose("its keys would change: give them a hint")
         elif isinstance(value, list | tuple) and isinstance(read, list | tuple):
-            self._check_parts(value, read, must_be_equal)
-            if must_be_equal and (isinstance(value, list) != isinstance(read, list) or len(value) != len(read)):
+            self._check_parts(value, read, demand)
+            if demand and (isinstance(value, list) != isinstance(read, list) or len(value) != len(read)):
                 _lose_value(value, read)
-        elif (must_be_equal or is_dataclass_object(value)) and not is_equal(value, read):
+        elif (demand or is_dataclass_object(value)) and not is_equal(value, read):
+            _lose_value(value, read)
+        # An integer is the usual default of other numbers.
+        if demand is _Demand.SAME_CLASS and type(value) not in (type(read), int) and not is_model(value):
             _lose_value(value, read)
 
     def _check_model(self, value: Any, read: Any) -> None:
@@ -58,20 +71,32 @@ class Comparison:
             if isinstance(part, tuple) and isinstance(read_part, list) and "Sequence[" in repr(field.annotation):
                 part = list(part)
             try:
-                self._check(part, read_part, True)
+                self._check(part, read_part, _Demand.SAME_CLASS if _is_vague(field.annotation) else _Demand.EQUAL)
             except Mismatch as mismatch:
                 raise mismatch.within(name) from None
-        self._check(value.__pydantic_extra__, read.__pydantic_extra__, True)
+        self._check(value.__pydantic_extra__, read.__pydantic_extra__, _Demand.SAME_CLASS)
         check_attributes(value.__pydantic_private__ or {}, read.__pydantic_private__ or {}, self._untyped)
 
-    def _check_parts(self, value: Any, read: Any, must_be_equal: bool) -> None:
+    def _check_dataclass(self, value: Any, read: Any, demand: _Demand) -> None:
+        self._check_parts(value, read, demand)
+        others = without(getattr(value, "__dict__", {}), attributes_of(type(value)))
+        check_attributes(others, getattr(read, "__dict__", {}), self._untyped)
+
+    def _check_parts(self, value: Any, read: Any, demand: _Demand) -> None:
         read_parts = dict(parts_of(read))
         for key, part in parts_of(value):
             try:
                 if key in read_parts:
-                    self._check(part, read_parts[key], must_be_equal)
+                    self._check(part, read_parts[key], demand)
             except Mismatch as mismatch:
                 raise (mismatch.within(key) if is_dataclass_object(value) else mismatch.within_item(key)) from None
+
+
+def _is_vague(hint: Any) -> bool:
+    """Returns true if the hint does not say which class a part has."""
+    members = [one for one in get_args(hint) if one is not NoneType]
+    is_union = get_origin(hint) in (Union, UnionType) and len(members) > 1
+    return is_union or hint is Any or hint is object or any(map(_is_vague, members))
 
 
 def _lose_value(value: object, read: object) -> None:

@@ -14,6 +14,7 @@ from .pydantic_comparison import Comparison
 from .text import dump_json, literal_of, literals
 from .unset_fields import MARK, Tree, fields_to_mark, fields_to_omit, mark_unset
 
+_MASK = b'"**********"'
 _SCHEMA_DEPTH_MAX = 16
 _SCHEMA_REFERENCES_MAX = 100
 
@@ -37,6 +38,8 @@ class PydanticType(Converter):
         self._is_stored = is_stored
         described = repr(self._adapter.core_schema)
         self._has_sets = "'set'" in described or "'frozenset'" in described
+        # With these, equal values may still differ in a class or in an attribute.
+        self._is_equality_enough = not any(f"'type': '{name}'" in described for name in ("any", "union", "dataclass"))
         if isinstance(hint, type):
             self.exact = hint
             self.expected = f"a {hint.__name__} object"
@@ -69,22 +72,21 @@ class PydanticType(Converter):
 
     def _readable_form(self, value: Any) -> Any:
         """Reads the data back, because Pydantic does not check assignments, and may write aliases that it ignores."""
-        omitted = fields_to_omit(value)
-        for data in self._forms(value, omitted):
-            with suppress(Mismatch):
-                if self._validate(data) == value:
-                    return data
-        written = self._dump(value, True, {})
-        if b'"**********"' in dump_json(written):
-            raise Mismatch("Pydantic masks a secret, so it would be lost: give its field a serializer")
-        # A valid value may also differ, as with NaN or a private attribute that is not data.
         comparison = Comparison(self._untyped, self._is_stored)
-        for data in self._forms(value, omitted):
+        for data in self._forms(value, fields_to_omit(value)):
             with suppress(Mismatch):
-                if comparison.is_kept(value, self._validate(data)):
+                read = self._validate(data)
+                is_equal = read == value
+                if is_equal and self._is_equality_enough:
                     return data
-        comparison.check(value, self._validate(written))
-        return written
+                # A valid value may also differ, as with NaN or a private attribute that is not data.
+                if (is_equal or _MASK not in dump_json(data)) and comparison.is_kept(value, read):
+                    return data
+        data = self._dump(value, True, {})
+        if _MASK in dump_json(data):
+            raise Mismatch("Pydantic masks a secret, so it would be lost: give its field a serializer")
+        comparison.check(value, self._validate(data))
+        return data
 
     def _forms(self, value: Any, omitted: Tree) -> Iterator[Any]:
         for exclude in (omitted, {}) if omitted else ({},):
