@@ -7,7 +7,7 @@ import { Pending } from '../pending.js';
 import { type Scope, setScope } from '../scope.js';
 import { Silence } from '../wire/silence.js';
 import type { TaskHost } from '../worker/task.js';
-import { onChild, onSettled } from './readers.js';
+import { hasReader, onChild, onSettled } from './readers.js';
 import { beginWatch, countHook, endWatch, type Hang, startWatchdog } from './watchdog.js';
 
 /** The execution that a delivery resumes. */
@@ -17,10 +17,15 @@ export interface Recipient extends Scope {
   /** The time for one delivery. */
   readonly timeout: number;
   onHang(hang: Hang): void;
-  /** Gets the promises that a delivery has rejected, in that order. */
-  onRejected(promise: Promise<unknown>, error: unknown): void;
-  /** Follows those calls, before the caller of `deliver` goes on. */
-  onDelivered(): void;
+  /** If false, a delivery reports its rejections only if one of them has no reader. */
+  readonly wantsRejections: boolean;
+  /** Gets the promises that a delivery has rejected, in that order, before the caller of `deliver` goes on. */
+  onRejections(rejections: Rejected[]): void;
+}
+
+export interface Rejected {
+  readonly promise: Promise<unknown>;
+  readonly error: unknown;
 }
 
 interface Delivery {
@@ -28,6 +33,7 @@ interface Delivery {
   readonly code: () => void;
   readonly ended: Pending;
   readonly settled: Promise<unknown>[];
+  hasLostError: boolean;
 }
 
 /** Of more settled promises in one delivery, only the first and the last are kept, since the code may never end. */
@@ -57,7 +63,7 @@ const { setImmediate } = globalThis;
 export function deliver(recipient: Recipient, code: () => void): Promise<void> {
   const ended = new Pending();
   if (recipient.host.hangPolicy.isWatched) startWatchdog(recipient.host.log);
-  queue.push({ recipient, code, ended, settled: [] });
+  queue.push({ recipient, code, ended, settled: [], hasLostError: false });
   schedule();
   return ended.promise;
 }
@@ -159,16 +165,34 @@ const hooks = {
 };
 
 function end(): void {
-  for (const { recipient, ended, settled: promises } of queue.splice(0, begunCount)) {
+  const deliveries = queue.splice(0, begunCount);
+  const waiting = between;
+  for (const delivery of deliveries) {
+    const onError = () => {
+      delivery.hasLostError = true;
+    };
     // An async function of the workflow may fail now, and be awaited only after a later event.
-    for (const promise of promises) promise.catch(error => recipient.onRejected(promise, error));
-    void resolved.then(() => recipient.onDelivered());
-    ended.resolve();
+    for (const promise of delivery.settled) if (!hasReader(promise)) promise.catch(onError);
   }
+  void resolved.then(() => {
+    for (const delivery of deliveries) {
+      if (delivery.hasLostError || delivery.recipient.wantsRejections) void reportRejections(delivery);
+      else delivery.ended.resolve();
+    }
+    waiting?.resolve();
+  });
   begunCount = 0;
   if (between) isQuiet = false;
-  between?.resolve();
   between = undefined;
+}
+
+/** Only a handler can tell whether a promise was rejected. */
+async function reportRejections({ recipient, settled: promises, ended }: Delivery): Promise<void> {
+  const rejections: Rejected[] = [];
+  for (const promise of promises) promise.catch(error => rejections.push({ promise, error }));
+  await resolved;
+  recipient.onRejections(rejections);
+  ended.resolve();
 }
 
 function endAndYield(): void {

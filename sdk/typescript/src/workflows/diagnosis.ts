@@ -2,10 +2,9 @@
 
 import { promiseHooks } from 'node:v8';
 import { currentScope } from '../scope.js';
-import { lineOfCaller, lineOfFunction, withLine } from '../source-lines.js';
+import { lineOfCaller, lineOfFunction, withDeepStack, withLine } from '../source-lines.js';
 import { Execution } from './execution.js';
 import { type Entry, entryInWords, isEvent, type StepSpec, stepInWords } from './history.js';
-import { stackTrace } from './stack-trace.js';
 
 /** Up to this many entries, a history is checked at every event. */
 export const shortHistory = 512;
@@ -26,7 +25,7 @@ class ComparingReplay extends Execution {
     const limit = spec.due === undefined ? 'within' : 'due';
     if (this.matched < this.#first || spec.kind === 'run') super.checkRecorded(entry, spec);
     else if (entry[limit] !== spec[limit] || comparedFields.some(field => entry[field] !== spec[field]))
-      this.stop(withLine(`${stepInWords(spec)} has other arguments`, lineOfCaller(stackTrace())));
+      this.stop(withLine(`${stepInWords(spec)} has other arguments`, lineOfCaller(withDeepStack(() => new Error()))));
   }
 }
 
@@ -67,7 +66,7 @@ function differenceOf(original: Execution, replay: Execution): string | undefine
 export function isSuspect({ ending, firstAwaited, unawaited }: Execution): boolean {
   if (!ending) return !firstAwaited;
   if (ending.verdict !== 'done' && ending.verdict !== 'continued') return false;
-  return unawaited.oversights().length > 0 || unawaited.lateStarts().length > 0;
+  return !unawaited.isEmpty && unawaited.oversights().length + unawaited.lateStarts().length > 0;
 }
 
 /** Reports code that waits for no step, or that has ended without awaiting its steps. */
@@ -93,7 +92,11 @@ async function replayAndFindLosers(replay: Execution): Promise<boolean> {
   const last = { entry: undefined as Entry | undefined, origins: [] as Error[] };
   const stopHooks = promiseHooks.createHook({
     init(promise, parent) {
-      if (parent === undefined && currentScope() === replay) origins.set(promise, stackTrace(8));
+      if (parent === undefined && currentScope() === replay)
+        origins.set(
+          promise,
+          withDeepStack(() => new Error()),
+        );
     },
     settled(promise) {
       const origin = origins.get(promise);

@@ -2,15 +2,21 @@ import { isFailure } from '../errors.js';
 import { resultJson } from '../json.js';
 import type { Schema } from '../schema.js';
 import { currentScope } from '../scope.js';
-import { describeError, lineOfCaller, lineOfFunction, type UserFunction, withLine } from '../source-lines.js';
+import {
+  describeError,
+  lineOfCaller,
+  lineOfFunction,
+  type UserFunction,
+  withDeepStack,
+  withLine,
+} from '../source-lines.js';
 import { checkSize } from '../wire/items.js';
 import type { Task, TaskHost } from '../worker/task.js';
 import type { Attributes } from './attributes.js';
 import { Cursor, type OpenStep } from './cursor.js';
-import { deliver, type Recipient } from './deliveries.js';
+import { deliver, type Recipient, type Rejected } from './deliveries.js';
 import { digestOf, subjectOf } from './digest.js';
 import { type Entry, entryInWords, isEvent, isPassive, isStartOf, type StepSpec, stepInWords } from './history.js';
-import { stackTrace } from './stack-trace.js';
 import { Unawaited } from './unawaited.js';
 import type { Hang } from './watchdog.js';
 
@@ -280,12 +286,12 @@ export class Execution implements Recipient {
       this.ending = { verdict: 'stopped', reason: cause ? `${text}. ${cause}` : withLine(text, line ?? this.origin) };
   }
 
-  onRejected(promise: Promise<unknown>, error: unknown): void {
-    this.unawaited.onRejected(promise, error);
+  get wantsRejections(): boolean {
+    return this.tracesSteps || this.unawaited.hasLostFailures;
   }
 
-  onDelivered(): void {
-    for (const error of this.unawaited.takeBugs()) {
+  onRejections(rejections: Rejected[]): void {
+    for (const error of this.unawaited.findBugs(rejections)) {
       const [what, line] = error instanceof Error ? [error.name, lineOfCaller(error)] : ['an exception', undefined];
       const text = `its code threw ${what} in an async function that no code awaits. Catch it there, or fix its cause`;
       this.refuse(text, line, describeError(error, this.origin));
@@ -321,7 +327,7 @@ export class Execution implements Recipient {
       `its code gives ${spec.kind} '${subject}' other data than its history has recorded. ` +
       'Take times, random values and settings from `w`. ' +
       `For a change on purpose, use \`w.version\`, or the option \`revisions: { '${subject}': ${revision + 1} }\``;
-    const line = lineOfCaller(stackTrace());
+    const line = lineOfCaller(withDeepStack(() => new Error()));
     if (this.host.strict) this.stop(withLine(text, line ?? this.origin));
     else this.warn(text, line);
   }
@@ -421,7 +427,8 @@ export class Execution implements Recipient {
   }
 
   #mismatch(entry: Entry, codeDoes: string): void {
-    const line = (currentScope() === this && lineOfCaller(stackTrace())) || lineOfFunction(this.program.code);
+    const line =
+      (currentScope() === this && lineOfCaller(withDeepStack(() => new Error()))) || lineOfFunction(this.program.code);
     this.stop(withLine(`its history has ${entryInWords(entry)}, where the code ${codeDoes}`, line));
   }
 }

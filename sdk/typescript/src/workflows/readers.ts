@@ -9,14 +9,17 @@ type Tracked = Promise<unknown> & { [readerCount]?: number; [parentOf]?: Tracked
 
 /** Returns true if code has awaited the promise, or has called its `then`, during a delivery. */
 export function hasReader(promise: Tracked): boolean {
-  return Boolean(promise[readerCount]) || !Object.isExtensible(promise);
+  return Boolean(promise[readerCount]);
 }
 
 /** V8 makes a child of a promise for each of its readers. */
 export function onChild(child: Tracked, parent: Tracked): void {
-  if (!Object.isExtensible(parent)) return;
-  parent[readerCount] = (parent[readerCount] ?? 0) + 1;
-  child[parentOf] = parent;
+  try {
+    parent[readerCount] = (parent[readerCount] ?? 0) + 1;
+    child[parentOf] = parent;
+  } catch {
+    // The promise is frozen. An exception in a hook would end the process.
+  }
 }
 
 /**
@@ -24,8 +27,11 @@ export function onChild(child: Tracked, parent: Tracked): void {
  * Unlike a reader, such a child settles before its parent.
  */
 export function onSettled(promise: Tracked): void {
-  if (!Object.isExtensible(promise)) return;
-  const parent = promise[parentOf];
-  if (parent && parent[parentOf] !== null && Object.isExtensible(parent)) parent[readerCount]!--;
-  promise[parentOf] = null;
+  try {
+    const parent = promise[parentOf];
+    if (parent && parent[parentOf] !== null) parent[readerCount]!--;
+    promise[parentOf] = null;
+  } catch {
+    // One of the two is frozen.
+  }
 }

@@ -1,4 +1,5 @@
 import { isFailure } from '../errors.js';
+import type { Rejected } from './deliveries.js';
 import { subjectOf } from './digest.js';
 import type { StepSpec } from './history.js';
 import { hasReader } from './readers.js';
@@ -26,12 +27,15 @@ export class Unawaited {
   /** Whether the last delivery has rejected a promise. */
   hasRejected = false;
   /** The effects that the last delivery has started. */
-  readonly #recent: Effect[] = [];
+  #recent: Effect[] = [];
   // The others are made on demand, since most runs await each step at once.
   #earlier: Set<Effect> | undefined;
   #failedSteps: WeakMap<Error, Effect> | undefined;
   #failures: Map<unknown, Promise<unknown>> | undefined;
-  #bugs: Map<unknown, Promise<unknown>> | undefined;
+
+  get hasLostFailures(): boolean {
+    return Boolean(this.#failures?.size);
+  }
 
   onDelivery(): void {
     for (const effect of this.#recent) {
@@ -39,7 +43,7 @@ export class Unawaited {
       this.#earlier ??= new Set();
       this.#earlier.add(effect);
     }
-    this.#recent.length = 0;
+    this.#recent = [];
     this.hasRejected = false;
   }
 
@@ -56,34 +60,38 @@ export class Unawaited {
     this.#failedSteps.set(error, effect);
   }
 
-  /** An error passes from one promise to the next. It is lost if the last of them has no reader. */
-  onRejected(promise: Promise<unknown>, error: unknown): void {
-    this.hasRejected = true;
+  /**
+   * Returns the lost errors of a delivery that are neither a `StepError` nor a rejection. The code may read those later.
+   * An error passes from one promise to the next, and is lost if the last of them has no reader.
+   */
+  findBugs(rejections: Rejected[]): unknown[] {
+    const bugs = new Map<unknown, Promise<unknown>>();
+    this.hasRejected = rejections.length > 0;
     this.#failures ??= new Map();
-    this.#bugs ??= new Map();
-    const errors = isFailure(error) ? this.#failures : this.#bugs;
-    if (hasReader(promise)) errors.delete(error);
-    else if (errors.size < errorsMax) errors.set(error, promise);
+    for (const { promise, error } of rejections) {
+      const errors = isFailure(error) ? this.#failures : bugs;
+      if (hasReader(promise)) errors.delete(error);
+      else if (errors.size < errorsMax) errors.set(error, promise);
+    }
+    return [...bugs.keys()];
   }
 
-  /** Returns the lost exceptions since the last call that are neither a `StepError` nor a rejection. */
-  takeBugs(): readonly unknown[] {
-    if (!this.#bugs?.size) return none;
-    const bugs = unread(this.#bugs);
-    this.#bugs.clear();
-    return bugs;
+  /** Returns true if neither `oversights` nor `lateStarts` can find anything. */
+  get isEmpty(): boolean {
+    return !this.#earlier?.size && !this.hasLostFailures && this.#recent.every(one => one.isRead && !one.isOpen);
   }
 
   /** Returns the effects that the code has never awaited, and the failures that it has never read. */
   oversights(): Oversight[] {
     const forgotten = [...(this.#earlier ?? none), ...this.#recent].filter(effect => !effect.isRead);
-    const failures = this.#failures ? (unread(this.#failures) as Error[]) : none;
+    const failures = [...(this.#failures ?? none)].filter(([, promise]) => !hasReader(promise));
     return [
       ...forgotten.map(effect => ({
         text: `its code ends without awaiting ${inWords(effect)}. Await it, or use \`w.send\` for work that outlives the run`,
         trace: effect.trace,
       })),
-      ...failures.map(error => {
+      ...failures.map(([lost]) => {
+        const error = lost as Error;
         const effect = this.#failedSteps?.get(error);
         const what = effect ? `the failure of ${inWords(effect)}` : 'a rejection';
         return {
@@ -103,10 +111,6 @@ export class Unawaited {
         trace: effect.trace,
       }));
   }
-}
-
-function unread(errors: Map<unknown, Promise<unknown>>): unknown[] {
-  return [...errors].filter(([, promise]) => !hasReader(promise)).map(([error]) => error);
 }
 
 function inWords({ spec }: Effect): string {

@@ -2,13 +2,12 @@ import { handled, StepError } from '../errors.js';
 import { fromJson } from '../json.js';
 import { Pending } from '../pending.js';
 import type { Schema } from '../schema.js';
-import { lineOfCaller, lineOfFunction, withLine } from '../source-lines.js';
+import { lineOfCaller, lineOfFunction, withDeepStack, withLine } from '../source-lines.js';
 import { requestOf } from './answers.js';
 import type { OpenStep } from './cursor.js';
 import type { Execution } from './execution.js';
 import { type Entry, isPassive, type StepSpec, stepInWords } from './history.js';
 import { EntryReader } from './notes.js';
-import { stackTrace } from './stack-trace.js';
 import type { Step } from './step.js';
 import type { Effect } from './unawaited.js';
 
@@ -42,7 +41,7 @@ export class Wait<T> implements Step<T>, OpenStep, Effect {
     this.#execution = execution;
     this.#start();
     if (isPassive(spec)) return;
-    if (execution.tracesSteps) this.trace = stackTrace();
+    if (execution.tracesSteps) this.trace = withDeepStack(() => new Error());
     execution.unawaited.onStart(this);
   }
 
