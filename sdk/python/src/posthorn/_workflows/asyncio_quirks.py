@@ -38,10 +38,13 @@ def number_if_gather(caller: FrameType, numbers: Iterator[int]) -> None:
         future.__class__, future.numbers = WorkflowGather, numbers
 
 
-def warn_if_wait_is_unordered(caller: FrameType) -> None:
+def frame_of_wait(caller: FrameType) -> FrameType | None:
+    return _find(caller, ("_wait",))
+
+
+def warn_if_wait_is_unordered(wait: FrameType) -> None:
     """A plain future hashes by its address, and Python does not allow a change of its class."""
-    frame = _find(caller, ("_wait",))
-    futures = frame.f_locals["fs"] if frame else ()
+    futures = wait.f_locals["fs"]
     if len(futures) > 1 and any(hash(one) == object.__hash__(one) for one in futures):
         warnings.warn(
             "the sets of this asyncio.wait have another order in each replay: "

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import decimal
 import json
+from operator import attrgetter
 from typing import TYPE_CHECKING
 
 from .._codec import dump_json
@@ -13,6 +14,7 @@ if TYPE_CHECKING:
     from .execution import Execution
 
 _SETTINGS = ("prec", "rounding", "Emin", "Emax", "capitals", "clamp")
+_settings_of = attrgetter(*_SETTINGS)
 _STEP = Entry(kind="run", name="decimal context")
 
 
@@ -35,4 +37,4 @@ def use_decimal_context(execution: Execution, program: decimal.Context) -> None:
 
 def _is_default(context: decimal.Context) -> bool:
     default = decimal.DefaultContext
-    return context.traps == default.traps and all(getattr(context, one) == getattr(default, one) for one in _SETTINGS)
+    return context.traps == default.traps and _settings_of(context) == _settings_of(default)

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from dataclasses import dataclass, fields
+from operator import attrgetter
 from typing import Any
 
 from .._wire.items import Bodies, Item, body_at
@@ -41,7 +42,7 @@ class Entry:
         return Entry(**{name: value for name, value in received.items() if name in _FIELDS}, body=body, note=note)
 
     def for_result(self, bodies: Bodies) -> Item:
-        sent = {name: value for name in _FIELDS if (value := getattr(self, name)) is not None}
+        sent = {name: value for name, value in zip(_FIELDS, _values_of(self), strict=True) if value is not None}
         if self.body is not None:
             sent["body"] = bodies.add(self.body, "the value")
         return sent
@@ -87,6 +88,7 @@ class Entry:
 
 
 _FIELDS = dict.fromkeys(field.name for field in fields(Entry) if field.name not in ("body", "note"))
+_values_of = attrgetter(*_FIELDS)
 
 
 def entry_in(item: Item, received: Item) -> Entry:

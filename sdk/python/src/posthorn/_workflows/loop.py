@@ -18,9 +18,16 @@ from typing import TYPE_CHECKING, Any, NoReturn, cast
 
 from .._duration import seconds
 from .._running_loop import running_loop
-from .asyncio_quirks import coroutines_of_as_completed, is_for_wait_for, number_if_gather, warn_if_wait_is_unordered
+from .asyncio_quirks import (
+    coroutines_of_as_completed,
+    frame_of_wait,
+    is_for_wait_for,
+    number_if_gather,
+    warn_if_wait_is_unordered,
+)
 from .futures import WorkflowFuture, WorkflowTask
 from .history import Entry
+from .ordered_wait import keep_order_of_events
 from .watchdog import thread_watchdog
 
 if TYPE_CHECKING:
@@ -61,15 +68,14 @@ class WorkflowLoop(asyncio.AbstractEventLoop):
 
     def run(self, first: Callable[[], object]) -> None:
         """Calls `first`, and then all callbacks that follow from it, until the execution waits or has ended."""
-        with self._entered():
-            thread_watchdog().watch(self.execution, partial(self._run_callbacks, first))
+        self._enter_and_watch(partial(self._run_callbacks, first))
 
     def close(self) -> None:
         """Unwinds the waiting tasks. The garbage collector would run their `finally` blocks on any loop or thread."""
         self._is_closed = True
-        with self._entered(), _ignoring_unawaited_coroutines():
+        with _ignoring_unawaited_coroutines():
             while self.tasks:
-                thread_watchdog().watch(self.execution, self._unwind_tasks)
+                self._enter_and_watch(self._unwind_tasks)
             for held in (self._ready, self._urgent, self._started_early, self.failed):
                 held.clear()
 
@@ -91,14 +97,13 @@ class WorkflowLoop(asyncio.AbstractEventLoop):
         while self.tasks:
             _unwind(self.tasks.popitem()[0].get_coro())
 
-    @contextmanager
-    def _entered(self) -> Iterator[None]:
+    def _enter_and_watch(self, function: Callable[[], None]) -> None:
         hooks = sys.get_asyncgen_hooks()
         # The time at which a dropped generator is collected differs between replays, so its code must not run then.
         sys.set_asyncgen_hooks(None, _ignore)
         try:
             with running_loop(self):
-                yield
+                thread_watchdog().watch(self.execution, function)
         finally:
             sys.set_asyncgen_hooks(*hooks)
 
@@ -141,9 +146,12 @@ class WorkflowLoop(asyncio.AbstractEventLoop):
 
     def create_future(self) -> asyncio.Future[Any]:
         caller = sys._getframe(1)
-        warn_if_wait_is_unordered(caller)
         future: WorkflowFuture[Any] = (_HiddenFuture if is_for_wait_for(caller) else WorkflowFuture)(loop=self)
         future.numbers = self._numbers
+        if wait := frame_of_wait(caller):
+            warn_if_wait_is_unordered(wait)
+            if self.execution.is_in_order:
+                keep_order_of_events(wait, future)
         return future
 
     def create_task(self, coro: Any, *, eager_start: bool | None = None, **options: Any) -> asyncio.Task[Any]:

@@ -80,6 +80,8 @@ class Notes:
 
     def for_result(self, bodies: Bodies) -> list[Item]:
         """A release that stops the run does not amend its notes."""
+        if not (self._new or self._amended):
+            return []
         sent = [] if self._execution.stop_reason else self._amended_for_result()
         return [{"step": one.step, "body": bodies.add(one.note, "a note")} for one in sent + self._new]
 

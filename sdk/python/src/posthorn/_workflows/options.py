@@ -78,6 +78,8 @@ POLICY: dict[str, tuple[str, Callable[[Any], object]]] = {
 
 def policy_of(options: Mapping[str, Any]) -> dict[str, Any] | None:
     """Returns the `policy` of an entry, or `None` if none of its options is set."""
+    if not options:
+        return None
     given = ((field, convert, options.get(name)) for name, (field, convert) in POLICY.items())
     return {field: convert(value) for field, convert, value in given if value is not None} or None
 

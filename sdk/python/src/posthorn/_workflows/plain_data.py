@@ -10,6 +10,7 @@ import dataclasses
 import json
 from collections import Counter, OrderedDict, defaultdict, deque
 from collections.abc import Callable, Container, Iterable, Mapping, Sequence
+from contextlib import suppress
 from datetime import date, datetime, time, timedelta
 from decimal import Decimal
 from enum import Enum
@@ -49,6 +50,9 @@ class Arguments(NamedTuple):
     @staticmethod
     def copied(args: Sequence[Any], kwargs: Mapping[str, Any], shared: Callable[[], Container[int]]) -> Arguments:
         """`shared` returns the ids of objects that outlive the run. They count as not plain."""
+        if not kwargs and _SIMPLE.issuperset(map(type, args)):
+            with suppress(ValueError):
+                return Arguments(args, kwargs, digest_of_text(",".join(map(ascii, args))) if args else None)
         walk = _Walk(shared)
         parts = [walk.argument(one) for one in args]
         named = {name: walk.argument(one) for name, one in kwargs.items()}

@@ -14,6 +14,14 @@ UNKNOWN: Any = object()
 """Stands for a body that is not JSON, and for a value that has no form in JSON."""
 
 
+def is_read_as_it_is(codec: Codec[Any], body: bytes | None) -> bool:
+    """Returns true for the usual results, which are valid and can have neither defaults nor ignored fields."""
+    exact = codec.converter.exact
+    if not body:
+        return exact is NoneType or codec.converter is ANY.converter
+    return (exact is int and body.isdigit()) or (exact is str and body.startswith(b'"'))
+
+
 class Reader:
     """`what` names the value in an error, such as "signal"."""
 

@@ -119,11 +119,12 @@ def _report(task: Task, execution: Execution, known: int, step_end: Entry | None
 
 def _result_of(execution: Execution, known: int, since: int | None, step_end: Entry | None) -> Item:
     ending, matched, bodies = execution.ending, execution.cursor.matched, Bodies(execution.body_max)
+    is_continued = ending and ending.verdict == "continued"
     return {
         "verdict": ending.verdict if ending else "waiting",
         "reason": ending.reason if ending else None,
         "entries": [entry.for_result(bodies) for entry in execution.history[known:matched]],
-        "notes": execution.notes.for_result(bodies) or None,
+        "notes": None if is_continued else execution.notes.for_result(bodies) or None,
         "since": since,
         "body": bodies.add(ending.body if ending else None, "the result"),
         "progress": bodies.add(execution.progress, "the progress"),

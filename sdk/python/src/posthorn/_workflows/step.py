@@ -14,7 +14,7 @@ from .execution import TIMED_KINDS, Execution
 from .history import Entry
 from .lines import calling_line
 from .notes import Subject, Unreadable
-from .readers import Reader
+from .readers import Reader, is_read_as_it_is
 
 T = TypeVar("T")
 
@@ -102,6 +102,10 @@ class Wait(Step[Any]):
         is_early = self.start.kind in ("signal", "update") or (self.due_at is not None and self.due_at < end.time)
         return is_early and (self.is_withdrawn or self.start.step > end.step_count)
 
+    def start_stand_in(self) -> Sleep:
+        """Lets the node decide between this ended step and others that may count before it."""
+        return Sleep(self.execution, Entry(kind="sleep", within=1, due=self.end.time))
+
     def resume(self) -> None:
         self.mark_used()
         self.end_if_overdue()
@@ -184,7 +188,10 @@ class Request(Wait):
             self.fail(event)
             return
         try:
-            self.set_result(self.read(event, Reader(self._codec, "result")))
+            if event.note is None and is_read_as_it_is(self._codec, event.body):
+                self.set_result(self._codec.decode(event.body, "result"))
+            else:
+                self.set_result(self.read(event, Reader(self._codec, "result")))
         except Unreadable:
             pass
         except (DecodeError, Reject) as error:
@@ -209,7 +216,7 @@ class Race(Step[Step[Any]]):
         if not ended:
             self._wait_for(self._steps)
         elif execution.is_in_order:
-            self._take_earliest(execution, min(ended, key=lambda step: step.end))
+            self._take_earliest(min(ended, key=lambda step: step.end))
         else:
             self.decide(ended[0])
 
@@ -233,15 +240,14 @@ class Race(Step[Step[Any]]):
         else:
             self.set_result(first)
 
-    def _take_earliest(self, execution: Execution, ended: Wait) -> None:
+    def _take_earliest(self, ended: Wait) -> None:
         waiting = [step for step in self._steps if not step.done()]
         if not any(step.may_count_before(ended.end) for step in waiting):
             self.decide(ended)
             return
-        # The node decides between the other steps and a sleep that stands in for the ended one.
         self._wait_for([step for step in waiting if not step.is_withdrawn or step.start.kind in TIMED_KINDS])
         self._ended = ended
-        self._steps.append(Sleep(execution, Entry(kind="sleep", within=1, due=ended.end.time)))
+        self._steps.append(ended.start_stand_in())
         self._wait_for(self._steps[-1:])
 
     def _wait_for(self, steps: list[Wait]) -> None:

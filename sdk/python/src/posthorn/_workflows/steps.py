@@ -5,7 +5,8 @@ from __future__ import annotations
 import inspect
 import sys
 from collections.abc import Awaitable, Callable, Mapping, Sequence
-from functools import partial
+from functools import lru_cache, partial
+from types import FunctionType
 from typing import TYPE_CHECKING, Any, Concatenate, ParamSpec, TypeVar, Unpack, overload
 
 from .._arguments import check_options, check_string
@@ -28,6 +29,9 @@ if TYPE_CHECKING:
 P = ParamSpec("P")
 R = TypeVar("R")
 T = TypeVar("T")
+
+# Any other function than one of a module would keep the variables of its run alive.
+_cached_result_codec = lru_cache(maxsize=1024)(result_codec)
 
 
 class Steps:
@@ -60,7 +64,8 @@ class Steps:
         start = self._function_entry("function", function)
         start.within = time_limit(options.get("total_timeout"))
         undo = self._undo_entry(start)
-        codec = result_codec(function)
+        is_global = type(function) is FunctionType and function.__globals__.get(function.__name__) is function
+        codec = (_cached_result_codec if is_global else result_codec)(function)
         call = self._call_of(function, args, kwargs, codec)
         start.digest = call.arguments.digest
         step = Request(self._execution, start, codec)
