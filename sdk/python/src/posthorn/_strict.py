@@ -7,6 +7,7 @@ from contextvars import ContextVar
 from dataclasses import dataclass
 
 from ._arguments import check_switch
+from ._scope import running
 
 _WARNINGS_MAX = 256
 _TEXT_SIZE_MAX = 2000
@@ -55,7 +56,7 @@ class WarningLog:
 
 
 strictness: ContextVar[Strictness | None] = ContextVar("posthorn.strictness", default=None)
-"""A worker sets this for each task, a workflow for its code, and a client for each message."""
+"""A worker sets this for a task, a workflow for its code, and a client for a message. A turn has it in its scope."""
 
 _client_warnings = WarningLog(logging.getLogger("posthorn.client"))
 
@@ -71,7 +72,8 @@ def own_strictness(option: object) -> Strictness | None:
 
 
 def current_strictness() -> Strictness:
-    return strictness.get() or Strictness(is_strict(None), _log_client_warning)
+    found: Strictness | None = strictness.get() or getattr(running.get(), "strictness", None)
+    return found or Strictness(is_strict(None), _log_client_warning)
 
 
 def _log_client_warning(text: str) -> None:

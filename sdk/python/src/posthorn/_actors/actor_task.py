@@ -10,7 +10,6 @@ from typing import TYPE_CHECKING, Any
 from .._scope import running
 from .._source_lines import describe_error
 from .._wire.items import Bodies, Item, body_at
-from .._worker.forgotten_work import ForgottenWork
 from .._worker.task import Task
 from ..errors import Reject, TooLargeError
 from .answer import handler_of_ask
@@ -67,10 +66,10 @@ class ActorTask:
 
     def _block_for_turns(self) -> None:
         while (method := self._next_method()) and not method.awaits:
-            turn, work = self._open(method)
+            turn = self._open(method)
             try:
                 state, call = self._prepare(method)
-                outcome = self._success(method, turn, work, state, call())
+                outcome = self._success(method, turn, state, call())
             except BaseException as error:
                 outcome = self._failure(error, method)
             finally:
@@ -78,10 +77,10 @@ class ActorTask:
             self._task.host.threads.post(self._send, *outcome)
 
     async def _await_turn(self, method: Method) -> None:
-        turn, work = self._open(method)
+        turn = self._open(method)
         try:
             state, call = self._prepare(method)
-            outcome = self._success(method, turn, work, state, await self._task.call(call))
+            outcome = self._success(method, turn, state, await self._task.call(call))
         except Exception as error:
             outcome = self._failure(error, method)
         finally:
@@ -96,11 +95,11 @@ class ActorTask:
         fields = {"verdict": "done", "b": bodies.all, **self._store(body, bodies)}
         self._task.host.threads.post(self._send, *self._advance(fields, True))
 
-    def _open(self, method: Method) -> tuple[Recorder, ForgottenWork]:
-        turn = Recorder(self._kind, self._task, self._at, "query" if method.role == "query" else "turn")
+    def _open(self, method: Method) -> Recorder:
+        turn = Recorder(self._kind, self._task, self._at, method)
         running.set(turn)
         decimal.setcontext(self._decimal_context.copy())
-        return turn, ForgottenWork(method.function)
+        return turn
 
     def _prepare(self, method: Method) -> tuple[object, Callable[[], Any]]:
         message = self._messages[self._at]
@@ -108,11 +107,10 @@ class ActorTask:
         state = self._kind.state.parse(self._state, self._version)
         return state, partial(method.function, state, *args, **kwargs)
 
-    def _success(
-        self, method: Method, turn: Recorder, work: ForgottenWork, state: object, result: object
-    ) -> tuple[Item, bool]:
+    def _success(self, method: Method, turn: Recorder, state: object, result: object) -> tuple[Item, bool]:
         turn.is_open = False
-        work.check()
+        if turn.work:
+            turn.work.check()
         if turn.copies:
             turn.copies.check(state, method.function)
         reply = turn.bodies.add(_reply_of(method, turn, result), "the result")

@@ -4,12 +4,16 @@ from __future__ import annotations
 
 from collections.abc import Coroutine
 from dataclasses import dataclass, field
+from functools import partial
 from typing import TYPE_CHECKING, Any, TypeVar
 
 from .._scope import running
+from .._strict import Strictness
 from .._wire.items import Bodies, Item, without_none
+from .._worker.forgotten_work import ForgottenWork
 from .._worker.task import Task
 from .map_copies import MapCopies
+from .method import Method
 
 if TYPE_CHECKING:
     from .actor_kind import ActorKind
@@ -28,17 +32,21 @@ class MapWrites:
 class Recorder:
     """It is the scope of a running handler."""
 
-    def __init__(self, kind: ActorKind, task: Task, at: int, of: str) -> None:
+    # Few turns need these.
+    copies: MapCopies | None = None
+    work: ForgottenWork | None = None
+
+    def __init__(self, kind: ActorKind, task: Task, at: int, method: Method) -> None:
         self.kind = kind
         self.task = task
         self.at = at
-        self.of = of
+        self.handler = method.function
+        self.of = "query" if method.role == "query" else "turn"
         self.is_open = True
-        self.now = task.now()
+        self.started_at = task.clock()
         self.bodies = Bodies(task.body_max)
         self.effects: list[Item] = []
         self.maps: dict[str, MapWrites] = {}
-        self.copies: MapCopies | None = None
         self.replies_later = False
         self.ends_task = False
 
@@ -50,6 +58,16 @@ class Recorder:
     @property
     def traceparent(self) -> str | None:
         return self.message.get("traceparent")
+
+    @property
+    def strictness(self) -> Strictness:
+        host = self.task.host
+        return Strictness(host.settings.strict, partial(host.warn, self.kind.name))
+
+    def forgotten_work(self) -> ForgottenWork | None:
+        if self.is_open and self.work is None:
+            self.work = ForgottenWork(self.handler, is_of_scope=True)
+        return self.work
 
     def record(self, do: str, body: bytes | None = None, **fields: object) -> None:
         self._check_open()

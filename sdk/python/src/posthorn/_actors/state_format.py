@@ -52,7 +52,7 @@ class StateFormat:
 
     def dump(self, state: object, handler: object = None) -> bytes:
         """A warning about the state names the line of the handler."""
-        if not vars(state).keys() <= self._attributes:
+        if not self._attributes.issuperset(state.__dict__):
             name = min(vars(state).keys() - self._attributes)
             raise TypeError(f"self.{name} would be lost: declare it in {self._class.__name__} with a type hint")
         return self._codec.encode(state, "state", handler or self._class)

@@ -67,7 +67,7 @@ class Turn:
     @property
     def now(self) -> datetime:
         """The node's time at the start of this turn, in UTC."""
-        return datetime_of(self._recorder.now)
+        return datetime_of(self._recorder.task.now(self._recorder.started_at))
 
     @property
     def attempts(self) -> int:

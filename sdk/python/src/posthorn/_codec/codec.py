@@ -10,7 +10,7 @@ from ..errors import DecodeError, EncodeError
 from .compiler import UNTYPED, Compiler
 from .converter import Converter, Mismatch, Schema, SchemaWriter
 from .losses import Loss, tolerating
-from .text import dump_json, dump_unicode, literals, parse_json, parse_with_literals
+from .text import dump_json, json_text, literals, parse_json, parse_with_literals
 from .unset_fields import Unset, unset_form
 
 T = TypeVar("T")
@@ -26,7 +26,7 @@ class Codec(Generic[T]):
     __slots__ = ("_has_decimals", "_source", "_unset", "converter")
 
     def __init__(
-        self, converter: Converter, unset: Unset = Unset.WRITTEN, has_decimals: bool = False, source: object = None
+        self, converter: Converter, unset: Unset | None = None, has_decimals: bool = False, source: object = None
     ) -> None:
         self.converter = converter
         self._unset = unset
@@ -43,13 +43,19 @@ class Codec(Generic[T]):
         return Codec(self.converter, unset, self._has_decimals, self._source)
 
     def encode(self, value: T, what: str, source: object = None) -> bytes:
-        source = source or self._source
-        return self._dump(self._for_body(value, what, source), what, source)
+        data = (self.to_json if self._unset is None else self._with_unset_form)(value, what, source)
+        try:
+            return json_text(data).encode()
+        except UnicodeEncodeError:
+            return self._without_surrogates(data, what, source)
 
     def encode_result(self, value: T, what: str) -> bytes | None:
         """A result of `None` has no body."""
-        data = self._for_body(value, what, self._source)
-        return None if data is None else self._dump(data, what, self._source)
+        data = (self.to_json if self._unset is None else self._with_unset_form)(value, what, None)
+        try:
+            return None if data is None else json_text(data).encode()
+        except UnicodeEncodeError:
+            return self._without_surrogates(data, what, None)
 
     def decode(self, body: bytes | None, what: str) -> T:
         """A missing body is `None` if the type allows that, or else an empty object. The type `None` takes any body."""
@@ -96,25 +102,20 @@ class Codec(Generic[T]):
         """Returns the JSON Schema for OpenAPI, unless the type is `Any` or `None`."""
         return None if self.converter.exact is NoneType else SchemaWriter().of(self.converter) or None
 
-    def _for_body(self, value: T, what: str, source: object) -> Any:
-        if self._unset is Unset.WRITTEN:
-            return self.to_json(value, what, source)
-        token = unset_form.set(self._unset)
+    def _with_unset_form(self, value: T, what: str, source: object) -> Any:
+        token = unset_form.set(self._unset or Unset.WRITTEN)
         try:
             return self.to_json(value, what, source)
         finally:
             unset_form.reset(token)
 
-    def _dump(self, data: object, what: str, source: object) -> bytes:
-        try:
-            return dump_unicode(data)
-        except UnicodeEncodeError:
-            problem = "a string has half of a surrogate pair, which would become U+FFFD: replace it, or use bytes"
-            self._refuse(what, problem, source)
-            return dump_json(data)
+    def _without_surrogates(self, data: object, what: str, source: object) -> bytes:
+        problem = "a string has half of a surrogate pair, which would become U+FFFD: replace it, or use bytes"
+        self._refuse(what, problem, source)
+        return dump_json(data)
 
     def _refuse(self, what: str, problem: str, source: object) -> None:
-        line = line_in_task() or line_of_function(source)
+        line = line_in_task() or line_of_function(source or self._source)
         current_strictness().refuse(with_line(f"the {what} would change: {problem}", line), EncodeError)
 
 
@@ -154,7 +155,7 @@ def codec_of(hint: Any, *, keeps_unknown: bool = False, use: Literal["message", 
 
 def compiled_codec(compiler: Compiler, converter: Converter, unset: Unset) -> Codec[Any]:
     """The codec pays for Pydantic and for `Decimal` only if the compiler has met them."""
-    return Codec(converter, unset if compiler.has_models else Unset.WRITTEN, compiler.has_decimals)
+    return Codec(converter, unset if compiler.has_models else None, compiler.has_decimals)
 
 
 @lru_cache(maxsize=1024)

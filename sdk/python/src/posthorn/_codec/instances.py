@@ -40,7 +40,7 @@ class Instance(Record):
         data = self._encode_fields(value)
         if self._shared:
             self._check_defaults(value, data)
-        has_more = self._has_dict and not value.__dict__.keys() <= self._attributes
+        has_more = self._has_dict and not self._attributes.issuperset(value.__dict__)
         if (has_more or self._has_own_constructor) and is_checking():
             self._check_by_reading(value, data, has_more)
         if self._rest is not None:

@@ -35,7 +35,7 @@ class Signature:
             raise TypeError(f"{self._name}() lacks its first parameter")
         self.parameters = parameters = parameters[skip:]
         self._positional = [one.name for one in parameters if one.kind is not one.KEYWORD_ONLY]
-        self._mutable_defaults = {one.name: one.default for one in parameters if is_mutable(one.default)}
+        self._mutable_defaults = [(one.name, one.default) for one in parameters if is_mutable(one.default)]
         self._is_whole = any(one.kind is one.POSITIONAL_ONLY for one in parameters)
         if any(one.kind in (one.VAR_POSITIONAL, one.VAR_KEYWORD) for one in parameters):
             raise TypeError(f"{self._name}() cannot have *args or **kwargs: take the whole message, as in (m: dict, /)")
@@ -95,7 +95,7 @@ class Signature:
             return (self._decode_whole(body or b"", what, content_type),), {}
         arguments = self._decode_json(body, what, content_type)
         # Python would pass the same object to all actors and runs.
-        for name, default in self._mutable_defaults.items():
+        for name, default in self._mutable_defaults:
             if name not in arguments:
                 arguments[name] = unshared(default)
         return (), arguments

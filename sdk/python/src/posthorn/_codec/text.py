@@ -15,7 +15,7 @@ def _refuse_constant(name: str) -> NoReturn:
     raise ValueError(f"{name} must be a string")
 
 
-_encode = json.JSONEncoder(ensure_ascii=False, check_circular=False, allow_nan=False, separators=(",", ":")).encode
+json_text = json.JSONEncoder(ensure_ascii=False, check_circular=False, allow_nan=False, separators=(",", ":")).encode
 _decode = json.JSONDecoder(parse_constant=_refuse_constant).raw_decode
 
 
@@ -29,14 +29,9 @@ def _parse_float(text: str) -> float:
 _decode_with_literals = json.JSONDecoder(parse_constant=_refuse_constant, parse_float=_parse_float).raw_decode
 
 
-def dump_unicode(data: object) -> bytes:
-    """Raises `UnicodeEncodeError` for half of a surrogate pair."""
-    return _encode(data).encode()
-
-
 def dump_json(data: object) -> bytes:
     """Half of a surrogate pair becomes U+FFFD, because UTF-8 has no form for it."""
-    text = _encode(data)
+    text = json_text(data)
     try:
         return text.encode()
     except UnicodeEncodeError:

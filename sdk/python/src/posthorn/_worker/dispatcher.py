@@ -144,21 +144,16 @@ class Dispatcher:
             self._session.send_warnings(self._warnings.all())
 
     def _begin(self, task: Task) -> None:
-        name = task.item["actor"].partition("/")[0]
-        kind = self.service.kinds.get(name)
-        # The task's thread or coroutine gets a copy of this context.
-        token = strictness.set(self._strictness.get(name))
-        try:
-            if kind is None or not kind.start_in_thread(task):
-                self._running[task] = asyncio.create_task(self._run(kind, task))
-        finally:
-            strictness.reset(token)
+        kind = self.service.kinds.get(task.item["actor"].partition("/")[0])
+        if kind is None or not kind.start_in_thread(task):
+            self._running[task] = asyncio.create_task(self._run(kind, task))
 
     async def _run(self, kind: Kind | None, task: Task) -> None:
         decimal.setcontext(self.environment.decimal_context().copy())
         try:
             if kind is None:
                 raise LookupError(f"this worker does not serve the kind of '{task.item['actor']}'")
+            strictness.set(self._strictness[kind.name])
             if "lost" in task.item and (result := await self._result_of_lost_attempt(task)):
                 self.sent_results.add(task.item["grant"], result)
                 task.result(result)

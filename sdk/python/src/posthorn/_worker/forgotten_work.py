@@ -5,25 +5,30 @@ import gc
 import sys
 import warnings
 from collections.abc import Coroutine
-from contextvars import ContextVar
+from contextvars import Context, ContextVar
 from types import FrameType
 from typing import Any
 
+from .._scope import running
 from .._source_lines import ASYNCIO_FOLDER, is_library_file, is_user_file, line_of_function, with_line
 from .._strict import current_strictness
 
 
 class ForgottenWork:
-    """Watches the code that runs in the current context, from its construction until `check`."""
+    """Watches the code that runs in the current context, from its construction until `check`.
+
+    A turn saves that cost: its scope makes one at the first need, in its method `forgotten_work`.
+    """
 
     __slots__ = ("_coroutine", "_function", "_is_open", "_tasks")
 
-    def __init__(self, function: object) -> None:
+    def __init__(self, function: object, *, is_of_scope: bool = False) -> None:
         self._function = function
         self._is_open = True
         self._coroutine: str | None = None
         self._tasks: dict[asyncio.Future[Any], str] = {}
-        _watching.set(self)
+        if not is_of_scope:
+            _watching.set(self)
 
     def check(self) -> None:
         """Call it when the function has returned. Raises `RuntimeError` in a strict service, and warns in any other."""
@@ -50,6 +55,14 @@ class ForgottenWork:
 
 
 _watching: ContextVar[ForgottenWork | None] = ContextVar("posthorn.forgotten_work", default=None)
+
+
+def _work_in(context: Context | None) -> ForgottenWork | None:
+    """`None` stands for the current context."""
+    work, scope = (
+        (_watching.get(), running.get()) if context is None else (context.get(_watching), context.get(running))
+    )
+    return work or (scope.forgotten_work() if scope and hasattr(scope, "forgotten_work") else None)
 
 
 def _mistake_of(task: asyncio.Future[Any]) -> str | None:
@@ -87,8 +100,7 @@ class _TaskFactory:
             task = asyncio.Task(coroutine, loop=loop, **options)
         else:
             task = self._previous(loop, coroutine, **options)
-        context = options.get("context")
-        if work := (_watching.get() if context is None else context.get(_watching)):
+        if work := _work_in(options.get("context")):
             work.add_task(task, sys._getframe(1))
         return task
 
@@ -103,7 +115,7 @@ class _CoroutineHook:
 
     def __call__(self, coroutine: Coroutine[Any, Any, Any]) -> None:
         # The garbage collector may destroy the coroutines of any other code.
-        if (work := _watching.get()) and not self._is_collecting:
+        if not self._is_collecting and (work := _work_in(None)):
             work.add_coroutine(coroutine, sys._getframe().f_back)
         self._previous(coroutine)
 

@@ -63,15 +63,16 @@ class Task:
         self.is_aborted = False
         self.abort_reason = ""
         self.next_number = itertools.count(1).__next__
-        self._arrived_at = host.environment.now()
+        self.clock = host.environment.now
+        self._arrived_at = self.clock()
         self._on_abort: list[Callable[[], object]] = []
         self._reads: dict[int, asyncio.Future[Item]] = {}
         self._unsent_reads: deque[Item] = deque()
 
-    def now(self) -> int:
-        """Returns the node's time in milliseconds: that of the task, plus the real time since it has arrived."""
-        environment = self.host.environment
-        return int(self.item.get("now", 0) + (environment.now() - self._arrived_at if environment.is_real_time else 0))
+    def now(self, instant: float | None = None) -> int:
+        """Returns the node's time now, or at an `instant` of `clock`: the task's time plus the real time since then."""
+        passed = (self.clock() if instant is None else instant) - self._arrived_at
+        return int(self.item["now"] + (passed if self.host.environment.is_real_time else 0))
 
     def log(self, text: str, error: BaseException | None = None) -> None:
         logger.error("%s: %s", self.item["actor"], text, exc_info=error)
