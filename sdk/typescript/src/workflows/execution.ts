@@ -403,8 +403,10 @@ export class Execution implements Recipient {
       if (spec.within !== undefined) entry.due ??= this.present + spec.within;
       return entry;
     }
-    entry.digest = digestOf(spec);
-    if (entry.digest) entry.revision = this.program.revisions.get(subjectOf(spec)) || undefined;
+    const digest = digestOf(spec);
+    if (digest === undefined) return entry;
+    entry.digest = digest;
+    entry.revision = this.program.revisions.get(subjectOf(spec)) || undefined;
     return entry;
   }
 

@@ -36,7 +36,11 @@ export interface Entry extends Partial<StepSpec> {
 
 export function entryOf(item: Item, fields: unknown): Entry {
   const { body, note } = fields as Item;
-  return { ...(fields as Entry), body: textAt(item, body), note: textAt(item, note) };
+  // V8 is slow at adding a field after a spread.
+  const entry: Entry = { note: undefined, body: undefined, ...(fields as Entry) };
+  entry.body = textAt(item, body);
+  entry.note = textAt(item, note);
+  return entry;
 }
 
 /** Returns the history of a task with all its pages. */

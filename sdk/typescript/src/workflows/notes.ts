@@ -119,9 +119,9 @@ export class EntryReader {
 
   #record(note: Note): void {
     const absent = this.#isAbsent || undefined;
-    const text = JSON.stringify({ ...note, absent });
-    const fits = Buffer.byteLength(text) <= this.execution.host.bodyMax;
-    this.entry.note = fits ? text : JSON.stringify({ ...opaque, absent });
+    const text = JSON.stringify({ absent, ...note });
+    const fits = note.value === undefined || Buffer.byteLength(text) <= this.execution.host.bodyMax;
+    this.entry.note = fits ? text : JSON.stringify({ absent, ...opaque });
     this.execution.unsentNotes.push(this.entry);
   }
 
