@@ -5,7 +5,7 @@ boost_url_dep = dependency('boost', modules: ['url'], version: '>= ' + boost_ver
 
 base = static_library('base',
   'allocator.cpp', 'answer_field.cpp',
-  'base64.cpp', 'closest_word.cpp', 'control_groups.cpp', 'cron_schedule.cpp', 'json.cpp', 'json_members.cpp', 'json_parse.cpp', 'json_text.cpp',
+  'base64.cpp', 'closest_word.cpp', 'control_groups.cpp', 'cron_schedule.cpp', 'json.cpp', 'json_members.cpp', 'json_numbers.cpp', 'json_parse.cpp', 'json_text.cpp',
   'json_writing.cpp', 'memory.cpp', 'processors.cpp', 'quantity.cpp', 'readable_text.cpp', 'result.cpp', 'saved_text.cpp',
   'pem_file.cpp', 'typed_text.cpp', 'url.cpp', 'utf8.cpp',
   'cipher.cpp', 'key_ring.cpp', 'key_sources.cpp', 'master_keys.cpp', 'secret_key.cpp', 'wrapped_key.cpp',

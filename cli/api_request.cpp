@@ -14,8 +14,6 @@ namespace posthorn {
 
 namespace json = boost::json;
 
-namespace {
-
 exit_code carry_out(const command_context& context, const http_order& wanted, const std::string& done) {
   const auto answer = http_order_ok(context.access, wanted);
   if (!answer) return context.fail(answer.error());
@@ -25,8 +23,6 @@ exit_code carry_out(const command_context& context, const http_order& wanted, co
     context.out << (was_there ? printable(done) : "there was nothing to delete") << '\n';
   return exit_code::ok;
 }
-
-}  // namespace
 
 exit_code order(const command_context& context, const char* method, const std::string& path,
                 const std::optional<json::object>& body, const std::string& done, const std::string& reason) {

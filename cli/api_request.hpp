@@ -14,6 +14,8 @@
 namespace posthorn {
 
 // Prints `done` on success, unless the output is quiet. Prints warnings and errors to `err`.
+exit_code carry_out(const command_context& context, const http_order& wanted, const std::string& done);
+// The same for a body that is a value.
 exit_code order(const command_context& context, const char* method, const std::string& path,
                 const std::optional<boost::json::object>& body, const std::string& done,
                 const std::string& reason = {});

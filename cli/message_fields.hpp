@@ -2,6 +2,7 @@
 #pragma once
 
 #include "base/answer_field.hpp"
+#include "base/json_numbers.hpp"
 #include "base/json_text.hpp"
 #include "base/saved_text.hpp"
 #include "cli/command.hpp"
@@ -20,9 +21,18 @@ inline std::string message_text(const boost::json::value& message) {
   return (type.empty() || type == "posthorn.result" ? "" : type + ' ') + json_text(part(message, "body"));
 }
 
+struct given_fields {
+  boost::json::value value;
+  std::string text;
+
+  // Returns a request that contains `value`, with all the digits that the user has written.
+  [[nodiscard]] std::string request_text(const boost::json::object& request) const {
+    return with_digits_of(text, json_text(request));
+  }
+};
+
 // Returns nullopt after it has told the user what is wrong.
-inline std::optional<boost::json::value> message_fields(const command_context& context,
-                                                        const std::string& given) {
+inline std::optional<given_fields> message_fields(const command_context& context, const std::string& given) {
   const auto wrong = [&context](const std::string& why) {
     context.err << "posthorn: " << printable(why) << '\n';
     return std::nullopt;
@@ -37,7 +47,7 @@ inline std::optional<boost::json::value> message_fields(const command_context& c
   const auto fields = json_value(*text);
   if (!fields) return wrong(expected + ": " + fields.error().text);
   if (!fields->is_object()) return wrong(expected);
-  return *fields;
+  return given_fields{*fields, std::string{*text}};
 }
 
 }  // namespace posthorn

@@ -123,29 +123,28 @@ exit_code show_inside(const command_context& c, const durable_options& o) {
   return exit_code::ok;
 }
 
-// Gives nothing if the fields are no JSON object, and tells the user so.
-std::optional<json::object> message_to_actor(const command_context& c, const durable_options& o) {
-  const auto body = message_fields(c, o.body);
-  if (!body) return std::nullopt;
-  return json::object{{"name", o.name}, {"type", o.type}, {"body", *body}};
+json::object message_to_actor(const durable_options& o, const given_fields& fields) {
+  return {{"name", o.name}, {"type", o.type}, {"body", fields.value}};
 }
 
 exit_code send_typed(const command_context& c, const durable_options& o) {
-  const auto message = message_to_actor(c, o);
-  if (!message) return exit_code::wrong_usage;
-  return order(c, "POST", "/api/actors/send", message, o.name + " has received the message");
+  const auto fields = message_fields(c, o.body);
+  if (!fields) return exit_code::wrong_usage;
+  return carry_out(c, {"POST", "/api/actors/send", fields->request_text(message_to_actor(o, *fields))},
+                   o.name + " has received the message");
 }
 
 exit_code ask_typed(const command_context& c, const durable_options& o) {
-  auto message = message_to_actor(c, o);
-  if (!message) return exit_code::wrong_usage;
+  const auto fields = message_fields(c, o.body);
+  if (!fields) return exit_code::wrong_usage;
   const auto timeout = duration_from(o.timeout);
   if (!timeout || timeout->count() == 0 || *timeout > std::chrono::seconds{20}) {
     c.err << "posthorn: --within must be a duration from 1ms to 20s\n";
     return exit_code::wrong_usage;
   }
-  (*message)["timeout_ms"] = timeout->count();
-  const auto came = http_order_ok(c.access, {"POST", "/api/actors/ask", json_text(*message)});
+  auto message = message_to_actor(o, *fields);
+  message["timeout_ms"] = timeout->count();
+  const auto came = http_order_ok(c.access, {"POST", "/api/actors/ask", fields->request_text(message)});
   if (!came) return c.fail(came.error());
   const auto answer = json_value(came->body);
   if (!answer) return c.fail(answer.error());

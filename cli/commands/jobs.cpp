@@ -106,7 +106,8 @@ exit_code start_run_job(const command_context& c, const run_job_options& o) {
   if (o.action == "signal") {
     const auto fields = message_fields(c, o.fields);
     if (!fields) return exit_code::wrong_usage;
-    body["signal"] = boost::json::object{{"type", o.type}, {"body", *fields}};
+    if (const auto exact = check_numbers_fit_doubles(fields->text); !exact) return c.fail(exact.error());
+    body["signal"] = boost::json::object{{"type", o.type}, {"body", fields->value}};
   }
   auto filter = o.filter;
   if (const auto code = o.is_confirmed ? exit_code::ok : confirm_job(c, o.action, filter);

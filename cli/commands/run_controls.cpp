@@ -23,10 +23,11 @@ struct run_control_options {
 };
 
 result<boost::json::value> post_to_run(const command_context& c, const run_control_options& o,
-                                       const char* verb, const boost::json::object& body) {
+                                       const char* verb, const boost::json::object& body,
+                                       std::string_view given = {}) {
   const auto answer = http_order_ok(c.access, {.method = "POST",
                                                .path = path_of_run(o.name) + verb,
-                                               .body = json_text(body),
+                                               .body = with_digits_of(given, json_text(body)),
                                                .idempotency_key = o.key});
   if (!answer) return answer.error();
   return json_value(answer->body);
@@ -54,10 +55,10 @@ exit_code start_one_run(const command_context& c, const run_control_options& o) 
   const auto fields = input ? message_fields(c, o.fields) : std::nullopt;
   if (!fields) return exit_code::wrong_usage;
   boost::json::object body;
-  body["input"] = *input;
+  body["input"] = input->value;
   if (!o.reuse.empty()) body["reuse"] = o.reuse;
-  if (!o.type.empty()) body["signal"] = boost::json::object{{"type", o.type}, {"body", *fields}};
-  const auto reply = post_to_run(c, o, "/start", body);
+  if (!o.type.empty()) body["signal"] = boost::json::object{{"type", o.type}, {"body", fields->value}};
+  const auto reply = post_to_run(c, o, "/start", body, input->text + fields->text);
   if (!reply || c.is_json || !part(*reply, "started").is_bool()) return print_answer_of_run(c, reply);
   if (!c.is_quiet) {
     c.out << printable(o.name) << (is_set_in_reply(*reply, "started") ? " has started" : " exists already")
@@ -69,7 +70,8 @@ exit_code start_one_run(const command_context& c, const run_control_options& o) 
 exit_code update_one_run(const command_context& c, const run_control_options& o) {
   const auto fields = message_fields(c, o.fields);
   if (!fields) return exit_code::wrong_usage;
-  return print_answer_of_run(c, post_to_run(c, o, "/update", {{"type", o.type}, {"body", *fields}}));
+  return print_answer_of_run(
+      c, post_to_run(c, o, "/update", {{"type", o.type}, {"body", fields->value}}, fields->text));
 }
 
 // --- reset ---

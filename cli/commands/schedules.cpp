@@ -1,5 +1,6 @@
 // posthorn schedules: creates, shows and controls schedules.
 #include "base/answer_field.hpp"
+#include "base/json_numbers.hpp"
 #include "base/json_text.hpp"
 #include "base/quantity.hpp"
 #include "cli/api_request.hpp"
@@ -128,6 +129,7 @@ exit_code run_schedules_set(const command_context& c, const schedule_options& o)
   }
   const auto input = json_value(o.input);
   if (!input) return c.fail(with_context("--input is not JSON: ", input.error()));
+  if (const auto exact = check_numbers_fit_doubles(o.input); !exact) return c.fail(exact.error());
   body["input"] = *input;
   if (const auto grace = duration_from(o.grace)) body["grace"] = grace->count();
   if (o.is_paused) body["paused"] = true;

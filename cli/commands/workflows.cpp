@@ -131,8 +131,10 @@ exit_code show_run(const command_context& c, const run_options& o) {
 exit_code signal_run(const command_context& c, const run_options& o) {
   const auto fields = message_fields(c, o.fields);
   if (!fields) return exit_code::wrong_usage;
-  return order(c, "POST", path_of_run(o.name) + "/signal",
-               boost::json::object{{"type", o.type}, {"body", *fields}}, o.name + " has received the signal");
+  return carry_out(c,
+                   {"POST", path_of_run(o.name) + "/signal",
+                    fields->request_text({{"type", o.type}, {"body", fields->value}})},
+                   o.name + " has received the signal");
 }
 
 exit_code cancel_run(const command_context& c, const run_options& o) {

@@ -9,6 +9,7 @@
 #include "management/api/durable/applications.hpp"
 
 #include "access/service_rights.hpp"
+#include "base/json_numbers.hpp"
 #include "base/json_text.hpp"
 #include "base/readable_text.hpp"
 #include "broker/interfaces/requests.hpp"
@@ -123,7 +124,7 @@ result<typed_json> message_of_application(const call& asked, const kind_descript
   if (type == requests::start_type) {
     const auto fields = start_in_body(asked, kind);
     if (!fields) return fields.error();
-    return typed_json{type, json_text(*fields)};
+    return typed_json{type, with_digits_of(asked.request.body, json_text(*fields))};
   }
   // Before any handler runs, the body is known to be a JSON object, or to stand for an empty one.
   const auto& body = asked.request.body;

@@ -4,6 +4,7 @@
 #include "base/json_text.hpp"
 #include "base/readable_text.hpp"
 #include "durable/controls/core/control_call.hpp"
+#include "durable/controls/core/stored_numbers.hpp"
 #include "management/api/core/handlers.hpp"
 #include "management/api/core/json_answer.hpp"
 #include "management/views/durable_view.hpp"
@@ -27,6 +28,8 @@ result<boost::json::object> control_arguments_in(const call& asked) {
   auto body = json_value(asked.request.body.empty() ? "{}" : std::string_view{asked.request.body});
   if (!body) return with_context("the body is not JSON: ", body.error());
   if (!body->is_object()) return refused("the body must be a JSON object");
+  if (const auto exact = control::check_stored_numbers(body->get_object(), asked.request.body); !exact)
+    return exact.error();
   const auto query = parse_query(asked.request.query);
   if (!query) return refused("the query of the URL is malformed");
   std::vector<std::pair<std::string, std::string>> others{asked.values.begin(), asked.values.end()};

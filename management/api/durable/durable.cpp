@@ -7,6 +7,7 @@
 //   POST /api/actors/ask    the same, with "timeout_ms"
 //
 // Whoever looks inside or asks may read the queue of the actor's name. Whoever sends or asks may publish to the default exchange.
+#include "base/json_numbers.hpp"
 #include "base/json_parse.hpp"
 #include "base/json_text.hpp"
 #include "broker/interfaces/internal_actors.hpp"
@@ -65,7 +66,7 @@ std::variant<actor_request, response> actor_message_of(const call& asked, given_
         400, R"(a message is such as {"name": "order/7", "type": "Charge", "body": {"amount": 5}})");
   const vhost_access permissions{asked.permissions("/")};
   if (const auto no = permissions.publish("")) return error_response(401, no->text);
-  typed_json message{*type, body == nullptr ? "{}" : json_text(*body)};
+  typed_json message{*type, body == nullptr ? "{}" : with_digits_of(asked.request.body, json_text(*body))};
   if (const auto checked = asked.node.durable->check_message(*name, message); !checked)
     return error_response(checked.error());
   if (auto no = reads ? refusal_to_see(asked, "/", *name) : std::nullopt) return *no;

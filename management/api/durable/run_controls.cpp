@@ -5,6 +5,7 @@
 //   POST /api/workflows/KIND/ID/reset    {"step": 3, "confirm": TOKEN}
 //   GET  /api/workflows/KIND/ID/export?only=open
 #include "base/answer_field.hpp"
+#include "base/json_numbers.hpp"
 #include "base/json_text.hpp"
 #include "base/readable_text.hpp"
 #include "broker/interfaces/requests.hpp"
@@ -116,7 +117,7 @@ void update_workflow_run(const call& asked, const responder& answer) {
     return answer(error_response(
         400, "the workflow " + in_quotes(kind->name) + " has no update " + in_quotes(*type) + names));
   }
-  typed_json message{*type, body == nullptr ? "{}" : json_text(*body)};
+  typed_json message{*type, body == nullptr ? "{}" : with_digits_of(asked.request.body, json_text(*body))};
   const auto run = actor_in_path(asked);
   if (const auto fits = asked.node.durable->check_message(run, message); !fits)
     return answer(error_response(fits.error()));

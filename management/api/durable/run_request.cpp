@@ -2,6 +2,7 @@
 
 #include "access/id_reuse.hpp"
 #include "base/answer_field.hpp"
+#include "base/json_numbers.hpp"
 #include "base/json_text.hpp"
 #include "base/readable_text.hpp"
 #include "broker/interfaces/requests.hpp"
@@ -62,7 +63,9 @@ std::optional<response> refusal_to_change_run(const call& asked) {
 }
 
 actor_request request_to_run(const call& asked, std::string_view type, const boost::json::object& fields) {
-  actor_request out{asked, actor_in_path(asked), {std::string{type}, json_text(fields)}};
+  actor_request out{asked,
+                    actor_in_path(asked),
+                    {std::string{type}, with_digits_of(asked.request.body, json_text(fields))}};
   out.require_reply();
   return out;
 }

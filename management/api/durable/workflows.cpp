@@ -10,6 +10,7 @@
 //
 // Showing a run requires the permission to read its name, and changing one to write to the default exchange.
 #include "base/answer_field.hpp"
+#include "base/json_numbers.hpp"
 #include "base/json_text.hpp"
 #include "base/readable_text.hpp"
 #include "broker/interfaces/requests.hpp"
@@ -125,7 +126,7 @@ void signal_workflow_run(const call& asked, const responder& answer) {
     return answer(error_response(400, R"(a signal is such as {"type": "Confirm", "body": {"by": "anna"}})"));
   if (const auto kind = asked.node.durable->describe_kind(asked["kind"]); kind && kind->is_update(*type))
     return answer(error_response(400, in_quotes(*type) + " is not a signal: send it as an update"));
-  typed_json message{*type, body == nullptr ? "{}" : json_text(*body)};
+  typed_json message{*type, body == nullptr ? "{}" : with_digits_of(asked.request.body, json_text(*body))};
   const auto run = actor_in_path(asked);
   if (const auto fits = asked.node.durable->check_message(run, message); !fits)
     return answer(error_response(fits.error()));
