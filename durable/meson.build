@@ -6,7 +6,7 @@ workflow_capnp = custom_target('workflow.capnp', input: 'workflow.capnp',
 lease_schema = static_library('lease_schema', lease_capnp, workflow_capnp, include_directories: root_inc, dependencies: capnp_dep,
   override_options: warnings_off, cpp_args: '-w')
 cctz_dep = cpp.find_library('cctz', has_headers: 'cctz/time_zone.h')
-durable_settings = {'include_directories': root_inc, 'dependencies': [broker_dep, cctz_dep]}
+durable_settings = {'include_directories': root_inc, 'dependencies': [broker_dep, cctz_dep, xxhash_dep]}
 # The larger default size avoids a fourth unit, which would spend 6 s on headers.
 durable = static_library('durable',
   'actor_directory.cpp', 'actor_registry.cpp', 'actor_registry_leadership.cpp', 'activities/activity_calls.cpp',
@@ -32,6 +32,7 @@ durable = static_library('durable',
   'workflows/run_attempts.cpp', 'workflows/waits.cpp', 'workflows/workflow_handlers.cpp', 'turns/typed_kind.cpp', 'workflows/step.cpp', 'turns/translation.cpp',
   'turns/result_offers.cpp', 'encoding/direct_json.cpp', 'client/reply_mailbox.cpp', 'handler/durable_actor_records.cpp',
   'workflows/run_senders.cpp', 'workflows/portable_exceptions.cpp', 'kinds/workflow_kinds.cpp',
+  'workflows/run_clock.cpp', 'workflows/run_events.cpp', 'workflows/step_keys.cpp', 'state/reminder_marks.cpp',
   'workers/node_side/actor_items.cpp', 'workers/node_side/function_attempts.cpp', 'workers/node_side/remote_execution.cpp', 'workers/node_side/run_items.cpp',
   'workers/node_side/run_questions.cpp', 'workers/node_side/served_actor.cpp', 'workers/node_side/served_handlers.cpp', 'workers/node_side/served_queries.cpp',
   'workers/node_side/served_run.cpp', 'workers/node_side/state_loader.cpp', 'workers/node_side/task_channel.cpp',
@@ -50,7 +51,7 @@ durable = static_library('durable',
 durable_cold = static_library('durable_cold',
   'workflows/export_format.cpp', 'workflows/replay_check.cpp', 'workflows/run_export.cpp',
   'actor_registry_services.cpp', 'workers/node_side/stored_kinds.cpp', 'workers/dispatcher/service_commands.cpp', 'wait_reasons.cpp',
-  'kinds/poison_problems.cpp', 'testing/test_node.cpp', 'workflows/retry_plan.cpp', 'workflows/run_problems.cpp',
+  'kinds/poison_problems.cpp', 'kinds/unsafe_code.cpp', 'testing/test_node.cpp', 'workflows/retry_plan.cpp', 'workflows/run_problems.cpp',
   'workflows/run_forgetting.cpp',
   'workflows/reset_plan.cpp', 'workflows/run_cleanup.cpp', 'workflows/run_reset.cpp',
   'activities/call_waits.cpp', 'turns/wait_checks.cpp', 'workflows/run_waits.cpp',

@@ -67,6 +67,9 @@ struct Run {  # The state of a run's actor.
   joiners @40 :List(Text);  # The first other senders that have waited for its result.
 
   lostSteps @41 :List(UInt32);  # Open steps whose request or reply may be lost, and which are not safe to repeat.
+
+  keyState @42 :UInt64;   # See durable/workflows/step_keys.hpp. 0: the nonce stands for it.
+  lastSince @43 :Int64;   # The `since` of its last event.
 }
 
 struct Attribute {
@@ -80,6 +83,7 @@ struct Value {  # A flat message, JSON, or bytes without a type.
   jsonType @2 :Text;  # The name of its type if it is JSON. `type` is then a hash of this.
   caller @3 :Text;    # The reply address of an update.
   sender @4 :Text;    # That of a signal or an update.
+  storedAt @5 :Int64;  # When the run's shard stored that message, by `run_clock`. 0: unknown.
 }
 
 struct Entry {
@@ -102,6 +106,11 @@ struct Entry {
   served @16 :Served;  # Only the runs of workers have it.
   options @17 :Options;
   isRepeat @18 :Bool;  # An earlier attempt with the same key may have had its effect, so a refusal proves nothing.
+  date @19 :Int64;     # The `due` of a start, or the `since` of an end. 0: none.
+  dueOnClock @20 :Int64;
+  digest @21 :UInt32;
+  revision @22 :UInt16;
+  note @23 :Text;
 }
 
 struct Options {  # Those of a start. 0 and an empty text mean that an option is not set.

@@ -79,6 +79,10 @@ inline constexpr std::string_view undone_header = "x-undone-at", retried_header 
 inline constexpr std::string_view reuse_header = "x-id-reuse";
 // The start of a child says how often its parent has continued as new.
 inline constexpr std::string_view continuations_header = "x-continuations";
+// The child derives the idempotency keys of its steps from this number.
+inline constexpr std::string_view key_seed_header = "x-key-seed";
+// The message of a reminder has this header: see durable/state/reminder_marks.hpp.
+inline constexpr std::string_view reminder_header = "x-reminder";
 // A run rejects a message with this header, unless the header is the time at which that run started.
 inline constexpr std::string_view only_run_header = "x-only-run";
 // Cancellations have this priority, and so overtake the calls of an activity.
@@ -163,6 +167,8 @@ struct options {
   std::int64_t waits_until = 0;  // 0: no receipt will come
   std::optional<std::string> received{};
   bool is_refused_repeat = false, is_unconfirmed = false;
+  std::string reminder{};
+  std::uint64_t key_seed = 0;
 
   [[nodiscard]] static options of(std::span<const std::byte> properties);
 };

@@ -64,6 +64,7 @@ enum class problem_kind : std::uint8_t {
   transaction,           // a transaction is open or in doubt for too long, or has lost a part
   reply_lost,            // a run waits for a reply that a promotion, restore or recovery may have lost
   link_relayed,          // this node reaches a member only through a third one
+  unsafe_code,           // the code of a service that is not strict may give a wrong result
 };
 inline constexpr std::array all_problem_kinds{problem_kind::journal,
                                               problem_kind::disk_hangs,
@@ -105,7 +106,8 @@ inline constexpr std::array all_problem_kinds{problem_kind::journal,
                                               problem_kind::schedule_failing,
                                               problem_kind::transaction,
                                               problem_kind::reply_lost,
-                                              problem_kind::link_relayed};
+                                              problem_kind::link_relayed,
+                                              problem_kind::unsafe_code};
 // Returns the enumerator's name, such as "given_up".
 [[nodiscard]] std::string_view to_string(problem_kind) noexcept;
 

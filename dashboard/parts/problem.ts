@@ -184,6 +184,13 @@ function tellOfNode(problem: Problem): ToldProblem {
       const title = `The service ${shortened(namesIn(path)[1] ?? '')} ${what}`;
       return { ...seen, href: null, title, detail: `${detail}. To fix this, ${problem.remedy}.` };
     }
+    case 'unsafe_code':
+      return {
+        ...seen,
+        href: null,
+        title: `The code of ${shortened(namesIn(path)[1] ?? '')} may give a wrong result`,
+        detail: `${detail}. To fix this, ${problem.remedy}.`,
+      };
     case 'link':
       return {
         ...seen,

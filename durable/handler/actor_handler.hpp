@@ -109,6 +109,7 @@ protected:
   void answer_poll(raw_turn& turn);
   virtual void reply_rejected(raw_turn& turn, const std::string& why);
   [[nodiscard]] bool is_repeated(request& asked);
+  [[nodiscard]] bool is_outdated_reminder(const request& asked) const;
 
   // --- durable_actor_records.cpp ---
   [[nodiscard]] bool has_handled(const sender_number& message) const;

@@ -9,6 +9,7 @@
 #include "durable/kinds/crash_log.hpp"
 #include "durable/kinds/served_kind.hpp"
 #include "durable/state/history.hpp"
+#include "durable/state/reminder_marks.hpp"
 #include "durable/state/state_loading.hpp"
 #include "durable/turns/derived_data.hpp"
 #include "durable/turns/run_indexing.hpp"
@@ -238,6 +239,8 @@ message_handler::answer actor_handler::commit(const request& asked, raw_turn& tu
   out.unstash = turn.unstashes();
   out.timers = std::move(turn.timers());
   auto& next = turn.new_state();
+  if (!asked.options.reminder.empty() && !turn.stashed())
+    reminder_marks::on_handled(entries_, asked.options.reminder);
   entries_.commit_turn(sent.writes);
   is_indexed_ = supports_orders(node_);
   if (turn.stashed()) {

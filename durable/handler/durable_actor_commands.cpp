@@ -3,6 +3,7 @@
 #include "broker/queues/vhost.hpp"
 #include "durable/handler/actor_handler.hpp"
 #include "durable/state/history.hpp"
+#include "durable/state/reminder_marks.hpp"
 #include "durable/turns/derived_data.hpp"
 #include "durable/turns/run_indexing.hpp"
 #include "durable/turns/wait_checks.hpp"
@@ -50,6 +51,7 @@ message_handler::answer actor_handler::forget(outgoing& sent, const occasion& wh
   entries_.discard_turn();
   entries_.erase_prefix({actor_entry::index_tag});
   entries_.erase_prefix({actor_entry::map_tag});
+  if (!kind_->is_workflow) entries_.erase_prefix({reminder_marks::entry_tag});
   entries_.commit_turn(sent.writes);
   // Nothing would erase these replies once the actor has no more turns.
   move_to_entries(recent_.take_all(), sent, when.now);

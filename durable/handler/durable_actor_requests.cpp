@@ -6,6 +6,7 @@
 #include "durable/encoding/known_types.hpp"
 #include "durable/handler/actor_handler.hpp"
 #include "durable/kinds/served_kind.hpp"
+#include "durable/state/reminder_marks.hpp"
 #include "durable/turns/run_indexing.hpp"
 #include "mailbox/message/properties.hpp"
 #include "mailbox/message/with_header.hpp"
@@ -67,6 +68,7 @@ actor_handler::request::request(const delivery& taken, outgoing& to, const occas
 message_handler::answer actor_handler::take_numbered(request& asked) {
   const auto& envelope = *asked.message.message;
   if (!has_headers(envelope.properties())) return take_new(asked);
+  if (is_outdated_reminder(asked)) return end_if_unborn(asked.sent, asked.when);
   // The handler of steps decides which of them are open.
   if (asked.options.is_reply_only) {
     const bool may_be_open =
@@ -88,6 +90,13 @@ message_handler::answer actor_handler::take_numbered(request& asked) {
   if (*numbered && out.what == verdict::done && out.changed && !kind_->is_query(asked.type))
     record_number(asked, **numbered);
   return out;
+}
+
+// A dead letter keeps the header. It is handled if it is sent back or on.
+bool actor_handler::is_outdated_reminder(const request& asked) const {
+  const auto& message = *asked.message.message;
+  return !asked.options.reminder.empty() && message.routing_key() == name_ && !has_come_indirectly(message) &&
+         !reminder_marks::is_current(entries_, asked.options.reminder);
 }
 
 // It changes nothing but the key of the request, as `take_numbered` and `take_keyed` would.

@@ -125,7 +125,7 @@ std::optional<turn_request> actor_handler::predict(const delivery& message) {
   const bool is_handled =
       is_answer(asked) ? std::ranges::find(state_.questions, asked.correlation) != state_.questions.end()
                        : !asked.options.is_reply_only && kind_->find_handler(asked.type) != nullptr;
-  if (!is_handled || is_repeated(asked)) return std::nullopt;
+  if (!is_handled || is_outdated_reminder(asked) || is_repeated(asked)) return std::nullopt;
   return describe(asked);
 }
 

@@ -73,6 +73,7 @@ bool actor_kind::is_query(std::string_view type) const {
 
 mailbox_rules actor_kind::mailbox() const {
   auto out = rules;
+  out.keeps_arrival = is_workflow;
   if (!is_strictly_ordered) {
     out.retry = mailbox_rules::delayed_retry::failed;
     out.retry_min = supervision.back_off.minimum;

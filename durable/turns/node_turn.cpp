@@ -9,6 +9,7 @@
 #include "durable/actor_registry.hpp"
 #include "durable/kinds/actor_owners.hpp"
 #include "durable/kinds/workflow_kinds.hpp"
+#include "durable/state/reminder_marks.hpp"
 #include "durable/turns/key_epochs.hpp"
 #include "durable/turns/message_handler.hpp"
 #include "durable/turns/translation.hpp"
@@ -58,6 +59,12 @@ bool may_be_run(const raw_turn& turn, std::string_view name) {
   if (name.find('/') == std::string_view::npos || is_name_of_client(name)) return false;
   const auto is_run = is_workflow_kind(turn.context().node, kind_in_name(name));
   return is_run ? *is_run : turn.is_actor(name);
+}
+
+// Runs and the node's own kinds recognize their outdated reminders themselves. An older member would leave marks behind.
+bool marks_reminders(const raw_turn::parts& turn) {
+  return turn.entries != nullptr && !turn.kind.is_workflow && !turn.kind.is_activity() &&
+         !is_internal_actor(turn.kind.name) && turn.node.members_support_0_5();
 }
 
 }  // namespace
@@ -245,11 +252,19 @@ void node_turn::write_reminder(std::string_view reminder, std::int64_t due, enve
 }
 
 void node_turn::set_reminder(std::string_view name, const reminder_time& when, const typed_message& m) {
+  field_table headers;
+  if (marks_reminders(p_)) {
+    const bool repeats = when.period.count() != 0 || !when.schedule.empty();
+    headers.add(
+        std::string{requests::reminder_header},
+        field_value::of_string(reminder_marks::set(*p_.entries, name, random_id_in_turn(p_.node), repeats)));
+  }
   write_reminder(name, when.date ? by_date + *when.date : p_.when.now + when.after.count(),
-                 make("", p_.name, m, {.schedule = when.schedule}), when.period);
+                 make("", p_.name, m, {.schedule = when.schedule, .headers = &headers}), when.period);
 }
 
 void node_turn::erase_reminder(std::string_view name) {
+  if (marks_reminders(p_)) reminder_marks::cancel(*p_.entries, name);
   timer_write w;
   w.timer.path = p_.path;
   w.timer.name = name;

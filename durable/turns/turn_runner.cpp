@@ -30,6 +30,8 @@ constexpr std::int64_t tick_delay_max = 60'000;
 // After a turn of this many nanoseconds, the next one takes a new snapshot: the handler may have waited for a
 // declaration.
 constexpr std::int64_t shared_snapshot_time = 20'000;
+// Turns in a row share their time for up to this many nanoseconds, which is the clock's resolution.
+constexpr std::int64_t stale_time = 1'000'000;
 
 // While one message after the other fails, the next one is tried after so long at most.
 constexpr std::chrono::milliseconds slowest_trial{1000};
@@ -199,6 +201,7 @@ bool turn_runner::take(effects& fx, outgoing& to, std::int64_t now) {
   // A turn takes no virtual time.
   const auto clock = [this] { return node_.simulated != nullptr ? 0 : actor_status::now(); };
   auto begun = to_take_.empty() && timers_.waiting() == nullptr ? 0 : clock();
+  auto now_read_at = begun;
   turn_buffers buffers;
   for (std::size_t taken = 0; taken < handler_->turns_at_once(); ++taken) {
     // The mailbox has just handed out what it could; when all of that is taken, there may be more.
@@ -217,6 +220,10 @@ bool turn_runner::take(effects& fx, outgoing& to, std::int64_t now) {
     const auto ended = clock();
     const auto took = ended - begun + prepared_for_.count();
     note_duration(std::exchange(begun, ended), took, !went_well);
+    if (ended - now_read_at >= stale_time) {
+      now = node_.now();
+      now_read_at = ended;
+    }
     if (took > shared_snapshot_time) buffers.where.reset();
     last_failed_ = !went_well;
     port_.turns.last_at.store(now, std::memory_order_relaxed);

@@ -101,9 +101,8 @@ step_spec* execution::find_open(std::uint32_t step) {
   return found == open_.end() ? nullptr : &found->second->spec;
 }
 
-std::uint32_t execution::first_open(const std::function<bool(const step_spec&)>& matches) const {
-  const auto found = std::ranges::find_if(open_, [&](const auto& one) { return matches(one.second->spec); });
-  return found == open_.end() ? 0 : found->first;
+void execution::each_open(const std::function<void(std::uint32_t step, const step_spec&)>& visit) const {
+  for (const auto& [step, which] : open_) visit(step, which->spec);
 }
 
 void execution::end_step(std::uint32_t step, step_outcome outcome) {
@@ -243,6 +242,7 @@ std::uint32_t execution::open(std::shared_ptr<step_wait> step) {
     spec.limit = recorded->spec.limit;
     spec.receiver = recorded->spec.receiver;
     spec.until = recorded->spec.until;
+    spec.due_on_clock = recorded->spec.due_on_clock;
   }
   spec.started_at = recorded != nullptr ? recorded->at : present_;
   if (spec.kind == step_kind::sleep || spec.limit.count() > 0)

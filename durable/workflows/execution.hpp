@@ -28,6 +28,14 @@ namespace posthorn::workflows {
 // Returns true if a replay accepts the entry as the start of this step.
 [[nodiscard]] bool is_start_of(const history_entry& entry, const step_spec& spec) noexcept;
 
+// A workflow raises the revision of a name to change the arguments of those steps on purpose.
+using revision_map = std::map<std::string, std::uint16_t, std::less<>>;
+
+struct code_rules {
+  bool is_strict = false;
+  const revision_map* revisions = nullptr;  // outlives the execution; may be null
+};
+
 class execution final : public run_code {
 public:
   // Creates the outermost coroutine, which has not run yet.
@@ -36,7 +44,8 @@ public:
   static constexpr unsigned depth_max = 200;
 
   // `code` outlives it. Without one, only the first form of `replay` works.
-  explicit execution(std::string name, const body* code = nullptr) : name_{std::move(name)}, code_{code} {}
+  explicit execution(std::string name, const body* code = nullptr, code_rules rules = {})
+      : name_{std::move(name)}, code_{code}, rules_{rules} {}
   ~execution() override;
   execution(const execution&) = delete;
   execution& operator=(const execution&) = delete;
@@ -47,15 +56,20 @@ public:
   void replay(std::vector<history_entry> history, std::int64_t now) override {
     replay(*code_, std::move(history), now);
   }
-  void deliver(std::uint32_t step, step_outcome outcome, std::int64_t now,
-               bool resumes_losers = true) override;
+  [[nodiscard]] bool try_deliver(history_entry end) override {
+    const auto now = end.at;
+    deliver(std::move(end), now);
+    return true;
+  }
+  void deliver(std::uint32_t step, step_outcome outcome, std::int64_t now, bool resumes_losers = true);
   // The same for an outcome that has waited for a worker. `now` is the time of the steps that the code starts.
   void deliver(history_entry end, std::int64_t now);
   [[nodiscard]] const std::map<std::uint32_t, std::shared_ptr<step_wait>>& open_steps() const noexcept {
     return open_;
   }
   [[nodiscard]] step_spec* find_open(std::uint32_t step) override;
-  [[nodiscard]] std::uint32_t first_open(const std::function<bool(const step_spec&)>& matches) const override;
+  void each_open(const std::function<void(std::uint32_t step, const step_spec&)>& visit) const override;
+  [[nodiscard]] std::size_t open_count() const noexcept override { return open_.size(); }
   [[nodiscard]] std::vector<history_entry> take_new_entries() override {
     return std::exchange(new_entries_, {});
   }
@@ -135,6 +149,7 @@ private:
 
   const std::string name_;
   const body* const code_;
+  [[maybe_unused]] const code_rules rules_;
   std::vector<history_entry> history_;  // empty unless it is being replayed
   std::size_t next_ = 0;
   std::vector<history_entry> new_entries_;

@@ -54,18 +54,23 @@ json::object exported_entry(const history_entry& entry) {
     set("rejected", entry.outcome.is_refusal);
     set("closing", entry.is_closing);
     set("hidden", entry.is_hidden());
+    set("since", entry.since);
   } else if (entry.what == history_entry::event::started) {
     out["kind"] = json_of_text(traits_of(spec.kind).name);
     set("name", spec.name);
     set("routingKey", spec.routing_key);
     set("within", spec.limit.count());
     set("until", spec.until);
+    set("due", spec.due);
+    set("digest", spec.digest);
+    set("revision", spec.revision);
     set("function", spec.function_step);
     set("undoes", spec.undoes);
     set("answers", spec.answers);
     set("reason", spec.refusal);
     if (spec.result_type != 0) out["resultTypeId"] = std::to_string(spec.result_type);
   }
+  set("note", entry.note);
   set("resumesLosers", entry.resumes_losers);
   set("repeat", is_end ? entry.outcome.is_repeat : spec.is_repeat);
   if (const auto& carried = is_end ? entry.outcome.result : spec.input) export_value(*carried, out);
@@ -76,7 +81,7 @@ std::size_t exported_size(const history_entry& entry) {
   constexpr std::size_t fields_size = 200;
   const auto size_of = [](const value_ptr& carried) { return carried ? carried->body.size() : 0; };
   return fields_size + entry.spec.name.size() + entry.spec.refusal.size() + entry.outcome.reason.size() +
-         size_of(entry.spec.input) + size_of(entry.outcome.result);
+         entry.note.size() + size_of(entry.spec.input) + size_of(entry.outcome.result);
 }
 
 // --- reading ---
@@ -153,6 +158,9 @@ step_spec imported_spec(const export_fields& from) {
                 from.text("routingKey")};
   out.started_at = from.number("at");
   out.until = from.number("until");
+  out.due = from.number("due");
+  out.digest = from.count("digest");
+  out.revision = static_cast<std::uint16_t>(from.number("revision", UINT16_MAX));
   out.function_step = from.count("function");
   out.undoes = from.count("undoes");
   out.answers = from.count("answers");
@@ -165,6 +173,8 @@ history_entry imported_entry(const export_fields& from) {
   history_entry out{from.choice<history_entry::event>("e", exported_events), from.count("step"),
                     from.number("at")};
   out.resumes_losers = from.flag("resumesLosers");
+  out.since = from.number("since");
+  out.note = from.text("note");
   if (out.what == history_entry::event::begun) {
     out.spec.input = imported_value(from);
   } else if (out.what == history_entry::event::started) {

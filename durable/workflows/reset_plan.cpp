@@ -1,6 +1,7 @@
 #include "durable/workflows/reset_plan.hpp"
 #include <algorithm>
 #include <set>
+#include <utility>
 #include "durable/workflows/retry_plan.hpp"
 
 namespace posthorn::workflows {
@@ -35,7 +36,7 @@ reset_plan plan_reset(const std::vector<history_entry>& history, std::uint32_t s
     auto& spec = out.kept.emplace_back(entry).spec;
     // A sleep that is open again keeps its deadline.
     if (spec.kind == step_kind::sleep && spec.until == 0 && is_dropped(steps[entry.step - 1]))
-      spec.until = entry.at + spec.limit.count();
+      spec.until = spec.due != 0 ? std::exchange(spec.due, 0) : entry.at + spec.limit.count();
   }
   out.kept = with_late_entries(std::move(out.kept), history);
   return out;

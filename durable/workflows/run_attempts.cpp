@@ -7,6 +7,7 @@
 #include "durable/calls/call_replies.hpp"
 #include "durable/encoding/flat_records.hpp"
 #include "durable/encoding/known_types.hpp"
+#include "durable/turns/message_handler.hpp"
 #include "durable/workflow.capnp.h"
 #include "durable/workflows/run_turn.hpp"
 #include "durable/workflows/step_heartbeats.hpp"
@@ -61,26 +62,26 @@ void run_turn::on_attempt(std::uint32_t step, const std::string& id) {
     return was_current && run_.nonce == nonce;
   };
   // The host has to learn of a message from before a restart, even if this turn waits for the code.
-  const auto& call = host_->call_of(id, step);
+  auto& call = host_->call_of(id, step);
   if (call.heartbeat && is_current() && call.heartbeat != heartbeat_of(turn_, id)) {
     store_heartbeat(turn_, id, *call.heartbeat);
     // A turn that is parked stores nothing, so another message waits for the attempt.
     if (call.attempts.state.is_running() || call.attempts.is_due()) return steps_.ask_for_attempt(step);
   }
   if (is_current() && run_.state == run_state::running && !history_.closing.find(step)) {
+    if (must_queue_result(call)) return steps_.ask_for_attempt(step);
     bool was_open = false;
-    with_execution([&, entry_count = run_.entry_count](run_code& code) {
+    with_execution_for_outcome([&, entry_count = run_.entry_count](run_code& code) {
       const auto* const spec = code.find_open(step);
       was_open = spec != nullptr && spec->is_function();
       if (!was_open) return;
-      // Changed code has gone beyond the history, and a turn that is parked would lose that.
+      // An earlier event or changed code has added to the history, and a turn that is parked would lose that.
       if (run_.entry_count != entry_count) return steps_.ask_for_attempt(step);
       auto outcome = next_attempt(step, *spec, &code);
-      if (outcome && code.try_deliver(step, std::move(*outcome), event_time(), /*resumes_losers=*/true))
-        advance(code);
+      if (outcome && try_deliver(code, step, std::move(*outcome), 0)) advance(code);
     });
-    // Otherwise, the replay may have withdrawn the step in this turn.
-    if (was_open || history_.closing.find(step) || !stop_reason(turn_).empty()) return;
+    // Otherwise, an earlier event or the replay may have ended the step in this turn.
+    if (was_open || is_waiting() || history_.closing.find(step) || !stop_reason(turn_).empty()) return;
   }
   if (const auto closing = is_current() ? history_.closing.find(step) : std::nullopt)
     return closing->spec.kind == step_kind::function ? close_function(*closing) : void();
@@ -93,6 +94,14 @@ void run_turn::on_attempt(std::uint32_t step, const std::string& id) {
   }
   leave_awaited_limit(turn_, id);
   host_->forget_attempts(id);
+}
+
+// The message of an attempt is older than its result, which must not overtake the messages that came meanwhile.
+bool run_turn::must_queue_result(function_call& call) const {
+  if (call.attempts.pending().what < decision::type::succeed || std::exchange(call.is_result_in_order, true))
+    return false;
+  const auto* const box = turn_.context().when.box;
+  return box != nullptr && box->whole_count() > host_->call_count();
 }
 
 std::optional<step_outcome> run_turn::next_attempt(std::uint32_t step, const step_spec& spec,

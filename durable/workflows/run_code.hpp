@@ -22,26 +22,23 @@ public:
 
   // `now` is the time of the steps that the code starts after the history.
   virtual void replay(std::vector<history_entry> history, std::int64_t now) = 0;
-  // Ends an open step, and runs the code until it waits again.
-  virtual void deliver(std::uint32_t step, step_outcome outcome, std::int64_t now, bool resumes_losers) = 0;
   // These two may return false instead of throwing `turn_waits`. See `run_host::is_waiting`.
   [[nodiscard]] virtual bool try_replay(std::vector<history_entry> history, std::int64_t now) {
     replay(std::move(history), now);
     return true;
   }
-  [[nodiscard]] virtual bool try_deliver(std::uint32_t step, step_outcome outcome, std::int64_t now,
-                                         bool resumes_losers) {
-    deliver(step, std::move(outcome), now, resumes_losers);
-    return true;
-  }
+  // Ends an open step with this entry, and runs the code until it waits again.
+  [[nodiscard]] virtual bool try_deliver(history_entry end) = 0;
   // Returns null if the step is not open.
   [[nodiscard]] virtual step_spec* find_open(std::uint32_t step) = 0;
-  // Returns the first open step that matches, or 0.
-  [[nodiscard]] virtual std::uint32_t first_open(
-      const std::function<bool(const step_spec&)>& matches) const = 0;
+  // Visits the open steps in the order of their numbers.
+  virtual void each_open(const std::function<void(std::uint32_t step, const step_spec&)>& visit) const = 0;
+  [[nodiscard]] virtual std::size_t open_count() const noexcept = 0;
   [[nodiscard]] virtual std::vector<history_entry> take_new_entries() = 0;
   [[nodiscard]] virtual value_ptr take_progress() = 0;
   [[nodiscard]] virtual attribute_changes take_attributes() = 0;
+  // Returns the mistakes that a strict run would stop at. A worker reports its own.
+  [[nodiscard]] virtual std::vector<std::string> take_warnings() { return {}; }
   // Returns how the code has ended, if it has.
   [[nodiscard]] virtual std::optional<step_outcome> ending() = 0;
   [[nodiscard]] virtual bool has_ended() const noexcept = 0;

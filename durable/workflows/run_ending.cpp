@@ -335,6 +335,8 @@ void run_turn::rewrite_history(std::vector<history_entry> entries) {
     if (is_repeated) entry.spec.is_repeat = entry.spec.call_id != 0;
     if (is_repeated && entry.spec.is_repeat && entry.spec.is_function())
       history_.set_attempts(entry.step, {});
+    // Its time begins again.
+    if (is_repeated && entry.spec.due != 0) entry.spec.due = turn_.now() + entry.spec.limit.count();
     if (is_repeated) steps_.address(entry);
     history_.append(entry);
     if (is_repeated) steps_.send(entry, /*is_retry=*/true);

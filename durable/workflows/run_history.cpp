@@ -6,6 +6,7 @@
 #include "durable/encoding/known_types.hpp"
 #include "durable/workflow.capnp.h"
 #include "durable/workflows/execution.hpp"
+#include "durable/workflows/step_keys.hpp"
 #include "durable/workflows/step_states.hpp"
 
 #include <capnp/serialize-packed.h>
@@ -124,9 +125,10 @@ void encode_senders(stored::Run::Builder out, const run_record& run) {
 
 void put_value(raw_turn& turn, std::string_view map, std::string_view key, std::uint64_t type,
                std::span<const std::byte> body, const std::string& json_type = {},
-               const std::string& caller = {}, const std::string& sender = {}) {
+               const std::string& caller = {}, const std::string& sender = {}, std::int64_t stored_at = 0) {
   const auto flat = flat_record<stored::Value>(body.size(), [&](stored::Value::Builder out) {
     out.setType(type);
+    out.setStoredAt(stored_at);
     if (!caller.empty()) out.setCaller(caller);
     if (!sender.empty()) out.setSender(sender);
     if (!json_type.empty()) out.setJsonType(json_type);
@@ -138,7 +140,7 @@ void put_value(raw_turn& turn, std::string_view map, std::string_view key, std::
 kept_message read_kept(const std::vector<std::byte>& flat) {
   auto reader = record_reader(flat);
   const auto root = reader.getRoot<stored::Value>();
-  return {value_from(root), text_string(root.getCaller())};
+  return {value_from(root), text_string(root.getCaller()), root.getStoredAt()};
 }
 
 value_ptr read_value(const std::vector<std::byte>& flat) { return read_kept(flat).content; }
@@ -163,11 +165,16 @@ std::vector<std::byte> encode_entry(const history_entry& entry) {
     out.setIsRepeat(is_end ? entry.outcome.is_repeat : entry.spec.is_repeat);
     out.setIsClosing(entry.is_closing);
     out.setResumesLosers(entry.resumes_losers);
+    out.setDate(is_end ? entry.since : entry.spec.due);
+    if (!entry.note.empty()) out.setNote(entry.note);
     if (is_end) return out.setEnd(static_cast<std::uint8_t>(entry.outcome.end));
     out.setKind(static_cast<std::uint8_t>(entry.spec.kind));
     out.setResultType(entry.spec.result_type);
     out.setLimit(entry.spec.limit.count());
     out.setCallId(entry.spec.call_id);
+    out.setDueOnClock(entry.spec.due_on_clock);
+    out.setDigest(entry.spec.digest);
+    out.setRevision(entry.spec.revision);
     if (entry.spec.has_options()) encode_options(out.initOptions(), entry.spec);
     if (!entry.spec.receiver.empty()) out.setReceiver(entry.spec.receiver);
     if (!entry.spec.name.empty()) out.setName(entry.spec.name);
@@ -189,7 +196,9 @@ void decode_entries(const std::vector<std::byte>& bytes, std::vector<history_ent
                        : nullptr;
     entry.is_closing = in.getIsClosing();
     entry.resumes_losers = in.getResumesLosers();
+    if (in.hasNote()) entry.note = text_string(in.getNote());
     if (is_end) {
+      entry.since = in.getDate();
       entry.outcome = {static_cast<step_end>(in.getEnd()), std::move(carried), text_string(in.getText()),
                        in.getIsRefusal(), in.getIsRepeat()};
     } else {
@@ -203,10 +212,29 @@ void decode_entries(const std::vector<std::byte>& bytes, std::vector<history_ent
                     entry.at,
                     text_string(in.getReceiver())};
       entry.spec.is_repeat = in.getIsRepeat();
+      entry.spec.due = in.getDate();
+      entry.spec.due_on_clock = in.getDueOnClock();
+      entry.spec.digest = in.getDigest();
+      entry.spec.revision = in.getRevision();
       if (in.hasServed()) decode_served(in.getServed(), entry.spec);
       if (in.hasOptions()) decode_options(in.getOptions(), entry.spec);
     }
     words = kj::arrayPtr(reader.getEnd(), words.end());
+  }
+}
+
+void apply_notes(std::vector<history_entry>& entries) {
+  using event = history_entry::event;
+  std::map<std::uint32_t, std::string> notes;
+  for (auto& entry : entries) {
+    if (entry.what == event::noted) notes[entry.step] = std::move(entry.note);
+  }
+  if (notes.empty()) return;
+  std::erase_if(entries, [](const auto& entry) { return entry.what == event::noted; });
+  for (auto& entry : entries) {
+    if (entry.what != event::begun && !entry.is_delivery()) continue;
+    if (const auto found = notes.find(entry.step); found != notes.end())
+      entry.note = std::move(found->second);
   }
 }
 
@@ -292,6 +320,8 @@ run_record record_in(std::span<const std::byte> stored_record) {
   record.starter = text_string(in.getStarter());
   for (const auto step : in.getLostSteps()) record.lost_steps.push_back(step);
   for (const auto sender : in.getJoiners()) record.joiners.push_back(text_string(sender));
+  record.key_state = in.getKeyState();
+  record.last_since = in.getLastSince();
   decode_controls(in, record);
   return record;
 }
@@ -325,9 +355,16 @@ void step_set::clear() {
   if (std::exchange(count_, 0) != 0) turn_.map_clear(map_);
 }
 
-void run_inbox::push_back(const value& content, const std::string& caller, const std::string& sender) {
+// A key is the type, followed by the place in the order of both inboxes.
+bool kept_message::precedes(const kept_message& other) const noexcept {
+  constexpr std::size_t type_size = 16;
+  return std::string_view{key}.substr(type_size) < std::string_view{other.key}.substr(type_size);
+}
+
+void run_inbox::push_back(const value& content, const std::string& caller, const std::string& sender,
+                          std::int64_t stored_at) {
   put_value(turn_, map_, numbered_key(content.type) + numbered_key(++last_), content.type, content.body,
-            content.json_type, caller, sender);
+            content.json_type, caller, sender, stored_at);
   ++count_;
 }
 
@@ -339,15 +376,20 @@ void run_inbox::push_front(const value& content, const std::string& caller) {
   taken_.clear();
 }
 
-kept_message run_inbox::take(std::uint64_t type) {
+kept_message run_inbox::first_of(std::uint64_t type) const {
   if (count_ == 0) return {};
   const auto prefix = numbered_key(type);
-  auto& last = taken_.try_emplace(type, prefix).first->second;
-  const auto first = turn_.map_page(map_, last, 1);
+  const auto last = taken_.find(type);
+  auto first = turn_.map_page(map_, last == taken_.end() ? prefix : last->second, 1);
   if (first.empty() || !first.front().key.starts_with(prefix)) return {};
-  last = first.front().key;
-  erase(last);
-  return read_kept(first.front().value);
+  auto out = read_kept(first.front().value);
+  out.key = std::move(first.front().key);
+  return out;
+}
+
+void run_inbox::take(const kept_message& first) {
+  taken_[first.content->type] = first.key;
+  erase(first.key);
 }
 
 // It reads one message at a time, because each may be large.
@@ -419,6 +461,8 @@ void run_history::save() {
     out.setParentUndoneAt(record.parent_undone_at);
     out.setRetriedAt(record.retried_at);
     if (!record.release.empty()) out.setRelease(record.release);
+    out.setKeyState(record.key_state);
+    out.setLastSince(record.last_since);
     encode_controls(out, record);
     encode_senders(out, record);
   }));
@@ -434,6 +478,7 @@ std::vector<history_entry> run_history::read() const {
   decode_entries(flat_tail(record), out);
   if (out.size() != record.entry_count)
     throw turn_error{"the history of '" + turn_.self() + "' is incomplete"};
+  apply_notes(out);
   return out;
 }
 
@@ -447,6 +492,9 @@ void run_history::append(const history_entry& entry) {
                       std::to_string(size_max >> 20U) + " MiB: use continue_as_new, or smaller messages"};
   }
   ++record.entry_count;
+  record.key_state = key_state_after(record, entry);
+  if (entry.what == history_entry::event::begun || entry.is_delivery())
+    record.last_since = entry.since != 0 ? entry.since : entry.at;
   std::erase(record.lost_steps, entry.step);
   if (entry.what == history_entry::event::started) record.step_count = entry.step;
   if (record.tail.size() + bytes.size() > tail_size_max) {
@@ -468,7 +516,8 @@ void run_history::clear() {
   if (record.chunk_count != 0) turn_.map_clear(history_map);
   if (!record.release.empty()) turn_.map_clear(attempt_map);
   record.chunk_count = record.entry_count = record.step_count = record.unpacked_tail_size = 0;
-  record.history_size = 0;
+  record.history_size = record.key_state = 0;
+  record.last_since = 0;
   record.lost_steps.clear();
   record.tail.clear();
 }

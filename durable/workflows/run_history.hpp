@@ -62,6 +62,8 @@ struct run_record {
   std::string starter{};
   std::vector<std::string> joiners{};
   std::vector<std::uint32_t> lost_steps{};
+  std::uint64_t key_state = 0;
+  std::int64_t last_since = 0;
 
   [[nodiscard]] bool has_ended() const noexcept { return state >= run_state::completed; }
   [[nodiscard]] bool is_cleaning_up() const noexcept {
@@ -99,7 +101,12 @@ private:
 
 struct kept_message {
   value_ptr content{};
-  std::string caller{};  // the reply address of an update; empty if nobody waits
+  std::string caller{};        // the reply address of an update; empty if nobody waits
+  std::int64_t stored_at = 0;  // by `run_clock`; 0 if it is unknown, which counts as long ago
+  std::string key{};           // in the inbox's map
+
+  // Returns true if it was kept before the other, which may be in the other inbox.
+  [[nodiscard]] bool precedes(const kept_message& other) const noexcept;
 };
 
 // The signals or the updates that the code has not read. Those of one type are taken in the order in which they came.
@@ -109,10 +116,13 @@ public:
   run_inbox(raw_turn& turn, std::string_view map, std::uint32_t& count, std::uint64_t& last)
       : turn_{turn}, map_{map}, count_{count}, last_{last} {}
 
-  void push_back(const value& content, const std::string& caller = {}, const std::string& sender = {});
+  void push_back(const value& content, const std::string& caller, const std::string& sender,
+                 std::int64_t stored_at);
   void push_front(const value& content, const std::string& caller);
   // The content is null if there is no such message.
-  [[nodiscard]] kept_message take(std::uint64_t type);
+  [[nodiscard]] kept_message first_of(std::uint64_t type) const;
+  // Erases a message that `first_of` has returned.
+  void take(const kept_message& first);
   void each(std::size_t count_max,
             const std::function<void(const std::string& key, const kept_message&)>& visit) const;
   void erase(const std::string& key);

@@ -20,6 +20,7 @@ struct function_call {
   value_ptr result{};
   std::string stop_reason{};                  // is set if a replay has not reached the function
   std::optional<call_heartbeat> heartbeat{};  // the last one
+  bool is_result_in_order = false;            // its message follows all that came before the result
 };
 
 class run_host {
@@ -43,6 +44,7 @@ public:
 
   // In the rest, `id` is the correlation id of the step.
   [[nodiscard]] virtual function_call& call_of(const std::string& id, std::uint32_t step) = 0;
+  [[nodiscard]] virtual std::size_t call_count() const = 0;
   // Returns a function by which any thread makes the actor check its calls.
   [[nodiscard]] virtual std::function<void()> waker() = 0;
   // Without `code`, the worker gets the history.

@@ -49,31 +49,14 @@ bool run_turn::keep_message(step_kind kind, const value& message) {
     return false;
   }
   const auto caller = is_update ? turn_.defer() : reply_address{};
-  history_.inbox_of(kind).push_back(message, caller.to.empty() ? "" : caller.text(),
-                                    sender_of_message(turn_));
+  history_.inbox_of(kind).push_back(message, caller.to.empty() ? "" : caller.text(), sender_of_message(turn_),
+                                    horizon_);
   return true;
 }
 
 void run_turn::offer_messages() {
   if (run_.state != run_state::running) return history_.save();
   with_execution([this](run_code& code) { advance(code); });
-}
-
-bool run_turn::deliver_message(run_code& code, std::set<std::pair<step_kind, std::uint64_t>>& absent) {
-  kept_message message;
-  const auto step = code.first_open([&](const step_spec& spec) {
-    if (!reads_inbox(spec.kind) || absent.contains({spec.kind, spec.result_type})) return false;
-    message = history_.inbox_of(spec.kind).take(spec.result_type);
-    if (!message.content) absent.emplace(spec.kind, spec.result_type);
-    return message.content != nullptr;
-  });
-  if (step != 0) deliver_kept(code, step, std::move(message));
-  return step != 0;
-}
-
-void run_turn::deliver_kept(run_code& code, std::uint32_t step, kept_message message) {
-  history_.keep_caller(step, message.caller);
-  code.deliver(step, {step_end::done, std::move(message.content)}, event_time(), turn_.supports_sagas());
 }
 
 // After a retry or a reset, the code may answer an update whose caller already has a reply.

@@ -61,7 +61,9 @@ void run_turn::begin_run(value input) {
   run_.started_at = turn_.now();
   if (run_.parent == run_record::no_parent) run_.starter = sender_of_message(turn_);
   turn_.count(run_event::started);
-  begin_history(std::make_shared<const value>(std::move(input)));
+  const bool is_child = run_.parent != run_record::no_parent;
+  begin_history(std::make_shared<const value>(std::move(input)),
+                is_child ? requests::options::of(turn_.message().properties()).key_seed : 0);
 }
 
 bool run_turn::admit_start(const value& input, id_reuse policy, std::uint64_t parent_continuations) {

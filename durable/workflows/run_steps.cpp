@@ -11,6 +11,8 @@
 #include "durable/turns/stop_times.hpp"
 #include "durable/turns/translation.hpp"
 #include "durable/workflows/execution.hpp"
+#include "durable/workflows/run_clock.hpp"
+#include "durable/workflows/step_keys.hpp"
 #include "durable/workflows/step_states.hpp"
 #include "mailbox/routing/topology.hpp"
 
@@ -21,8 +23,6 @@ namespace {
 std::string reminder_of(std::uint32_t step) { return "step " + std::to_string(step); }
 
 std::string attempt_reminder_of(std::uint32_t step) { return "attempt " + std::to_string(step); }
-
-bool has_reminder(const step_spec& spec) { return spec.kind == step_kind::sleep || spec.limit.count() > 0; }
 
 bool may_be_running(const history_entry& ended) {
   const auto how = ended.outcome.end;
@@ -59,7 +59,9 @@ bool run_steps::gets_reply(const step_spec& spec) const {
 void run_steps::address(history_entry& start) const {
   auto& spec = start.spec;
   spec.started_at = start.at = turn_.now();
-  if (spec.kind == step_kind::child) name_child(spec);
+  if (spec.has_deadline() && spec.until == 0)
+    spec.due_on_clock = run_clock{turn_}.time_of(spec.due != 0 ? spec.due : start.at + spec.limit.count());
+  if (spec.kind == step_kind::child) name_child(start);
   const bool needs_controls = spec.kind >= step_kind::update || spec.has_options() ||
                               (spec.kind == step_kind::child && !spec.receiver.empty());
   if (needs_controls && !turn_.context().node.members_support_controls())
@@ -68,19 +70,19 @@ void run_steps::address(history_entry& start) const {
     return;
   if (auto receiver = receiver_of(spec); receiver != spec.name) spec.receiver = std::move(receiver);
   // An older member would ignore the id, and so give the attempts that it runs another key.
-  if (spec.call_id == 0 && turn_.supports_sagas())
-    spec.call_id = random_id_in_turn(turn_.context().node) | 1U;
+  if (spec.call_id == 0 && turn_.supports_sagas()) spec.call_id = id_of_step(history_.record, start);
 }
 
 // The id begins like that of the parent, so that a shard key can keep the two together.
-void run_steps::name_child(step_spec& spec) const {
+void run_steps::name_child(history_entry& start) const {
+  auto& spec = start.spec;
   constexpr std::size_t shared_size_max = 100;
   const auto kind = spec.name.substr(0, spec.name.find('/'));
   if (!spec.receiver.empty() || spec.name.size() > kind.size() + 1 ||
       turn_.context().where.find_queue(spec.name) != nullptr)
     return;
   spec.receiver = kind + '/' + std::string{cut_between_characters(turn_.id(), shared_size_max)} + '.' +
-                  type_text(random_id(turn_.context().node)).substr(2);
+                  type_text(id_of_step(history_.record, start)).substr(2);
 }
 
 // --- sending ---
@@ -90,8 +92,9 @@ void run_steps::send(const history_entry& start, bool is_retry) {
   if (!traits_of(spec.kind).is_sent) return;
   if (spec.until != 0) {
     turn_.remind_step_at(reminder_of(start.step), spec.until, correlation_of(start.step));
-  } else if (has_reminder(spec)) {
-    turn_.remind_step(reminder_of(start.step), spec.limit, correlation_of(start.step));
+  } else if (spec.has_deadline()) {
+    const auto left = spec.due != 0 ? std::chrono::milliseconds{spec.due - turn_.now()} : spec.limit;
+    turn_.remind_step(reminder_of(start.step), left, correlation_of(start.step));
   }
   if (spec.is_function()) return ask_for_attempt(start.step);
   if (!spec.input) return;
@@ -136,13 +139,13 @@ void run_steps::post(const history_entry& start, bool is_retry) {
   field_table headers;
   if (spec.kind != step_kind::call) {
     headers.set(requests::reply_always_header, field_value::of_bool(true));
-  } else if (has_reminder(spec)) {
+  } else if (spec.has_deadline()) {
     headers.set(requests::deadline_header, field_value::of_long(start.at + spec.limit.count()));
   }
   if (spec.call_id != 0)
     headers.set(requests::call_id_header,
                 field_value::of_string(turn_.self() + '#' + std::to_string(spec.call_id)));
-  if (spec.kind == step_kind::child) add_child_headers(spec, is_retry, headers);
+  if (spec.kind == step_kind::child) add_child_headers(start, is_retry, headers);
   spec.options.add_headers(headers);
   const auto& in = turn_.context();
   const auto kind = spec.kind == step_kind::ask ? nullptr : in.node.actors->find_kind(kind_in_name(receiver));
@@ -152,8 +155,10 @@ void run_steps::post(const history_entry& start, bool is_retry) {
                  {.correlation = correlation_of(start.step), .with_reply_to = true, .headers = &headers});
 }
 
-void run_steps::add_child_headers(const step_spec& spec, bool is_retry, field_table& to) const {
+void run_steps::add_child_headers(const history_entry& start, bool is_retry, field_table& to) const {
+  const auto& spec = start.spec;
   const auto& run = history_.record;
+  to.set(requests::key_seed_header, field_value::of_long(static_cast<std::int64_t>(id_of_step(run, start))));
   if (const auto at = spec.undone_at.value_or(run.undone_at); at != 0)
     to.set(requests::undone_header, field_value::of_long(at));
   if (is_retry) to.set(requests::retried_header, field_value::of_bool(true));
@@ -194,7 +199,7 @@ void run_steps::end(history_entry entry) {
   const auto& spec = entry.spec;
   const auto how = entry.outcome.end;
   const bool was_due = how == step_end::timed_out || (spec.kind == step_kind::sleep && how == step_end::done);
-  if (has_reminder(spec) && !was_due) turn_.cancel_reminder(reminder_of(entry.step));
+  if (spec.has_deadline() && !was_due) turn_.cancel_reminder(reminder_of(entry.step));
   if (history_.unsent.erase(entry.step)) {
     // The steps behind it need not wait for the back-off.
     turn_.retry_stopped();

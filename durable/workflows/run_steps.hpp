@@ -35,7 +35,7 @@ public:
 
   [[nodiscard]] std::string correlation_of(std::uint32_t step) const;
   [[nodiscard]] std::string receiver_of(const step_spec& spec) const;
-  // Gives a step its time and its receiver, and a call id unless it has one.
+  // Gives a step its time, its deadline and its receiver, and a call id unless it has one.
   void address(history_entry& start) const;
   // Sends a step that is recorded. `is_retry` makes a child that has failed retry itself.
   void send(const history_entry& start, bool is_retry = false);
@@ -72,8 +72,8 @@ private:
   [[nodiscard]] bool try_post(const history_entry& start, bool is_retry);
   void cancel(const history_entry& ended);
   void ask_for_resend();
-  void name_child(step_spec& spec) const;
-  void add_child_headers(const step_spec& spec, bool is_retry, field_table& to) const;
+  void name_child(history_entry& start) const;
+  void add_child_headers(const history_entry& start, bool is_retry, field_table& to) const;
 
   raw_turn& turn_;
   run_history& history_;

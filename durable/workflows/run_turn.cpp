@@ -9,6 +9,7 @@
 #include "durable/kinds/actor_command.hpp"
 #include "durable/kinds/kind_stats.hpp"
 #include "durable/kinds/served_kind.hpp"
+#include "durable/kinds/unsafe_code.hpp"
 #include "durable/turns/json_bodies.hpp"
 #include "durable/turns/key_epochs.hpp"
 #include "durable/turns/remote_turns.hpp"
@@ -26,6 +27,7 @@ struct run_turn::kept_execution {
   std::uint64_t nonce = 0;
   std::uint32_t entry_count = 0;
   std::string stop_reason;
+  std::int64_t first_deadline = 0;
 };
 
 std::string run_turn::stop_reason(const raw_turn& turn) {
@@ -39,7 +41,8 @@ bool run_turn::has_defect(std::string_view name) const {
 std::unique_ptr<run_code> run_turn::make_code(bool is_probe) const {
   if (host_ != nullptr) return host_->make_code(is_probe);
   if (const auto crash = turn_.context().when.crash; !crash.empty()) throw run_stopped{std::string{crash}};
-  return std::make_unique<execution>(turn_.self(), &workflow_.code);
+  return std::make_unique<execution>(turn_.self(), &workflow_.code,
+                                     code_rules{turn_.context().kind.is_strict, &workflow_.revisions});
 }
 
 void run_turn::check_size(const value& message) const {
@@ -59,6 +62,14 @@ void run_turn::wake_later() {
 }
 
 void run_turn::with_execution(const std::function<void(run_code&)>& work, bool is_new) {
+  use_execution(work, is_new, /*catches_up=*/false);
+}
+
+void run_turn::with_execution_for_outcome(const std::function<void(run_code&)>& work) {
+  use_execution(work, /*is_new=*/false, /*catches_up=*/true);
+}
+
+void run_turn::use_execution(const std::function<void(run_code&)>& work, bool is_new, bool catches_up) {
   auto& memory = turn_.memory();
   if (!memory) memory = std::make_shared<kept_execution>();
   const auto kept = std::static_pointer_cast<kept_execution>(memory);
@@ -71,13 +82,14 @@ void run_turn::with_execution(const std::function<void(run_code&)>& work, bool i
   const bool replays = !code || kept->nonce != run_.nonce || kept->entry_count != run_.entry_count;
   const auto nonce = run_.nonce;
   const auto entry_count = run_.entry_count;
+  const auto first_deadline = first_deadline_ = replays ? 0 : kept->first_deadline;
   const auto goes_on = [&] { return run_.state == run_state::running && run_.nonce == nonce; };
   bool has_taken_message = is_new, has_replayed = false, has_checkpoint = false;
   // A replay that has added nothing need not be repeated when the turn runs again.
   const auto keep_checkpoint = [&] {
     if (!has_checkpoint) return;
     code->restore_checkpoint();
-    *kept = {std::move(code), nonce, entry_count, {}};
+    *kept = {std::move(code), nonce, entry_count, {}, first_deadline};
   };
   try {
     if (replays) {
@@ -89,13 +101,17 @@ void run_turn::with_execution(const std::function<void(run_code&)>& work, bool i
       }
       has_replayed = true;
       if (host_ == nullptr) run_.release.clear();
-      advance(*code);
+      // Events that wait are left to `work`, so that the replay is kept while a worker runs them.
+      advance(*code, work ? 0 : events_per_turn);
+      if (is_waiting()) throw turn_waits{};
     }
     code->set_checkpoint();
     has_checkpoint = run_.entry_count == entry_count;
+    // If the code stops at an earlier event, the turn's message has to stay.
+    if (catches_up && goes_on() && next_event(*code).step != 0) advance(*code, events_before_outcome);
     has_taken_message = true;
-    if (work && goes_on()) work(*code);
-    if (host_ != nullptr && host_->is_waiting()) return keep_checkpoint();
+    if (work && goes_on() && !is_waiting()) work(*code);
+    if (is_waiting()) return keep_checkpoint();
   } catch (const turn_waits& waits) {
     // A run starts without a worker, too, so that operators can list and cancel it.
     if (is_new && !has_replayed && waits.how == message_handler::verdict::parked) {
@@ -113,7 +129,7 @@ void run_turn::with_execution(const std::function<void(run_code&)>& work, bool i
   }
   history_.save();
   if (!goes_on()) return memory.reset();
-  *kept = {std::move(code), run_.nonce, run_.entry_count, {}};
+  *kept = {std::move(code), run_.nonce, run_.entry_count, {}, first_deadline_};
 }
 
 // A cancellation needs the outcome and the compensations. Steps after them are left out, so that a fix may change them.
@@ -128,11 +144,12 @@ void run_turn::record_before_stop(run_code& code) {
   wake_later();
 }
 
-void run_turn::begin_history(value_ptr input) {
+void run_turn::begin_history(value_ptr input, std::uint64_t key_seed) {
   expects(history_.unsent.empty(), "no unsent step is lost with its history");
   steps_.forget_closing();
   history_.clear();
   run_.nonce = random_id_in_turn(turn_.context().node);
+  run_.key_state = key_seed;
   history_.append(
       {.at = event_time(), .spec = {.input = std::move(input)}, .resumes_losers = turn_.supports_sagas()});
 }
@@ -165,24 +182,21 @@ void run_turn::on_reply() {
   if (is_attempt) return on_attempt(step, std::string{correlation});
   if (correlation != steps_.correlation_of(step)) return;
   if (run_.state == run_state::running && !is_overdue && !history_.closing.find(step)) {
+    const bool is_due = text_property(turn_.message().properties(), property::type) == requests::due_type;
+    // A reminder comes after all messages of its own millisecond.
+    if (is_due && horizon_ != 0) ++horizon_;
     bool was_open = false;
-    with_execution([&](run_code& code) {
+    const auto end_step = [&](run_code& code) {
       const auto* const open = code.find_open(step);
       was_open = open != nullptr;
-      if (!was_open && host_ != nullptr) advance(code);
-      if (!was_open || open->kind == step_kind::on_cancel || !may_end(*open)) return;
-      // A signal that `advance` has left for a later turn wins against its timeout.
-      if (auto kept = reads_inbox(open->kind) ? history_.inbox_of(open->kind).take(open->result_type)
-                                              : kept_message{};
-          kept.content) {
-        deliver_kept(code, step, std::move(kept));
-      } else if (!code.try_deliver(step, outcome_of_reply(*open), event_time(), turn_.supports_sagas())) {
-        return;
-      }
-      advance(code);
-    });
-    // Otherwise, changed code may have withdrawn the step at the end of its replay.
-    if (was_open || correlation != steps_.correlation_of(step)) return;
+      if (!was_open || open->kind == step_kind::on_cancel || !may_end(*open)) return advance(code);
+      if (is_due) return on_due(code, step);
+      if (try_deliver(code, step, outcome_of_reply(*open), horizon_ != 0 ? clock_.date_of(horizon_) : 0))
+        advance(code);
+    };
+    is_due ? with_execution(end_step) : with_execution_for_outcome(end_step);
+    // Otherwise, an earlier event or changed code may have ended the step in this turn.
+    if (was_open || is_waiting() || correlation != steps_.correlation_of(step)) return;
   }
   if (const auto closing = history_.closing.find(step))
     return may_end(closing->spec) ? on_late_reply(*closing, is_overdue) : void();
@@ -250,15 +264,7 @@ step_outcome run_turn::outcome_of_reply(const step_spec& spec) const {
   const auto& reply = turn_.message();
   const auto type = text_property(reply.properties(), property::type).value_or("");
   const auto failed = [](std::string why) { return step_outcome{step_end::failed, nullptr, std::move(why)}; };
-  if (type == requests::due_type) {
-    if (spec.kind == step_kind::sleep) return {};
-    const auto missing = spec.kind == step_kind::signal   ? "no signal "
-                         : spec.kind == step_kind::update ? "no update "
-                         : spec.is_function()             ? "no result from the step "
-                                                          : "no reply from ";
-    return {step_end::timed_out, nullptr,
-            missing + in_quotes(spec.name) + " within " + std::to_string(spec.limit.count()) + " ms"};
-  }
+  if (type == requests::due_type) return outcome_at_deadline(spec);
   if (type == error_reply_type) {
     const auto given = requests::options::of(reply.properties());
     return {step_end::failed, nullptr, error_in(reply), given.is_refused || given.is_refused_repeat,
@@ -290,24 +296,26 @@ step_outcome run_turn::outcome_of_reply(const step_spec& spec) const {
   }
 }
 
-void run_turn::advance(run_code& code) {
+void run_turn::advance(run_code& code, unsigned events_max) {
   std::optional<step_outcome> ending;
-  std::set<std::pair<step_kind, std::uint64_t>> absent;
-  // With a worker, the turn runs again for each signal, so its cost grows with the square of their number.
-  constexpr unsigned remote_signals_max = 16;
   for (unsigned delivered = 0;; ++delivered) {
     ending = code.ending();
     if (code.continuation() && code.continuation()->type != workflow_.input_type)
       code.stop("continue_as_new needs the workflow's own type of input");
     take_attributes(code);
     carry_out(code, code.take_new_entries());
-    if (run_.signal_count + run_.update_count == 0 || ending || code.continuation()) break;
-    if (host_ != nullptr && delivered == remote_signals_max) {
+    if (ending || code.continuation() || events_max == 0) break;
+    auto event = next_event(code);
+    if (event.step == 0) break;
+    // The number of kept messages has a limit, but code may set one deadline in the past after the other.
+    if (delivered >= events_max && (host_ != nullptr || !event.message.content)) {
       wake_later();
       break;
     }
-    if (!deliver_message(code, absent)) break;
+    if (!try_deliver(code, std::move(event))) return;
   }
+  for (const auto& text : code.take_warnings())
+    report_unsafe_code(turn_.context().node, turn_.context().kind.name, text);
   if (auto progress = code.take_progress()) run_.progress = std::move(progress);
   if (!ending && !code.continuation()) return;
   // A send must not get lost with the end of its run.
@@ -317,7 +325,7 @@ void run_turn::advance(run_code& code) {
   const bool has_failed = ending && ending->end != step_end::done;
   if (run_.is_cleaning_up()) return end_cleanup(has_failed ? "failed: " + ending->reason : "");
   if (has_failed) return fail(ending->reason);
-  if (code.first_open([](const step_spec&) { return true; }) != 0) steps_.withdraw_all(history_.read());
+  if (code.open_count() != 0) steps_.withdraw_all(history_.read());
   if (ending) {
     run_.result = ending->result;
     return end(run_state::completed);
@@ -341,7 +349,7 @@ void run_turn::continue_as_new(value_ptr input) {
     history_.keep_first_input();
     ++run_.continuations;
   }
-  begin_history(std::move(input));
+  begin_history(std::move(input), run_.key_state);
   run_.release.clear();
   turn_.remind_step(run_reminder, {}, steps_.correlation_of(0));
 }
@@ -357,6 +365,11 @@ void run_turn::carry_out(run_code& code, std::vector<history_entry> entries) {
       steps_.end(std::move(entry));
       continue;
     }
+    if (entry.what == history_entry::event::noted) {
+      // An older member could not read the entry.
+      if (turn_.context().node.members_support_0_5()) history_.append(entry);
+      continue;
+    }
     const auto time_of_code = entry.at;
     steps_.address(entry);
     // The code has computed a deadline from this time, and a replay must compute the same.
@@ -366,6 +379,8 @@ void run_turn::carry_out(run_code& code, std::vector<history_entry> entries) {
     if (auto* const open = code.find_open(entry.step)) {
       open->receiver = entry.spec.receiver;
       open->call_id = entry.spec.is_function() ? entry.spec.call_id : open->call_id;
+      open->due_on_clock = entry.spec.due_on_clock;
+      first_deadline_ = std::min(first_deadline_, clock_.deadline_of(*open));
     }
     // A call or a child that is withdrawn in the turn of its start is never sent, because a retry could not repeat it safely.
     if (traits_of(entry.spec.kind).is_cancellable && (ends_run || ended.contains(entry.step))) {

@@ -19,6 +19,7 @@
 #pragma once
 
 #include "durable/workflows/execution.hpp"
+#include "durable/workflows/run_clock.hpp"
 #include "durable/workflows/run_history.hpp"
 #include "durable/workflows/run_host.hpp"
 #include "durable/workflows/run_steps.hpp"
@@ -36,6 +37,7 @@ struct workflow_definition {
   std::chrono::milliseconds retention = std::chrono::days{7};
   run_host* host = nullptr;  // takes the place of `code` for one run in workers
   id_reuse reuse = id_reuse::join;
+  revision_map revisions{};
 };
 
 class run_turn {
@@ -76,6 +78,10 @@ private:
   // --- run_turn.cpp ---
   // `is_new` says that this turn has begun or rewritten the history.
   void with_execution(const std::function<void(run_code&)>& work, bool is_new = false);
+  // The same for a turn that brings the outcome of a step. The code first gets the events that count before it.
+  void with_execution_for_outcome(const std::function<void(run_code&)>& work);
+  void use_execution(const std::function<void(run_code&)>& work, bool is_new, bool catches_up);
+  [[nodiscard]] bool is_waiting() const { return host_ != nullptr && host_->is_waiting(); }
   [[nodiscard]] std::unique_ptr<run_code> make_code(bool is_probe) const;
   [[nodiscard]] std::int64_t event_time() const {
     return host_ != nullptr ? host_->event_time() : turn_.now();
@@ -91,14 +97,34 @@ private:
   void continue_as_new(value_ptr input);
   void close_step(const history_entry& closing, step_outcome how);
   void record_before_stop(run_code& code);
-  void begin_history(value_ptr input);
-  void advance(run_code& code);
+  // Without a seed, the steps get new idempotency keys.
+  void begin_history(value_ptr input, std::uint64_t key_seed = 0);
+  // Carries out what the code has done, and delivers up to `events_max` events that wait. It may leave the turn waiting.
+  void advance(run_code& code, unsigned events_max = events_per_turn);
   void carry_out(run_code& code, std::vector<history_entry> entries);
   void on_resend();
   void on_late_reply(const history_entry& closing, bool is_overdue);
   void forget_if_due();
   [[nodiscard]] step_outcome outcome_of_reply(const step_spec& spec) const;
   [[nodiscard]] bool has_defect(std::string_view name) const;
+
+  // --- run_events.cpp ---
+  struct waiting_event {
+    std::uint32_t step = 0;
+    std::int64_t time = 0;   // from which it counts, by `clock_`
+    kept_message message{};  // has no content if the event is a deadline
+  };
+  // With a worker, the turn runs again for each event, so its cost grows with the square of their number.
+  static constexpr unsigned events_per_turn = 16, events_before_outcome = 128;
+  // Returns the kept message or the deadline that counts first among the open steps. The step is 0 if there is none.
+  [[nodiscard]] waiting_event next_event(const run_code& code);
+  [[nodiscard]] waiting_event next_message(const run_code& code);
+  [[nodiscard]] waiting_event next_deadline(const run_code& code);
+  // These two return false if the turn has to wait for a worker.
+  [[nodiscard]] bool try_deliver(run_code& code, waiting_event event);
+  [[nodiscard]] bool try_deliver(run_code& code, std::uint32_t step, step_outcome how, std::int64_t since);
+  void on_due(run_code& code, std::uint32_t step);
+  [[nodiscard]] static step_outcome outcome_at_deadline(const step_spec& spec);
 
   // --- run_start.cpp ---
   // Applies the policy to a run that exists, and erases that run if a new one replaces it. Returns false after a refusal.
@@ -114,8 +140,6 @@ private:
   // Keeps a signal or an update for the code. Returns false after a refusal.
   [[nodiscard]] bool keep_message(step_kind kind, const value& message);
   void offer_messages();
-  [[nodiscard]] bool deliver_message(run_code& code, std::set<std::pair<step_kind, std::uint64_t>>& absent);
-  void deliver_kept(run_code& code, std::uint32_t step, kept_message message);
   void send_answer(const step_spec& answer);
   void fail_unanswered(std::string_view event);
   void fail_updates();
@@ -141,6 +165,7 @@ private:
   // Returns the outcome of an open function after its last attempt.
   [[nodiscard]] std::optional<step_outcome> next_attempt(std::uint32_t step, const step_spec& spec,
                                                          const run_code* code);
+  [[nodiscard]] bool must_queue_result(function_call& call) const;
   void close_function(const history_entry& closing);
 
   // --- run_ending.cpp ---
@@ -170,6 +195,11 @@ private:
   run_history history_;
   run_record& run_ = history_.record;
   run_steps steps_{turn_, history_};
+  run_clock clock_{turn_};
+  // The mailbox has no message from before this time, apart from the turn's own. So the deadlines before it have passed.
+  std::int64_t horizon_ = clock_.arrival();
+  std::int64_t first_deadline_ = 0;  // no open step has an earlier one
+  std::uint32_t due_step_ = 0;       // the turn's message is the reminder of this step
 };
 
 }  // namespace posthorn::workflows

@@ -136,6 +136,13 @@ struct step_spec {
   std::optional<std::int64_t> undone_at{};
   bool is_repeat = false;  // A retry has given it the `call_id` of a call that may have had its effect.
 
+  // A replay compares the hash of the step's arguments if the code has the same revision. 0: there is none.
+  std::uint32_t digest = 0;
+  std::uint16_t revision = 0;
+  std::int64_t due = 0;           // the date at which `limit` passes, if the code has given it
+  std::int64_t due_on_clock = 0;  // the run sets it: the same by `run_clock`; 0 in the steps of 0.4
+
+  [[nodiscard]] bool has_deadline() const noexcept { return kind == step_kind::sleep || limit.count() > 0; }
   [[nodiscard]] bool is_function() const noexcept { return function_step != 0; }
   [[nodiscard]] bool has_options() const noexcept {
     return options != call_options{} || reuse || until != 0 || answers != 0 || undone_at;
@@ -170,7 +177,8 @@ inline constexpr std::string_view run_ended_reason = "the run has ended";
 
 struct history_entry {
   // A `late` entry says what became of a step after it had ended for the code. Replays ignore it.
-  enum class event : std::uint8_t { begun = 0, started = 1, ended = 2, late = 3 };
+  // A `noted` entry sets the `note` of the step's end, or of the input. `run_history::read` applies it, and leaves it out.
+  enum class event : std::uint8_t { begun = 0, started = 1, ended = 2, late = 3, noted = 4 };
 
   event what = event::begun;  // the first entry is `begun`, and its `spec.input` is the input of the run
   std::uint32_t step = 0;     // counted from 1
@@ -180,6 +188,9 @@ struct history_entry {
   bool is_closing = false;  // the ended step may still be running, and a `late` entry follows
   // The code that this entry resumes can await the loser of an `any` again. In version 0.3, that wait ended at once.
   bool resumes_losers = false;
+  // The date from which an event counts. If it is 0, the code that the entry resumes follows the rules of 0.4.
+  std::int64_t since = 0;
+  std::string note{};  // JSON that says how the code has read the value; only the code interprets it
 
   // Returns true for an outcome that came from outside, and resumed the code.
   [[nodiscard]] bool is_delivery() const noexcept {

@@ -319,7 +319,8 @@ std::optional<std::int64_t> mailbox::head_expiry() const {
       e = &its->tail.front();
     }
   }
-  if (e == nullptr || e->expires_at == 0 || waits_to_be_written(*e)) return std::nullopt;
+  if (e == nullptr || e->expires_at == 0 || e->expires_at >= arrival_offset || waits_to_be_written(*e))
+    return std::nullopt;
   return e->expires_at;
 }
 

@@ -32,7 +32,14 @@ std::int64_t expiry_of(const mailbox_rules* rules, const envelope& message, std:
     const auto all = std::min(std::int64_t{rules->message_ttl->count()}, ttl_max);
     ttl = ttl ? std::min(*ttl, all) : all;
   }
+  if (!ttl && rules != nullptr && rules->keeps_arrival) ttl = arrival_offset;
   return ttl ? std::max(now + *ttl, std::int64_t{1}) : 0;
+}
+
+std::int64_t arrival_of(const envelope& message, std::int64_t expires_at) {
+  const auto text = expiration_of(message.properties());
+  const auto ttl = (text ? ttl_of(*text) : std::nullopt).value_or(arrival_offset);
+  return std::max<std::int64_t>(expires_at - ttl, 0);
 }
 
 }  // namespace posthorn

@@ -81,11 +81,19 @@ struct mailbox_rules {
   std::optional<stream_rules> stream{};
   // Neither an argument nor a policy has set `delivery_limit`.
   bool has_default_delivery_limit = false;
+  // Messages get an expiry time from which `arrival_of` can tell when they came. The runs of workflows need that.
+  bool keeps_arrival = false;
 
   friend bool operator==(const mailbox_rules&, const mailbox_rules&) = default;
 };
 
 // When a message that comes now expires, in milliseconds since 1970; 0: never. `rules` may be null.
 [[nodiscard]] std::int64_t expiry_of(const mailbox_rules* rules, const envelope& message, std::int64_t now);
+
+// With `keeps_arrival`, a message without a TTL "expires" this many milliseconds after it came. The time is thus stored,
+// replicated and moved between clocks like any expiry. A timer of 0.4.0 for it does not overflow.
+inline constexpr std::int64_t arrival_offset = std::int64_t{250} * 365 * 24 * 3'600'000;
+// Returns when a message came to a mailbox with `keeps_arrival`, or 0 if an earlier version has stored it.
+[[nodiscard]] std::int64_t arrival_of(const envelope& message, std::int64_t expires_at);
 
 }  // namespace posthorn

@@ -8,6 +8,7 @@
 #include "base/readable_text.hpp"
 #include "broker/interfaces/internal_actors.hpp"
 #include "broker/interfaces/requests.hpp"
+#include "durable/controls/core/stored_numbers.hpp"
 #include "durable/kinds/workflow_kinds.hpp"
 #include "durable/state/known_senders.hpp"
 #include "mailbox/message/properties.hpp"
@@ -127,7 +128,7 @@ item welcome_item(std::string_view node, worker_id worker, std::chrono::millisec
   item out;
   out.head = {{"t", "welcome"},
               {"node", json_of_text(node)},
-              {"features", boost::json::array{"workflow-controls", "activities", "capnp-kinds"}},
+              {"features", boost::json::array{"workflow-controls", "activities", "capnp-kinds", "warnings"}},
               {"frameMax", frame_size_max},
               {"bodyMax", body_size_max},
               {"silenceMax", silence_max.count()}};
@@ -192,8 +193,11 @@ actor_selection selection_of_call(const item& call) {
 control::control_call control_of_call(const item& call, control::caller by) {
   const fields given{call};
   const auto body = given.json_body("body");
-  auto arguments = parse_json({reinterpret_cast<const char*>(body.data()), body.size()}).value;
+  const std::string_view text{reinterpret_cast<const char*>(body.data()), body.size()};
+  auto arguments = parse_json(text).value;
   if (!arguments.is_object()) throw invalid_item{"the body of a control call must be a JSON object"};
+  if (const auto exact = control::check_stored_numbers(arguments.get_object(), text); !exact)
+    throw invalid_item{exact.error().text};
   return {std::string{short_field(given, "op", 1)}, std::move(arguments.get_object()), std::move(by)};
 }
 

@@ -83,6 +83,19 @@ void find_missing_workers(const hub_state& state, const service_map& services, s
   for (auto& [reason, one] : by_reason) out.push_back(std::move(one));
 }
 
+// The count is that of the workers with the same mistake.
+void find_unsafe_code(const hub_state& state, std::vector<problem>& out) {
+  std::map<std::string, problem> by_reason;
+  for (const auto& one : state.pool.warnings()) {
+    const auto reason = "the code of " + in_quotes(one.kind) + " may give a wrong result: " + one.text;
+    const problem found{problem_kind::unsafe_code, "/code/" + one.kind, reason, one.since, 0};
+    auto& listed = by_reason.try_emplace(one.service + '/' + reason, found).first->second;
+    ++listed.count;
+    listed.since = std::min(listed.since, one.since);
+  }
+  for (auto& [reason, one] : by_reason) out.push_back(std::move(one));
+}
+
 }  // namespace
 
 std::vector<backlog_report> backlog_of(const hub_state& state) {
@@ -115,6 +128,7 @@ void add_worker_metrics(const hub_state& state, const service_map& services, std
 
 void find_worker_problems(const hub_state& state, const service_map& services, std::vector<problem>& out) {
   find_missing_workers(state, services, out);
+  find_unsafe_code(state, out);
   for (const auto& one : state.pool.stuck()) {
     out.push_back({problem_kind::worker_stuck, "/workers/" + one.service + '/' + std::to_string(one.worker),
                    "a worker of the service " + in_quotes(one.service) +

@@ -1,5 +1,8 @@
 #include "durable/workers/dispatcher/worker_pool.hpp"
 
+#include "base/readable_text.hpp"
+#include "durable/kinds/unsafe_code.hpp"
+
 #include <algorithm>
 #include <utility>
 
@@ -102,10 +105,11 @@ void worker_pool::on_item(worker& from, item next) {
     from.report.info.credit = credit_in(next);
     return from.gate.set_credit(from.report.info.credit);
   }
+  if (type == "warning") return on_warning(from, all);
   const bool is_result = type == "result" || type == "miss";
   if (!is_result && type != "read" && type != "end" && type != "progress")
     throw invalid_item{
-        "a worker that serves may send only result, miss, end, read, progress, credit and drain"};
+        "a worker that serves may send only result, miss, end, read, progress, warning, credit and drain"};
   const auto grant = parse_grant(all.text("grant"));
   if (grant == 0) throw invalid_item{"the field 'grant' must be the 16 hexadecimal digits of a task"};
   // A worker that has reconnected may still report the tasks of its previous connection.
@@ -117,6 +121,22 @@ void worker_pool::on_item(worker& from, item next) {
   const bool ends = !is_result || all.flag("end");
   if (is_result) on_result(from, found->second, std::move(next));
   if (ends) end(from, found->second);
+}
+
+void worker_pool::on_warning(worker& from, const fields& given) {
+  constexpr std::size_t kind_size_max = 64, text_size_max = 2000;
+  if (from.warnings.size() == unsafe_code_max) return;
+  // A problem has one line, which includes the frames of a stack trace.
+  const auto one_line = [&given](std::string_view field, std::size_t size_max) {
+    std::string out;
+    for (const char next : cut_between_characters(given.text(field), size_max)) {
+      const bool is_space = static_cast<unsigned char>(next) <= ' ';
+      if (!is_space || !out.ends_with(' ')) out += is_space ? ' ' : next;
+    }
+    return out;
+  };
+  from.warnings.push_back({from.report.info.manifest->service, one_line("kind", kind_size_max),
+                           one_line("text", text_size_max), out_.date});
 }
 
 void worker_pool::on_read(worker& from, task& which, item read) {
@@ -356,6 +376,12 @@ std::vector<worker_report> worker_pool::reports(std::int64_t now) const {
   for (const auto& [id, one] : workers_)
     out.emplace_back(one.report).idle_for =
         one.tasks.empty() ? std::max<std::int64_t>(0, now - one.report.active_at) : 0;
+  return out;
+}
+
+std::vector<code_warning> worker_pool::warnings() const {
+  std::vector<code_warning> out;
+  for (const auto& [id, one] : workers_) out.insert(out.end(), one.warnings.begin(), one.warnings.end());
   return out;
 }
 

@@ -18,6 +18,12 @@ struct stuck_report {
   std::int64_t since = 0;
 };
 
+// A mistake in a worker's code that a strict service would refuse.
+struct code_warning {
+  std::string service{}, kind{}, text{};
+  std::int64_t since = 0;
+};
+
 class worker_pool {
 public:
   static constexpr std::size_t reads_max = 256;  // unanswered ones of a task
@@ -44,6 +50,7 @@ public:
   // Only `idle_for` depends on `now`.
   [[nodiscard]] std::vector<worker_report> reports(std::int64_t now = 0) const;
   [[nodiscard]] std::vector<stuck_report> stuck() const;
+  [[nodiscard]] std::vector<code_warning> warnings() const;
 
 private:
   struct task {
@@ -70,12 +77,14 @@ private:
     std::unordered_map<grant_id, task> tasks{};
     std::size_t stuck = 0;
     std::int64_t stuck_since = 0;
+    std::vector<code_warning> warnings{};
   };
 
   void on_claim(worker& at, node_number from, const hub_message& message);
   void on_start(worker& at, task& which, item content);
   void on_value(worker& at, task& which, item content);
   void on_item(worker& from, item next);
+  void on_warning(worker& from, const fields& given);
   void on_read(worker& from, task& which, item read);
   void on_result(worker& from, task& which, item outcome);
   void on_progress(worker& from, task& which, const fields& given);

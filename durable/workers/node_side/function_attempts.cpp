@@ -146,6 +146,7 @@ void function_attempts::start(const std::string& id, const request& what, calls:
                               what.spec.options.heartbeat_timeout != 0;
   if (!next.pages.entries && earlier == 0 && !has_time_limit) {
     task.head["mayAdvance"] = true;
+    if (channel_.actor.node.members_support_0_5()) task.head["inOrder"] = true;
     next.advanced_step = what.spec.function_step;
   }
   auto spec = channel_.new_spec(lane::steps);

@@ -47,6 +47,7 @@ public:
   void clear();
   // Returns false while the store does not know what became of an attempt that has timed out.
   [[nodiscard]] bool at_rest() const;
+  [[nodiscard]] std::size_t count() const noexcept { return functions_.size(); }
   // The actor ends.
   void close();
   // Returns true if one of many parallel steps has not found the execution of this grant. Call it before `on_event`.

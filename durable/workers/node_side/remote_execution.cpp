@@ -29,17 +29,11 @@ bool remote_execution::try_replay(std::vector<history_entry> history, std::int64
   return true;
 }
 
-void remote_execution::deliver(std::uint32_t step, workflows::step_outcome outcome, std::int64_t now,
-                               bool resumes_losers) {
-  if (!try_deliver(step, std::move(outcome), now, resumes_losers)) throw turn_waits{};
-}
-
-bool remote_execution::try_deliver(std::uint32_t step, workflows::step_outcome outcome, std::int64_t now,
-                                   bool resumes_losers) {
-  history_entry event{history_entry::event::ended, step, now, {}, std::move(outcome)};
-  event.resumes_losers = resumes_losers;
+bool remote_execution::try_deliver(history_entry event) {
+  const auto now = event.at;
   // Code that has ended may still wait for its sends to leave.
   if (now_.has_ended) {
+    event.since = 0;
     add(std::move(event));
     return true;
   }
@@ -48,6 +42,8 @@ bool remote_execution::try_deliver(std::uint32_t step, workflows::step_outcome o
   if (answer == nullptr) return false;
   // The code has not seen the event, so its message has to stay.
   if (answer->result.matched) throw_stopped(answer->result.stop_reason);
+  // The history has to get the time that the code has seen. A worker of 0.4 has seen none.
+  event.since = event.since == 0 ? 0 : std::min(answer->result.since, event.at);
   add(std::move(event));
   take(*answer, now);
   return true;
@@ -61,11 +57,23 @@ void remote_execution::take(run_answer answer, std::int64_t now) {
   now_.has_ended = result.has_ended;
   if (result.progress) now_.progress = std::move(result.progress);
   for (auto& [name, text] : result.attributes) now_.attributes[name] = std::move(text);
+  for (auto& note : result.notes) add_note(std::move(note));
   for (auto& entry : result.entries) {
     if (entry.at == 0) entry.at = now;
     add(std::move(entry));
   }
   if (!result.stop_reason.empty()) stop(result.stop_reason);
+}
+
+void remote_execution::add_note(history_entry note) {
+  if (note.step > now_.step_count)
+    stop("the worker's result is invalid: it has a note for step " + std::to_string(note.step));
+  // Most notes belong to the event, and so need no entry of their own.
+  if (!new_entries_.empty() && new_entries_.back().is_delivery() && new_entries_.back().step == note.step) {
+    new_entries_.back().note = std::move(note.note);
+  } else {
+    new_entries_.push_back(std::move(note));
+  }
 }
 
 void remote_execution::add(history_entry entry) {
@@ -88,10 +96,9 @@ workflows::step_spec* remote_execution::find_open(std::uint32_t step) {
   return found == open_.end() ? nullptr : &found->second;
 }
 
-std::uint32_t remote_execution::first_open(
-    const std::function<bool(const workflows::step_spec&)>& matches) const {
-  const auto found = std::ranges::find_if(open_, matches, &step_map::value_type::second);
-  return found == open_.end() ? 0 : found->first;
+void remote_execution::each_open(
+    const std::function<void(std::uint32_t step, const workflows::step_spec&)>& visit) const {
+  for (const auto& [step, spec] : open_) visit(step, spec);
 }
 
 void remote_execution::stop(const std::string& why) {

@@ -42,14 +42,12 @@ public:
   [[nodiscard]] const execution_place& place() const noexcept { return now_.place; }
 
   void replay(std::vector<workflows::history_entry> history, std::int64_t now) override;
-  void deliver(std::uint32_t step, workflows::step_outcome outcome, std::int64_t now,
-               bool resumes_losers) override;
   [[nodiscard]] bool try_replay(std::vector<workflows::history_entry> history, std::int64_t now) override;
-  [[nodiscard]] bool try_deliver(std::uint32_t step, workflows::step_outcome outcome, std::int64_t now,
-                                 bool resumes_losers) override;
+  [[nodiscard]] bool try_deliver(workflows::history_entry event) override;
   [[nodiscard]] workflows::step_spec* find_open(std::uint32_t step) override;
-  [[nodiscard]] std::uint32_t first_open(
-      const std::function<bool(const workflows::step_spec&)>& matches) const override;
+  void each_open(
+      const std::function<void(std::uint32_t step, const workflows::step_spec&)>& visit) const override;
+  [[nodiscard]] std::size_t open_count() const noexcept override { return open_.size(); }
   [[nodiscard]] std::vector<workflows::history_entry> take_new_entries() override {
     return std::exchange(new_entries_, {});
   }
@@ -83,6 +81,7 @@ private:
 
   void take(run_answer answer, std::int64_t now);
   void add(workflows::history_entry entry);
+  void add_note(workflows::history_entry note);
   [[noreturn]] void throw_stopped(const std::string& why) const;
 
   const std::string name_;

@@ -148,6 +148,13 @@ workflows::step_spec spec_in(const fields& entry, std::uint32_t step, bool is_ca
   workflows::step_spec out{kind, short_text(entry, "name")};
   if (has_outcome(kind) && kind != step_kind::on_cancel)
     out.limit = std::chrono::milliseconds{time_in(entry, "within")};
+  if (is_resumable(kind) && out.has_deadline() && !entry.has("until"))
+    out.due = std::min(entry.number_or("due"), workflows::until_max);
+  const auto digest = entry.number_or("digest"), revision = entry.number_or("revision");
+  if (digest > UINT32_MAX || revision > UINT16_MAX)
+    throw invalid_item{"a digest has at most 32 bits, and a revision 16"};
+  out.digest = static_cast<std::uint32_t>(digest);
+  out.revision = static_cast<std::uint16_t>(revision);
   if (kind == step_kind::answer) {
     out.answers = step_in(entry, "answers");
     if (entry.has("reason")) out.refusal = failure_in(entry, is_capnp);
@@ -200,6 +207,20 @@ std::vector<history_entry> new_entries_in(const fields& result, bool is_capnp) {
   return out;
 }
 
+std::vector<history_entry> notes_in(const fields& result) {
+  std::vector<history_entry> out;
+  std::size_t size = 0;
+  for (const auto& given : result.objects("notes")) {
+    const auto body = given.json_body("body");
+    if ((size += body.size()) > frame_size_max)
+      throw invalid_item{"its notes exceed " + std::to_string(frame_size_max) + " bytes"};
+    out.push_back({.what = history_entry::event::noted,
+                   .step = step_in(given, "step"),
+                   .note = {reinterpret_cast<const char*>(body.data()), body.size()}});
+  }
+  return out;
+}
+
 }  // namespace
 
 // The first page is small, because it waits in the task.
@@ -213,7 +234,8 @@ void history_pages::add_page(item& to) {
     if (entry.is_hidden()) continue;
     page.emplace_back(entry_fields(entry, to, is_capnp));
     const auto& carried = value_for_worker(entry);
-    size += entry_size + entry.outcome.reason.size() + (carried ? carried->body.size() : 0);
+    size +=
+        entry_size + entry.outcome.reason.size() + entry.note.size() + (carried ? carried->body.size() : 0);
   }
   to.head["history"] = std::move(page);
   if (next < end) to.head["more"] = true;
@@ -239,8 +261,13 @@ boost::json::object entry_fields(const history_entry& entry, item& to, bool is_c
       out["within"] = entry.spec.limit.count();
     if (entry.spec.until != 0) out["until"] = entry.spec.until;
     if (entry.spec.undoes != 0) out["undoes"] = entry.spec.undoes;
+    if (entry.spec.due != 0) out["due"] = entry.spec.due;
+    if (entry.spec.digest != 0) out["digest"] = entry.spec.digest;
+    if (entry.spec.revision != 0) out["revision"] = entry.spec.revision;
     return out;
   }
+  if (entry.since != 0) out["since"] = entry.since;
+  if (!entry.note.empty()) out["note"] = to.add_body(std::as_bytes(std::span{entry.note}));
   out["e"] = entry.what == history_entry::event::begun ? "begun" : "ended";
   out["at"] = entry.at;
   if (entry.what == history_entry::event::ended) out["end"] = to_string(entry.outcome.end);
@@ -276,6 +303,8 @@ run_result run_result_in(const fields& result, bool is_capnp) {
   };
   run_result out{new_entries_in(result, is_capnp)};
   out.progress = optional_value("progress", "progressTypeId");
+  if (result.has("notes")) out.notes = notes_in(result);
+  out.since = result.number_or("since");
   if (result.has("attributes")) out.attributes = attributes_in(result.object("attributes"));
   const auto verdict = result.text("verdict");
   if (verdict == "done") {

@@ -40,6 +40,8 @@ struct run_result {
   bool has_ended = false;
   workflows::attribute_changes attributes{};
   bool has_hung = false;  // The code has not yielded, or has crashed its workers.
+  std::vector<workflows::history_entry> notes{};
+  std::int64_t since = 0;  // that of the event, as the code has seen it
 };
 
 // These two throw `invalid_item`. The second returns null if the field is missing.

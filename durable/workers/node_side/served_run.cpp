@@ -231,6 +231,7 @@ private:
                                  : execution_place{.release = own_release()};
     attempts_.start(id, {spec, std::move(place), *now_.history, *now_.turn}, std::move(limit));
   }
+  [[nodiscard]] std::size_t call_count() const override { return attempts_.count(); }
   std::function<void()> waker() override { return attempts_.waker(); }
   void await_attempts(const std::string& id) override {
     attempts_.park(id, at());

@@ -232,6 +232,20 @@ TEST_CASE_METHOD(hubs, "a task that never ends times out, and then loses its cre
   CHECK(nodes[0].next_due() == never_due);
 }
 
+TEST_CASE_METHOD(hubs, "the warnings of a worker are problems until it leaves", "[hub]") {
+  attach(1, 1);
+  for (int n = 0; n < 100; ++n) {
+    const item warning{.head = {{"t", "warning"},
+                                {"kind", "bill"},
+                                {"text", std::to_string(n) + " is wrong\n    at a.ts:3"}}};
+    REQUIRE(nodes[0].pool.receive(1, {warning}));
+  }
+  CHECK(problems() == "the code of 'bill' may give a wrong result: 0 is wrong at a.ts:3");
+  CHECK(nodes[0].pool.warnings().size() == 32);
+  detach(1);
+  CHECK(problems() == "");
+}
+
 TEST_CASE_METHOD(hubs, "a task starts only under a valid lease", "[hub]") {
   const auto lead = std::make_shared<leased_journal>();
   attach(10, 1);

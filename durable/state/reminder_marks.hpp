@@ -1,0 +1,27 @@
+// Tells the message of a current reminder from that of one which a later turn has replaced or cancelled.
+//
+// A reminder that is due leaves the list of timers, and its message waits in the mailbox. So the message has a header
+// with a random *mark*, and the actor has an entry with the mark of each reminder that is set.
+//
+// Threads   the actor's.
+#pragma once
+
+#include <cstdint>
+#include <string>
+#include <string_view>
+#include "durable/state/actor_entries.hpp"
+
+namespace posthorn::reminder_marks {
+
+// The key of an entry is this byte and the reminder's name.
+inline constexpr char entry_tag = 't';
+
+// Returns the value of the header for the reminder's message.
+[[nodiscard]] std::string set(actor_entries& entries, std::string_view name, std::uint64_t mark,
+                              bool repeats);
+void cancel(actor_entries& entries, std::string_view name);
+[[nodiscard]] bool is_current(const actor_entries& entries, std::string_view header);
+// Follows the turn of the reminder's message.
+void on_handled(actor_entries& entries, std::string_view header);
+
+}  // namespace posthorn::reminder_marks
