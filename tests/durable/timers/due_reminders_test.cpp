@@ -1,0 +1,83 @@
+// A reminder whose message waits in the mailbox can still be replaced or cancelled.
+#include "tests/durable/workflows/saga.hpp"
+#include "tests/simulated_worker/simulated_worker.hpp"
+
+namespace due_reminders_test {
+
+using namespace saga;
+
+// A `Remind` sets the reminder, or cancels it without `after`. Its `Deposit` appends a digit to the balance.
+struct cart : simulated_worker::mode {
+  cart() {
+    node.add(durable<Account>("cart")
+                 .on<Remind>([](turn<Account>& t, Remind::Reader m) {
+                   if (m.getAfter() == 0) return t.cancel_reminder("idle");
+                   t.remind<Deposit>("idle", std::chrono::seconds{m.getAfter()}, amount(m.getAmount()),
+                                     std::chrono::seconds{m.getPeriod()});
+                 })
+                 .on<Deposit>([this](turn<Account>& t, Deposit::Reader m) {
+                   if (stashes) return t.stash();
+                   t.state().setBalance(t.state().getBalance() * 10 + m.getAmount());
+                 })
+                 .on<Ask>([](turn<Account>& t, Ask::Reader) { t.unstash_all(); })
+                 .on<Fail>([](turn<Account>& t, Fail::Reader) { t.forget(); }));
+  }
+  void remind(std::uint32_t after, std::int64_t digit = 0, std::uint32_t period = 0) {
+    node.send<Remind>("cart/1", [=](Remind::Builder m) {
+      m.setAfter(after);
+      m.setPeriod(period);
+      m.setAmount(digit);
+    });
+    node.run();
+  }
+  std::int64_t digits() { return node.state<Account>("cart/1")->getBalance(); }
+
+  test_node node;
+  bool stashes = false;
+};
+
+TEST_CASE_METHOD(cart, "a reminder that is due does not fire after a turn has changed it", "[reminders]") {
+  remind(10, 1);
+  crash(20s);
+  std::int64_t expected = 0;
+  SECTION("unchanged") { expected = 1; }
+  SECTION("cancelled") { remind(0); }
+  SECTION("postponed") {
+    remind(30, 2);
+    expected = 2;
+  }
+  node.advance(15s);
+  node.crash_and_restart();
+  node.advance(1min);
+  CHECK(digits() == expected);
+}
+
+TEST_CASE_METHOD(cart, "the messages of a periodic reminder end with its cancellation", "[reminders]") {
+  remind(10, 1, 10);
+  node.advance(25s);
+  crash(1min);
+  remind(0);
+  node.advance(2min);
+  CHECK(digits() == 11);
+}
+
+TEST_CASE_METHOD(cart, "a reminder that is due does not revive a forgotten actor", "[reminders]") {
+  remind(10, 1);
+  crash(20s);
+  node.send<Fail>("cart/1");
+  node.advance(1min);
+  remind(0);
+  CHECK(digits() == 0);
+}
+
+TEST_CASE_METHOD(cart, "a reminder that was stashed still fires", "[reminders]") {
+  stashes = true;
+  remind(10, 1);
+  node.advance(11s);
+  stashes = false;
+  node.send<Ask>("cart/1");
+  node.advance(1s);
+  CHECK(digits() == 1);
+}
+
+}  // namespace due_reminders_test
