@@ -174,3 +174,17 @@ def test_manifests_and_permissions(t):
     for user, path, body in (("writer", "export", None), ("writer", "reset", {"step": 1}), ("reader", "reset", {"step": 1}), ("reader", "start", {}),
                              ("reader", "update", {"type": "add"})):
         require(manage(node, "cart/2/" + path, body, user + ":secret").status in (401, 403), f"{path} by {user}")
+
+
+def test_a_number_reaches_a_run_with_all_its_digits(t):
+    node, _ = shop(t)
+    numbers = [f"{n}.123456789012345678" for n in range(4)]
+    fields = ['{"cents": 1, "rate": %s}' % number for number in numbers]
+    command(t, node, "workflows", "start", "cart/1", fields[0])
+    command(t, node, "workflows", "update", "cart/1", "add", fields[1])
+    command(t, node, "actors", "ask", "cart/1", "add", fields[2])
+    command(t, node, "workflows", "signal", "cart/1", "close", fields[3])
+    equal(call(node, "cart/1/start?reuse=join").body, 2)
+    contains(command(t, node, "workflows", "export", "cart/1"), *numbers)
+    schedule = b'{"every": 60000, "workflow": "cart", "input": %s}' % fields[0].encode()
+    refused(request(node, "PUT", "/api/schedules/daily", schedule, GUEST), 400, "write it as a string")
