@@ -5,6 +5,7 @@ import { apiPath, ask, reasonOf } from '../app/api';
 import { postOnce } from '../app/keyed-post';
 import { go } from '../app/router';
 import { isAdministrator } from '../app/session';
+import { keepDecimal } from '../live/exact-json';
 import { usePath } from '../live/polled';
 import { Act, Open } from '../parts/act';
 import { Strip } from '../parts/figures';
@@ -77,10 +78,10 @@ const mayRun = (one: Schedule) => isAdministrator.value || mayFor('write', one.t
 
 function inputIn(fields: FormData): unknown {
   try {
-    return JSON.parse(textIn(fields, 'input') ?? '{}', (_name, value) => {
+    return JSON.parse(textIn(fields, 'input') ?? '{}', (_name, value, context?: { source: string }) => {
       if (Number.isInteger(value) && !Number.isSafeInteger(value))
         throw new Error('a browser rounds integers of more than 53 bits, so use the command line');
-      return value;
+      return keepDecimal(value, context?.source);
     });
   } catch (error) {
     throw new Error(`The input cannot be read as JSON: ${reasonOf(error)}`);
