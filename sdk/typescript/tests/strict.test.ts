@@ -103,6 +103,15 @@ test('a warning is logged once, and is sent on each connection to a node that kn
   assert.deepEqual([node.log.length, node.take().length], [257, 255]);
 });
 
+test('a node lists the warnings of a handler and of the client as problems', async t => {
+  const kind = actor('a', { on: { go: (_, _m: unknown) => new Date(0) } }); // lists
+  const { node } = await started(t, [kind], false);
+  await node.call(kind, '1').go(1n);
+  await node.advance('1s');
+  const reasons = (await node.problems()).filter(one => one.kind === 'unsafe_code').map(one => one.reason);
+  for (const text of [/a bigint/, /a Date/, line('lists')]) assert.match(reasons.join(), text);
+});
+
 test('the default of strict comes from the environment, and a bad value is an error', t => {
   const before = process.env.POSTHORN_STRICT ?? '';
   t.after(() => Object.assign(process.env, { POSTHORN_STRICT: before }));
