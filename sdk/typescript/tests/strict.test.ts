@@ -185,6 +185,18 @@ test('a cleared field stays cleared through deploys and rollbacks, and a new fie
   assert.deepEqual(await a.read(), { plan: 'basic' });
 });
 
+test('an empty state brings the defaults back with a warning, unless the service is strict', async () => {
+  for (const strict of [false, true]) {
+    const node = serving(turn => {
+      const seen = turn.state;
+      turn.state = {};
+      return seen;
+    }, strict);
+    const results = await node.task({ do: 'turns', messages: [{ type: 'go' }, { type: 'go' }] });
+    assert.deepEqual([results[1]!.reply, node.log.length], strict ? [{}, 0] : [{ kept: null }, 1]);
+  }
+});
+
 test('a state of version 0.4 gets a default once, and a field that it has set again is not cleared', async () => {
   const node = serving(turn => {
     const seen = { ...turn.state };

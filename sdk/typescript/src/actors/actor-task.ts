@@ -2,13 +2,15 @@ import { Rejection } from '../errors.js';
 import { validate } from '../schema.js';
 import { runInScope } from '../scope.js';
 import { describeError } from '../source-lines.js';
-import { refuseOrWarn, type Site } from '../strict.js';
+import { refuseOrWarn, type Site, warnAt } from '../strict.js';
 import { Bodies, type MessageFields, type TurnsItem, textAt } from '../wire/items.js';
 import type { Task } from '../worker/task.js';
 import type { ActorKind, Handler } from './actor-kind.js';
 import { handlerOfAsk, inputOf } from './messages.js';
 import { TurnRecorder } from './turn-recorder.js';
 
+const emptyState =
+  '`turn.state = {}` brings the defaults back, and a strict service keeps them cleared: assign the fields';
 const unawaitedRead =
   'the handler has returned before a read of a map or `turn.key()` has ended, so the code after it never runs: await it';
 
@@ -83,7 +85,8 @@ export class ActorTask {
       this.task.result({ at, verdict: 'done', reply, b: bodies.all }, end);
       return;
     }
-    const json = this.kind.state.stringify(turn.state, cleared, site);
+    const json = this.kind.state.stringify(turn.state, turn.resetsState ? undefined : cleared, site);
+    if (turn.resetsState && this.kind.state.hasDefaults) warnAt(site, emptyState);
     turn.checkMapCopies();
     this.#sendState(at, json, bodies, end, reply, effects);
     turn.hasSucceeded = true;

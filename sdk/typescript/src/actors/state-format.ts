@@ -35,6 +35,10 @@ export class StateFormat {
     }
   }
 
+  get hasDefaults(): boolean {
+    return this.#fields.length > 0;
+  }
+
   /** Says why the first turn would not get the initial state as it is written. */
   flawOfInitial(): string | undefined {
     if (hasGetter(this.given))
@@ -65,10 +69,10 @@ export class StateFormat {
     return { state, cleared };
   }
 
-  /** `cleared` is what `parse` has returned. It may name fields that only another release has. */
-  stringify(state: object, cleared: readonly string[], site: Site): string {
+  /** `cleared` is what `parse` has returned. It may name fields that only another release has. Without it, no field is cleared. */
+  stringify(state: object, cleared: readonly string[] | undefined, site: Site): string {
     const json = this.#encode(state, 'the state', site);
-    if (cleared.length === 0 && this.#fields.every(field => hasValue(state, field))) return json;
+    if (!cleared || (cleared.length === 0 && this.#fields.every(field => hasValue(state, field)))) return json;
     // Only the JSON shows what `toJSON` has kept.
     const stored = typeof (state as { toJSON?: unknown }).toJSON === 'function' ? JSON.parse(json) : state;
     const missing = [...new Set([...this.#fields, ...cleared])].filter(field => !hasValue(stored, field));

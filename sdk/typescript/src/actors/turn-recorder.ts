@@ -25,6 +25,8 @@ export class TurnRecorder implements Turn<object, unknown, string>, Scope {
   effects: Effect[] | undefined;
   isOpen = true;
   hasSucceeded = false;
+  /** Programs of 0.4 may assign `{}` to get all defaults back. */
+  resetsState = false;
   readonly #kind: ActorKind;
   readonly #task: Task<TurnsItem>;
   readonly #message: MessageFields;
@@ -73,6 +75,7 @@ export class TurnRecorder implements Turn<object, unknown, string>, Scope {
   set state(state: object) {
     if (this.hasSucceeded) this.#watchForLateChange();
     this.#state = state;
+    this.resetsState = !this.host.strict && Object.keys(state ?? {}).length === 0;
   }
 
   get attempts(): number {
