@@ -1,7 +1,11 @@
 import assert from 'node:assert/strict';
+import { spawnSync } from 'node:child_process';
+import { writeFileSync } from 'node:fs';
 import { type TestContext, test } from 'node:test';
+import { fileURLToPath } from 'node:url';
 import { checkRuns, type Kind, reject, signal, update, workflow } from 'posthorn';
 import { testNode } from 'posthorn/testing';
+import { z } from 'zod';
 
 const go = signal('go');
 const ask = update<object, number>('ask');
@@ -119,4 +123,27 @@ test('a history of several pages passes with its own code, and never if a line i
   ])
     assert.equal((await check([wrong, '{"exported":1}'])).passed, false, wrong);
   assert.match((await checkRuns([large], { file: 'no such file' })).failure!, /ENOENT/);
+});
+
+test('`posthorn check` takes `strict` from the call of serve, and then fails for a warning', async t => {
+  const schema = z.object({ discount: z.int() });
+  const invoice = workflow('invoice', { input: schema }, w => w.signal(go));
+  const node = await nodeWith(t, invoice);
+  const input = await (await node.start(invoice, '1', { discount: 4 })).export();
+  const check = (strict: boolean) => {
+    const file = fileURLToPath(new URL(`./checked-${strict}.mjs`, import.meta.url));
+    writeFileSync(
+      file,
+      `import { serve, signal, workflow } from 'posthorn';
+      import { z } from 'zod';
+      const go = signal('go');
+      await serve('shop', [workflow('invoice', { input: z.object({}) }, w => w.signal(go))], { strict: ${strict} });`,
+    );
+    const main = fileURLToPath(new URL('../dist/cli/main.js', import.meta.url));
+    return spawnSync(process.execPath, [main, 'check', '--runs', '-', file], { input, encoding: 'utf8' });
+  };
+  const [lenient, strict] = [check(false), check(true)];
+  assert.deepEqual([lenient.status, strict.status], [0, 1], lenient.stderr + strict.stderr);
+  assert.match(lenient.stdout, /invoice\/1 may give a wrong result: .* ignores the field 'discount'/);
+  assert.match(strict.stdout, /invoice\/1 would stop: .* ignores the field 'discount'/);
 });
