@@ -187,8 +187,9 @@ export class Wait<T> implements Step<T>, OpenStep, Effect {
   /** The node has ordered only the steps that were open when `ended` ended. */
   #mayCountBefore(ended: Wait<unknown>): boolean {
     const { time, stepCount } = ended.#endedAt!;
-    const mayBeEarlier = this.#isForMessage || (this.spec.kind === 'sleep' && this.#due! < time);
-    return mayBeEarlier && (this.#state === 'withdrawn' || (this.#state === 'open' && this.number > stepCount));
+    const mayBeEarlier = this.#isForMessage || (this.spec.kind === 'sleep' && (this.#due ?? this.spec.until)! < time);
+    const hasStartedLater = this.number === 0 || this.number > stepCount;
+    return mayBeEarlier && (this.#state === 'withdrawn' || (this.#state === 'open' && hasStartedLater));
   }
 
   #leave(race: Race): void {
