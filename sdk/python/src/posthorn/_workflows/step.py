@@ -100,7 +100,8 @@ class Wait(Step[Any]):
     def may_count_before(self, end: _End) -> bool:
         """Returns true if the node may hold an earlier event for this step, which has not ended."""
         is_early = self.start.kind in ("signal", "update") or (self.due_at is not None and self.due_at < end.time)
-        return is_early and (self.is_withdrawn or self.start.step > end.step_count)
+        # A start that was ignored in the place of a cancellation has the number 0.
+        return is_early and (self.is_withdrawn or not 0 < self.start.step <= end.step_count)
 
     def start_stand_in(self) -> Sleep:
         """Lets the node decide between this ended step and others that may count before it."""
