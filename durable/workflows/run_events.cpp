@@ -13,7 +13,10 @@
 namespace posthorn::workflows {
 
 run_turn::waiting_event run_turn::next_event(const run_code& code) {
-  auto message = next_message(code), deadline = next_deadline(code);
+  auto message = next_message(code);
+  // The message of an attempt may be older than the kept ones.
+  horizon_ = std::max(horizon_, message.time);
+  auto deadline = next_deadline(code);
   const bool is_message_first = message.step != 0 && (deadline.step == 0 || message.time <= deadline.time);
   return is_message_first ? std::move(message) : std::move(deadline);
 }
