@@ -10,6 +10,7 @@
 #include <sysexits.h>
 #include <unistd.h>
 
+#include <algorithm>
 #include <climits>
 #include <cstdio>
 #include <cstdlib>
@@ -76,7 +77,8 @@ private:
     std::string origin;
     worker_socket socket{};
     std::shared_ptr<worker_outbox> outbox = std::make_shared<worker_outbox>();
-    bool is_welcomed = false, is_debugged = false;
+    bool is_welcomed = false, is_debugged = false, takes_warnings = false;
+    std::size_t sent_warning_count = 0;
     // The longest silence of the node, which a task may lower, and that of this worker. 0: no limit.
     std::chrono::milliseconds silence_max = 30s, own_silence_max = 0ms;
     clock::time_point heard_at = clock::now(), sent_at = heard_at, polled_at = heard_at,
@@ -134,6 +136,7 @@ private:
       if (auto passed = send_and_receive(node, tasks.queued != 0); !passed) return passed;
       if (node.polled_at - node.checked_at >= check_interval) run_checks(node);
     }
+    report_warnings(node);
     add_output(node, /*returns_soon=*/false);
     // The close may block, and the node relies on the abort.
     threads_.abort_all();
@@ -148,7 +151,18 @@ private:
       for (const auto& run : threads_.stop_hung_runs(now))
         warn("the code of " + in_quotes(one_line(run)) + " does not yield; the run is stopped");
     }
+    report_warnings(node);
     exit_if_stuck();
+  }
+
+  void report_warnings(connection& node) {
+    if (program_.warnings == nullptr) return;
+    for (const auto& one : program_.warnings->take_after(logged_warning_count_)) {
+      warn("the code of " + in_quotes(fields{one}.text("kind")) +
+           " may give a wrong result: " + std::string{fields{one}.text("text")});
+    }
+    if (!node.takes_warnings) return;
+    for (const auto& one : program_.warnings->take_after(node.sent_warning_count)) node.outbox->add(one);
   }
 
   [[nodiscard]] item hello(boost::json::object head) const {
@@ -226,6 +240,7 @@ private:
       const fields given{one};
       if (!node.is_welcomed) {
         on_welcome(node, given);
+        node.takes_warnings = has_feature(one, "warnings");
       } else if (given.text("t") == "token") {
         token_.on_answer(given, node.polled_at);
       } else {
@@ -246,6 +261,14 @@ private:
     token_.on_welcome(welcome, node.polled_at);
     failures_.clear();
     log("serving " + program_.title + " at " + node.origin);
+  }
+
+  [[nodiscard]] static bool has_feature(const item& welcome, std::string_view name) {
+    const auto* const all = welcome.head.if_contains("features");
+    const auto is_wanted = [name](const boost::json::value& one) {
+      return one.is_string() && one.get_string() == name;
+    };
+    return all != nullptr && all->is_array() && std::ranges::any_of(all->get_array(), is_wanted);
   }
 
   void lower_silence_max(connection& node, const fields& task) {
@@ -286,6 +309,7 @@ private:
   worker_token token_{[this](const std::string& text) { warn(text); }};
   std::map<std::string, std::string> failures_;  // since the last welcome, so that each is logged once
   bool was_welcomed_ = false;
+  std::size_t logged_warning_count_ = 0;
 };
 
 }  // namespace

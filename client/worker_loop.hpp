@@ -7,6 +7,7 @@
 
 #include "client/worker_settings.hpp"
 #include "client/worker_threads.hpp"
+#include "durable/workers/worker_side/code_warnings.hpp"
 
 namespace posthorn::workers {
 
@@ -16,6 +17,7 @@ struct worker_program {
   worker_threads::rules handlers;
   std::function<bool()> must_stop;
   std::map<std::string, std::size_t, std::less<>> calls_at_once{};  // by activity, if it has a limit
+  const code_warnings* warnings = nullptr;
 };
 
 // No handler runs after it has returned. It ends the process if a handler cannot be stopped.

@@ -84,7 +84,8 @@ result<void> serve_kinds(const worker_settings& settings,
       .manifest = manifest_text(*manifest),
       .handlers = {.run = [&runner](worker_task& task) { runner.run(task); },
                    .width = settings.threads != 0 ? settings.threads : processors_at_hand()},
-      .must_stop = [&] { return settings.stop.stop_requested() || (signals && stop_signals::has_arrived); }};
+      .must_stop = [&] { return settings.stop.stop_requested() || (signals && stop_signals::has_arrived); },
+      .warnings = &runner.warnings()};
   for (const auto& kind : kinds) {
     if (kind->may_wait || kind->is_activity()) program.handlers.blocking_kinds.insert(kind->name);
   }

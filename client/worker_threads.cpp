@@ -15,6 +15,9 @@ public:
       : owner_{owner}, content_{std::move(content)}, outbox_{std::move(outbox)} {}
 
   [[nodiscard]] const item& content() const override { return content_; }
+  [[nodiscard]] std::chrono::milliseconds age() const override {
+    return std::chrono::duration_cast<std::chrono::milliseconds>(clock::now() - arrived_at_);
+  }
   [[nodiscard]] std::stop_token abort_token() const override { return abort_.get_token(); }
 
   void send(item out, bool is_last) override {
@@ -78,6 +81,7 @@ public:
 private:
   worker_threads& owner_;
   const item content_;
+  const clock::time_point arrived_at_ = clock::now();
   const std::shared_ptr<worker_outbox> outbox_;
   std::stop_source abort_;
   std::condition_variable changed_;

@@ -1,6 +1,7 @@
 #include "durable/turns/json_bodies.hpp"
 
 #include "durable/encoding/direct_json.hpp"
+#include "durable/encoding/exact_integers.hpp"
 #include "durable/encoding/known_types.hpp"
 #include "durable/encoding/message_tree.hpp"
 #include "mailbox/message/properties.hpp"
@@ -108,6 +109,7 @@ void decode_json_body(capnp::StructSchema schema, std::span<const std::byte> bod
     capnp::MallocMessageBuilder parsed;
     auto value = parsed.initRoot<capnp::JsonValue>();
     json.decodeRaw(kj::ArrayPtr<const char>{text.data(), text.size()}, value);
+    keep_integers_exact(text, value, schema);
     if (unknown == unknown_fields::ignore) hide_null_fields(value, schema);
     json.decode(value.asReader(), to.initRoot<capnp::DynamicStruct>(schema));
   } catch (const std::exception& e) {

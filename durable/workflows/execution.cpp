@@ -49,32 +49,35 @@ void execution::replay(const body& code, std::vector<history_entry> history, std
   history_ = std::move(history);
   std::erase_if(history_, [](const auto& entry) { return entry.is_hidden(); });
   next_ = 1;
-  present_ = now;
-  resumes_losers_ = history_.front().resumes_losers;
-  now_ = history_.front().at;
+  turn_at_ = now;
+  take_rules_of(history_.front());
+  check_recorded_value(history_.front());
+  if (auto note = history_.size() == 1 && history_.front().note.empty() ? new_note(history_.front()) : "";
+      !note.empty())
+    new_entries_.push_back({.what = history_entry::event::noted, .note = std::move(note)});
   root_ = code(*this, history_.front().spec.input);
-  root_->is_awaited_ = true;
+  root_->is_awaited_ = root_->is_used_ = true;
   ready_.push_back({root_, true});
   run_ready();
   const auto ends_open_step = [this](const history_entry& entry) {
     return entry.is_delivery() && open_.contains(entry.step);
   };
   for (;;) {
+    // An exception stops the run before the next event.
+    if (next_ < history_.size()) (void)ending();
     seek(ends_open_step, /*is_waiting=*/true);
+    if (!is_over()) check_withdrawals();
+    if (has_stopped()) throw run_stopped{stop_reason_};
     if (next_ == history_.size()) break;
     const auto& entry = history_[next_];
-    const bool is_expected = ends_open_step(entry);
-    if (!is_expected && (root_->has_ended() || continuation_)) {
-      (void)ending();
-      stop(mismatch("ends"));
-    }
-    if (!is_expected) {
+    if (!ends_open_step(entry)) {
+      if (is_over()) stop(mismatch("ends"));
       open_.erase(cancel_step_);
       stop(mismatch(open_.empty() ? "waits" : "waits for " + step_in_words(open_.begin()->second->spec)));
     }
+    check_recorded_value(entry);
     ++next_;
-    now_ = entry.at;
-    resumes_losers_ = entry.resumes_losers;
+    take_rules_of(entry);
     end_step(entry.step, entry.outcome);
   }
   history_ = {};
@@ -86,14 +89,23 @@ void execution::deliver(std::uint32_t step, step_outcome outcome, std::int64_t n
 }
 
 void execution::deliver(history_entry end, std::int64_t now) {
-  now_ = end.at;
-  present_ = now;
-  resumes_losers_ = end.resumes_losers;
+  turn_at_ = now;
+  take_rules_of(end);
   end.spec = open_.at(end.step)->spec;
+  end.note = new_note(end);
   // The start of the next step usually follows.
   if (new_entries_.empty()) new_entries_.reserve(2);
   const auto& added = new_entries_.emplace_back(std::move(end));
   end_step(added.step, added.outcome);
+}
+
+void execution::take_rules_of(const history_entry& entry) {
+  is_in_order_ = entry.since != 0;
+  is_after_old_event_ = !is_in_order_ && entry.step != 0 && entry.step != cancel_step_;
+  resumes_losers_ = entry.resumes_losers;
+  now_ = is_in_order_ ? entry.since : entry.at;
+  last_event_at_ = entry.at;
+  step_count_at_event_ = step_count_;
 }
 
 step_spec* execution::find_open(std::uint32_t step) {
@@ -107,10 +119,14 @@ void execution::each_open(const std::function<void(std::uint32_t step, const ste
 
 void execution::end_step(std::uint32_t step, step_outcome outcome) {
   if (step == cancel_step_) return start_cleanup(std::move(outcome.reason));
-  const auto which = std::move(open_.extract(step).mapped());
-  wait& base = *which;
-  base.outcome_ = std::move(outcome);
-  end(base);
+  auto which = std::move(open_.extract(step).mapped());
+  which->set_outcome(std::move(outcome));
+  end(*which);
+  // If the code has dropped the loser of a race, its failure ends here.
+  if (which->failure() && !is_over()) {
+    const oversight_scope collecting{oversights_};
+    which.reset();
+  }
   run_ready();
 }
 
@@ -126,7 +142,13 @@ void execution::run_next() {
 void execution::run_ready() {
   is_running_ = true;
   with_portable_exceptions([this] {
-    while (!ready_.empty() && !continuation_ && !root_->has_ended() && !has_stopped()) run_next();
+    const oversight_scope collecting{oversights_};
+    for (;;) {
+      if (!oversights_.empty()) report_oversights();
+      if (ready_.empty() || is_over() || has_stopped()) break;
+      run_next();
+      if (is_over()) check_end();
+    }
   });
   is_running_ = false;
   if (has_stopped()) throw run_stopped{stop_reason_};
@@ -150,6 +172,7 @@ void execution::start_cleanup(std::string reason) {
     if (auto code = weak.lock()) parts.push_back(std::move(code));
   }
   open_.clear();
+  unpaired_.clear();
   cancelled_root_ = std::exchange(root_, std::make_shared<cleanup_wait>(std::move(parts), std::move(reason)));
   root_->is_awaited_ = true;
   ready_ = {{root_, true}};
@@ -161,7 +184,7 @@ void execution::continue_with(value_ptr input) {
   if (!has_stopped()) continuation_ = std::move(input);
 }
 
-void execution::answer(step_wait& update, value_ptr result, std::string refusal) {
+void execution::answer(step_wait& update, value_ptr result, std::string refusal, source_line line) {
   if (!accepts_steps()) return;
   if (std::exchange(update.is_answered_, true))
     return stop_later("its code answers " + step_in_words(update.spec) + " twice");
@@ -169,7 +192,8 @@ void execution::answer(step_wait& update, value_ptr result, std::string refusal)
           .name = update.spec.name,
           .input = std::move(result),
           .answers = update.number_,
-          .refusal = std::move(refusal)});
+          .refusal = std::move(refusal)},
+         line);
 }
 
 std::optional<step_outcome> execution::ending() {
@@ -185,8 +209,10 @@ std::optional<step_outcome> execution::ending() {
 }
 
 void execution::await(wait& waiter, const std::shared_ptr<wait>& part) {
+  part->mark_used();
   resume(*part);
   if (part->has_ended()) return ready_.push_back({waiter.shared_from_this(), false});
+  if (cancelled_root_) check_not_closed(*part);
   // A loop may race the same step many times.
   if (!part->waiters_.empty() && part->waiters_.back().expired()) part->waiters_.pop_back();
   part->waiters_.push_back(waiter.weak_from_this());
@@ -197,10 +223,22 @@ void execution::await(wait& waiter, const std::shared_ptr<wait>& part) {
   ready_.push_back({part, true});
 }
 
+// Version 0.4 has gone on if the clean-up code had another open step.
+void execution::check_not_closed(const wait& part) {
+  const auto* const step = dynamic_cast<const step_wait*>(&part);
+  if (step == nullptr || !part.has_started_ || open_.contains(step->number_)) return;
+  report("its clean-up code awaits " + step_in_source(step->spec, step->line) +
+             ", which the cancellation has withdrawn. Create a new step there",
+         /*may_stop=*/next_ == history_.size());
+}
+
 void execution::end(wait& which) {
   which.has_ended_ = true;
+  which.end_ = {which.end_time(now_), ++end_count_, step_count_};
   for (const auto& weak : std::exchange(which.waiters_, {})) {
-    if (auto waiter = weak.lock()) ready_.push_back({std::move(waiter), false});
+    // A task would keep a waiter that has ended, and so delay the oversights of its parts.
+    if (auto waiter = weak.lock(); waiter && !waiter->has_ended())
+      ready_.push_back({std::move(waiter), false});
   }
   // Each caller owns the wait, too.
   if (!unowned_.empty()) unowned_.erase(which.shared_from_this());
@@ -209,11 +247,7 @@ void execution::end(wait& which) {
 // The recursion is bounded by `depth_max`.
 void execution::withdraw(wait& which) {
   if (which.has_ended()) return;
-  const auto still_waits = [](const std::weak_ptr<wait>& weak) {
-    const auto waiter = weak.lock();
-    return waiter && !waiter->has_ended();
-  };
-  if (resumes_losers_ && std::ranges::any_of(which.waiters_, still_waits)) return;
+  if (resumes_losers_ && which.has_waiter()) return;
   which.is_withdrawn_ = true;
   which.outcome_ = {step_end::withdrawn, nullptr, "another step ended first"};
   end(which);
@@ -222,8 +256,11 @@ void execution::withdraw(wait& which) {
 
 void execution::resume(wait& which) {
   if (!resumes_losers_ || !std::exchange(which.is_withdrawn_, false)) return;
-  if (!which.has_started_ || which.resume(*this))
+  if (!which.has_started_ || which.resume(*this)) {
     which.has_ended_ = which.is_awaited_ = which.has_started_ = false;
+  } else {
+    end(which);
+  }
   which.outcome_ = {};
 }
 
@@ -233,20 +270,24 @@ void execution::keep_running(const std::shared_ptr<wait>& which) {
 
 std::uint32_t execution::open(std::shared_ptr<step_wait> step) {
   auto& spec = step->spec;
-  if (step->due_at_)
-    spec.limit = std::chrono::milliseconds{std::max<std::int64_t>(*step->due_at_ - present_, 1)};
-  const auto* const recorded = start_step(spec);
+  if (step->due_) spec.limit = std::chrono::milliseconds{std::max<std::int64_t>(*step->due_ - present(), 1)};
+  const auto keeps_deadline = [&spec] { return is_resumable(spec.kind) && spec.has_deadline(); };
+  spec.due = keeps_deadline() && spec.until == 0 ? step->due_.value_or(present() + spec.limit.count()) : 0;
+  spec.due_on_clock = 0;
+  const auto* const recorded = start_step(spec, step->line);
   if (has_stopped() || (recorded == nullptr && is_cancellation(next_))) return 0;
   if (recorded != nullptr) {
     // A later change of the limit must not affect a step whose reminder is already set.
     spec.limit = recorded->spec.limit;
     spec.receiver = recorded->spec.receiver;
     spec.until = recorded->spec.until;
+    spec.due = recorded->spec.due;
     spec.due_on_clock = recorded->spec.due_on_clock;
   }
-  spec.started_at = recorded != nullptr ? recorded->at : present_;
-  if (spec.kind == step_kind::sleep || spec.limit.count() > 0)
-    step->due_at_ = spec.until != 0 ? spec.until : spec.started_at + spec.limit.count();
+  spec.started_at = recorded != nullptr ? recorded->at : present();
+  step->due_by_start_ = spec.until != 0 ? spec.until : spec.started_at + spec.limit.count();
+  step->due_.reset();
+  if (keeps_deadline()) step->due_ = spec.due != 0 ? spec.due : step->due_by_start_;
   open_.emplace(step_count_, std::move(step));
   return step_count_;
 }
@@ -254,19 +295,21 @@ std::uint32_t execution::open(std::shared_ptr<step_wait> step) {
 void execution::close(std::uint32_t step) {
   if (!open_.contains(step)) return;  // A cancellation has withdrawn it.
   const auto which = std::move(open_.extract(step).mapped());
-  seek([step](const history_entry& entry) { return entry.step == step && !entry.is_delivery(); });
-  if (is_cancellation(next_)) return;
-  if (next_ == history_.size())
-    return new_entries_.push_back(
-        {history_entry::event::ended, step, present_, which->spec, which->outcome()});
-  const auto& entry = history_[next_];
-  if (entry.what != history_entry::event::ended || entry.outcome.end != step_end::withdrawn ||
-      entry.step != step)
-    stop(mismatch("withdraws " + step_in_words(which->spec)));
-  ++next_;
+  if (pair_withdrawal(step)) return;
+  const auto matches = [step](const history_entry& entry) {
+    return entry.step == step && entry.outcome.end == step_end::withdrawn;
+  };
+  seek(matches);
+  if (next_ == history_.size()) {
+    new_entries_.push_back({history_entry::event::ended, step, present(), which->spec, which->outcome()});
+  } else if (matches(history_[next_])) {
+    ++next_;
+  } else if (!is_cancellation(next_)) {
+    unpaired_.push_back({step, next_, "withdraws " + step_in_words(which->spec)});
+  }
 }
 
-const history_entry* execution::start_step(const step_spec& spec) {
+const history_entry* execution::start_step(step_spec& spec, source_line line) {
   const auto stopped = [this](const std::string& why) {
     stop_later(why);
     return nullptr;
@@ -278,15 +321,20 @@ const history_entry* execution::start_step(const step_spec& spec) {
   seek_start(spec);
   // The run was cancelled before it had recorded this step.
   if (is_cancellation(next_)) return nullptr;
+  add_digest(spec);
   if (next_ == history_.size()) {
+    check_withdrawals();
+    if (has_stopped()) return nullptr;
     if (!passed_effects_.empty() && passed_effects_.contains(step_in_words(spec)))
       return stopped("its code would repeat " + step_in_words(spec) +
                      ", which its history has behind a version guard that the code lacks");
-    new_entries_.push_back({history_entry::event::started, ++step_count_, present_, spec});
+    new_entries_.push_back({history_entry::event::started, ++step_count_, present(), spec});
     return nullptr;
   }
   const auto& entry = history_[next_];
   if (!is_start_of(entry, spec)) return stopped(mismatch("has " + step_in_words(spec)));
+  check_digest(entry, spec, line);
+  if (has_stopped()) return nullptr;
   ++next_;
   ++step_count_;
   return &entry;
@@ -300,8 +348,8 @@ bool execution::accepts_steps() {
   return is_running_ && !continuation_ && !has_stopped();
 }
 
-void execution::record(step_spec spec) {
-  if (accepts_steps()) start_step(spec);
+void execution::record(step_spec spec, source_line line) {
+  if (accepts_steps()) start_step(spec, line);
 }
 
 value_ptr execution::run_once(std::string_view name, std::uint64_t type,
@@ -314,6 +362,8 @@ value_ptr execution::run_once(std::string_view name, std::uint64_t type,
     const auto* const recorded = start_step(spec);
     return recorded != nullptr ? recorded->spec.input : make();
   }
+  check_withdrawals();
+  if (has_stopped()) return make();
   is_in_run_once_ = true;
   try {
     spec.input = make();

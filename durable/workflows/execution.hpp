@@ -12,6 +12,7 @@
 #include "durable/workflows/run_code.hpp"
 #include "durable/workflows/waits.hpp"
 
+#include <algorithm>
 #include <deque>
 #include <functional>
 #include <map>
@@ -25,6 +26,8 @@ namespace posthorn::workflows {
 
 // Such as "ask 'show/s7' with Hold for Held".
 [[nodiscard]] std::string step_in_words(const step_spec& spec);
+// Such as "ask 'Hold' at shop.cpp:12". It is the same in every run.
+[[nodiscard]] std::string step_in_source(const step_spec& spec, source_line line);
 // Returns true if a replay accepts the entry as the start of this step.
 [[nodiscard]] bool is_start_of(const history_entry& entry, const step_spec& spec) noexcept;
 
@@ -34,6 +37,7 @@ using revision_map = std::map<std::string, std::uint16_t, std::less<>>;
 struct code_rules {
   bool is_strict = false;
   const revision_map* revisions = nullptr;  // outlives the execution; may be null
+  bool is_check = false;                    // The check before a deploy also reports what may be harmless.
 };
 
 class execution final : public run_code {
@@ -69,12 +73,14 @@ public:
   }
   [[nodiscard]] step_spec* find_open(std::uint32_t step) override;
   void each_open(const std::function<void(std::uint32_t step, const step_spec&)>& visit) const override;
-  [[nodiscard]] std::size_t open_count() const noexcept override { return open_.size(); }
+  // If the code has ended, the history may have open steps that the code has withdrawn.
+  [[nodiscard]] std::size_t open_count() const noexcept override { return open_.size() + unpaired_.size(); }
   [[nodiscard]] std::vector<history_entry> take_new_entries() override {
     return std::exchange(new_entries_, {});
   }
   [[nodiscard]] value_ptr take_progress() override { return std::exchange(progress_, nullptr); }
   [[nodiscard]] attribute_changes take_attributes() override { return std::exchange(attributes_, {}); }
+  [[nodiscard]] std::vector<std::string> take_warnings() override { return std::exchange(warnings_, {}); }
   [[nodiscard]] std::optional<step_outcome> ending() override;
   [[nodiscard]] bool has_ended() const noexcept override { return root_ && root_->has_ended(); }
   [[nodiscard]] bool has_stopped() const noexcept override { return !stop_reason_.empty(); }
@@ -89,10 +95,10 @@ public:
   // Destructors call these, so they do not throw `run_stopped`. The run stops when the code next waits or returns.
 
   [[nodiscard]] const std::string& name() const noexcept { return name_; }
-  // The time at which the code was last resumed. It is the same in each replay.
+  // The time of the event that has last resumed the code. It is the same in each replay.
   [[nodiscard]] std::int64_t now() const noexcept { return now_; }
   // Records a step that has no outcome.
-  void record(step_spec spec);
+  void record(step_spec spec, source_line line = {});
   // Returns the recorded value, or calls `make` and records its result.
   value_ptr run_once(std::string_view name, std::uint64_t type, const std::function<value_ptr()>& make);
   [[nodiscard]] std::uint32_t version(std::string_view change, std::uint32_t newest);
@@ -104,13 +110,20 @@ public:
   }
   void continue_with(value_ptr input);
   // Records the answer to the update that the step has read. It has a result or a refusal.
-  void answer(step_wait& update, value_ptr result, std::string refusal);
+  void answer(step_wait& update, value_ptr result, std::string refusal, source_line line = {});
   // The code runs at a cancellation, if it still exists then.
   void on_cancel(const std::shared_ptr<const cleanup_code>& code);
   void stop_later(const std::string& why);
 
   // --- for the waits ---
 
+  // These two return the rules of the entry that has resumed the code. The second is true if it has a `since`.
+  [[nodiscard]] bool resumes_losers() const noexcept { return resumes_losers_; }
+  [[nodiscard]] bool is_in_order() const noexcept { return is_in_order_; }
+  [[nodiscard]] std::uint64_t end_count() const noexcept { return end_count_; }
+  [[nodiscard]] bool is_root(const wait& which) const noexcept { return &which == root_.get(); }
+  // The wait is about to end with an exception that is not a failure.
+  void watch_bug(const wait& which);
   void await(wait& waiter, const std::shared_ptr<wait>& part);
   void end(wait& which);
   void withdraw(wait& which);
@@ -128,14 +141,28 @@ private:
     bool is_start = false;
   };
 
+  // Only the code or only the history has withdrawn this step so far.
+  struct unpaired_withdrawal {
+    std::uint32_t step = 0;
+    std::size_t at = 0;  // the index in the history
+    std::string code_does;
+  };
+  // How the last note of a struct's layout relates to the program's schema. A `wider` one has more fields.
+  enum class layout_state : std::uint8_t { unknown, same, older, wider };
+
+  [[nodiscard]] bool is_over() const noexcept { return root_->has_ended() || continuation_; }
+  // The time of new entries, from which their deadlines count. After an outage, it is later than `now`.
+  [[nodiscard]] std::int64_t present() const noexcept { return std::max(turn_at_, last_event_at_); }
+  void take_rules_of(const history_entry& entry);
   void run_ready();
   void run_next();
   void end_step(std::uint32_t step, step_outcome outcome);
   // Returns the recorded entry, or null if the step is new or has stopped the run.
-  const history_entry* start_step(const step_spec& spec);
+  const history_entry* start_step(step_spec& spec, source_line line = {});
   [[nodiscard]] std::string mismatch(const std::string& code_does) const;
   [[nodiscard]] bool accepts_steps();
   void start_cleanup(std::string reason);
+  void check_not_closed(const wait& part);
   [[nodiscard]] bool is_cancellation(std::size_t at) const {
     return at < history_.size() && history_[at].step == cancel_step_ && history_[at].is_delivery();
   }
@@ -146,21 +173,43 @@ private:
   void seek(const std::function<bool(const history_entry&)>& matches, bool is_waiting = false);
   void seek_start(const step_spec& spec);
   void pass_entries(std::size_t end);
+  // A withdrawal may be at any place between two events. Returns true if the entry is one that may be passed.
+  [[nodiscard]] bool pass_withdrawal(const history_entry& entry);
+  [[nodiscard]] bool pair_withdrawal(std::uint32_t step);
+  // Stops the run later if the code and the history have withdrawn different steps.
+  void check_withdrawals();
+
+  // --- execution_checks.cpp ---
+  // Stops a strict run later if it `may_stop`, and otherwise adds a warning. Only a stop shows the details.
+  void report(const std::string& text, bool may_stop, const std::string& details = {});
+  void add_digest(step_spec& spec) const;
+  void check_digest(const history_entry& start, const step_spec& spec, source_line line);
+  [[nodiscard]] layout_state& layout_state_of(std::uint64_t type);
+  // Returns the note for a new input or event, or an empty string if an earlier one covers its value.
+  [[nodiscard]] std::string new_note(const history_entry& entry);
+  void check_recorded_value(const history_entry& entry);
+  void report_oversights();
+  void check_end();
 
   const std::string name_;
   const body* const code_;
-  [[maybe_unused]] const code_rules rules_;
+  const code_rules rules_;
   std::vector<history_entry> history_;  // empty unless it is being replayed
   std::size_t next_ = 0;
   std::vector<history_entry> new_entries_;
-  std::uint32_t step_count_ = 0;
-  std::int64_t now_ = 0;
-  std::int64_t present_ = 0;  // the time of new entries; after a replay, it is later than `now_`
+  std::uint32_t step_count_ = 0, step_count_at_event_ = 0;
+  std::uint64_t end_count_ = 0;
+  std::int64_t now_ = 0, last_event_at_ = 0, turn_at_ = 0;
   std::map<std::string, std::uint32_t, std::less<>> versions_;
   // `seek` has passed these guards, and these steps with effects.
   std::map<std::string, std::uint32_t, std::less<>> passed_versions_;
   std::set<std::string> passed_effects_;
   bool lacks_guard_ = false;
+  std::vector<unpaired_withdrawal> unpaired_;
+  std::vector<std::pair<std::uint64_t, layout_state>> layouts_;  // by the id of the struct
+  std::vector<oversight> oversights_;
+  std::vector<std::weak_ptr<unread_failure>> bugs_;  // Their waiters have not read them yet.
+  std::vector<std::string> warnings_;
   attribute_changes attributes_;
   std::uint32_t cancel_step_ = 0;
   std::uint32_t steps_after_stop_ = 0;
@@ -168,6 +217,7 @@ private:
   value_ptr progress_, continuation_;
   std::string stop_reason_;
   bool is_running_ = false, is_in_run_once_ = false, resumes_losers_ = false;
+  bool is_in_order_ = false, is_after_old_event_ = false;  // The last event has a `since`, or is one of 0.4.
   std::map<std::uint32_t, std::shared_ptr<step_wait>> open_;
   std::deque<task> ready_;
   std::shared_ptr<wait> root_;

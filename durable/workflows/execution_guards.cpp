@@ -28,10 +28,10 @@ std::uint32_t execution::version(std::string_view change, std::uint32_t newest) 
     return number = std::min(passed->second, newest);
   const auto text = std::to_string(newest);
   const auto bytes = std::as_bytes(std::span{text});
-  const step_spec spec{step_kind::version, std::string{change},
-                       std::make_shared<const value>(value{0, {bytes.begin(), bytes.end()}})};
+  step_spec spec{step_kind::version, std::string{change},
+                 std::make_shared<const value>(value{0, {bytes.begin(), bytes.end()}})};
   if (!has_stopped()) seek_start(spec);
-  if (next_ < history_.size() && !is_start_of(history_[next_], spec)) return 0;
+  if (next_ < history_.size() ? !is_start_of(history_[next_], spec) : !unpaired_.empty()) return 0;
   const auto* const recorded = accepts_steps() ? start_step(spec) : nullptr;
   number = recorded != nullptr ? version_in(*recorded) : newest;
   lacks_guard_ = lacks_guard_ || number > newest;
@@ -43,6 +43,7 @@ void execution::seek_start(const step_spec& spec) {
 }
 
 void execution::seek(const std::function<bool(const history_entry&)>& matches, bool is_waiting) {
+  while (next_ < history_.size() && !matches(history_[next_]) && pass_withdrawal(history_[next_])) ++next_;
   std::set<std::uint32_t> unended;
   bool may_pass = lacks_guard_, passes_steps = false;
   auto at = next_;
@@ -71,6 +72,24 @@ void execution::pass_entries(std::size_t end) {
     if (entry.spec.kind == step_kind::version) passed_versions_.emplace(entry.spec.name, version_in(entry));
     if (has_effect(entry.spec.kind)) passed_effects_.insert(step_in_words(entry.spec));
   }
+}
+
+bool execution::pass_withdrawal(const history_entry& entry) {
+  if (entry.outcome.end != step_end::withdrawn) return false;
+  const auto* const open = find_open(entry.step);
+  if (open == nullptr) return pair_withdrawal(entry.step);
+  unpaired_.push_back({entry.step, next_, "waits for " + step_in_words(*open)});
+  return true;
+}
+
+bool execution::pair_withdrawal(std::uint32_t step) {
+  return std::erase_if(unpaired_, [step](const auto& one) { return one.step == step; }) != 0;
+}
+
+void execution::check_withdrawals() {
+  if (unpaired_.empty() || has_stopped()) return;
+  next_ = unpaired_.front().at;
+  stop_later(mismatch(unpaired_.front().code_does));
 }
 
 }  // namespace posthorn::workflows

@@ -54,14 +54,14 @@ void erase_compensations(std::vector<history_entry>& entries) {
 
 }  // namespace
 
-result<replay_verdict> check_replay(const workflow_definition& workflow, exported_run run) {
+result<replay_verdict> check_replay(const workflow_definition& workflow, exported_run run, bool is_strict) {
   if (auto checked = check_imported_values(run.entries); !checked) return checked.error();
   // Compensations are messages, so these runs no longer need their code.
   if (run.state == "compensating" || run.state == requests::compensation_failed) return replay_verdict{};
   if (!is_open_state(run.state)) erase_compensations(run.entries);
   replay_verdict out{.versions = recorded_guards(run.entries)};
   const auto now = run.entries.back().at;
-  execution code{run.name};
+  execution code{run.name, nullptr, {is_strict, &workflow.revisions, /*is_check=*/true}};
   try {
     code.replay(workflow.code, std::move(run.entries), now);
     (void)code.ending();
@@ -70,6 +70,7 @@ result<replay_verdict> check_replay(const workflow_definition& workflow, exporte
   } catch (...) {
     out.stop_reason = code.reason_of_exception();
   }
+  out.warnings = code.take_warnings();
   out.versions.insert(code.versions().begin(), code.versions().end());
   return out;
 }

@@ -7,6 +7,7 @@
 
 #include <map>
 #include <string>
+#include <vector>
 
 namespace posthorn::workflows {
 
@@ -15,9 +16,11 @@ struct workflow_definition;
 struct replay_verdict {
   std::string stop_reason{};                        // empty if the run would go on
   std::map<std::string, std::uint32_t> versions{};  // the number that the run has for each guard
+  std::vector<std::string> warnings{};
 };
 
 // Fails if a value in the history is not safe to read.
-[[nodiscard]] result<replay_verdict> check_replay(const workflow_definition& workflow, exported_run run);
+[[nodiscard]] result<replay_verdict> check_replay(const workflow_definition& workflow, exported_run run,
+                                                  bool is_strict = false);
 
 }  // namespace posthorn::workflows

@@ -8,8 +8,10 @@
 // Threads     the handler's.
 #pragma once
 
+#include "durable/workflows/oversights.hpp"
 #include "durable/workflows/step.hpp"
 
+#include <algorithm>
 #include <coroutine>
 #include <exception>
 #include <functional>
@@ -31,6 +33,13 @@ namespace workflows {
 
 class execution;
 
+// The place of a wait's end in the order of events (docs/worker-protocol.md).
+struct wait_end {
+  std::int64_t time = 0;
+  std::uint64_t order = 0;       // It counts the ends of an execution, from 1.
+  std::uint32_t step_count = 0;  // the steps that had started
+};
+
 class wait : public std::enable_shared_from_this<wait> {
 public:
   wait() = default;
@@ -41,9 +50,12 @@ public:
   [[nodiscard]] bool has_ended() const noexcept { return has_ended_; }
   // Throws what its coroutine threw, or std::logic_error if it has not ended.
   [[nodiscard]] const step_outcome& outcome() const;
+  // Returns null unless it has a failure that the code has to read.
+  [[nodiscard]] const std::shared_ptr<unread_failure>& failure() const noexcept { return failure_; }
 
 protected:
   friend class execution;
+  friend class group_wait;
 
   virtual void start(execution& run) = 0;
   virtual void on_part_ended(execution&) {}
@@ -51,38 +63,65 @@ protected:
   virtual void on_withdrawn(execution& run) = 0;
   // It was withdrawn after its start, and is awaited again. Returns true if it starts anew, or stops the run.
   virtual bool resume(execution& run) = 0;
+  // Returns false if `resume` would stop the run.
+  [[nodiscard]] virtual bool can_resume() const { return false; }
+  // Returns true for a sleep, a signal or an update.
+  [[nodiscard]] virtual bool is_resumable_step() const { return false; }
+  // Returns true if the node may still deliver an event for it that is older than this end.
+  [[nodiscard]] virtual bool may_count_before(const wait_end&) const { return false; }
+  [[nodiscard]] virtual std::int64_t end_time(std::int64_t now) const { return now; }
+  // The code awaits it, alone or in a group.
+  virtual void mark_used() { is_used_ = true; }
+  [[nodiscard]] bool has_failed() const noexcept;
 
   step_outcome outcome_;
   std::exception_ptr thrown_;
+  std::shared_ptr<unread_failure> failure_;
+  bool is_used_ = false;
 
 private:
+  [[nodiscard]] bool has_waiter() const;
+
   std::vector<std::weak_ptr<wait>> waiters_;
+  wait_end end_;
   unsigned depth_ = 0;
   bool is_awaited_ = false, has_started_ = false, has_ended_ = false, is_withdrawn_ = false;
 };
 
 class step_wait final : public wait {
 public:
-  explicit step_wait(step_spec what) : spec{std::move(what)} {}
+  explicit step_wait(step_spec what, source_line where = {}) : spec{std::move(what)}, line{where} {}
+  ~step_wait() override;
 
   // A withdrawn step then gets a new deadline when it is awaited again.
   void set_limit(std::chrono::milliseconds time) noexcept {
     spec.limit = time;
     spec.until = 0;
-    if (has_ended()) due_at_.reset();
+    if (has_ended()) due_.reset();
   }
 
   step_spec spec;
+  const source_line line;
 
 private:
   friend class execution;
+  friend class group_wait;
 
   bool resume(execution& run) override;
   void start(execution& run) override;
   void on_withdrawn(execution& run) override;
+  [[nodiscard]] bool can_resume() const override { return is_resumable(spec.kind); }
+  [[nodiscard]] bool is_resumable_step() const override { return can_resume(); }
+  [[nodiscard]] bool may_count_before(const wait_end& other) const override;
+  [[nodiscard]] std::int64_t end_time(std::int64_t now) const override {
+    return std::min(now, due_.value_or(now));
+  }
+  void set_outcome(step_outcome how);
 
-  std::uint32_t number_ = 0;  // 0 until it has started
-  std::optional<std::int64_t> due_at_;
+  std::uint32_t number_ = 0;         // 0 until it has started, and after its withdrawal
+  std::optional<std::int64_t> due_;  // the deadline of a sleep, a signal or an update
+  // The same by the time of its last start. The rules of 0.4 use it, because a node of 0.4 stores no `due`.
+  std::int64_t due_by_start_ = 0;
   bool is_answered_ = false;  // only for an update
 };
 
@@ -101,16 +140,26 @@ private:
   void on_part_ended(execution& run) override;
   void on_withdrawn(execution& run) override;
   bool resume(execution&) override { return true; }
+  [[nodiscard]] bool can_resume() const override { return true; }
+  void mark_used() override;
+  void start_stand_in(execution& run, std::size_t ended);
+  // Returns the part that decides an `any` or a `race`, if there is one.
+  [[nodiscard]] std::optional<std::size_t> first_ended(const execution& run) const;
+  void share_failures();
 
   const until until_;
   const std::vector<std::shared_ptr<wait>> parts_;
   std::size_t ended_count_ = 0;  // the parts before this index have ended
   std::optional<std::size_t> first_;
+  // This sleep takes the place of a part that had ended before the group started.
+  std::shared_ptr<step_wait> stand_in_;
+  std::size_t stand_in_for_ = 0;
+  std::uint64_t ends_before_stand_in_ = 0;
 };
 
 class flow_wait final : public wait {
 public:
-  explicit flow_wait(std::coroutine_handle<> frame) : frame_{frame} {}
+  explicit flow_wait(std::coroutine_handle<> frame, source_line line = {}) : frame_{frame}, line_{line} {}
   ~flow_wait() override;
 
   // The coroutine calls these four.
@@ -127,8 +176,10 @@ private:
   void on_part_ended(execution& run) override;
   void on_withdrawn(execution& run) override;
   bool resume(execution& run) override;
+  void watch_failure(execution& run);
 
   const std::coroutine_handle<> frame_;
+  const source_line line_;
   std::shared_ptr<wait> awaited_;
   std::shared_ptr<void> plain_result_;
 };

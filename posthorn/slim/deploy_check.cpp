@@ -24,7 +24,7 @@ class export_checker {
 public:
   explicit export_checker(const detail::additions& program) {
     for (const auto& kind : program.kinds) {
-      if (kind->workflow) workflows_.emplace(kind->name, kind->workflow.get());
+      if (kind->workflow) workflows_.emplace(kind->name, kind.get());
     }
   }
 
@@ -66,8 +66,10 @@ private:
     const auto workflow = workflows_.find(kind);
     if (workflow == workflows_.end())
       return report_.unchecked.push_back({name, "the code has no workflow " + in_quotes(kind)});
-    const auto verdict = workflows::check_replay(*workflow->second, std::move(run));
+    const auto verdict =
+        workflows::check_replay(*workflow->second->workflow, std::move(run), workflow->second->is_strict);
     if (!verdict) return report_.unchecked.push_back({name, verdict.error().text});
+    for (const auto& text : verdict->warnings) report_.warnings.push_back({name, text});
     if (is_open) {
       for (const auto& [change, number] : verdict->versions) ++report_.versions[kind][change][number];
     }
@@ -75,7 +77,7 @@ private:
     ++report_.passed_count;
   }
 
-  std::map<std::string, const workflows::workflow_definition*> workflows_;
+  std::map<std::string, const actor_kind*> workflows_;
   workflows::export_reader reader_;
   std::string line_;
   deploy_report report_;
@@ -157,6 +159,7 @@ std::string deploy_report::text() const {
   std::string out;
   const auto add_line = [&out](const std::string& line) { out += one_line(line) + '\n'; };
   for (const auto& one : stopping) add_line(one.run + " would stop: " + one.reason);
+  for (const auto& one : warnings) add_line(one.run + " may give a wrong result: " + one.reason);
   for (const auto& one : unchecked) add_line(one.run + " was not checked: " + one.reason);
   for (const auto& [workflow, guards] : versions) {
     for (const auto& [change, counts] : guards) {

@@ -22,7 +22,7 @@ namespace posthorn {
 
 // The outcome of a check.
 struct deploy_report {
-  // A run that has not passed.
+  // A run that has not passed, or that has a warning.
   struct finding {
     std::string run;     // "kind/id"
     std::string reason;  // one sentence
@@ -36,6 +36,7 @@ struct deploy_report {
   std::string failure{};             // the reason if the check could not be completed
   // The keys are the workflow and the name of the guard.
   std::map<std::string, std::map<std::string, version_counts>> versions{};
+  std::vector<finding> warnings{};  // the runs that may give a wrong result, but would not stop for that
 
   // Returns true if all runs were read, and none would stop.
   [[nodiscard]] bool passed() const noexcept {

@@ -29,20 +29,21 @@ namespace posthorn {
 struct continuation {};
 
 // The result of a step, or the reason why there is none. Reading a missing result throws `workflow_failure`, which
-// fails the run.
+// fails the run. A failed call, ask or child whose result the code never tests or reads is a mistake: docs/strict.md.
 template <class Message>
 class step_result {
 public:
   // Called by the steps.
-  explicit step_result(workflows::step_outcome how) : how_{std::move(how)} {
-    if (!*this) return;
+  explicit step_result(workflows::step_outcome how, std::shared_ptr<workflows::unread_failure> failure = {})
+      : how_{std::move(how)}, failure_{std::move(failure)} {
+    if (how_.end != workflows::step_end::done) return;
     message_ = std::make_shared<capnp::FlatArrayMessageReader>(workflows::words_in(how_.result->body),
                                                                workflows::record_options());
     reader_ = message_->getRoot<Message>();
   }
 
   // Returns true if there is a result.
-  explicit operator bool() const noexcept { return how_.end == workflows::step_end::done; }
+  explicit operator bool() const noexcept { return raw().end == workflows::step_end::done; }
   // The reader is valid as long as this object or a copy of it.
   [[nodiscard]] typename Message::Reader operator*() const { return *operator->(); }
   // The same.
@@ -51,14 +52,18 @@ public:
     return &reader_;
   }
   // Says why there is no result.
-  [[nodiscard]] const std::string& reason() const noexcept { return how_.reason; }
+  [[nodiscard]] const std::string& reason() const noexcept { return raw().reason; }
   // Returns true if the time was up. The receiver may still have handled the request.
-  [[nodiscard]] bool timed_out() const noexcept { return how_.end == workflows::step_end::timed_out; }
+  [[nodiscard]] bool timed_out() const noexcept { return raw().end == workflows::step_end::timed_out; }
   // The untyped outcome.
-  [[nodiscard]] const workflows::step_outcome& raw() const noexcept { return how_; }
+  [[nodiscard]] const workflows::step_outcome& raw() const noexcept {
+    if (failure_) failure_->mark_read();
+    return how_;
+  }
 
 private:
   workflows::step_outcome how_;
+  std::shared_ptr<workflows::unread_failure> failure_;
   std::shared_ptr<capnp::FlatArrayMessageReader> message_;
   typename Message::Reader reader_{};
 };
@@ -92,8 +97,9 @@ template <class T>
 auto result_of(const workflows::wait& ended) {
   const auto& how = ended.outcome();
   if constexpr (capnp_struct<T>) {
-    return step_result<T>{how};
+    return step_result<T>{how, ended.failure()};
   } else {
+    if (ended.failure()) ended.failure()->mark_read();
     if (how.end != workflows::step_end::done) throw workflow_failure{how.reason};
     if constexpr (std::is_void_v<T>) {
       return std::monostate{};
@@ -177,7 +183,8 @@ template <class T>
 class [[nodiscard]] step {
 public:
   // Called by `workflow`.
-  explicit step(workflows::step_spec spec) : wait_{std::make_shared<workflows::step_wait>(std::move(spec))} {}
+  explicit step(workflows::step_spec spec, workflows::source_line line = {})
+      : wait_{std::make_shared<workflows::step_wait>(std::move(spec), line)} {}
 
   // The step ends without a result after this time. A call or a child is then cancelled.
   step within(time_span time) const {
@@ -235,9 +242,9 @@ public:
   class promise_type : public detail::promise_result<T> {
   public:
     // The same.
-    flow get_return_object() {
-      auto made =
-          std::make_shared<workflows::flow_wait>(std::coroutine_handle<promise_type>::from_promise(*this));
+    flow get_return_object(workflows::source_line line = workflows::source_line::here()) {
+      auto made = std::make_shared<workflows::flow_wait>(
+          std::coroutine_handle<promise_type>::from_promise(*this), line);
       this->own_ = made.get();
       return flow{std::move(made)};
     }

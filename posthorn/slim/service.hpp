@@ -17,6 +17,7 @@
 
 #include <cstdint>
 #include <memory>
+#include <optional>
 #include <string>
 #include <utility>
 #include <vector>
@@ -49,6 +50,12 @@ public:
     release_ = number;
     return std::move(*this);
   }
+  // A strict service stops a run whose code may give a wrong result. Any other logs a warning. See docs/strict.md.
+  // Default: true if POSTHORN_STRICT is 1.
+  service&& strict(bool is_strict = true) {
+    is_strict_ = is_strict;
+    return std::move(*this);
+  }
   // Adds kinds, activities and workflows.
   template <class... Parts>
   service&& with(const Parts&... parts) {
@@ -62,6 +69,7 @@ public:
 private:
   shard_rule rule_{.count = 12};
   std::uint32_t release_ = 0;
+  std::optional<bool> is_strict_;
   detail::additions parts_{{}, {}, {}, /*is_for_service=*/true};
 };
 

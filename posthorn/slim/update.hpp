@@ -27,16 +27,18 @@ public:
 
   // The caller gets this reply when the turn is durable.
   template <class Fill = detail::no_fields>
-  void reply(Fill&& fill = {}) const {
-    answer(detail::value_of<Reply>(fill), {});
+  void reply(Fill&& fill = {}, workflows::source_line line = workflows::source_line::here()) const {
+    answer(detail::value_of<Reply>(fill), {}, line);
   }
   // The caller gets the reason as an error. The run goes on.
-  void refuse(const std::string& why) const { answer(nullptr, why.empty() ? "the update was refused" : why); }
+  void refuse(const std::string& why, workflows::source_line line = workflows::source_line::here()) const {
+    answer(nullptr, why.empty() ? "the update was refused" : why, line);
+  }
 
 private:
-  void answer(workflows::value_ptr result, std::string refusal) const {
+  void answer(workflows::value_ptr result, std::string refusal, workflows::source_line line) const {
     if (!*this) throw workflow_failure{this->reason()};
-    run_->answer(*wait_, std::move(result), std::move(refusal));
+    run_->answer(*wait_, std::move(result), std::move(refusal), line);
   }
 
   workflows::execution* run_;

@@ -59,6 +59,16 @@ std::vector<std::shared_ptr<workflows::wait>> waits_of(const std::vector<Part>& 
   return out;
 }
 
+// Returns false if the number was recorded as a wider integer.
+template <class Value, class Number>
+[[nodiscard]] bool fits(Number number) {
+  if constexpr (std::is_integral_v<Value>) {
+    return +static_cast<Value>(number) == number;
+  } else {
+    return true;
+  }
+}
+
 [[nodiscard]] workflows::value_ptr plain_value(std::string_view text);
 
 }  // namespace detail
@@ -76,7 +86,10 @@ private:
 };
 
 // Gives a run its steps. Those that return a `step` have to be awaited.
+// The last parameter of some functions is the line of their call, for error messages. Leave it at its default.
 class workflow {
+  using source_line = workflows::source_line;
+
 public:
   // Called by the code that runs the workflow.
   explicit workflow(workflows::execution& run) : run_{run} {}
@@ -86,19 +99,20 @@ public:
   // Sends a request to an actor or a queue, and gives the reply. It fails if the time is up, or if the actor rejects
   // the request or handles it without a reply.
   template <class Question, class Answer, class Fill = detail::no_fields>
-  step<Answer> ask(std::string_view to, time_span within, Fill&& fill = {}) {
-    return request<Question, Answer>(kind::ask, to, fill).within(within);
+  step<Answer> ask(std::string_view to, time_span within, Fill&& fill = {},
+                   source_line line = source_line::here()) {
+    return request<Question, Answer>(kind::ask, to, fill, line).within(within);
   }
   // Calls an activity, and gives its result. It fails when the activity's retry policy gives up.
   template <class Request, class Result, class Fill = detail::no_fields>
-  step<Result> call(std::string_view activity, Fill&& fill = {}) {
-    return request<Request, Result>(kind::call, activity, fill);
+  step<Result> call(std::string_view activity, Fill&& fill = {}, source_line line = source_line::here()) {
+    return request<Request, Result>(kind::call, activity, fill, line);
   }
   // Starts the run "kind/id" of another workflow, and gives its result. It is cancelled if this run stops waiting.
   // With only "kind" as its name, the child gets a unique id.
   template <class Input, class Result = void, class Fill = detail::no_fields>
-  step<Result> child(std::string_view name, Fill&& fill = {}) {
-    return request<Input, Result>(kind::child, name, fill);
+  step<Result> child(std::string_view name, Fill&& fill = {}, source_line line = source_line::here()) {
+    return request<Input, Result>(kind::child, name, fill, line);
   }
   // Waits for this time, which may be years.
   step<void> sleep(time_span time) {
@@ -170,20 +184,22 @@ public:
 
   // Sends to an actor or a queue, once, and does not wait.
   template <class Message, class Fill = detail::no_fields>
-  void send(std::string_view to, Fill&& fill = {}) {
-    run_.record({kind::send, std::string{to}, detail::value_of<Message>(fill)});
+  void send(std::string_view to, Fill&& fill = {}, source_line line = source_line::here()) {
+    run_.record({kind::send, std::string{to}, detail::value_of<Message>(fill)}, line);
   }
   // Publishes to an exchange, once.
   template <class Message, class Fill = detail::no_fields>
-  void publish(std::string_view exchange, std::string_view key, Fill&& fill = {}) {
+  void publish(std::string_view exchange, std::string_view key, Fill&& fill = {},
+               source_line line = source_line::here()) {
     run_.record(
-        {kind::publish, std::string{exchange}, detail::value_of<Message>(fill), 0, {}, std::string{key}});
+        {kind::publish, std::string{exchange}, detail::value_of<Message>(fill), 0, {}, std::string{key}},
+        line);
   }
   // Registers a compensation: if the run fails or is cancelled, this message goes to an actor, an activity or a queue.
   // Compensations run in reverse order, and each waits until the actor or activity has handled the one before.
   template <class Message, class Fill = detail::no_fields>
-  void on_failure(std::string_view to, Fill&& fill = {}) {
-    run_.record({kind::on_failure, std::string{to}, detail::value_of<Message>(fill)});
+  void on_failure(std::string_view to, Fill&& fill = {}, source_line line = source_line::here()) {
+    run_.record({kind::on_failure, std::string{to}, detail::value_of<Message>(fill)}, line);
   }
   // Registers clean-up code, `flow<>()` or `flow<>(std::string reason)`, while the guard lives. It runs after a
   // cancellation and before the compensations, and may have any steps. The rest of the code is never resumed, and its
@@ -224,7 +240,7 @@ public:
     if constexpr (std::is_arithmetic_v<value>) {
       decltype(+value{}) number{};
       if (const auto read = std::from_chars(text.data(), text.data() + text.size(), number);
-          read.ec != std::errc{} || read.ptr != text.data() + text.size()) {
+          read.ec != std::errc{} || read.ptr != text.data() + text.size() || !detail::fits<value>(number)) {
         run_.stop_later("the recorded value of the step run '" + std::string{name} + "' has another type");
         return static_cast<value>(make());
       }
@@ -258,7 +274,7 @@ public:
   [[nodiscard]] const std::string& self() const noexcept { return run_.name(); }
   // The part of the name after the '/'.
   [[nodiscard]] std::string id() const { return self().substr(self().find('/') + 1); }
-  // Returns when the run started, or its last step ended. It is the same in each replay.
+  // Returns when the run started, or when its last event was stored or due. It is the same in each replay.
   [[nodiscard]] std::chrono::sys_time<std::chrono::milliseconds> time() const noexcept {
     return std::chrono::sys_time<std::chrono::milliseconds>{std::chrono::milliseconds{run_.now()}};
   }
@@ -271,13 +287,13 @@ private:
   using group_reader = std::size_t (*)(const workflows::group_wait&);
 
   template <class Request, class Result, class Fill>
-  static step<Result> request(kind how, std::string_view to, Fill& fill) {
+  static step<Result> request(kind how, std::string_view to, Fill& fill, source_line line) {
     workflows::step_spec spec{how, std::string{to}, detail::value_of<Request>(fill)};
     if constexpr (!std::is_void_v<Result>) {
       (void)detail::is_registered<Result>;
       spec.result_type = capnp::typeId<Result>();
     }
-    return step<Result>{std::move(spec)};
+    return step<Result>{std::move(spec), line};
   }
   static detail::step_group<group_reader> first_of(until when,
                                                    std::vector<std::shared_ptr<workflows::wait>> parts) {

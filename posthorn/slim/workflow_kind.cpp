@@ -1,9 +1,23 @@
 #include "posthorn/slim/workflow_kind.hpp"
 
+#include "base/readable_text.hpp"
 #include "durable/encoding/message_tree.hpp"
 #include "durable/workflows/workflow_handlers.hpp"
 
+#include <cstdlib>
+
 namespace posthorn::detail {
+
+namespace {
+
+result<bool> is_strict_by_default() {
+  const char* const variable = std::getenv("POSTHORN_STRICT");
+  const std::string given = variable != nullptr ? variable : "";
+  if (given.empty() || given == "0" || given == "1") return given == "1";
+  return refused("POSTHORN_STRICT is " + in_quotes(given) + ": use 0 or 1");
+}
+
+}  // namespace
 
 workflows::value_ptr value_from(std::uint64_t type, capnp::MessageBuilder& message) {
   auto body = workflows::byte_vector(capnp::messageToFlatArray(message).asBytes());
@@ -52,10 +66,13 @@ void add_to(additions& to, const workflow_parts& parts) {
   if (parts.retention.count() < 0 || parts.retention > std::chrono::years{100})
     to.failure =
         refused("the retention of the workflow '" + parts.name + "' must be between 0 and 100 years");
-  const auto definition =
-      std::make_shared<const workflows::workflow_definition>(workflows::workflow_definition{
-          parts.input.getProto().getId(), parts.code, parts.retention, nullptr, parts.reuse});
+  const auto definition = std::make_shared<const workflows::workflow_definition>(
+      workflows::workflow_definition{parts.input.getProto().getId(), parts.code, parts.retention, nullptr,
+                                     parts.reuse, parts.revisions});
   auto kind = make_kind(parts.name, workflows::run_schema());
+  const auto is_strict = is_strict_by_default();
+  if (!is_strict) to.failure = is_strict.error();
+  kind->is_strict = parts.is_strict.value_or(is_strict && *is_strict);
   kind->idle_after = parts.idle_after;
   kind->shards = parts.shards;
   kind->workflow_input = name_of(parts.input);

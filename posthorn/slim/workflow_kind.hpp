@@ -36,6 +36,8 @@ struct workflow_parts {
   shard_rule shards{};
   std::vector<std::pair<capnp::StructSchema, capnp::StructSchema>> updates{};
   id_reuse reuse = id_reuse::join;
+  workflows::revision_map revisions{};
+  std::optional<bool> is_strict{};
 };
 
 void add_to(additions& to, const workflow_parts& parts);
@@ -109,6 +111,17 @@ public:
   // Decides what a start does if its name is that of an earlier run. Default: it joins that run.
   workflow_kind&& reuse(id_reuse policy) {
     parts_.reuse = policy;
+    return std::move(*this);
+  }
+  // A replay compares the message of a step only with one that was recorded under the same revision. Default: 0.
+  // The name is that of an activity, of a child's workflow, of the update for an answer, or else of the message's struct.
+  workflow_kind&& revision(std::string name, std::uint16_t number) {
+    parts_.revisions[std::move(name)] = number;
+    return std::move(*this);
+  }
+  // As `service::strict`, which overrides it.
+  workflow_kind&& strict(bool is_strict = true) {
+    parts_.is_strict = is_strict;
     return std::move(*this);
   }
   // A run is forgotten this long after it has ended, and its name can then start a new one. Default: seven days.

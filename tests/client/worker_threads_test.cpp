@@ -102,4 +102,16 @@ TEST_CASE("a worker starts no queued task after its deadline", "[client]") {
   CHECK(worker.sent() == texts{"done ended"});
 }
 
+TEST_CASE("the age of a task includes its time in the queue", "[client]") {
+  std::promise<std::chrono::milliseconds> age;
+  worker_threads threads{{.run = [&age](worker_task& task) { age.set_value(task.age()); }}};
+  threads.on_item(
+      {boost::json::object{{"t", "task"}, {"do", "turns"}, {"actor", "a/1"}, {"grant", grant_text(1)}}},
+      std::make_shared<worker_outbox>());
+  for (const auto end = clock::now() + 2ms; clock::now() < end;) std::this_thread::yield();
+  auto seen = age.get_future();
+  threads.schedule();
+  CHECK(seen.get() >= 2ms);
+}
+
 }  // namespace worker_threads_test

@@ -64,6 +64,7 @@ public:
   // --- for the code ---
 
   [[nodiscard]] const item& content() const override { return given_; }
+  [[nodiscard]] std::chrono::milliseconds age() const override { return slept_; }
   [[nodiscard]] std::stop_token abort_token() const override { return abort_.get_token(); }
   [[nodiscard]] item read(boost::json::object request) override {
     request["t"] = "read";
@@ -81,6 +82,7 @@ public:
   }
   bool sleep(std::chrono::milliseconds time) {
     sleep_ = time;
+    slept_ += time;
     return wait();
   }
 
@@ -109,6 +111,7 @@ private:
   std::vector<item>& out_;
   item value_;
   std::optional<std::chrono::milliseconds> sleep_;
+  std::chrono::milliseconds slept_{0};
   std::stop_source abort_;
   int read_count_ = 0;
   bool has_sent_end_ = false, has_ended_ = false;

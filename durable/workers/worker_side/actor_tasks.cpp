@@ -69,7 +69,7 @@ private:
     first_envelope_ = task_.content().bodies.size() - messages.size();
     const auto abort = task_.abort_token();
     for (std::size_t at = 0; at < messages.size() && !ends_ && !abort.stop_requested(); ++at) {
-      // After a handler that waits, the task's time is stale, and other actors may need the thread.
+      // After a handler that waits, other actors may need the thread.
       ends_ = kind_.may_wait || at + 1 == messages.size();
       try {
         send(result_of(messages[at], at), at);
@@ -119,7 +119,7 @@ private:
     auto caller = reply_address::parse(from.text_or("caller"));
     task_reads reads{task_, at};
     turn_recorder turn{{{kind_, name_, taken, stored_.state, exists_},
-                        now_,
+                        sent_at_ + task_.age().count(),
                         caller ? std::move(*caller) : later_caller_of(name_, message, {}),
                         std::string{ask_prefix_} + std::to_string(at) + '-'},
                        reads};
@@ -162,7 +162,7 @@ private:
   const fields given_{task_.content()};
   const std::string name_{given_.text("actor")};
   const std::string_view what_ = given_.text("do"), ask_prefix_ = given_.text_or("askPrefix");
-  const std::int64_t now_ = given_.number("now");
+  const std::int64_t sent_at_ = given_.number("now");
   actor_state stored_;  // after the turns so far
   std::size_t first_envelope_ = 0;
   bool exists_ = given_.has("state") || given_.flag("exists");

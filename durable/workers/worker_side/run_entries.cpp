@@ -23,6 +23,9 @@ workflows::step_spec recorded_start_in(const fields& entry) {
   out.result_type = type_id_in(entry, "resultTypeId");
   out.limit = std::chrono::milliseconds{entry.number_or("within")};
   out.until = entry.number_or("until");
+  out.due = entry.number_or("due");
+  out.digest = static_cast<std::uint32_t>(entry.number_or("digest"));
+  out.revision = static_cast<std::uint16_t>(entry.number_or("revision"));
   return out;
 }
 
@@ -70,6 +73,9 @@ boost::json::object new_entry_fields(const history_entry& entry, item& to) {
   if (spec.result_type != 0) out["resultTypeId"] = std::to_string(spec.result_type);
   if (spec.limit.count() != 0) out["within"] = std::min(spec.limit, time_span::longest).count();
   if (spec.until != 0) out["until"] = spec.until;
+  if (spec.due != 0) out["due"] = spec.due;
+  if (spec.digest != 0) out["digest"] = spec.digest;
+  if (spec.revision != 0) out["revision"] = spec.revision;
   if (!spec.routing_key.empty()) out["routingKey"] = text_value(to, spec.routing_key);
   if (spec.options != call_options{}) out["policy"] = step_policy_fields(spec.options, to);
   if (spec.reuse) out["reuse"] = to_string(*spec.reuse);
@@ -83,7 +89,12 @@ boost::json::object new_entry_fields(const history_entry& entry, item& to) {
 history_entry history_entry_in(const fields& entry) {
   history_entry out{.step = static_cast<std::uint32_t>(entry.number_or("step")),
                     .at = entry.number("at"),
-                    .resumes_losers = entry.flag("resumesLosers")};
+                    .resumes_losers = entry.flag("resumesLosers"),
+                    .since = entry.number_or("since")};
+  if (entry.has("note")) {
+    const auto note = entry.body("note");
+    out.note.assign(reinterpret_cast<const char*>(note.data()), note.size());
+  }
   if (const auto what = entry.text("e"); what == "begun") {
     out.spec.input = flat_message_in(entry);
   } else if (what == "started") {
@@ -99,11 +110,17 @@ history_entry history_entry_in(const fields& entry) {
 }
 
 void add_run_changes(workflows::run_code& code, item& to) {
-  boost::json::array entries;
+  boost::json::array entries, notes;
   for (const auto& entry : code.take_new_entries()) {
-    if (!entry.is_delivery()) entries.emplace_back(new_entry_fields(entry, to));
+    if (!entry.note.empty()) {
+      const auto body = to.add_body(std::as_bytes(std::span{entry.note}));
+      notes.emplace_back(boost::json::object{{"step", entry.step}, {"body", body}});
+    }
+    if (!entry.is_delivery() && entry.what != history_entry::event::noted)
+      entries.emplace_back(new_entry_fields(entry, to));
   }
   to.head["entries"] = std::move(entries);
+  if (!notes.empty()) to.head["notes"] = std::move(notes);
   if (const auto progress = code.take_progress()) {
     to.head["progressTypeId"] = std::to_string(progress->type);
     to.head["progress"] = to.add_body(progress->body);

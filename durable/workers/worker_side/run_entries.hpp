@@ -12,7 +12,7 @@ namespace posthorn::workers {
 // The message of a start has only its type.
 [[nodiscard]] workflows::history_entry history_entry_in(const fields& entry);
 
-// Moves the new entries, the progress and the attributes of the code into a result.
+// Moves the new entries, the notes, the progress and the attributes of the code into a result.
 void add_run_changes(workflows::run_code& code, item& to);
 // Adds how the code has ended, or that it waits. Throws `run_stopped` if the code has thrown.
 void add_run_verdict(workflows::run_code& code, item& to);

@@ -116,7 +116,8 @@ std::optional<item> advance_run(execution& code, const execution::body& body, ru
 
 }  // namespace
 
-run_tasks::run_tasks(std::size_t cached_runs_max) : cache_{std::make_unique<cache>(cached_runs_max)} {}
+run_tasks::run_tasks(std::size_t cached_runs_max, code_warnings& warnings)
+    : cache_{std::make_unique<cache>(cached_runs_max)}, warnings_{warnings} {}
 
 run_tasks::~run_tasks() = default;
 
@@ -133,7 +134,8 @@ item run_tasks::answer(const actor_kind& kind, worker_task& task) {
   const fields given{task.content()};
   auto [grant, code] = cache_->take(given.text("actor"));
   if (given.has("history")) {
-    code = std::make_unique<execution>(std::string{given.text("actor")});
+    code = std::make_unique<execution>(std::string{given.text("actor")}, nullptr,
+                                       workflows::code_rules{kind.is_strict, &kind.workflow->revisions});
   } else if (grant != parse_grant(given.text("previous"))) {
     code.reset();
   }
@@ -142,6 +144,9 @@ item run_tasks::answer(const actor_kind& kind, worker_task& task) {
   if (code->has_ended()) out->head["ended"] = true;
   if (given.flag("probe")) return std::move(*out);
   add_run_changes(*code, *out);
+  if (const auto since = given.has("event") ? given.object("event").number_or("since") : 0; since != 0)
+    out->head["since"] = since;
+  for (auto& text : code->take_warnings()) warnings_.add(kind.name, std::move(text));
   if (fields{*out}.text("verdict") == "waiting")
     cache_->put({parse_grant(given.text("grant")), std::move(code)});
   return std::move(*out);

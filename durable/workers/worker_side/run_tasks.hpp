@@ -4,6 +4,7 @@
 // Errors    `task_aborted`, and `turn_error` from a read of the history. Other errors stop the run.
 #pragma once
 
+#include "durable/workers/worker_side/code_warnings.hpp"
 #include "durable/workers/worker_side/worker_task.hpp"
 
 #include <memory>
@@ -17,7 +18,7 @@ namespace posthorn::workers {
 class run_tasks {
 public:
   // With 0, each event replays its run.
-  explicit run_tasks(std::size_t cached_runs_max);
+  run_tasks(std::size_t cached_runs_max, code_warnings& warnings);
   ~run_tasks();
   run_tasks(const run_tasks&) = delete;
   run_tasks& operator=(const run_tasks&) = delete;
@@ -30,6 +31,7 @@ private:
   [[nodiscard]] item answer(const actor_kind& kind, worker_task& task);
 
   const std::unique_ptr<cache> cache_;
+  code_warnings& warnings_;
 };
 
 }  // namespace posthorn::workers

@@ -11,7 +11,7 @@
 namespace posthorn::workers {
 
 task_runner::task_runner(std::vector<std::shared_ptr<const actor_kind>> kinds, std::size_t cached_runs_max)
-    : runs_{std::make_unique<run_tasks>(cached_runs_max)} {
+    : runs_{std::make_unique<run_tasks>(cached_runs_max, warnings_)} {
   for (auto& kind : kinds) kinds_[kind->name].swap(kind);
 }
 

@@ -3,6 +3,7 @@
 // Threads   any number of threads may run tasks at once.
 #pragma once
 
+#include "durable/workers/worker_side/code_warnings.hpp"
 #include "durable/workers/worker_side/worker_task.hpp"
 
 #include <cstddef>
@@ -28,11 +29,13 @@ public:
 
   // Blocks until the task's code has ended. An error becomes the task's result, so this does not throw.
   void run(worker_task& task);
+  [[nodiscard]] const code_warnings& warnings() const noexcept { return warnings_; }
 
 private:
   void dispatch(worker_task& task);
 
   std::map<std::string, std::shared_ptr<const actor_kind>, std::less<>> kinds_;
+  code_warnings warnings_;
   std::unique_ptr<run_tasks> runs_;
 };
 

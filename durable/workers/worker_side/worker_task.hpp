@@ -5,6 +5,7 @@
 
 #include "durable/workers/protocol/item.hpp"
 
+#include <chrono>
 #include <stop_token>
 
 namespace posthorn::workers {
@@ -18,6 +19,8 @@ public:
 
   // Returns the `task` item.
   [[nodiscard]] virtual const item& content() const = 0;
+  // Returns the time since the task arrived.
+  [[nodiscard]] virtual std::chrono::milliseconds age() const = 0;
   // Sends a `read` with these fields, and blocks until its `value` comes. Throws `task_aborted`, or `turn_error` with the
   // node's text.
   [[nodiscard]] virtual item read(boost::json::object request) = 0;

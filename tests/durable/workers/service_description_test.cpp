@@ -95,7 +95,7 @@ TEST_CASE("the direct conversion of JSON has the results of the codec", "[manife
   check_like_codec<Folder>(R"({"title":"é\n","size":"-9","isOpen":false,"colour":"red","rows":[[2,3],[]]})");
   check_like_codec<Folder>(
       R"({"owner":{"share":0.1},"parent":{"nobody":null},"first":{"content":{"amount":4}}})");
-  check_like_codec<Folder>(R"({"size":9007199254740993})", false);
+  check_like_codec<Folder>(R"({"size":9007199254740994})", false);
   check_like_codec<Folder>(R"({"owner":{"share":-0}})", false);
   check_like_codec<Folder>(R"({"title":"a","token":[1]})", false);
   check_like_codec<capnp::schema::Node::SourceInfo>(

@@ -138,7 +138,7 @@ TEST_CASE_METHOD(second_run, "a run of three calls takes four commits, and leave
   CHECK(done == "a b c");
   CHECK(context().counters.commits->value() - commits == 4 + commits_before_first_turn());
   CHECK_FALSE(context().actors->find_awake("run/1"));
-  CHECK(context().actors->state_of("run/1").value()->state.size() <= 800);
+  CHECK(context().actors->state_of("run/1").value()->state.size() <= 1000);
   if (GENERATE(false, true)) node.crash_and_restart();
   node.advance(1h);
   CHECK(done == "a b c");

@@ -122,14 +122,14 @@ TEST_CASE_METHOD(served_world, "a slow worker and a replay agree on the deadline
     text += node.export_run(name_of(pause)).value();
     paths.insert(steps(name_of(pause).c_str()));
   }
-  CHECK(paths.size() == 2);
+  CHECK(paths.size() == 1);
   CHECK(check_exported_runs(text, workflow_kind<Deposit, Balance>("run", body)).passed_count == 20);
 }
 
 TEST_CASE_METHOD(served_world, "an invalid entry stops its run until another worker connects", "[cpp-runs]") {
   const auto [change, reason] = GENERATE(
-      table<std::string, std::string>({{R"({"body": 1})", "the message in the field 'body'"},
-                                       {R"({"body": 2})", "has no struct as its root"},
+      table<std::string, std::string>({{R"({"body": 2})", "the message in the field 'body'"},
+                                       {R"({"body": 3})", "has no struct as its root"},
                                        {R"({"typeId": "0"})", "has no type id"},
                                        {R"({"typeId": "12x"})", "decimal digits"},
                                        {R"({"resultTypeId": "12"})", "its manifest lacks the type"},

@@ -132,7 +132,7 @@ TEST_CASE_METHOD(world, "signals are kept in order, and one that loses an `any` 
   node.advance(59s);
   caller.expect_nothing();
   node.advance(2s);
-  CHECK(result() == 1234);
+  CHECK(result() == 3124);
 }
 
 TEST_CASE_METHOD(world, "a signal to a run that has not started is dead-lettered", "[workflow]") {

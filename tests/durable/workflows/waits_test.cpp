@@ -19,8 +19,9 @@ TEST_CASE_METHOD(outage, "a sleep that is awaited again keeps its deadline", "[w
   for (int n = 0; n < count; ++n) node.send<Remind>("run/1");
   node.advance(59min);
   caller.expect_nothing();
-  node.advance(count == 2 ? 61s : 17min);
-  CHECK(result() == std::min(count, 3));
+  // All bids were in time, so they count even if the code reads them after the deadline.
+  node.advance(count == 2 ? 61s : 67min);
+  CHECK(result() == count);
 }
 
 TEST_CASE_METHOD(outage, "a signal that has lost waits again", "[workflow]") {

@@ -25,6 +25,29 @@ def test_a_cpp_run_survives_its_worker_and_its_node(t):
     equal(client.request("trip/1", "posthorn.join")["sum"], 5)
 
 
+def test_a_cpp_worker_logs_a_mistake_once_and_reports_it_on_each_connection(t):
+    node = t.node()
+    served = cpp_worker(t, node, "trips")
+    served.serving()
+
+    def mistakes():
+        return [one["reason"] for one in door(node).ask("GET", "problems") if one["code"] == "unsafe_code"]
+
+    # A trip creates three steps, and awaits only the one that its input names.
+    for name in ("trip/1", "trip/2"):
+        caller(t, node).request(name, "posthorn.start", {"input": {"how": "call", "to": "toll"}})
+    poll("the node lists both mistakes", lambda: len(mistakes()) == 2)
+    node.kill()
+    node.start()
+    poll("the node lists them again", lambda: len(mistakes()) == 2)
+    equal(served.output().count("never awaits child 'toll' at "), 1)
+    served.kill()
+    cpp_worker(t, node, "trips", environment={"POSTHORN_STRICT": "1"}).serving()
+    client = caller(t, node)
+    client.request("trip/3", "posthorn.start", {"input": {"how": "call", "to": "toll"}})
+    poll("a strict run stops", lambda: "trips.hpp:" in str(client.request("trip/3", "posthorn.steps")["problem"]))
+
+
 def test_a_cpp_step_without_write_stops_its_run(t):
     node = t.node(options=["--password-hash", "sha256"])
     door(node).ask("PUT", "users/ann", {"password": "secret", "tags": ""}, 201)

@@ -1,0 +1,407 @@
+// Mistakes in C++ workflows stop a strict run, and are a warning in any other. Each case runs in the node and in a worker.
+#include "durable/workers/protocol/item.hpp"
+#include "durable/workflows/value_layout.hpp"
+#include "posthorn/slim/deploy_check.hpp"
+#include "tests/durable/workflows/saga.hpp"
+#include "tests/simulated_worker/simulated_worker.hpp"
+
+#include <boost/json/serialize.hpp>
+#include <catch2/generators/catch_generators.hpp>
+
+#include <cstdlib>
+
+namespace strict_test {
+
+using namespace saga;
+
+struct placement : simulated_worker::mode {
+  placement() {
+    serves = [this](const actor_kind& kind) { return is_in_worker && kind.is_workflow; };
+  }
+
+  const bool is_in_worker = GENERATE(false, true);
+  const bool is_strict = GENERATE(false, true);
+};
+
+struct shop : placement, world {
+  auto kind_of(const workflow_code& body) { return workflow_kind<Deposit, Balance>("run", body); }
+  void run(const workflow_code& body, std::int64_t input = 1) {
+    code = std::make_shared<workflow_code>(body);
+    const auto current = [this](workflow& w, Deposit::Reader in) { return (*code)(w, in); };
+    node.add(service("shop").strict(is_strict).with(kind_of(current).revision("card", 3)));
+    start(input);
+    node.advance(30s);
+  }
+  std::vector<std::string> warnings() {
+    std::vector<std::string> out;
+    for (const auto& one : node.broker().problems()) {
+      if (one.what == problem_kind::unsafe_code) out.push_back(one.reason);
+    }
+    return out;
+  }
+  void expect_mistake(const std::string& text) {
+    CAPTURE(is_in_worker, is_strict, warnings());
+    CHECK(field("state") == (is_strict ? "stopped" : "completed"));
+    REQUIRE(warnings().size() == (is_strict ? 0 : 1));
+    CHECK_THAT(is_strict ? stop_reason() : warnings().front(), ContainsSubstring(text));
+  }
+  void expect_no_mistake(const char* state = "completed") {
+    CAPTURE(is_in_worker, is_strict, stop_reason());
+    CHECK(field("state") == state);
+    CHECK(warnings() == std::vector<std::string>{});
+  }
+};
+
+std::string at_line(unsigned line) { return std::string{" at "} + __FILE__ + ':' + std::to_string(line); }
+
+constexpr int declined = 500;
+
+auto charge(workflow& w, std::int64_t cents) { return w.call<Deposit, Balance>("card", amount(cents)); }
+constexpr unsigned line_of_charge = __LINE__ - 1;
+
+// --- changed messages ---
+
+auto charges_then_waits(std::int64_t cents) {
+  return [cents](workflow& w, Deposit::Reader) -> flow<Balance> {
+    const auto paid = co_await charge(w, cents);
+    co_await w.sleep(1h);
+    co_return paid;
+  };
+}
+
+TEST_CASE_METHOD(shop, "a replay compares the message of a call", "[strict]") {
+  run(charges_then_waits(5));
+  deploy(charges_then_waits(6));
+  node.advance(2h);
+  expect_mistake("gives call 'card'" + at_line(line_of_charge) + " another message");
+  expect_mistake(R"(.revision("card", 4))");
+  if (!is_strict) return;
+  deploy(charges_then_waits(5));
+  node.advance(1h);
+  CHECK(result() == 5);
+}
+
+TEST_CASE_METHOD(shop, "a replay compares sends, routing keys, compensations and children", "[strict]") {
+  const int changed = GENERATE(0, 1, 2, 3);
+  const auto release = [](int which) {
+    return [which](workflow& w, Deposit::Reader) -> flow<Balance> {
+      w.send<Transfer>("seat/1", amount(which == 0));
+      w.publish<Announce>("amq.topic", which == 1 ? "a" : "b");
+      w.on_failure<Deposit>("seat/1", amount(which == 2));
+      co_await w.child<Deposit>("kid", amount(which == 3));
+      co_await w.sleep(1h);
+      co_return amount(0);
+    };
+  };
+  node.add(workflow_kind<Deposit>("kid", [](workflow&, Deposit::Reader) -> flow<> { co_return; }));
+  run(release(-1));
+  deploy(release(changed));
+  node.advance(2h);
+  const std::array names{"send 'Transfer'", "publish 'Announce'", "on_failure 'Deposit'", "child 'kid'"};
+  expect_mistake(names.at(static_cast<std::size_t>(changed)) + std::string{" at "} + __FILE__);
+}
+
+TEST_CASE_METHOD(shop, "the check finds a changed message, unless its revision is new", "[strict]") {
+  run(charges_then_waits(5));
+  const auto check = [this, text = node.export_run("run/1").value()](int cents, std::uint16_t revision) {
+    return check_exported_runs(
+        text, kind_of(charges_then_waits(cents)).revision("card", revision).strict(is_strict));
+  };
+  CHECK(check(5, 3).text() == "1 passed, 0 would stop, 0 not checked\n");
+  CHECK(check(6, 4).text() == "1 passed, 0 would stop, 0 not checked\n");
+  const auto report = check(6, 3);
+  CHECK(report.passed() != is_strict);
+  CHECK(report.warnings.size() == (is_strict ? 0 : 1));
+  CHECK_THAT(report.text(), ContainsSubstring(is_strict ? "run/1 would stop: its code gives call 'card'"
+                                                        : "run/1 may give a wrong result: its code gives"));
+}
+
+TEST_CASE_METHOD(shop, "a step gets its message as it was at the call", "[strict]") {
+  run([](workflow& w, Deposit::Reader) -> flow<Balance> {
+    int cents = 5;
+    const auto paid = w.call<Deposit, Balance>("card", [&cents](auto out) { out.setAmount(cents); });
+    cents = 6;
+    co_return co_await paid;
+  });
+  CHECK(result() == 5);
+}
+
+// --- changed schemas ---
+
+// The program has one schema for each struct. So this pretends that an earlier one was that of `Earlier`.
+template <class Earlier>
+std::string with_layout(std::string exported, capnp::StructSchema now) {
+  const auto quoted = [](capnp::StructSchema schema) {
+    return boost::json::serialize(boost::json::string{workflows::layout_note(schema)});
+  };
+  const auto at = exported.find(quoted(now));
+  REQUIRE(at != std::string::npos);
+  return exported.replace(at, quoted(now).size(), quoted(capnp::Schema::from<Earlier>()));
+}
+
+TEST_CASE_METHOD(shop, "a run notes each struct once, and the check finds a changed type", "[strict]") {
+  const auto body = [](workflow& w, Deposit::Reader) -> flow<Balance> {
+    const auto first = co_await charge(w, 1);
+    co_await w.sleep(10min);
+    const auto second = co_await charge(w, 2);
+    co_await w.sleep(1h);
+    co_return amount(first->getAmount() + second->getAmount());
+  };
+  run(body);
+  node.crash_and_restart(20min);
+  node.advance(1s);
+  const auto text = node.export_run("run/1").value();
+  std::size_t notes = 0;
+  for (auto at = text.find("layout"); at != std::string::npos; at = text.find("layout", at + 1)) ++notes;
+  CHECK(charges == 2);
+  CHECK(notes == 2);
+  const auto check = [&](const std::string& runs) {
+    return check_exported_runs(runs, kind_of(body).strict(is_strict)).text();
+  };
+  CHECK_THAT(check(with_layout<Fail>(text, capnp::Schema::from<Deposit>())),
+             ContainsSubstring("would stop: the field Deposit.amount has another type, position or default "
+                               "than when the input was recorded"));
+  CHECK_THAT(check(with_layout<Transfer>(text, capnp::Schema::from<Balance>())),
+             ContainsSubstring("would stop: the field Balance.amount") && ContainsSubstring("step 1"));
+  CHECK(check(with_layout<Deposit>(text, capnp::Schema::from<Balance>())).starts_with("1 passed"));
+}
+
+TEST_CASE_METHOD(shop, "a worker stops a run whose input had another type", "[strict]") {
+  on_send = [](workers::item& next) {
+    for (auto& body : next.bodies) {
+      if (body.starts_with(R"({"layout")")) body = workflows::layout_note(capnp::Schema::from<Fail>());
+    }
+  };
+  run([](workflow& w, Deposit::Reader) -> flow<Balance> {
+    co_await w.sleep(1h);
+    co_return amount(0);
+  });
+  node.crash_and_restart();
+  node.advance(2h);
+  CHECK((stop_reason().find("the field Deposit.amount has another type") != std::string::npos) ==
+        is_in_worker);
+}
+
+// --- oversights ---
+
+flow<> meter(workflow& w, bool has_bug) {
+  co_await w.sleep(1s);
+  if (has_bug) throw std::logic_error{"secret"};
+  throw w.fail("secret");
+}
+constexpr unsigned line_of_meter = __LINE__ - 5;
+
+TEST_CASE_METHOD(shop, "an exception in the loser of a race is seen at once", "[strict]") {
+  run([](workflow& w, Deposit::Reader) -> flow<Balance> {
+    const auto background = meter(w, /*has_bug=*/true);
+    co_await w.race(background, w.sleep(1ms));
+    co_await w.sleep(5s);
+    co_return co_await charge(w, 1);
+  });
+  expect_mistake("the coroutine" + at_line(line_of_meter) + " threw an exception that no code reads");
+  CHECK(charges == (is_strict ? 0 : 1));
+  if (!is_strict) CHECK_THAT(warnings().front(), !ContainsSubstring("secret"));
+}
+
+TEST_CASE_METHOD(shop, "a failure does not hide an exception in another part of `all`", "[strict]") {
+  run([](workflow& w, Deposit::Reader) -> flow<Balance> {
+    try {
+      co_await w.all(meter(w, /*has_bug=*/false), meter(w, /*has_bug=*/true));
+    } catch (const workflow_failure&) {
+    }
+    co_return amount(0);
+  });
+  expect_mistake("threw an exception that no code reads");
+}
+
+TEST_CASE_METHOD(shop, "an exception in an `all` that never ends is seen at the end", "[strict]") {
+  run([](workflow& w, Deposit::Reader) -> flow<Balance> {
+    co_await w.race(w.all(meter(w, /*has_bug=*/true), w.sleep(1h)), w.sleep(5s));
+    co_return amount(0);
+  });
+  expect_mistake("threw an exception that no code reads");
+}
+
+TEST_CASE_METHOD(shop, "a failure that no code reads is seen", "[strict]") {
+  const int way = GENERATE(0, 1, 2, 3, 4);
+  run([way](workflow& w, Deposit::Reader) -> flow<Balance> {
+    if (way == 0) co_await charge(w, declined);
+    if (way == 1) co_await w.all(charge(w, 1), charge(w, declined));
+    if (way == 2) co_await w.any(charge(w, declined), w.sleep(1h));
+    if (way == 3) co_await w.race(charge(w, -1), w.sleep(1ms));
+    if (way == 4) co_await w.race(meter(w, /*has_bug=*/false), w.sleep(1ms));
+    co_await w.sleep(10s);
+    co_return amount(0);
+  });
+  expect_mistake("never reads the failure of " + (way == 4 ? "the coroutine" + at_line(line_of_meter)
+                                                           : "call 'card'" + at_line(line_of_charge)));
+}
+
+TEST_CASE_METHOD(shop, "a step that is never awaited is seen, and the fix continues the run", "[strict]") {
+  const auto release = [](bool awaits) {
+    return [awaits](workflow& w, Deposit::Reader) -> flow<Balance> {
+      co_await w.sleep(1s);
+      const auto paid = charge(w, 7);
+      if (awaits) co_return co_await paid;
+      co_return amount(0);
+    };
+  };
+  run(release(false));
+  expect_mistake("never awaits call 'card'" + at_line(line_of_charge));
+  if (!is_strict) return;
+  deploy(release(true));
+  node.advance(1h);
+  CHECK(result() == 7);
+}
+
+TEST_CASE_METHOD(shop, "a coroutine that is never awaited is seen", "[strict]") {
+  run([](workflow& w, Deposit::Reader in) -> flow<Balance> {
+    if (in.getAmount() == 0) co_return amount(0);
+    (void)meter(w, /*has_bug=*/false);
+    co_return w.continue_as_new<Deposit>();
+  });
+  expect_mistake("never awaits the coroutine" + at_line(line_of_meter));
+}
+
+TEST_CASE_METHOD(shop, "a call that starts as the code ends is seen", "[strict]") {
+  run([](workflow& w, Deposit::Reader) -> flow<Balance> {
+    const auto nothing = []() -> flow<> { co_return; };
+    co_await w.race(charge(w, 1), nothing());
+    co_return amount(0);
+  });
+  expect_mistake("ends before call 'card'" + at_line(line_of_charge) + " can run");
+  CHECK(charges == 0);
+}
+
+TEST_CASE_METHOD(shop, "a mistake is reported once for all runs", "[strict]") {
+  run([](workflow& w, Deposit::Reader) -> flow<Balance> {
+    (void)w.ask<Deposit, Balance>("seat/" + w.id(), 1s);
+    co_return amount(0);
+  });
+  start(1, "run/other");
+  expect_mistake("never awaits ask 'Deposit' at ");
+}
+
+flow<Balance> two_charges(workflow& w, std::int64_t cents) {
+  const auto first = charge(w, cents);
+  const auto second = charge(w, 1);
+  co_await w.sleep(2s);
+  if (const auto paid = co_await first; !paid) co_return paid;
+  co_return co_await second;
+}
+
+TEST_CASE_METHOD(shop, "ordinary code is not reported", "[strict]") {
+  run([](workflow& w, Deposit::Reader) -> flow<Balance> {
+    const auto unused = w.sleep(1h);
+    co_await w.signal<Remind>().within(1s);
+    if (co_await two_charges(w, declined)) co_return w.fail("it was paid");
+    co_await w.any(two_charges(w, 1), w.sleep(1s));
+    co_await w.any(w.all(charge(w, declined), w.sleep(1h)), w.sleep(1s));
+    const std::vector both{charge(w, declined), charge(w, declined)};
+    for (const auto& one : co_await w.all(both)) {
+      if (!one) break;
+    }
+    const std::vector meters{meter(w, /*has_bug=*/false), meter(w, /*has_bug=*/false)};
+    try {
+      const auto later = charge(w, 1);
+      co_await w.all(meters);
+      co_await later;
+    } catch (const workflow_failure&) {
+    }
+    try {
+      co_await meter(w, /*has_bug=*/true);
+    } catch (const std::logic_error&) {
+    }
+    const auto ended = w.sleep(1ms);
+    co_await ended;
+    co_await w.any(ended, w.all(charge(w, 1), meter(w, /*has_bug=*/true)));
+    co_await w.race(charge(w, -1), w.sleep(1ms));
+    co_return amount(0);
+  });
+  expect_no_mistake();
+}
+
+TEST_CASE_METHOD(shop, "a run that fails or leaves memory is not reported", "[strict]") {
+  run([](workflow& w, Deposit::Reader) -> flow<Balance> {
+    const auto later = charge(w, 1);
+    co_await w.sleep(1h);
+    co_await charge(w, 1);
+    co_await w.any(charge(w, declined), w.sleep(1h));
+    co_return w.fail("it gives up");
+  });
+  node.advance(2h);
+  expect_no_mistake("failed");
+}
+
+TEST_CASE_METHOD(shop, "an oversight after an event of 0.4 is only a warning", "[strict]") {
+  const auto body = [](workflow& w, Deposit::Reader) -> flow<Balance> {
+    co_await w.sleep(1s);
+    (void)charge(w, 1);
+    co_await w.sleep(1h);
+    co_return amount(0);
+  };
+  run(body);
+  auto text = node.export_run("run/1").value();
+  CHECK(check_exported_runs(text, kind_of(body).strict()).stopping.size() == 1);
+  text.replace(text.find(R"("since")"), 2, R"("x)");
+  const auto report = check_exported_runs(text, kind_of(body).strict());
+  CHECK(report.passed());
+  CHECK(report.warnings.size() == 1);
+}
+
+// --- time ---
+
+TEST_CASE_METHOD(shop, "a signal that was in time wins against a sleep that has ended since", "[strict]") {
+  const bool races = GENERATE(false, true);
+  const auto bid_after = GENERATE(5s, 15s);
+  add([races](workflow& w, Deposit::Reader) -> flow<Balance> {
+    const auto closing = w.sleep(10s);
+    co_await w.all(closing, w.sleep(20s));
+    const auto bid = w.signal<Remind>();
+    const auto first = races ? w.race(closing, bid) : w.any(closing, bid);
+    co_return amount(static_cast<std::int64_t>(co_await first));
+  });
+  start();
+  node.advance(bid_after);
+  node.send<Remind>("run/1");
+  node.advance(1min);
+  CHECK(result() == (bid_after < 10s ? 1 : 0));
+}
+
+TEST_CASE("a turn in a worker has the time at which it starts, and not that of its task", "[strict]") {
+  simulated_worker::mode served;
+  test_node node;
+  std::vector<std::int64_t> times;
+  node.add(durable<Account>("slow").on<Ask>([&times](turn<Account>& t, Ask::Reader) {
+    times.push_back(t.now());
+    simulated_worker::sleep(1s);
+  }));
+  for (int n = 0; n < 4; ++n) node.send<Ask>("slow/1");
+  node.advance(10s);
+  REQUIRE(times.size() == 4);
+  CHECK(served.task_count < 4);
+  CHECK(times[3] - times[0] == 3000);
+}
+
+// --- the option ---
+
+TEST_CASE("POSTHORN_STRICT is the default of kinds and services", "[strict]") {
+  const char* const before = std::getenv("POSTHORN_STRICT");
+  const std::string original = before != nullptr ? before : "";
+  const auto kind = [] { return workflow_kind<Deposit, Balance>("run", charges_then_waits(1)); };
+  const auto mode_of = [](const char* variable, const auto& make) {
+    ::setenv("POSTHORN_STRICT", variable, 1);
+    const auto all = detail::collect(make());
+    return all.failure ? all.failure->text : all.kinds.front()->is_strict ? "strict" : "lenient";
+  };
+  CHECK(mode_of("", kind) == "lenient");
+  CHECK(mode_of("1", kind) == "strict");
+  CHECK(mode_of("0", [&] { return service("a").with(kind().strict()); }) == "strict");
+  CHECK(mode_of("0", [&] { return service("a").with(kind()).strict(); }) == "strict");
+  CHECK(mode_of("1", [&] { return service("a").with(kind()); }) == "strict");
+  CHECK(mode_of("1", [&] { return service("a").strict(false).with(kind()); }) == "lenient");
+  CHECK(mode_of("yes", kind) == "POSTHORN_STRICT is 'yes': use 0 or 1");
+  ::setenv("POSTHORN_STRICT", original.c_str(), 1);
+}
+
+}  // namespace strict_test
