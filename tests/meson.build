@@ -7,6 +7,9 @@ catch2_dep = dependency('catch2-with-main', version: '>= 3', include_type: 'syst
 
 list_tests = find_program('list_tests.sh')
 
+configure_file(output: 'replay_folder.hpp',
+  configuration: {'POSTHORN_REPLAY_FOLDER': '"@0@"'.format(meson.current_source_dir() / 'replay')})
+
 bank_capnp = custom_target('bank.capnp', input: 'actors/bank.capnp', output: ['bank.capnp.c++', 'bank.capnp.h'],
   command: [capnp, 'compile', '-oc++:@OUTDIR@', '--src-prefix=' + meson.current_source_dir() / 'actors',
     '--import-path=' + meson.project_source_root(), '@INPUT@'])
