@@ -47,7 +47,7 @@ durable = static_library('durable',
   'workers/worker_side/run_entries.cpp', 'workers/worker_side/run_tasks.cpp',
   'workflows/execution_checks.cpp', 'workflows/oversights.cpp', 'workflows/value_digest.cpp', 'encoding/exact_integers.cpp',
   workflow_capnp[1],
-  override_options: hot_code + ('unity_size=35' in hot_code ? ['unity_size=41'] : []),
+  override_options: hot_code + ('unity_size=35' in hot_code ? ['unity_size=43'] : []),
   cpp_pch: small_pch['broker'], kwargs: durable_settings)
 durable_cold = static_library('durable_cold',
   'workflows/export_format.cpp', 'workflows/replay_check.cpp', 'workflows/run_export.cpp',
