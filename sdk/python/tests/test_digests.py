@@ -5,13 +5,15 @@ import itertools
 import threading
 import uuid
 from collections import Counter, defaultdict, deque
-from dataclasses import dataclass, field
+from dataclasses import dataclass, field, make_dataclass
 from datetime import UTC, datetime
 from decimal import Decimal
 from enum import Enum
 from functools import partial
-from typing import Any, NamedTuple
+from ipaddress import ip_network
+from typing import Annotated, Any, NamedTuple
 from unittest.mock import MagicMock
+from zoneinfo import ZoneInfo
 
 import pytest
 
@@ -67,20 +69,21 @@ class Till:
 
 
 def copied(*args: object, **kwargs: object) -> Arguments:
-    return Arguments.copied(args, kwargs, set)
+    return Arguments.copied(None, args, kwargs, {}, ())
 
 
 def test_digests_never_change_because_histories_store_them() -> None:
     scalars = (None, True, 7, 1.5, "ä", b"x", Decimal("1.50"), uuid.UUID(int=1), datetime(2030, 1, 1, tzinfo=UTC))
-    assert copied(*scalars, colour=Colour.RED).digest == 3160327457
-    assert copied([1, (2,)], {"a": {3, 4}}, Order("lamp"), Pair("a", [])).digest == 4081861576
+    assert copied(*scalars, colour=Colour.RED).digest == 1012843809
+    assert copied([1, (2,)], {"a": {3, 4}}, Order("lamp"), Pair("a", [])).digest == 1934377928
+    assert Arguments.copied(None, [1], {}, {"name": "ann"}, ()).digest == 3764450572
     assert digest_of_message('{"b":[1,"ä"],"a":null}'.encode(), "key") == 3629726863
 
 
 def test_a_digest_ignores_the_order_of_keys_and_of_sets_and_leaves_out_other_objects() -> None:
     assert list({0, 8}) != list({8, 0})
     assert copied({0, 8}, {"a": 1, "b": 2}, x=1, y=2).digest == copied({8, 0}, {"b": 2, "a": 1}, y=2, x=1).digest
-    assert copied(threading.Lock(), {"cents": 1, "done": print}, Gateway()).digest == copied({"cents": 1}).digest
+    assert copied(threading.Lock(), {"cents": 1, "done": print}).digest == copied({"cents": 1}).digest
     assert digest_of_message(b'{"a":1,"b":2}') == digest_of_message(b'{"b":2,"a":1}')
     assert copied(MagicMock(spec=list)).digest is None
 
@@ -108,6 +111,31 @@ def test_a_model_of_pydantic_is_plain_data() -> None:
     model.tags.append("b")
     assert (before.args[0].tags, before.args[0].model_fields_set) == (["a"], {"tags"})
     assert before.digest not in (None, copied(model).digest)
+
+
+@pytest.mark.parametrize("value", [ZoneInfo("Europe/Berlin"), UTC, ip_network("10.0.0.0/8"), range(3)])
+def test_zones_and_the_like_are_plain_data(value: object) -> None:
+    order = Order("lamp", [value])
+    assert copied(order).args[0] is not order
+    assert copied(order).digest != copied(Order("lamp")).digest
+
+
+def test_a_url_of_pydantic_is_plain_data() -> None:
+    adapter = (pydantic := pytest.importorskip("pydantic", minversion="2")).TypeAdapter(pydantic.HttpUrl)
+    assert len({copied(adapter.validate_python(f"http://localhost/{path}")).digest for path in "aab"}) == 2
+
+
+def test_the_plain_fields_of_a_record_with_a_connection_count() -> None:
+    gateway = Gateway(charges=[1])
+    assert copied(gateway).args[0] is gateway
+    assert copied(gateway).digest == copied(Gateway(charges=[1])).digest != copied(Gateway()).digest
+
+
+def test_an_object_of_attrs_is_plain_data() -> None:
+    cls = pytest.importorskip("attrs").make_class("Cart", ["items"], slots=True, frozen=True)
+    cart = cls([1])
+    assert copied(cart).digest == copied({"items": [1]}).digest
+    assert copied(cart).args[0] == cart and copied(cart).args[0].items is not cart.items
 
 
 def test_a_value_that_contains_itself_or_is_endless_as_a_tree_costs_little() -> None:
@@ -207,6 +235,43 @@ def test_other_data_stops_a_strict_run_and_warns_in_any_other_unless_its_revisio
     stopped = release(200, strict=True).start(history)
     assert (stopped["verdict"], stopped["entries"], warning) == ("stopped", [], f"flow: {stopped['reason']}")
     assert f"revisions={{'{name}': 1}}\n    at {__file__}:" in warning
+
+
+def invoice(cents: int, note: str | None = None, *, copies: int = 1) -> None:
+    pass
+
+
+def test_arguments_may_be_named_and_a_function_may_gain_parameters(scripted_run: Any) -> None:
+    def verdict(*args: Any, **kwargs: Any) -> Any:
+        return scripted_run(lambda w: w.step(invoice, *args, **kwargs), strict=True).start(history)["verdict"]
+
+    history = scripted_run(lambda w: w.step(invoice, 5)).history_after()
+    assert {verdict(cents=5), verdict(5, None), verdict(copies=1, cents=5)} == {"waiting"}
+    assert {verdict(cents=6), verdict(5, copies=2)} == {"stopped"}
+    history = scripted_run(lambda w: w.step(invoice, 5, "a")).history_after()
+    assert verdict(note="a", cents=5) == "waiting"
+
+
+@pytest.mark.parametrize(
+    "step",
+    [
+        lambda w, value: w.step(charge, [value]),
+        lambda w, value: w.call("till/1", "ring", {"lines": [value]}),
+        lambda w, value: w.publish("amq.topic", "paid", value) or w.sleep(1),
+    ],
+)
+def test_a_record_may_gain_fields_at_their_defaults_and_change_its_defaults(scripted_run: Any, step: Any) -> None:
+    def release(*fields: Any, **values: object) -> Any:
+        value = make_dataclass("Line", fields)(**values)
+        return scripted_run(lambda w: step(w, value), strict=True)
+
+    cents, currency, tags = ("cents", int, 0), ("currency", str, "EUR"), ("tags", list, field(default_factory=list))
+    history = release(cents).history_after()
+    renamed = ("amount", Annotated[int, posthorn.JsonName("cents")], 0)
+    for same in (release(currency, cents, tags), release(("cents", int, 9), cents=0), release(renamed)):
+        assert same.start(history)["verdict"] == "waiting"
+    for other in (release(cents, currency, currency="USD"), release(("cents", int, 9))):
+        assert other.start(history)["verdict"] == "stopped"
 
 
 def test_a_step_whose_data_differs_does_not_run_after_a_replay(scripted_run: Any) -> None:
@@ -315,6 +380,6 @@ def test_only_some_steps_of_a_long_history_get_a_replay(scripted_run: Any, monke
 
     run, replays = scripted_run(code), itertools.count()
     run.start()
-    monkeypatch.setattr("posthorn._workflows.step_task.Replica", lambda one: [next(replays), Replica(one)][1])
+    monkeypatch.setattr("posthorn._workflows.step_task.Replica", lambda *one: [next(replays), Replica(*one)][1])
     assert {run.one(do="step", step=step, previous=run.previous)["verdict"] for step in range(1, 201)} == {"done"}
     assert next(replays) == 5

@@ -20,7 +20,9 @@ def run_examples(posthorn_node, monkeypatch):
     def run(name, *kinds):
         module = ModuleType(name)
         monkeypatch.setitem(sys.modules, name, module)
-        monkeypatch.setattr(posthorn, "Client", lambda **_: nullcontext(posthorn_node([vars(module)[k] for k in kinds])))
+        monkeypatch.setattr(
+            posthorn, "Client", lambda **_: nullcontext(posthorn_node([vars(module)[k] for k in kinds]))
+        )
         exec(compile(MODULES[name], name, "exec"), vars(module))
         return module
 

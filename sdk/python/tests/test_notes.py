@@ -144,6 +144,23 @@ def test_an_ignored_field_stops_a_strict_run_and_warns_in_any_other(
     assert scripted_run(bill(source, mapped), strict=True).start(history)["progress"] == {"cents": 1000, "rebate": 400}
 
 
+@pytest.mark.parametrize("source", SOURCES)
+@pytest.mark.parametrize("discount", [0, 400])
+def test_a_field_that_an_alias_or_a_validator_reads_is_not_ignored(
+    scripted_run: Any, source: str, discount: int
+) -> None:
+    pydantic = pytest.importorskip("pydantic", minversion="2")
+    serial = (int, pydantic.Field(default_factory=itertools.count().__next__))
+    alias = pydantic.Field(0, validation_alias=pydantic.AliasChoices("rebate", "discount"))
+    rename = pydantic.model_validator(mode="before")(lambda data: {"rebate": data.get("discount", 0), **data})
+    history = history_of(scripted_run, source, DISCOUNTED, {"cents": 1000, "discount": discount})
+    for verdict, rebate, validators in (("waiting", alias, {}), ("waiting", 0, {"up": rename}), ("stopped", 0, {})):
+        model = pydantic.create_model(
+            "Usage", cents=(int, ...), rebate=(int, rebate), serial=serial, __validators__=validators
+        )
+        assert scripted_run(bill(source, model), strict=True).start(history)["verdict"] == verdict
+
+
 def test_a_recorded_value_must_keep_its_fields_too(scripted_run: Any) -> None:
     def release(hint: Any) -> Any:
         def price() -> hint:

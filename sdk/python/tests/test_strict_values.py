@@ -5,14 +5,16 @@ import inspect
 import itertools
 import json
 import logging
-from collections.abc import Sequence
+from collections import Counter, OrderedDict, defaultdict
+from collections.abc import Mapping, Sequence
 from contextlib import contextmanager
 from dataclasses import dataclass, field
-from datetime import date
+from datetime import UTC, date, datetime
 from decimal import Decimal
 from functools import cached_property
 from http import HTTPStatus
 from typing import Annotated, Any, Literal, NamedTuple
+from zoneinfo import ZoneInfo
 
 import pytest
 
@@ -192,6 +194,79 @@ def test_ordinary_values_cause_no_warning(posthorn_node):
     assert not warnings
     # The receiver of a message by name has hints of its own.
     posthorn_node([Account], strict=True).call("account/1", "take", {"line": Line(), "day": date.min})
+
+
+class SortedList(list):
+    def append(self, item):
+        self[:] = sorted([*self, item])
+
+
+IN_BERLIN = datetime(2030, 7, 1, tzinfo=ZoneInfo("Europe/Berlin"))
+
+
+@pytest.mark.parametrize(
+    ("hint", "value", "text"),
+    [
+        (dict[str, int], Counter(a=1), "Counter would come back as dict"),
+        (Mapping[str, int], defaultdict(int), "defaultdict would come back as dict"),
+        (list[int], SortedList(), "SortedList would come back as list"),
+        (datetime | None, IN_BERLIN, "astimezone"),
+        (dict[str, int], OrderedDict(a=1), None),
+        (tuple[int], NamedTuple("Single", [("count", int)])(1), None),
+        (datetime, IN_BERLIN.astimezone(UTC), None),
+        (datetime, IN_BERLIN.astimezone(ZoneInfo("UTC")), None),
+    ],
+)
+def test_a_value_that_is_equal_afterwards_but_behaves_differently_is_reported(hint, value, text):
+    codec = codec_of(hint)
+    with warnings_under(False) as warnings:
+        assert codec.decode(codec.encode(value, "state"), "state") == value
+    assert [text in one for one in warnings] == ([True] if text else [])
+
+
+def test_a_model_would_lose_a_time_zone_too(pydantic):
+    model = pydantic.create_model("Renewal", at=(list[datetime], ...))
+    with warnings_under(True), pytest.raises(posthorn.EncodeError, match="would lose its time zone"):
+        codec_of(model).encode(model(at=[IN_BERLIN]), "message")
+
+
+def test_a_json_name_that_pydantic_would_ignore_is_refused(pydantic):
+    hint = Annotated[int, posthorn.JsonName("discount")]
+    inner = pydantic.create_model("Inner", rebate=(hint, 0))
+    outer = pydantic.create_model("Outer", lines=(list[inner], []))
+    aliased = pydantic.create_model("Aliased", rebate=(hint, pydantic.Field(0, alias="discount")))
+    with warnings_under(True):
+        assert codec_of(aliased).decode(b'{"discount": 5}', "message").rebate == 5
+        for use in (lambda one: one.decode(b"{}", "message"), lambda one: one.encode(outer(), "message")):
+            with pytest.raises(TypeError, match=r"Inner\.rebate: use pydantic\.Field\(alias='discount'\)"):
+                use(codec_of(outer))
+
+
+def test_the_replay_check_finds_one_object_in_two_places_of_a_state(posthorn_node):
+    @posthorn.actor("ledger", attempts=1)
+    class Ledger:
+        lines: list[Line] = []
+        current: Line | None = None
+        days: list[tuple[date, ...]] = []
+
+        def open(self, is_shared: bool) -> None:
+            self.days += [(date.min,)] * 2
+            self.current = Line()
+            self.lines.append(self.current if is_shared else Line())
+
+    node = posthorn_node([Ledger], strict=True)
+    node.call(Ledger.open, "1", False)
+    with pytest.raises(posthorn.RejectedError, match=r"both in self\.current and in self\.lines\[\]"):
+        node.call(Ledger.open, "1", True)
+
+
+def test_an_integer_is_an_exact_decimal_or_float():
+    with warnings_under(True):
+        forms = [codec_of(hint).encode(sum([]), "result") for hint in (Decimal, float, Decimal | float)]
+        assert forms == [b'"0"', b"0.0", b"0.0"]
+        for value in (True, 0.5):
+            with pytest.raises(posthorn.EncodeError, match="expected Decimal"):
+                codec_of(Decimal).encode(value, "result")
 
 
 def test_a_decimal_keeps_the_digits_of_a_number():

@@ -14,6 +14,7 @@ from posthorn import WorkflowContext
 from scripted_run import BEGUN, line_of, named
 
 line = partial(line_of, __file__)
+approved = posthorn.Signal("approved")
 FAILED = {"end": "failed", "reason": "no"}
 
 
@@ -75,9 +76,38 @@ async def coroutine(w: WorkflowContext) -> None:
     function(w)  # type: ignore[unused-coroutine]  # coroutine
 
 
+async def bug_in_other_branch(w: WorkflowContext) -> None:
+    async def declined() -> None:
+        raise posthorn.Reject("no")
+
+    with suppress(posthorn.Reject):
+        await asyncio.gather(declined(), faulty())
+    await w.sleep(1)
+
+
+async def settle(w: WorkflowContext) -> None:
+    await w.step(receipt)  # settle
+
+
+async def unstarted_task(w: WorkflowContext) -> None:
+    asyncio.create_task(settle(w))  # noqa: RUF006
+
+
+async def started_task(w: WorkflowContext) -> None:
+    asyncio.create_task(settle(w))  # noqa: RUF006
+    await asyncio.sleep(0)
+
+
+async def in_handler(w: WorkflowContext) -> None:
+    try:
+        await named(w, "charge")
+    except posthorn.StepError:
+        w.step(receipt)  # in_handler
+
+
 def last_result(run: Any, code: Any) -> Any:
     result = run.start()
-    return run.end(1, since=1000, **FAILED) if code is failure else result
+    return run.end(1, since=1000, **FAILED) if code in (failure, in_handler) else result
 
 
 @pytest.mark.parametrize(
@@ -86,6 +116,10 @@ def last_result(run: Any, code: Any) -> Any:
         (bug_in_task, "bug", "a task that no code awaits has raised KeyError"),
         (bug_in_gather, "bug", "a task that no code awaits has raised KeyError"),
         (bug_at_the_end, "bug", "a task that no code awaits has raised KeyError"),
+        (bug_in_other_branch, "bug", "a task that no code awaits has raised KeyError"),
+        (unstarted_task, "settle", "the function 'receipt' of that task never runs"),
+        (started_task, "settle", "the function 'receipt' of that task never runs"),
+        (in_handler, "in_handler", "without awaiting the function 'receipt'"),
         (function, "function", "without awaiting the function 'receipt'"),
         (call, "call", "without awaiting the ask 'receipt'"),
         (in_task, "in_task", "without awaiting the call 'mailer'"),
@@ -164,7 +198,41 @@ async def left_waiting(w: WorkflowContext) -> None:
     w.send("queue", "note")
 
 
-@pytest.mark.parametrize("code", [cancelled, cancelled_too_late, raced, gathered, polled, caught, left_waiting])
+async def skipped_by_a_failure(w: WorkflowContext) -> None:
+    early, first, late = named(w, "early"), named(w, "first"), named(w, "late")
+    with suppress(posthorn.StepError):
+        await first
+        await early
+        await late
+
+
+async def tasks_skipped_by_a_failure(w: WorkflowContext) -> None:
+    early, first = asyncio.create_task(settle(w)), asyncio.create_task(settle(w))
+    with suppress(posthorn.StepError):
+        await first
+        await early
+
+
+async def gathered_tasks(w: WorkflowContext) -> None:
+    with suppress(posthorn.StepError):
+        await asyncio.gather(settle(w), settle(w))
+    await w.sleep(0)
+
+
+@pytest.mark.parametrize(
+    "code",
+    [
+        cancelled,
+        cancelled_too_late,
+        raced,
+        gathered,
+        polled,
+        caught,
+        left_waiting,
+        skipped_by_a_failure,
+        tasks_skipped_by_a_failure,
+    ],
+)
 def test_correct_code_neither_stops_nor_warns(scripted_run: Any, caplog: pytest.LogCaptureFixture, code: Any) -> None:
     run = scripted_run(code, strict=True)
     result = run.start()
@@ -172,6 +240,30 @@ def test_correct_code_neither_stops_nor_warns(scripted_run: Any, caplog: pytest.
         if result["verdict"] == "waiting":
             result = run.end(entry["step"], since=1000, **(FAILED if entry["kind"] == "function" else {}))
     assert (result["verdict"], caplog.messages) == ("done", [])
+
+
+def test_the_second_failure_in_a_gather_is_not_a_mistake(scripted_run: Any) -> None:
+    run = scripted_run(gathered_tasks, strict=True)
+    run.start()
+    assert [run.end(step, since=1000, **FAILED)["verdict"] for step in (1, 2)] == ["waiting", "waiting"]
+    assert run.end(3, since=1000)["verdict"] == "done"
+
+
+@pytest.mark.parametrize("wrap", [lambda step: step, asyncio.create_task])
+@pytest.mark.parametrize("look", [None, lambda step: step.result(), lambda step: step.done()])
+def test_a_signal_that_a_loser_of_wait_has_taken_must_be_read(scripted_run: Any, wrap: Any, look: Any) -> None:
+    async def code(w: WorkflowContext) -> None:
+        steps = [wrap(w.signal(approved)), wrap(w.signal(approved))]  # loser
+        await asyncio.wait(steps, return_when=asyncio.FIRST_COMPLETED)
+        await w.sleep(1)
+        if look:
+            look(steps[1])
+
+    run = scripted_run(code, strict=True)
+    run.start()
+    result = [run.end(step, since=1000) for step in (1, 2, 3)][-1]
+    assert result["verdict"] == ("done" if look else "stopped")
+    assert look or ("without reading the signal" in result["reason"] and result["reason"].endswith(line("loser")))
 
 
 def test_a_run_that_fails_or_is_cancelled_need_not_await_its_steps(scripted_run: Any) -> None:

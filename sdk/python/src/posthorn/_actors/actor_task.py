@@ -15,6 +15,7 @@ from ..errors import Reject, TooLargeError
 from .answer import handler_of_ask
 from .method import Method
 from .recorder import Recorder
+from .shared_parts import check_shared_parts
 from .turn import LATER
 
 if TYPE_CHECKING:
@@ -116,7 +117,10 @@ class ActorTask:
         reply = turn.bodies.add(_reply_of(method, turn, result), "the result")
         fields = {"verdict": "done", "reply": reply, "effects": turn.effects or None, "b": turn.bodies.all}
         if method.role != "query":
-            fields |= self._store(self._kind.state.dump(state, method.function), turn.bodies)
+            body = self._kind.state.dump(state, method.function)
+            if self._task.host.settings.check_replay:
+                check_shared_parts(state, method.function)
+            fields |= self._store(body, turn.bodies)
         return self._advance(fields, turn.ends_task)
 
     def _store(self, body: bytes | None, bodies: Bodies) -> Item:

@@ -3,7 +3,7 @@
 from typing import Any, NamedTuple
 
 from .._codec import Codec, parse_json
-from .._codec.parts import all_parts, is_mutable
+from .._codec.parts import all_parts, differs, is_mutable
 from .._source_lines import line_of_function, with_line
 from .._strict import current_strictness
 from ..errors import EncodeError
@@ -30,7 +30,7 @@ class Copy(NamedTuple):
             one, other = (self.codec.with_defaults(self.codec.decode(self.body, "value"), "value") for _ in range(2))
         except EncodeError:
             return True
-        return _differs(now, one, other)
+        return differs(now, one, other)
 
 
 class MapCopies:
@@ -83,14 +83,3 @@ class MapCopies:
         numbers.remove(number)
         if not numbers:
             del self._of_entry[copy.map, copy.key]
-
-
-def _differs(now: Any, one: Any, other: Any) -> bool:
-    """Compares `now` with the parts in which `one` and `other` agree."""
-    if one == other or type(now) is not type(one):
-        return bool(now != one)
-    if isinstance(one, dict) and isinstance(other, dict) and one.keys() == other.keys():
-        return now.keys() != one.keys() or any(_differs(now[key], one[key], other[key]) for key in one)
-    if isinstance(one, list) and isinstance(other, list) and len(one) == len(other):
-        return len(now) != len(one) or any(map(_differs, now, one, other))
-    return False

@@ -1,7 +1,8 @@
 """Converters for lists, sets, tuples and dictionaries."""
 
-from collections import deque
+from collections import OrderedDict, deque
 from collections.abc import Callable, Iterable, Mapping, Sequence, Set
+from functools import lru_cache
 from itertools import repeat
 from typing import Any
 
@@ -9,6 +10,16 @@ from .converter import Converter, Mismatch, Schema, SchemaWriter
 from .losses import lose
 from .scalars import SCALARS
 from .text import dump_json
+
+_HARMLESS_METHODS = {
+    "__new__",
+    "__init__",
+    "__repr__",
+    "__str__",
+    "__getnewargs__",
+    "__class_getitem__",
+    "__init_subclass__",
+}
 
 
 def _convert_items(functions: Iterable[Callable[[Any], Any]], items: Iterable[Any]) -> list[Any]:
@@ -21,8 +32,21 @@ def _convert_items(functions: Iterable[Callable[[Any], Any]], items: Iterable[An
     return converted
 
 
-def _lose_class(value: object, cls: type) -> None:
-    lose(f"{type(value).__name__} would come back as {cls.__name__}: convert it, or change the hint")
+def _lose_class(value: object, base: type) -> None:
+    lose(f"{type(value).__name__} would come back as {base.__name__}: convert it, or change the hint")
+
+
+@lru_cache(maxsize=256)
+def _behaves_differently(cls: type, base: type) -> bool:
+    """Returns true for a subclass that replaces a method of its base, or makes values for missing keys."""
+    own = (one for one in cls.__mro__ if one not in base.__mro__ and one is not OrderedDict)
+    names = {name for one in own for name, member in vars(one).items() if callable(member)} - _HARMLESS_METHODS
+    return issubclass(cls, base) and any(name == "__missing__" or callable(getattr(base, name, None)) for name in names)
+
+
+def _check_subclass(value: object, base: type) -> None:
+    if _behaves_differently(type(value), base):  # type: ignore[arg-type]
+        _lose_class(value, base)
 
 
 class Array(Converter):
@@ -45,8 +69,8 @@ class Array(Converter):
             items = sorted(_convert_items(repeat(self._item.encode), value), key=dump_json)
         else:
             raise self.mismatch(value)
-        if type(value) is not self.exact and not isinstance(value, self._hinted):
-            _lose_class(value, self.exact)
+        if type(value) is not self.exact:
+            (_check_subclass if isinstance(value, self._hinted) else _lose_class)(value, self.exact)
         return items
 
     def decode(self, data: Any) -> Any:
@@ -71,8 +95,8 @@ class FixedArray(Converter):
 
     def encode(self, value: Any) -> Any:
         items = _convert_items((item.encode for item in self._items), self._checked(value))
-        if not isinstance(value, tuple):
-            _lose_class(value, tuple)
+        if type(value) is not tuple:
+            (_check_subclass if isinstance(value, tuple) else _lose_class)(value, tuple)
         return items
 
     def decode(self, data: Any) -> Any:
@@ -100,6 +124,8 @@ class Dictionary(Converter):
         self._value = value
 
     def encode(self, value: Any) -> Any:
+        if type(value) is not self.exact:
+            _check_subclass(value, self.exact)
         return self._convert(value, self._encode_key, self._value.encode)
 
     def decode(self, data: Any) -> Any:

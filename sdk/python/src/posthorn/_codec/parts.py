@@ -84,3 +84,14 @@ def is_equal(one: Any, other: Any) -> bool:
         return bool(one == other or (one != one and other != other))
     except (ValueError, ArithmeticError):
         return True
+
+
+def differs(now: Any, one: Any, other: Any) -> bool:
+    """Compares `now` with the parts in which `one` and `other` agree."""
+    if one == other or type(now) is not type(one):
+        return bool(now != one)
+    if isinstance(one, dict) and isinstance(other, dict) and one.keys() == other.keys():
+        return now.keys() != one.keys() or any(differs(now[key], one[key], other[key]) for key in one)
+    if isinstance(one, list) and isinstance(other, list) and len(one) == len(other):
+        return len(now) != len(one) or any(map(differs, now, one, other))
+    return False

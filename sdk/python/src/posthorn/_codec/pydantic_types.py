@@ -3,14 +3,19 @@
 import importlib
 from collections.abc import Iterator
 from contextlib import suppress
+from datetime import datetime
 from decimal import Decimal
 from types import UnionType
 from typing import Any, Union, get_args, get_origin
 
+from .._source_lines import line_of_function, with_line
+from .._strict import current_strictness
 from .converter import Converter, Mismatch, Schema, SchemaWriter
-from .losses import tolerating
+from .hints import JsonName, field_hint, json_name
+from .losses import is_checking, tolerating
 from .parts import all_parts, is_model, parts_of
 from .pydantic_comparison import Comparison
+from .scalars import check_zone
 from .text import dump_json, literal_of, literals
 from .unset_fields import MARK, Tree, fields_to_mark, fields_to_omit, mark_unset
 
@@ -38,6 +43,8 @@ class PydanticType(Converter):
         self._is_stored = is_stored
         described = repr(self._adapter.core_schema)
         self._has_sets = "'set'" in described or "'frozenset'" in described
+        self._has_datetimes = "'datetime'" in described
+        self._misnamed = next(_misnamed_fields(self._adapter.core_schema), None)
         # With these, equal values may still differ in a class or in an attribute.
         self._is_equality_enough = not any(f"'type': '{name}'" in described for name in ("any", "union", "dataclass"))
         if isinstance(hint, type):
@@ -46,11 +53,19 @@ class PydanticType(Converter):
 
     def encode(self, value: Any) -> Any:
         data = self._readable_form(value)
+        if self._misnamed and is_checking():
+            current_strictness().refuse(self._misnamed, TypeError)
+        if self._has_datetimes:
+            for part in all_parts(value):
+                if isinstance(part, datetime):
+                    check_zone(part)
         if isinstance(data, dict) and (unset := fields_to_mark(value)):
             data[MARK] = unset
         return data
 
     def decode(self, data: Any) -> Any:
+        if self._misnamed:
+            current_strictness().refuse(self._misnamed, TypeError)
         if self._is_stored and isinstance(data, dict) and MARK in data:
             value = self._validate({key: part for key, part in data.items() if key != MARK})
             mark_unset(value, data[MARK])
@@ -122,6 +137,31 @@ class PydanticType(Converter):
             )
             mismatch.path += first["loc"]
             raise mismatch from None
+
+
+def _misnamed_fields(schema: object) -> Iterator[str]:
+    """Describes each `JsonName` in the classes of a core schema, unless an alias gives the field that name."""
+    if isinstance(schema, dict) and isinstance(cls := schema.get("cls"), type):
+        for name, key in _ignored_names(cls):
+            text = f"Pydantic ignores the JsonName of {cls.__name__}.{name}: use pydantic.Field(alias={key!r})"
+            yield with_line(text, line_of_function(cls))
+    if isinstance(schema, dict) and schema.get("type") == "default":
+        yield from _misnamed_fields(schema.get("schema"))
+    elif isinstance(schema, dict | list | tuple):
+        for _, part in parts_of(schema):
+            yield from _misnamed_fields(part)
+
+
+def _ignored_names(cls: Any) -> Iterator[tuple[str, str]]:
+    if hasattr(cls, "__pydantic_fields_set__"):
+        for name, field in cls.model_fields.items():
+            aliases = (name, *getattr(field.validation_alias, "choices", [field.validation_alias]))
+            yield from ((name, one.name) for one in field.metadata if type(one) is JsonName and one.name not in aliases)
+        return
+    for name in getattr(cls, "__dataclass_fields__", getattr(cls, "__annotations__", ())):
+        with suppress(TypeError):
+            if (key := json_name(field_hint(cls, name), name)) != name:
+                yield name, key
 
 
 def _pairs(value: Any, data: Any) -> Iterator[tuple[Any, Any]]:

@@ -108,6 +108,12 @@ class Converted(Scalar):
         raise Mismatch(f"expected {self.expected}")
 
 
+class DecimalNumber(Converted):
+    def encode(self, value: Any) -> Any:
+        # The sum of no numbers is an integer.
+        return super().encode(Decimal(value) if type(value) is int else value)
+
+
 class Choice(Converter):
     """A `Literal`. The keys include the types, because `True == 1`."""
 
@@ -165,6 +171,19 @@ def _write_time(value: time) -> str:
     return time.isoformat(value)
 
 
+def check_zone(value: datetime) -> None:
+    if value.tzinfo is not None and value.tzinfo.utcoffset(None) is None:
+        lose(
+            "a datetime would lose its time zone, and keep only its offset: pass value.astimezone(UTC), "
+            "and the name of the zone in a field of its own if you compute with local dates"
+        )
+
+
+def _write_datetime(value: datetime) -> str:
+    check_zone(value)
+    return datetime.isoformat(value)
+
+
 def _write_timedelta(value: timedelta) -> float:
     seconds = timedelta.total_seconds(value)
     is_exact = abs(value.days) < _EXACT_DAYS_MAX or (
@@ -176,7 +195,7 @@ def _write_timedelta(value: timedelta) -> float:
 
 
 def _iso_converter(cls: type[date | time], format: str) -> Converter:
-    write = _write_time if cls is time else cls.isoformat
+    write = _write_time if cls is time else _write_datetime if cls is datetime else cls.isoformat
     return Converted(cls, f"a {format} in ISO 8601", write, cls.fromisoformat, type="string", format=format)
 
 
@@ -195,7 +214,7 @@ SCALARS: dict[type, Converter] = {
         timedelta, "a number of seconds", _write_timedelta, lambda data: timedelta(seconds=data), type="number"
     ),
     UUID: Converted(UUID, "a UUID", str, UUID, type="string", format="uuid"),
-    Decimal: Converted(
+    Decimal: DecimalNumber(
         Decimal, "a decimal number", str, lambda data: Decimal(literal_of(data), _RAISING), type="string"
     ),
 }

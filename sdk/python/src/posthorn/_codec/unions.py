@@ -2,6 +2,7 @@
 
 from collections.abc import Callable, Iterable
 from datetime import date
+from decimal import Decimal
 from itertools import takewhile
 from typing import Any
 
@@ -39,6 +40,8 @@ class OneOf(Converter):
 
     def encode(self, value: Any) -> Any:
         members = _exact_first(self._members, value)
+        if type(value) is int:
+            members.sort(key=lambda member: member.exact is Decimal)
         member, data = self._first(members, value, lambda member: member.encode(value))
         if isinstance(member, Instance) and (closest := self._closest(data)).exact is not member.exact:
             raise Mismatch(f"{member.expected} would be read as {closest.expected}: give them a Literal field")

@@ -7,7 +7,7 @@ import inspect
 import threading
 from collections.abc import Callable
 from dataclasses import dataclass
-from typing import Any
+from typing import TYPE_CHECKING, Any
 
 from .._codec import ANY, Codec
 from .._scope import current_scope, running
@@ -19,6 +19,9 @@ from ..errors import AbortedError, PosthornError, Reject, TooLargeError
 from .execution import Misuse
 from .heartbeats import Heartbeats
 from .plain_data import Arguments
+
+if TYPE_CHECKING:
+    from .captures import Captures
 
 _NOT_STARTED = object()
 _POLL_SECONDS = 0.005
@@ -33,6 +36,7 @@ class Call:
     """A compensation has none, since no code reads its result."""
     undone: Codec[Any] | None = None
     """The codec of the step that this call undoes."""
+    captures: Captures | None = None
 
 
 class Attempt:

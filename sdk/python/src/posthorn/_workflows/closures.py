@@ -3,49 +3,60 @@
 from __future__ import annotations
 
 import inspect
-from collections.abc import Callable
 from contextlib import suppress
-from types import CellType
-from typing import Any
+from types import CellType, FunctionType
+from typing import TYPE_CHECKING, Any
 
 from .plain_data import digest_of_value
 
+if TYPE_CHECKING:
+    from .attempt import Call
+
 
 class Closure:
-    """The variables of a function from a fresh replay. `twin` is the same function from another execution."""
+    """The variables and arguments of a call from a fresh replay. `twin` is the same call from another execution."""
 
-    def __init__(self, function: Callable[..., Any], twin: Callable[..., Any]) -> None:
-        cells, twin_cells = _cells_of(function), _cells_of(twin)
+    def __init__(self, call: Call, twin: Call) -> None:
+        cells, twin_cells = _cells_of(call), _cells_of(twin)
         # A variable or an object that both executions have belongs to the program, and steps may change it.
         self._cells = {name: cell for name, cell in cells.items() if cell is not twin_cells.get(name, cell)}
-        values, twin_values = _values_of(self._cells), _values_of(twin_cells)
+        values, twin_values = values_of(self._cells), values_of(twin_cells)
         self._shared = {id(value) for name, value in values.items() if value is twin_values.get(name)}
+        self._shared |= {*(call.arguments.kept or ())} & {*(twin.arguments.kept or ())}
         self._digests = {name: digest_of_value(value, self._shared) for name, value in values.items()}
         self.unequal = self._first_difference(twin_values)
         """Describes a variable that has another value in the twin."""
 
     def changed(self) -> str | None:
         """Describes a variable that has changed since the construction."""
-        return self._first_difference(_values_of(self._cells))
+        return self._first_difference(values_of(self._cells))
 
     def _first_difference(self, values: dict[str, Any]) -> str | None:
         digests = self._digests.items()
         return next((name for name, one in digests if one != digest_of_value(values.get(name), self._shared)), None)
 
 
-def _cells_of(function: Callable[..., Any]) -> dict[str, CellType]:
+def _cells_of(call: Call) -> dict[str, CellType]:
+    function, arguments = call.function, call.arguments
+    given = [*enumerate(arguments.args, 1), *arguments.kwargs.items()]
+    cells = {f"its argument {name!r}": CellType(value) for name, value in given}
     if not inspect.isfunction(function):
-        return {"the object of a method": CellType(getattr(function, "__self__", None))}
+        return cells | {"the object of a method": CellType(getattr(function, "__self__", None))}
+    variables = (call.captures.cells if call.captures else {}) | variables_of(function)
+    return cells | {f"the variable '{name}'": cell for name, cell in variables.items()}
+
+
+def variables_of(function: FunctionType) -> dict[str, CellType]:
+    """Returns the captured variables, and the defaults of the parameters."""
     code = function.__code__
     positional = zip(
         reversed(code.co_varnames[: code.co_argcount]), reversed(function.__defaults__ or ()), strict=False
     )
     cells = {name: CellType(value) for name, value in [*positional, *(function.__kwdefaults__ or {}).items()]}
-    cells |= zip(code.co_freevars, function.__closure__ or (), strict=True)
-    return {f"the variable '{name}'": cell for name, cell in cells.items()}
+    return cells | dict(zip(code.co_freevars, function.__closure__ or (), strict=True))
 
 
-def _values_of(cells: dict[str, CellType]) -> dict[str, Any]:
+def values_of(cells: dict[str, CellType]) -> dict[str, Any]:
     values = {}
     for name, cell in cells.items():
         # A variable that is not assigned yet has an empty cell.

@@ -6,7 +6,7 @@ import logging
 import re
 from collections.abc import Awaitable, Callable
 from datetime import datetime, timedelta
-from functools import cached_property
+from functools import cached_property, partial
 from typing import Any, Concatenate, NoReturn, ParamSpec, TypeVar, overload
 from uuid import UUID
 
@@ -15,6 +15,7 @@ from .._codec import ANY, Codec, result_codec
 from .._duration import Duration, date_of, datetime_of, milliseconds, time_limit
 from .._kind import message_json, publication
 from .activity import Activity
+from .added_fields import earlier_digests_of_message
 from .clean_up import CancelHandler, CleanUp
 from .execution import Ending
 from .history import Entry
@@ -147,7 +148,9 @@ class WorkflowContext(Steps):
     def publish(self, exchange: str, routing_key: str, message: object = None, *, type: str = "message") -> None:
         """Publishes JSON to an exchange once."""
         fields = publication(exchange, routing_key, type)
-        self._execution.start(Entry(kind="publish", name=fields.pop("exchange"), body=message_json(message), **fields))
+        start = Entry(kind="publish", name=fields.pop("exchange"), body=message_json(message), **fields)
+        start.earlier_digests = partial(earlier_digests_of_message, start.body, start.routingKey, message)
+        self._execution.start(start)
 
     def run(self, name: str, make: Callable[[], T], /) -> T:
         """Records the result of a quick function without effects, such as one that reads a setting."""

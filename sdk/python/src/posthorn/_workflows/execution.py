@@ -27,12 +27,13 @@ from .history import Entry
 from .lines import running_line, waiting_lines
 from .loop import WorkflowLoop
 from .notes import Notes
-from .plain_data import digest_of_message
+from .plain_data import captured_names, digest_of_message
 from .unawaited import Unawaited
 from .watchdog import thread_watchdog
 
 if TYPE_CHECKING:
     from .attempt import Call
+    from .captures import LateValues
     from .workflow import Workflow
 
 Code = Callable[[], Awaitable[bytes | None]]
@@ -65,6 +66,7 @@ class Execution:
     is_open = True
     traceparent = None
     reports_doubts = False
+    late_values: LateValues | None = None
 
     def __init__(
         self,
@@ -98,6 +100,7 @@ class Execution:
         """The last event has a `since`. Otherwise the code follows the rules of version 0.4."""
         self.is_event_new = False
         """No execution has seen the last event before."""
+        self.event_count = 0
         self.end_count = 0
         self.steps_without_replay = 0
         """Counts the attempts that have taken their functions from this execution despite the replay check."""
@@ -218,6 +221,8 @@ class Execution:
     def deliver(self, event: Entry, is_new: bool = True) -> None:
         """Ends an open step, and lets the code run until it waits."""
         step = self._close(event)
+        self.event_count += 1
+        self.unawaited.first_new_step = self.cursor.step_count + 1
         self.event_at = event.at or self.event_at
         self.now = event.since or self.event_at
         self.is_in_order, self.is_event_new = event.since is not None, is_new
@@ -240,6 +245,7 @@ class Execution:
     def start(self, start: Entry) -> Entry | None:
         """Returns the entry of a step's start, which is the recorded one in a replay. `None` if the run is over."""
         if not self.may_record():
+            self.unawaited.on_ignored(start)
             return None
         if self.cursor.step_count == _STEPS_MAX:
             self.stop_here(f"it has {_STEPS_MAX} steps: use `w.continue_as_new` to bound its history")
@@ -257,9 +263,15 @@ class Execution:
         except (Mismatch, TooLargeError) as error:
             self.stop_here(str(error))
             return None
+        finally:
+            start.earlier_digests = None
 
     def compare_digests(self, start: Entry, recorded: Entry) -> None:
-        if recorded.digest and start.digest and recorded.digest != start.digest and recorded.revision == start.revision:
+        if recorded.digest == start.digest or not (recorded.digest and start.digest):
+            return
+        if start.has_function and captured_names(recorded.digest) != captured_names(start.digest):
+            return
+        if recorded.revision == start.revision and recorded.digest not in (start.earlier_digests or tuple)():
             name = start.revised_name
             self.refuse(
                 f"its code gives '{name}' other data than its history has recorded. Sort sets, and take times and "
@@ -384,6 +396,8 @@ class Execution:
     def _run(self, first: Callable[[], object]) -> None:
         try:
             self._context.run(self.loop.run, first)
+            if self.late_values and not self.stop_reason:
+                self.late_values.check()
             if not self.stop_reason and (self.ending or self.loop.failed):
                 self._context.run(self.unawaited.check)
         except Exception as error:

@@ -6,8 +6,12 @@ They hash by a number instead of their address, so that a set of them has the sa
 from __future__ import annotations
 
 import asyncio
-from collections.abc import Iterator
+import sys
+from collections.abc import Generator, Iterator
 from typing import Any, TypeVar
+
+from .._source_lines import is_user_file
+from .failures import failure_reason
 
 T = TypeVar("T")
 
@@ -27,11 +31,50 @@ class WorkflowFuture(asyncio.Future[T]):
         self.get_loop().failed.append(self)  # type: ignore[attr-defined]
 
 
-class WorkflowGather(WorkflowFuture[Any], asyncio.tasks._GatheringFuture):  # type: ignore[name-defined, misc]
+class _Branch(asyncio.Future[Any]):
+    """A `gather` that has ended reads the exceptions of its other branches, and drops them. A bug stays unread here."""
+
+    def exception(self) -> BaseException | None:
+        if self._log_traceback and self._exception and not failure_reason(self._exception):
+            caller = sys._getframe(1)
+            if caller.f_code.co_qualname == "gather.<locals>._done_callback" and caller.f_locals["outer"].done():
+                return self._exception
+        return super().exception()
+
+
+class Observed(asyncio.Future[Any]):
+    """Holds a signal, and knows whether the code has looked at it."""
+
+    is_seen = False
+    holder: WorkflowTask | None = None
+    """The task through which the code reads it."""
+
+    def __await__(self) -> Generator[Any, None, Any]:
+        self.is_seen = True
+        return super().__await__()
+
+    def result(self) -> Any:
+        self.is_seen = True
+        return super().result()
+
+    def done(self) -> bool:
+        self.is_seen = self.is_seen or is_user_file(sys._getframe(1).f_code.co_filename)
+        return super().done()
+
+    def cancel(self, msg: Any = None) -> bool:
+        self.is_seen = True
+        return super().cancel(msg)
+
+    def add_done_callback(self, callback: Any, /, **options: Any) -> None:
+        self.is_seen |= super().done()
+        super().add_done_callback(callback, **options)
+
+
+class WorkflowGather(_Branch, WorkflowFuture[Any], asyncio.tasks._GatheringFuture):  # type: ignore[name-defined, misc]
     """The future of `asyncio.gather`."""
 
 
-class WorkflowTask(asyncio.Task[Any]):
+class WorkflowTask(_Branch, asyncio.Task[Any]):
     """Gets its number after its constructor, which adds it to asyncio's set of the tasks of all loops."""
 
     number = 0
@@ -41,5 +84,26 @@ class WorkflowTask(asyncio.Task[Any]):
     def __hash__(self) -> int:
         return self.number or object.__hash__(self)
 
+    def __await__(self) -> Generator[Any, None, Any]:
+        self._on_read()
+        return super().__await__()
+
+    def result(self) -> Any:
+        self._on_read()
+        return super().result()
+
+    @property
+    def is_awaited(self) -> bool:
+        """The loop adds one callback of its own, and another for a step."""
+        return len(self._callbacks or ()) > 1 + (self.step is not None)
+
+    def _on_read(self) -> None:
+        if self._exception:
+            self.get_loop().execution.unawaited.on_raised(self._exception, is_of_task=True)  # type: ignore[attr-defined]
+
     def __del__(self) -> None:
         """Skips asyncio's report of a pending task, since a waiting run is expected to leave memory."""
+
+
+class SignalTask(Observed, WorkflowTask):
+    """The task of `create_task(w.signal(...))`."""

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from collections.abc import Callable, Iterable
 from dataclasses import dataclass, fields
 from operator import attrgetter
 from typing import Any
@@ -36,6 +37,8 @@ class Entry:
     digest: int | None = None
     revision: int | None = None
     note: bytes | None = None
+    earlier_digests: Callable[[], Iterable[int | None]] | None = None
+    """Is not a part of the protocol, and lasts only until the start. It allows for fields that the code has gained."""
 
     @staticmethod
     def of(received: Item, body: bytes | None, note: bytes | None) -> Entry:
@@ -51,6 +54,10 @@ class Entry:
     def is_event(self) -> bool:
         """Is true for an outcome that comes from outside, and resumes the code."""
         return self.e == "ended" and self.end in ("done", "failed", "timed_out")
+
+    @property
+    def has_function(self) -> bool:
+        return self.kind == "function" or (self.kind == "on_failure" and not self.type)
 
     @property
     def revised_name(self) -> str:
@@ -87,7 +94,7 @@ class Entry:
         return f"the unknown entry '{self.end or self.e}'"
 
 
-_FIELDS = dict.fromkeys(field.name for field in fields(Entry) if field.name not in ("body", "note"))
+_FIELDS = dict.fromkeys(field.name for field in fields(Entry) if field.name not in ("body", "note", "earlier_digests"))
 _values_of = attrgetter(*_FIELDS)
 
 

@@ -45,6 +45,17 @@ def with_fields(data: Any, source: Any, unless: Any = None) -> Any:
     return merged
 
 
+def replaced(data: Any, path: Path, values: tuple[Any, ...]) -> Any:
+    """Returns a copy in which the field has the only item of `values`, or is missing if there is none."""
+    if type(data) is list:
+        return [replaced(one, path[1:], values) for one in data] if len(path) > 1 else data
+    if type(data) is not dict or path[0] not in data:
+        return data
+    if len(path) > 1:
+        return {**data, path[0]: replaced(data[path[0]], path[1:], values)}
+    return {key: one for key, one in data.items() if key != path[0]} | dict(zip(path, values, strict=False))
+
+
 def _have_same_shape(one: Any, other: Any) -> bool:
     return type(one) is type(other) and (type(one) is dict or (type(one) is list and len(one) == len(other)))
 

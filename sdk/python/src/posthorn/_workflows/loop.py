@@ -25,7 +25,7 @@ from .asyncio_quirks import (
     number_if_gather,
     warn_if_wait_is_unordered,
 )
-from .futures import WorkflowFuture, WorkflowTask
+from .futures import Observed, SignalTask, WorkflowFuture, WorkflowTask
 from .history import Entry
 from .ordered_wait import keep_order_of_events
 from .watchdog import thread_watchdog
@@ -58,6 +58,7 @@ class WorkflowLoop(asyncio.AbstractEventLoop):
         """The tasks that have not ended, the oldest first."""
         self.failed: list[asyncio.Future[Any]] = []
         """The tasks, futures and steps that have got an exception since the code last waited."""
+        self.last_task_number = 0
         self._numbers = itertools.count(1)
         self._ready: deque[asyncio.Handle] = deque()
         # The callbacks of hidden futures run first, so that other code runs as if these futures did not exist.
@@ -69,6 +70,13 @@ class WorkflowLoop(asyncio.AbstractEventLoop):
     def run(self, first: Callable[[], object]) -> None:
         """Calls `first`, and then all callbacks that follow from it, until the execution waits or has ended."""
         self._enter_and_watch(partial(self._run_callbacks, first))
+
+    def try_out(self, task: WorkflowTask) -> None:
+        """After the code has ended, runs a task that was ready, until it waits. Its steps are ignored."""
+        for handle in self._ready:
+            if getattr(handle._callback, "__self__", None) is task:  # type: ignore[attr-defined]
+                self._enter_and_watch(handle._run)
+                return
 
     def close(self) -> None:
         """Unwinds the waiting tasks. The garbage collector would run their `finally` blocks on any loop or thread."""
@@ -168,10 +176,13 @@ class WorkflowLoop(asyncio.AbstractEventLoop):
 
     def _start(self, work: Any, **options: Any) -> WorkflowTask:
         is_step = asyncio.isfuture(work)
-        task = WorkflowTask(_result_of(work) if is_step else work, loop=self, **options)
-        task.number = next(self._numbers)
+        cls = SignalTask if isinstance(work, Observed) else WorkflowTask
+        task = cls(_result_of(work) if is_step else work, loop=self, **options)
+        task.number = self.last_task_number = next(self._numbers)
         if is_step:
             task.step = work
+            if isinstance(work, Observed) and work.holder is None:
+                work.holder = task
             # A task that is cancelled before its first line has not awaited the step yet.
             task.add_done_callback(lambda _: work.cancel())
         return self._keep(task)

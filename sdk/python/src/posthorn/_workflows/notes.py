@@ -2,14 +2,16 @@
 
 from __future__ import annotations
 
+from collections.abc import Container
 from contextlib import suppress
 from typing import TYPE_CHECKING, Any, NamedTuple
 
 from .._codec import dump_json, keep_unset, parse_json
+from .._codec.parts import differs
 from .._wire.items import Bodies, Item
 from ..errors import DecodeError, Reject
 from .history import Entry
-from .json_fields import Path, changed_path, missing_paths, with_fields
+from .json_fields import Path, changed_path, missing_paths, replaced, with_fields
 from .plain_data import digest_of_value
 from .readers import UNKNOWN, Reader
 
@@ -75,7 +77,7 @@ class Notes:
         """Checks a value of `w.run`, which has no note. The code that recorded it has read all its fields."""
         if not subject.reader.keeps_body and b"{" in (subject.entry.body or b""):
             data = _data_of(subject.entry)
-            if path := next(missing_paths(data, subject.reader.given(value, data)), None):
+            if path := _ignored_path(subject.reader, data, subject.reader.given(value, data)):
                 self._execution.refuse(_ignoring(subject, path), subject.line, self._execution.strictness.is_strict)
 
     def for_result(self, bodies: Bodies) -> list[Item]:
@@ -132,7 +134,7 @@ class Notes:
             raise
         if execution.reports_doubts and not reader.keeps_body:
             data = _data_of(subject.entry)
-            if path := next(missing_paths(data, reader.given(value, data)), None):
+            if path := _ignored_path(reader, data, reader.given(value, data)):
                 text = f"its code ignores the field '{path[-1]}' of {subject.words}, which the run may have read"
                 execution.doubt(text, subject.line)
         return value
@@ -144,11 +146,8 @@ class Notes:
         value, given = self._restore(subject, data, before)
         if given is UNKNOWN or given == before:
             return value
-        listed = set(note.get("ignored", ()))
-        for path in missing_paths(data, given):
-            if listed.isdisjoint(".".join(path[:length]) for length in range(1, len(path) + 1)):
-                self._execution.refuse(_ignoring(subject, path), subject.line)
-                break
+        if path := _ignored_path(reader, data, given, set(note.get("ignored", ()))):
+            self._execution.refuse(_ignoring(subject, path), subject.line)
         if (amended := with_fields(before, given)) != before:
             self._write(entry, {**note, "value": amended}, self._amended)
         return value
@@ -191,6 +190,29 @@ def _data_of(entry: Entry) -> Any:
         return parse_json(entry.body) if entry.body else None
     except ValueError:
         return UNKNOWN
+
+
+def _ignored_path(reader: Reader, data: Any, given: Any, listed: Container[str] = ()) -> Path | None:
+    """Returns a field of `data` that the code does not read, unless it is `listed`."""
+    for path in dict.fromkeys(missing_paths(data, given)):
+        is_listed = any(".".join(path[:length]) in listed for length in range(1, len(path) + 1))
+        if not is_listed and not _has_effect(reader, data, path):
+            return path
+    return None
+
+
+def _has_effect(reader: Reader, data: Any, path: Path) -> bool:
+    """An alias or a validator may read a field under another name. A change of that field then changes the value."""
+
+    def read(one: Any) -> Any:
+        return reader.given(reader.decode(dump_json(one)), one)
+
+    # A default that differs between two reads is computed, and proves nothing.
+    first, second = read(data), read(data)
+    try:
+        return any(differs(read(replaced(data, path, values)), first, second) for values in ((), ([[path[-1]]],)))
+    except Exception:
+        return True
 
 
 def _survives_json(reader: Reader, value: Any, data: Any, given: Any) -> bool:

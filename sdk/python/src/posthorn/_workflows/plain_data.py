@@ -6,26 +6,46 @@ Histories store digests, so the canonical forms in this file must never change.
 from __future__ import annotations
 
 import copy
-import dataclasses
+import inspect
 import json
 from collections import Counter, OrderedDict, defaultdict, deque
-from collections.abc import Callable, Container, Iterable, Mapping, Sequence
+from collections.abc import Callable, Container, Hashable, Iterable, Mapping, Sequence
 from contextlib import suppress
-from datetime import date, datetime, time, timedelta
+from datetime import date, datetime, time, timedelta, timezone
 from decimal import Decimal
 from enum import Enum
 from fractions import Fraction
+from functools import lru_cache
 from operator import is_
-from pathlib import PurePath
+from re import Pattern
 from types import NoneType
 from typing import Any, NamedTuple
 from uuid import UUID
 from zlib import crc32
 
+from .program_objects import ProgramObjects
+from .record_fields import RecordField, fields_of, is_default
+
 _DEPTH_MAX = 64
 _SIMPLE = frozenset({NoneType, bool, int, float, str, bytes})
-_IMMUTABLE = frozenset({Decimal, Fraction, complex, UUID, date, datetime, time, timedelta})
+_IMMUTABLE = frozenset({Decimal, Fraction, complex, UUID, date, datetime, time, timedelta, timezone, range, Pattern})
+# These packages need not be imported. The `str` of each of these classes and their subclasses shows the whole value.
+_IMMUTABLE_NAMES = {
+    "datetime": {"date", "time", "timedelta"},
+    "ipaddress": {"_IPAddressBase"},
+    "pathlib": {"PurePath"},
+    "pydantic": {"_BaseUrl", "_BaseMultiHostUrl", "NameEmail", "ByteSize"},
+    "pydantic_core": {"Url", "MultiHostUrl", "TzInfo"},
+    "pytz": {"BaseTzInfo"},
+    "uuid": {"UUID"},
+    "yarl": {"URL"},
+    "httpx": {"URL"},
+    "zoneinfo": {"ZoneInfo"},
+}
 _DICTIONARIES = (dict, OrderedDict, defaultdict, Counter)
+# If a function has captured variables, its digest has this bit, then 11 bits for their names, and 20 for the data.
+_HAS_CAPTURES = 1 << 31
+_DATA_BITS = 20
 
 _sorted_json = json.JSONEncoder(sort_keys=True, check_circular=False, separators=(",", ":")).encode
 
@@ -35,7 +55,23 @@ def digest_of_text(text: str) -> int:
 
 
 def digest_of_message(body: bytes | None, routing_key: str | None = None) -> int:
-    return digest_of_text((routing_key or "") + _sorted_json(json.loads(body or b"null")))
+    return digest_of_data(json.loads(body or b"null"), routing_key)
+
+
+def digest_of_data(data: object, routing_key: str | None) -> int:
+    return digest_of_text((routing_key or "") + _sorted_json(data))
+
+
+def captured_names(digest: int | None) -> int:
+    """Two digests of a function are comparable if this is equal, since its body may come to use other variables."""
+    return digest >> _DATA_BITS if digest and digest & _HAS_CAPTURES else 0
+
+
+class Omissions(NamedTuple):
+    """The fields that a digest leaves out where they are at their defaults. `possible` collects all that are."""
+
+    chosen: Container[Hashable]
+    possible: dict[Hashable, None]
 
 
 class Arguments(NamedTuple):
@@ -44,35 +80,85 @@ class Arguments(NamedTuple):
     args: Sequence[Any]
     kwargs: Mapping[str, Any]
     digest: int | None = None
-    kept: Container[int] | None = None
+    kept: set[int] | None = None
     """The ids of the objects that are not copied. It is `None` if nothing needs a copy."""
 
     @staticmethod
-    def copied(args: Sequence[Any], kwargs: Mapping[str, Any], shared: Callable[[], Container[int]]) -> Arguments:
-        """`shared` returns the ids of objects that outlive the run. They count as not plain."""
-        if not kwargs and _SIMPLE.issuperset(map(type, args)):
-            with suppress(ValueError):
-                return Arguments(args, kwargs, digest_of_text(",".join(map(ascii, args))) if args else None)
-        walk = _Walk(shared)
+    def simple(args: Sequence[Any], kwargs: Mapping[str, Any]) -> Arguments | None:
+        """Is a shortcut for the usual arguments."""
+        if kwargs or not _SIMPLE.issuperset(map(type, args)):
+            return None
+        try:
+            return Arguments(args, kwargs, _digest_of_call(",".join(map(ascii, args))))
+        except ValueError:
+            return None
+
+    @staticmethod
+    def copied(
+        function: Callable[..., Any] | None,
+        args: Sequence[Any],
+        kwargs: Mapping[str, Any],
+        captured: Mapping[str, Any],
+        program: Container[int],
+        omissions: Omissions | None = None,
+    ) -> Arguments:
+        """The objects of the `program` count as not plain. The `captured` variables count only for the digest."""
+        walk = _Walk(program, omissions)
         parts = [walk.argument(one) for one in args]
         named = {name: walk.argument(one) for name, one in kwargs.items()}
-        forms = [form for _, form in parts if form]
-        if named:
-            forms += sorted(f"{name}={form}" for name, (_, form) in named.items() if form)
+        # Neither the name of a parameter counts, nor whether the call uses that name.
+        order = _parameters_of(function) if named else []
+        forms = [form for _, form in (*parts, *(named[name] for name in order if name in named)) if form]
+        forms += sorted(f"{name}={form}" for name, (_, form) in named.items() if form and name not in order)
+        kept = walk.kept if walk.seen else None
+        variables = {name: form for name in sorted(captured) if (form := walk.variable(captured[name]))}
         return Arguments(
             [value for value, _ in parts],
             {name: value for name, (value, _) in named.items()},
-            digest_of_text(",".join(forms)) if forms else None,
-            walk.kept if walk.seen else None,
+            _digest_of_call(",".join([*forms, *variables.values()]), ",".join(variables)),
+            kept,
         )
 
     def for_attempt(self) -> Arguments:
-        kept = self.kept
-        return self if kept is None else Arguments.copied(self.args, self.kwargs, lambda: kept)
+        return self if self.kept is None else Arguments.copied(None, self.args, self.kwargs, {}, self.kept)
+
+
+def digest_of_arguments(
+    function: Callable[..., Any] | None,
+    args: Sequence[Any],
+    kwargs: Mapping[str, Any],
+    captured: Mapping[str, Any],
+    program: Container[int],
+    omissions: Omissions | None = None,
+) -> int | None:
+    return Arguments.copied(function, args, kwargs, captured, program, omissions).digest
 
 
 def digest_of_value(value: object, shared: Container[int] = ()) -> int | None:
-    return Arguments.copied([value], {}, lambda: shared).digest
+    return digest_of_arguments(None, [value], {}, {}, shared)
+
+
+def _digest_of_call(data: str, names: str = "") -> int | None:
+    if not names:
+        return digest_of_text(data) % _HAS_CAPTURES or 1 if data else None
+    return _HAS_CAPTURES | (digest_of_text(names) << _DATA_BITS) % _HAS_CAPTURES | digest_of_text(data) >> 12
+
+
+def _parameters_of(function: Callable[..., Any] | None) -> Sequence[str]:
+    if function is None:
+        return ()
+    if inspect.isfunction(function) and not hasattr(function, "__wrapped__"):
+        code = function.__code__
+        return code.co_varnames[: code.co_argcount + code.co_kwonlyargcount]
+    with suppress(TypeError, ValueError):
+        return [*inspect.signature(function).parameters]
+    return ()
+
+
+@lru_cache(maxsize=1024)
+def _is_immutable(cls: type) -> bool:
+    names = ((str(base.__module__).partition(".")[0], base.__name__) for base in cls.__mro__)
+    return cls in _IMMUTABLE or any(name in _IMMUTABLE_NAMES.get(package, ()) for package, name in names)
 
 
 _Part = tuple[Any, str | None]
@@ -84,12 +170,12 @@ class _TooDeep(Exception):
 
 
 class _Walk:
-    def __init__(self, shared: Callable[[], Container[int]]) -> None:
+    def __init__(self, program: Container[int], omissions: Omissions | None) -> None:
         self.kept: set[int] = set()
         # An object that occurs twice is copied once. Each has its part, whether it contains a kept object, and itself.
         self.seen: dict[int, tuple[_Part, bool, object]] = {}
-        self._find_shared = shared
-        self._shared: Container[int] | None = None
+        self._program = program
+        self._omissions = omissions
         self._kept_count = 0
 
     def argument(self, value: object) -> _Part:
@@ -99,14 +185,19 @@ class _Walk:
             # The value contains itself, or an integer with more digits than Python prints.
             return self._keep(value)
 
+    def variable(self, value: object) -> str | None:
+        """Returns the form of a value that the function uses without a copy."""
+        form = self.argument(value)[1]
+        return None if form and id(value) in self.seen and self._is_reached(value) else form
+
     def _visit(self, value: Any, depth: int) -> _Part:
         cls = type(value)
         if cls in _SIMPLE:
             return value, ascii(value)
-        if cls in _IMMUTABLE or issubclass(cls, PurePath):
-            return value, f"<{value}>"
         if issubclass(cls, Enum):
             return value, ascii(value.value if type(value.value) in _SIMPLE else value.name)
+        if _is_immutable(cls):  # type: ignore[arg-type]
+            return value, f"<{value}>"
         if depth == _DEPTH_MAX:
             raise _TooDeep
         if id(value) not in self.seen:
@@ -118,11 +209,10 @@ class _Walk:
         return part
 
     def _is_shared(self, value: object) -> bool:
-        if type(value) in (tuple, frozenset):
-            return False
-        if self._shared is None:
-            self._shared = self._find_shared()
-        return id(value) in self._shared
+        return type(value) not in (tuple, frozenset) and id(value) in self._program
+
+    def _is_reached(self, value: object) -> bool:
+        return isinstance(self._program, ProgramObjects) and self._program.reaches(value)
 
     def _keep(self, value: object) -> _Part:
         self.kept.add(id(value))
@@ -140,13 +230,8 @@ class _Walk:
             return duplicate, _form("(", self._copy_values(duplicate, depth))
         if cls is bytearray:
             return value.copy(), ascii(bytes(value))
-        if hasattr(cls, "__pydantic_serializer__") and hasattr(cls, "model_copy"):
-            duplicate = copy.copy(value)
-            fields = self._copy_values(vars(duplicate), depth, cls.model_fields)
-            return duplicate, _form("(", fields + self._copy_values(duplicate.__pydantic_extra__ or {}, depth))
-        if dataclasses.is_dataclass(cls) and cls.__eq__ is not object.__eq__ and not hasattr(cls, "__del__"):
-            return self._dataclass(value, depth)
-        return self._keep(value)
+        fields = fields_of(value)
+        return self._keep(value) if fields is None else self._record(value, fields, depth)
 
     def _sequence(self, value: Any, depth: int) -> _Part:
         items = [*value]
@@ -159,29 +244,46 @@ class _Walk:
             return value if all(map(is_, value, items)) else tuple.__new__(type(value), items), form
         return deque(items, value.maxlen) if isinstance(value, deque) else items, form
 
-    def _copy_values(self, entries: dict[Any, Any], depth: int, counted: Container[str] | None = None) -> list[str]:
-        """Replaces the values with their copies. Returns the sorted forms of all entries, or of the `counted` ones."""
+    def _copy_values(self, entries: dict[Any, Any], depth: int) -> list[str]:
+        """Replaces the values with their copies. Returns the sorted forms of the entries."""
         forms = []
         for key, value in [*entries.items()]:
             entries[key], form = self._visit(value, depth)
-            if form and (counted is None or key in counted) and (key_form := self._visit(key, depth)[1]):
+            if form and (key_form := self._visit(key, depth)[1]):
                 forms.append(f"{key_form}:{form}")
         return sorted(forms)
 
-    def _dataclass(self, value: Any, depth: int) -> _Part:
-        fields = {one.name: getattr(value, one.name) for one in dataclasses.fields(value) if hasattr(value, one.name)}
-        attributes = {**getattr(value, "__dict__", {}), **fields}
-        originals, count = [*attributes.values()], self._kept_count
-        form = _form("(", self._copy_values(attributes, depth, fields))
-        if self._kept_count > count:
-            # An object with a connection or a lock has an identity, and its other fields may be its own state.
-            return self._keep(value)
-        if value.__dataclass_params__.frozen and all(map(is_, originals, attributes.values())):
-            return value, form
+    def _record(self, value: Any, fields: Mapping[str, RecordField], depth: int) -> _Part:
+        cls: Any = type(value)
+        count = self._kept_count
+        attributes = {**getattr(value, "__dict__", {}), **{n: getattr(value, n) for n in fields if hasattr(value, n)}}
+        parts = {name: self._visit(one, depth) for name, one in attributes.items()}
+        forms = sorted(
+            f"{field.key!a}:{form}"
+            for name, field in fields.items()
+            if name in parts and (form := parts[name][1]) and not self._omits(attributes[name], field, cls)
+        )
+        if hasattr(cls, "model_copy"):
+            duplicate = copy.copy(value)
+            vars(duplicate).update((name, one) for name, (one, _) in parts.items())
+            return duplicate, _form("(", forms + self._copy_values(duplicate.__pydantic_extra__ or {}, depth))
+        if self._kept_count > count or cls.__eq__ is object.__eq__ or hasattr(cls, "__del__"):
+            # An object with a connection or a lock has an identity. If it is the program's, steps may change it.
+            self._keep(value)
+            return value, None if self._is_reached(value) else _form("(", forms)
+        is_frozen = getattr(getattr(value, "__dataclass_params__", None), "frozen", False)
+        if is_frozen and all(attributes[name] is one for name, (one, _) in parts.items()):
+            return value, _form("(", forms)
         duplicate = copy.copy(value)
-        for name, one in attributes.items():
+        for name, (one, _) in parts.items():
             object.__setattr__(duplicate, name, one)
-        return duplicate, form
+        return duplicate, _form("(", forms)
+
+    def _omits(self, value: object, field: RecordField, cls: type) -> bool:
+        if self._omissions is None or not is_default(value, field.default):
+            return False
+        self._omissions.possible[cls, field.key] = None
+        return (cls, field.key) in self._omissions.chosen
 
 
 def _form(sort: str, forms: Iterable[str | None]) -> str:

@@ -4,12 +4,15 @@ from __future__ import annotations
 
 import inspect
 from collections.abc import Callable
+from functools import partial
 from typing import Any, Generic, TypeVar
 
 from .._worker.task import REASON_SIZE_MAX
 from ..errors import DecodeError, Reject
+from .added_fields import earlier_digests_of_message
 from .execution import Execution
 from .failures import failure_reason
+from .futures import Observed
 from .history import Entry
 from .lines import calling_line
 from .messages import RunMessage, Update
@@ -42,24 +45,24 @@ class UpdateRequest(Generic[T, R]):
 
     def reply(self, value: R) -> None:
         """Answers the caller."""
-        self._answer(self._update.reply_codec.encode_result(value, "reply"), None)
+        self._answer(self._update.reply_codec.encode_result(value, "reply"), None, value)
 
     def refuse(self, reason: str) -> None:
         """Raises a `RejectedError` in the caller. The run goes on."""
         self._answer(None, (str(reason) or "the update was refused")[:REASON_SIZE_MAX])
 
-    def _answer(self, body: bytes | None, reason: str | None) -> None:
+    def _answer(self, body: bytes | None, reason: str | None, value: object = None) -> None:
         name = self._update.name
         if self._execution.may_record() and self._is_answered:
             self._execution.stop_here(f"its code answers the update '{name}' twice")
         self._is_answered = True
         digest = _REFUSAL_DIGEST if reason else digest_of_message(body)
-        self._execution.start(
-            Entry(kind="answer", name=name, answers=self._step, body=body, reason=reason, digest=digest)
-        )
+        start = Entry(kind="answer", name=name, answers=self._step, body=body, reason=reason, digest=digest)
+        start.earlier_digests = partial(earlier_digests_of_message, body, None, value)
+        self._execution.start(start)
 
 
-class Receive(Wait):
+class Receive(Observed, Wait):
     def __init__(self, execution: Execution, message: RunMessage[Any], within: int | None = None) -> None:
         kind, name = message.kind, message.name
         if name not in execution.workflow.accepted[f"{kind}s"]:
@@ -95,6 +98,8 @@ class Receive(Wait):
         else:
             if isinstance(message, Update):
                 value = UpdateRequest(execution, message, event.step, value)
+            elif not (self.races or (self.holder.is_awaited if self.holder else self._callbacks)):
+                execution.unawaited.signals.append(self)
             self.set_result(self._is_flag or value)
 
 

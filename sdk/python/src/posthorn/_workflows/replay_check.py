@@ -7,23 +7,29 @@ from operator import attrgetter
 from .._source_lines import line_of_function, with_line
 from .execution import Execution
 from .history import Entry
+from .plain_data import captured_names
 
 # Up to this many entries, a history is checked at every event.
 _SHORT_HISTORY = 512
 
-_arguments_of = attrgetter("body", "within", "until", "routingKey", "answers", "reason", "digest")
+_arguments_of = attrgetter("body", "within", "until", "routingKey", "answers", "reason")
 
 
 class Replica(Execution):
     """Replays the history of another execution, which has already reported what differs from earlier code."""
 
-    def __init__(self, original: Execution) -> None:
-        workflow, history = original.workflow, [*original.history]
+    def __init__(self, original: Execution, length: int | None = None) -> None:
+        workflow, history = original.workflow, original.history[:length]
         super().__init__(
             workflow, original.name, history, original.body_max, original.environment, original.hang_policy
         )
         self.task_at = original.task_at
         self.strictness.warn = lambda _: None
+
+    def compare_digests(self, start: Entry, recorded: Entry) -> None:
+        # The attempt compares captured variables, and can name the one that differs.
+        if not _has_captures(start):
+            super().compare_digests(start, recorded)
 
 
 class _ComparingReplay(Replica):
@@ -40,9 +46,21 @@ class _ComparingReplay(Replica):
     def start(self, start: Entry) -> Entry | None:
         recorded = super().start(start)
         is_compared = self.cursor.matched > self._first and start.kind != "run"
-        if recorded and is_compared and _arguments_of(recorded) != _arguments_of(start):
-            self.stop_here(f"{start.step_in_words()} has other arguments")
+        if recorded and is_compared:
+            is_same_data = recorded.digest == start.digest or _has_captures(start)
+            if not is_same_data or _arguments_of(recorded) != _arguments_of(start):
+                self.stop_here(f"{start.step_in_words()} has other arguments")
         return recorded
+
+
+def _has_captures(start: Entry) -> bool:
+    return start.has_function and captured_names(start.digest) != 0
+
+
+def length_for_step(history: list[Entry], step: int) -> int:
+    """The replay for an attempt ends before the first event that follows the step's start."""
+    start = next(index for index, entry in enumerate(history) if entry.step == step)
+    return next((index for index in range(start, len(history)) if history[index].is_event), len(history))
 
 
 def may_replay_for_step(original: Execution) -> bool:

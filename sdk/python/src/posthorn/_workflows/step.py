@@ -45,6 +45,7 @@ class Wait(Step[Any]):
 
     end: _End
     line: str | None = None
+    is_seen = False
 
     def __init__(self, execution: Execution, start: Entry) -> None:
         super().__init__(loop=execution.loop)
@@ -95,7 +96,10 @@ class Wait(Step[Any]):
         """Only a sleep ends without an event."""
 
     def mark_used(self) -> None:
-        self.execution.unawaited.steps.pop(self._hash, None)
+        unawaited = self.execution.unawaited
+        unawaited.steps.pop(self._hash, None)
+        if self._log_traceback and self._exception:
+            unawaited.on_raised(self._exception)
 
     def may_count_before(self, end: _End) -> bool:
         """Returns true if the node may hold an earlier event for this step, which has not ended."""
@@ -239,6 +243,7 @@ class Race(Step[Step[Any]]):
             self.set_exception(error)
             first.execution.loop.failed.append(self)
         else:
+            first.is_seen = True
             self.set_result(first)
 
     def _take_earliest(self, ended: Wait) -> None:

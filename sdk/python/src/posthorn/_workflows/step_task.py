@@ -12,7 +12,7 @@ from .cache import ExecutionCache
 from .closures import Closure
 from .execution import Execution
 from .history import Entry
-from .replay_check import Replica, may_replay_for_step
+from .replay_check import Replica, length_for_step, may_replay_for_step
 from .run_task import advance_after_step, new_execution
 
 if TYPE_CHECKING:
@@ -26,12 +26,13 @@ async def attempt_step(workflow: Workflow[..., Any], task: Task) -> None:
     # The attempt holds its execution, whose `finally` blocks could otherwise change the function's variables.
     step = task.item["step"]
     cached = task.host.shared(ExecutionCache).find(task.item["actor"], task.item.get("previous"))
-    if cached and step in cached.functions:
+    call = cached.functions.get(step) if cached else None
+    if cached and call and task.host.settings.check_replay and may_replay_for_step(cached):
         with cached:
-            if task.host.settings.check_replay and may_replay_for_step(cached):
-                await _attempt_in_replica(task, cached, step)
-            else:
-                await _attempt_and_advance(task, cached, step)
+            await _attempt_in_replica(task, cached, step)
+    elif cached and call and not (call.captures and call.captures.have_changed(cached)):
+        with cached:
+            await _attempt_and_advance(task, cached, step)
     elif "history" in task.item:
         await _attempt_after_replay(workflow, task, step)
     else:
@@ -68,21 +69,24 @@ async def _attempt_after_replay(workflow: Workflow[..., Any], task: Task, step: 
 
 async def _attempt_in_replica(task: Task, cached: Execution, step: int) -> None:
     """Runs the function as it would run after a restart of the worker, and checks the variables that it shares."""
-    twin = cached.functions[step].function
-    with Replica(cached) as replica:
+    twin = cached.functions[step]
+    with Replica(cached, length_for_step(cached.history, step)) as replica:
         await replica.replay(lambda: task.is_aborted)
         if task.is_aborted:
             return
         if step not in replica.functions:
             _stop(task, replica, step)
             return
-        call, length = replica.functions[step], len(replica.history)
-        closure = Closure(call.function, twin)
+        call, has_gone_on = replica.functions[step], cached.event_count > replica.event_count
+        closure = Closure(call, twin)
         line = getattr(replica.cursor.open.get(step), "line", None) or line_of_function(call.function)
-        # If the run has gone on during the replay, its variables have other values.
-        if closure.unequal and len(cached.history) == length:
-            text = f"a step reads {closure.unequal}, which has another value in a replay"
-            if refusal := _refusal(task, cached, f"{text}: take times and random values from `w`", line):
+        if closure.unequal and (step in cached.cursor.open or not has_gone_on):
+            text = f"a step reads {closure.unequal}, which " + (
+                "the workflow changes while the step is open: pass the value as an argument"
+                if has_gone_on
+                else "has another value in a replay: take times and random values from `w`"
+            )
+            if refusal := _refusal(task, cached, text, line):
                 task.result(refusal)
                 return
         result = await result_of_attempt(task, call, f"step {step}")

@@ -15,12 +15,16 @@ from .._duration import time_limit
 from .._kind import Message, handler_of, name_of, untyped_message
 from .._wire.items import without_none
 from .activity import Activity
+from .added_fields import earlier_digests_of_call, earlier_digests_of_message
 from .attempt import Call
+from .captures import Captures, LateValues
 from .execution import Execution
 from .history import Entry
+from .lines import calling_line
 from .messages import RunMessage, Update
 from .options import POLICY, StepOptions, check_reuse, policy_of
 from .plain_data import Arguments
+from .program_objects import ProgramObjects
 from .step import Request, Step
 
 if TYPE_CHECKING:
@@ -66,13 +70,12 @@ class Steps:
         undo = self._undo_entry(start)
         is_global = type(function) is FunctionType and function.__globals__.get(function.__name__) is function
         codec = (_cached_result_codec if is_global else result_codec)(function)
-        call = self._call_of(function, args, kwargs, codec)
-        start.digest = call.arguments.digest
+        call = self._call_of(start, function, args, kwargs, codec)
         step = Request(self._execution, start, codec)
         self._execution.functions[start.step] = call
         if undo:
             undo.undoes = start.step
-            self._compensate(undo, self._call_of(options["undo"], (), {}, None, undone=codec))
+            self._compensate(undo, self._call_of(undo, options["undo"], (), {}, None, undone=codec))
         return step
 
     @overload
@@ -131,7 +134,7 @@ class Steps:
         if not isinstance(workflow, type(self._execution.workflow)):
             raise TypeError(f"{workflow!r} is not a workflow")
         message = handler_of(workflow).message(args, kwargs)
-        start = _entry("child", f"{workflow.name}/" if id is None else workflow.address(id), message)
+        start = _entry("child", f"{workflow.name}/" if id is None else workflow.address(id), message, args, kwargs)
         start.within = time_limit(options.get("timeout"))
         start.reuse = check_reuse(options.get("reuse"))
         return Request(self._execution, start, workflow.signature.result)
@@ -155,7 +158,8 @@ class Steps:
         else:
             self._allowed("on_failure", *POLICY, "name")
             check_arguments(target, "the compensation", *args, **kwargs)
-            self._compensate(self._function_entry("on_failure", target), self._call_of(target, args, kwargs, None))
+            start = self._function_entry("on_failure", target)
+            self._compensate(start, self._call_of(start, target, args, kwargs, None))
 
     def _allowed(self, method: str, *names: str) -> Mapping[str, Any]:
         check_options(self._options, names, f"`w.{method}`")
@@ -184,39 +188,56 @@ class Steps:
 
     def _call_of(
         self,
+        start: Entry,
         function: Callable[..., Any],
         args: Sequence[Any],
         kwargs: Mapping[str, Any],
         result: Codec[Any] | None,
         undone: Codec[Any] | None = None,
     ) -> Call:
+        """Gives `start` its digest."""
         while type(function) is partial:
             args, kwargs = (*function.args, *args), {**function.keywords, **kwargs}
             function = function.func
-        names, workflow = sys._getframe(2).f_globals, self._execution.workflow
-        # A mock, a cache or a registry of the program is not the run's data, even if it is a plain list or dataclass.
-        arguments = Arguments.copied(args, kwargs, lambda: {*map(id, [*names.values(), *workflow.outer_values()])})
-        return Call(function, arguments, result, undone)
+        execution, may_capture = self._execution, Captures.are_possible(function)
+        arguments = None if may_capture else Arguments.simple(args, kwargs)
+        captures = None
+        if arguments is None or execution.cursor.is_replaying:
+            # A mock, a cache or a registry of the program is not the run's data, even if it is a plain list.
+            names, workflow = sys._getframe(2).f_globals, execution.workflow
+            program = ProgramObjects(lambda: [*names.values(), *workflow.outer_values()])
+            captures = Captures(function, execution, program) if may_capture else None
+            captured = captures.values() if captures else {}
+            arguments = arguments or Arguments.copied(function, args, kwargs, captured, program)
+            start.earlier_digests = partial(earlier_digests_of_call, function, args, kwargs, captured, program)
+            if captures and captured and result:
+                captures.remember()
+        start.digest = arguments.digest
+        return Call(function, arguments, result, undone, captures if captures and captures.cells else None)
 
     def _compensate(self, start: Entry, call: Call) -> None:
-        start.digest = call.arguments.digest
-        if self._execution.start(start):
-            self._execution.functions[start.step] = call
+        execution = self._execution
+        if execution.start(start):
+            execution.functions[start.step] = call
+            if call.captures:
+                execution.late_values = execution.late_values or LateValues(execution)
+                execution.late_values.add(call.captures, calling_line())
 
 
 def message_entry(kind: str, target: Any, args: Sequence[Any], kwargs: Mapping[str, Any]) -> tuple[Entry, Codec[Any]]:
     """Returns the start of a step that sends a message, and the codec of the reply."""
     if isinstance(target, str):
         message, codec = _message_by_name(*args, **kwargs)
-        return _entry(kind, check_string(target, "the receiver"), message), codec
+        return _entry(kind, check_string(target, "the receiver"), message, args, kwargs), codec
     handler = handler_of(target)
     if isinstance(target, Activity):
         if kind == "ask":
             raise TypeError(f"'{target.name}' is an activity: use `w.activity`")
-        return _entry(kind, target.name, handler.message(args, kwargs)), handler.signature.result
+        return _entry(kind, target.name, handler.message(args, kwargs), args, kwargs), handler.signature.result
     if not args:
         raise TypeError(f"the id of the '{handler.kind.name}' is missing: pass it after the handler")
-    return _entry(kind, handler.kind.address(args[0]), handler.message(args[1:], kwargs)), handler.signature.result
+    start = _entry(kind, handler.kind.address(args[0]), handler.message(args[1:], kwargs), args, kwargs)
+    return start, handler.signature.result
 
 
 def check_arguments(function: Callable[..., Any], what: str, /, *args: Any, **kwargs: Any) -> None:
@@ -235,5 +256,6 @@ def _message_by_name(type: str | RunMessage[Any], value: object = None, /) -> tu
     return type.message(value), type.reply_codec if isinstance(type, Update) else ANY
 
 
-def _entry(kind: str, to: str, message: Message) -> Entry:
-    return Entry(kind=kind, name=to, type=message.type, body=message.body)
+def _entry(kind: str, to: str, message: Message, *values: object) -> Entry:
+    earlier = partial(earlier_digests_of_message, message.body, None, values)
+    return Entry(kind=kind, name=to, type=message.type, body=message.body, earlier_digests=earlier)

@@ -3,19 +3,33 @@
 from __future__ import annotations
 
 import asyncio
-from typing import TYPE_CHECKING, Any
+from collections import deque
+from typing import TYPE_CHECKING, Any, NamedTuple
 
 from .._worker.forgotten_work import ForgottenWork
 from ..errors import StepError
 from .failures import decisive_error, failure_reason
-from .futures import WorkflowGather
+from .futures import WorkflowGather, WorkflowTask
+from .history import Entry
 from .interrupts import Interrupted
-from .lines import raising_line
+from .lines import raising_line, running_line
 from .loop import Abandoned
 
 if TYPE_CHECKING:
     from .execution import Execution
+    from .receiving import Receive
     from .step import Wait
+
+_EFFECTS = ("function", "ask", "call", "child", "send", "publish")
+_RAISED_MAX = 16
+
+
+class _Raised(NamedTuple):
+    """A failure that the code has read. It may have skipped the `await` of the steps and tasks up to these numbers."""
+
+    error: BaseException
+    step: int
+    task: int
 
 
 class Unawaited:
@@ -26,14 +40,32 @@ class Unawaited:
         """The functions, calls, activities and children that the code has started, and not used yet."""
         self.bugs: list[BaseException] = []
         """The exceptions of tasks that are yet to be logged."""
+        self.signals: list[Receive] = []
+        """The steps that have taken a signal while no code waited for them."""
+        self.first_new_step = 1
+        """The number of the first step since the last event."""
         self._execution = execution
+        self._raised: deque[_Raised] | None = None
+        self._is_trying_out = False
         self._failed: list[asyncio.Future[Any]] = []
         self._coroutines = ForgottenWork(execution.workflow)
 
     def forget(self) -> None:
         """A cancellation abandons the code, which can then await nothing any more."""
         self.steps.clear()
+        self.signals.clear()
         self._failed.clear()
+
+    def on_raised(self, error: BaseException, is_of_task: bool = False) -> None:
+        execution = self._execution
+        if not execution.ending:
+            self._raised = self._raised or deque(maxlen=_RAISED_MAX)
+            task = execution.loop.last_task_number if is_of_task else 0
+            self._raised.append(_Raised(error, execution.cursor.step_count, task))
+
+    def on_ignored(self, start: Entry) -> None:
+        if self._is_trying_out and start.kind in _EFFECTS:
+            self._refuse_task(start, running_line(self._execution.workflow.module))
 
     def check(self) -> None:
         """Call it whenever the code waits or has ended."""
@@ -64,10 +96,12 @@ class Unawaited:
 
     def _check_end(self) -> None:
         execution = self._execution
+        last_step, last_task = self._excused() if self._raised else (0, 0)
         for future in self._failed:
-            if error := _unread_error(future):
+            step: Wait | None = future if hasattr(future, "start") else None  # type: ignore[assignment]
+            is_excused = 0 < step.start.step <= last_step if step else 0 < getattr(future, "number", 0) <= last_task
+            if not is_excused and (error := _unread_error(future)):
                 cause = decisive_error(error)
-                step: Wait | None = future if hasattr(future, "start") else None  # type: ignore[assignment]
                 what = step.start.label if step else "a step" if isinstance(cause, StepError) else "a task or future"
                 self._refuse(
                     f"its code has ended without reading the failure of {what} ({type(cause).__name__}): "
@@ -77,16 +111,51 @@ class Unawaited:
         # A task that was cancelled before its first line has not passed that on to its step yet.
         cancelled = [task.step for task in execution.loop.tasks if task.cancelling()] if self.steps else []
         for step in self.steps.values():
-            if not _unread_error(step) and step not in cancelled:
+            if not (_unread_error(step) or step in cancelled or 0 < step.start.step <= last_step):
                 self._refuse(
                     f"its code has ended without awaiting {step.start.label}, so that step may never run: "
                     "add `await`, or cancel the step if it is not needed",
                     step.line,
                 )
+        for signal in self.signals:
+            if not getattr(signal.holder or signal, "is_seen", True):
+                self._refuse(
+                    f"its code has ended without reading {signal.start.label}, which this step has taken: "
+                    "use `w.any`, or cancel the steps that asyncio.wait leaves pending",
+                    signal.line,
+                )
         try:
             self._coroutines.check()
         except RuntimeError as mistake:
             execution.overrule(str(mistake))
+        for task in [*execution.loop.tasks]:
+            if task.number > last_task and not (task.done() or task.step or task.cancelling() or task.is_awaited):
+                self._check_task(task)
+
+    def _excused(self) -> tuple[int, int]:
+        """A failure that has ended a forgotten task was not caught."""
+        unread = {id(_unread_error(future)) for future in self._failed}
+        caught = [one for one in self._raised or () if id(one.error) not in unread]
+        return max((one.step for one in caught), default=0), max((one.task for one in caught), default=0)
+
+    def _check_task(self, task: WorkflowTask) -> None:
+        """A task may be left waiting, but not with a step that has had no chance to run."""
+        execution, step = self._execution, task._fut_waiter  # type: ignore[attr-defined]
+        if step is None or step.done():
+            may_log, execution.may_log, self._is_trying_out = execution.may_log, False, True
+            try:
+                execution.loop.try_out(task)
+            finally:
+                execution.may_log, self._is_trying_out = may_log, False
+        elif hasattr(step, "start") and step.start.kind in _EFFECTS and step.start.step >= self.first_new_step:
+            self._refuse_task(step.start, step.line)
+
+    def _refuse_task(self, start: Entry, line: str | None) -> None:
+        self._refuse(
+            f"its code has ended without awaiting a task, so {start.label} of that task never runs: "
+            "await the task, or cancel it if it is not needed",
+            line,
+        )
 
     def _refuse(self, text: str, line: str | None) -> None:
         self._execution.refuse(text, line, self._execution.strictness.is_strict)

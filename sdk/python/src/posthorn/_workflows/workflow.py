@@ -8,6 +8,7 @@ from collections.abc import Callable, Coroutine, Iterator, Mapping, Sequence
 from contextlib import suppress
 from dataclasses import is_dataclass
 from functools import cached_property
+from types import CodeType
 from typing import Any, Concatenate, Generic, ParamSpec, TypeAlias, TypeVar, Unpack
 
 from .._arguments import check_integer, check_string
@@ -83,6 +84,7 @@ class Workflow(FunctionKind, Generic[P, R]):
             raise TypeError(f"the workflow '{name}' must be an `async def` whose first parameter is its context")
         self.reuse: IdReuse | None = None if is_remote else check_reuse(options.get("reuse")) or "refuse"
         self._function = function
+        self.code: CodeType | None = getattr(inspect.unwrap(function), "__code__", None)
         self._options = manifest_options(name, {**options, "reuse": self.reuse}, WorkflowOptions)
         self.timeout: float = self._options.get("timeout", _TIMEOUT_MILLISECONDS) / 1000 or math.inf
         self._signals = self._options.pop("signals", None)
