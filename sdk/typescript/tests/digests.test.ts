@@ -113,7 +113,7 @@ test('under the replay check, each attempt sees the variables of a fresh replay'
   });
   for (const checkReplay of [true, false]) {
     const run = new RecordedRun();
-    await run.deploy(kind, { checkReplay });
+    await run.deploy(kind, { checkReplay, strict: false });
     const results = [await run.attempt(1), await run.attempt(1)];
     await run.end();
     results.push(await run.attempt(2));

@@ -216,6 +216,10 @@ export class Execution implements Recipient {
     return this.ending ? undefined : this.#cursor.pass(expected ?? this.#newEntry(spec));
   }
 
+  addFunction(step: number, code: UserFunction): void {
+    this.functions.set(step, code);
+  }
+
   /** Returns true if the history has this step next. */
   hasRecorded(spec: StepSpec): boolean {
     const expected = this.#seekStart(spec);

@@ -54,7 +54,7 @@ export class StepRecorder implements WorkflowContext {
     spec.within = timeLimit(within);
     const undoSpec = undo && functionSpec('on_failure', name, undo, undoPolicy);
     const step = new Wait<T>(this.#execution, spec);
-    if (step.number !== 0) this.#execution.functions.set(step.number, run);
+    if (step.number !== 0) this.#execution.addFunction(step.number, run);
     if (undo) this.#compensate({ ...undoSpec!, undoes: step.number }, undo);
     return step;
   }
@@ -211,7 +211,7 @@ export class StepRecorder implements WorkflowContext {
 
   #compensate(spec: StepSpec, run: UserFunction): void {
     const entry = this.#execution.start(spec);
-    if (entry) this.#execution.functions.set(entry.step, run);
+    if (entry) this.#execution.addFunction(entry.step, run);
   }
 }
 

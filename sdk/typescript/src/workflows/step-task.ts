@@ -1,8 +1,8 @@
 import type { UserFunction } from '../source-lines.js';
 import type { ResultFields, Task } from '../worker/task.js';
 import { reportFailure, runAttempt } from './attempt.js';
+import { FreshReplay } from './closure-check.js';
 import type { UndoContext } from './context.js';
-import { shortHistory } from './diagnosis.js';
 import { Execution, type Program } from './execution.js';
 import type { ExecutionCache } from './execution-cache.js';
 import { readHistory } from './history.js';
@@ -24,7 +24,9 @@ export async function attemptStep(
   const startedAt = environment.now();
   const found = cache.findFunction(item.actor, item.previous, step) ?? (await replayFunction(program, task));
   if (!found) return;
-  const [execution, code] = checkReplay && found[0].hasRunFunction ? await freshFunction(task, found) : found;
+  const fresh = checkReplay ? await FreshReplay.of(task, ...found) : undefined;
+  const [execution, code] = fresh ? [fresh, fresh.checkedFunction()] : found;
+  if (fresh?.refusal) return stopRun(task, fresh.refusal.message);
   execution.hasRunFunction = true;
   const origin = { what: `step ${step}`, definedAt: program.definedAt };
   let result: ResultFields | undefined;
@@ -34,6 +36,7 @@ export async function attemptStep(
   } catch (error) {
     if (execution.misuse && error === execution.misuse)
       return task.result({ verdict: 'stopped', reason: execution.misuse.message, started: true });
+    if (fresh?.refusal) return stopRun(task, fresh.refusal.message, { started: true });
     return reportFailure(task, origin, error);
   } finally {
     execution.attemptCount--;
@@ -53,16 +56,6 @@ export async function attemptStep(
   if (!task.hasEnded) task.result(result);
 }
 
-/** Takes the function from a new replay, so that it shares no variable with an earlier attempt or a parallel step. */
-async function freshFunction(task: Task, found: [Execution, UserFunction]): Promise<[Execution, UserFunction]> {
-  const [{ program, name, history }] = found;
-  if (history.length > shortHistory) return found;
-  const execution = new Execution(program, name, [...history], task.host);
-  await execution.replay(task);
-  const code = execution.functions.get(task.item.step as number);
-  return code ? [execution, code] : found;
-}
-
 /** Ends the task if it finds no function. */
 async function replayFunction(program: Program, task: Task): Promise<[Execution, UserFunction] | undefined> {
   const { actor, history, step } = task.item;
@@ -74,8 +67,11 @@ async function replayFunction(program: Program, task: Task): Promise<[Execution,
   if (task.isAborted) return undefined;
   const code = isRecorded && execution.functions.get(step as number);
   if (code) return [execution, code];
-  const reason = execution.ending?.reason ?? `its code does not reach step ${step}`;
-  task.log(`the run has stopped: ${reason}`);
-  task.result({ verdict: 'stopped', reason, hung: execution.ending?.hung });
+  stopRun(task, execution.ending?.reason ?? `its code does not reach step ${step}`, { hung: execution.ending?.hung });
   return undefined;
+}
+
+function stopRun(task: Task, reason: string, fields?: { started?: true; hung?: true }): void {
+  task.log(`the run has stopped: ${reason}`);
+  task.result({ verdict: 'stopped', reason, ...fields });
 }
