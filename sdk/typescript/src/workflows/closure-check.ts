@@ -3,13 +3,12 @@
 import { lineOfCaller, type UserFunction, withDeepStack, withLine } from '../source-lines.js';
 import type { Task } from '../worker/task.js';
 import { CapturedValues } from './captured-values.js';
-import type { UndoContext } from './context.js';
 import { shortHistory } from './diagnosis.js';
 import { Execution } from './execution.js';
 import type { NamedPath } from './named-paths.js';
 
 /**
- * A replay that runs one attempt of one function, which so shares no variable with another attempt or step.
+ * A replay for one attempt of one function. The attempt then shares no variable with another attempt or step.
  * The twin is the same function in the execution that the worker had before.
  */
 export class FreshReplay extends Execution {
@@ -47,18 +46,24 @@ export class FreshReplay extends Execution {
     this.#call = { trace: withDeepStack(() => new Error()), values };
   }
 
-  /** Checks the variables before the attempt, and returns a function that also checks them after it. */
-  checkedFunction(): (context: UndoContext) => Promise<unknown> {
-    const code = this.functions.get(this.#step) as (context: UndoContext) => unknown;
-    const [before, twin] = [this.#read(code), this.#read(this.#twin)];
-    this.#checkStart(before, twin);
-    return async context => {
-      const outcome = (async () => code(context))();
+  /** Checks the variables. Returns the execution for the attempt, and a function that checks them again at its end. */
+  beginAttempt(): [Execution, UserFunction] {
+    const own = this.functions.get(this.#step)!;
+    const [values, twinValues] = [this.#read(own), this.#read(this.#twin)];
+    this.#checkStart(values, twinValues);
+    // If a change is only a warning, it must reach the run's code, so that the next replay finds the steps that it alters.
+    const usesTwin = !this.host.strict && !this.#twinExecution.hasRunFunction;
+    const [execution, code, idle] = usesTwin ? [this.#twinExecution, this.#twin, own] : [this, own, this.#twin];
+    const [before, idleValues] = usesTwin ? [twinValues, values] : [values, twinValues];
+    const { matched } = execution;
+    const attempt = async (context: unknown): Promise<unknown> => {
+      const outcome = (async () => (code as (context: unknown) => unknown)(context))();
       await outcome.catch(() => {});
-      if (!before.isEmpty) this.#checkEnd(before, this.#read(code), twin);
+      if (!before.isEmpty && execution.matched === matched) this.#checkEnd(before, this.#read(code), idle, idleValues);
       if (this.refusal) throw this.refusal;
       return outcome;
     };
+    return [execution, attempt];
   }
 
   #checkStart(values: CapturedValues, twin: CapturedValues): void {
@@ -76,11 +81,11 @@ export class FreshReplay extends Execution {
     );
   }
 
-  #checkEnd(before: CapturedValues, after: CapturedValues, twin: CapturedValues): void {
-    const changed = before.differences(after, twin);
+  #checkEnd(before: CapturedValues, after: CapturedValues, idle: UserFunction, idleValues: CapturedValues): void {
+    const changed = before.differences(after, idleValues);
     if (changed.length === 0) return;
-    // A variable that has changed for the twin too belongs to the program.
-    const own = new Set(after.differences(this.#read(this.#twin), twin).map(nameOf));
+    // A variable that has changed in the other execution too belongs to the program.
+    const own = new Set(after.differences(this.#read(idle), idleValues).map(nameOf));
     this.#report(
       changed.find(path => own.has(nameOf(path))),
       name => `changes the workflow's variable '${name}', and a replay does not repeat that. Return the new value`,

@@ -25,7 +25,7 @@ export async function attemptStep(
   const found = cache.findFunction(item.actor, item.previous, step) ?? (await replayFunction(program, task));
   if (!found) return;
   const fresh = checkReplay ? await FreshReplay.of(task, ...found) : undefined;
-  const [execution, code] = fresh ? [fresh, fresh.checkedFunction()] : found;
+  const [execution, code] = fresh?.beginAttempt() ?? found;
   if (fresh?.refusal) return stopRun(task, fresh.refusal.message);
   execution.hasRunFunction = true;
   const origin = { what: `step ${step}`, definedAt: program.definedAt };
