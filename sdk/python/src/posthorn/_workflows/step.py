@@ -243,7 +243,6 @@ class Race(Step[Step[Any]]):
             self.set_exception(error)
             first.execution.loop.failed.append(self)
         else:
-            first.is_seen = True
             self.set_result(first)
 
     def _take_earliest(self, ended: Wait) -> None:
@@ -265,5 +264,6 @@ class Race(Step[Step[Any]]):
         for step in self._steps:
             step.leave(self)
             if step.done() and not step.cancelled():
-                # The failure of a loser counts as read.
+                # The failure or the signal of a loser counts as read.
+                step.is_seen = True
                 step.exception()
