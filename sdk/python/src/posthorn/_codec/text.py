@@ -15,7 +15,18 @@ def _refuse_constant(name: str) -> NoReturn:
     raise ValueError(f"{name} must be a string")
 
 
-json_text = json.JSONEncoder(ensure_ascii=False, check_circular=False, allow_nan=False, separators=(",", ":")).encode
+def _json_writer() -> Callable[[object], str]:
+    """`JSONEncoder.encode` builds its writer for each value, which takes longer than writing a small one."""
+    encoder = json.JSONEncoder(ensure_ascii=False, check_circular=False, allow_nan=False, separators=(",", ":"))
+    try:
+        make = vars(json.encoder)["c_make_encoder"]
+        write = make(None, encoder.default, json.encoder.encode_basestring, None, ":", ",", False, False, False)
+    except (KeyError, TypeError):
+        return encoder.encode
+    return lambda data: "".join(write(data, 0))
+
+
+json_text = _json_writer()
 _decode = json.JSONDecoder(parse_constant=_refuse_constant).raw_decode
 
 

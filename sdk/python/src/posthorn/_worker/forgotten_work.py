@@ -100,7 +100,7 @@ class _TaskFactory:
             task = asyncio.Task(coroutine, loop=loop, **options)
         else:
             task = self._previous(loop, coroutine, **options)
-        if work := _work_in(options.get("context")):
+        if (options or _watching.get() or running.get()) and (work := _work_in(options.get("context"))):
             work.add_task(task, sys._getframe(1))
         return task
 

@@ -133,10 +133,11 @@ class Attempt:
             self._has_noticed_abort |= task.is_aborted
 
     def _start_in_thread(self) -> asyncio.Future[Any]:
-        ended = self._task.in_thread(self._start)
+        # The task keeps the callback, so a reference to `self` would be a cycle.
+        ended, start_or_abort = self._task.in_thread(self._start), self._start_or_abort
 
         def leave_queue() -> None:
-            if not ended.done() and self._start_or_abort.acquire(blocking=False):
+            if not ended.done() and start_or_abort.acquire(blocking=False):
                 ended.set_result(_NOT_STARTED)
 
         self._task.on_abort(leave_queue)

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from functools import partial
 from typing import Protocol
 
 from .history import Entry
@@ -22,6 +23,10 @@ class Mismatch(Exception):
         super().__init__(f"its history has {entry.in_words()}, where the code {code_does}")
 
 
+def _is_cancellation(steps: dict[int, OpenStep], entry: Entry) -> bool:
+    return entry.is_event and entry.step in steps and steps[entry.step].start.kind == "on_cancel"
+
+
 class Cursor:
     """While `matched` is less than the length of the history, the code must repeat its entries. Then it appends.
 
@@ -35,7 +40,7 @@ class Cursor:
         self.size = 0
         self.step_count = 0
         self.open: dict[int, OpenStep] = {}
-        self.passed = PassedSteps(history, self.is_cancellation)
+        self.passed = PassedSteps(history, partial(_is_cancellation, self.open))
         # Only the code or only the history has withdrawn these steps so far. Each has its place, and the difference.
         self._unpaired: dict[int, tuple[int, str]] = {}
 
@@ -51,7 +56,7 @@ class Cursor:
         return entry.is_event and entry.step in self.open
 
     def is_cancellation(self, entry: Entry) -> bool:
-        return self.is_awaited(entry) and self.open[entry.step].start.kind == "on_cancel"
+        return _is_cancellation(self.open, entry)
 
     def has_next(self, start: Entry) -> bool:
         expected = self.seek(start.is_same_start)

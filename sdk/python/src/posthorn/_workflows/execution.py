@@ -5,6 +5,7 @@ from __future__ import annotations
 import asyncio
 import decimal
 import time
+import weakref
 from collections.abc import Awaitable, Callable
 from contextvars import Context
 from dataclasses import dataclass
@@ -62,11 +63,50 @@ class Execution:
     It takes its strictness and the program's decimal context from the context of its caller.
     """
 
+    # Python is slow with more than 30 attributes in a dictionary.
+    __slots__ = (
+        "__weakref__",
+        "_context",
+        "_holders",
+        "attributes",
+        "body_max",
+        "cursor",
+        "end_count",
+        "ending",
+        "environment",
+        "event_at",
+        "event_count",
+        "functions",
+        "hang",
+        "hang_policy",
+        "has_code_ended",
+        "history",
+        "is_cleaning_up",
+        "is_event_new",
+        "is_in_order",
+        "is_making_value",
+        "is_strict",
+        "late_values",
+        "loop",
+        "may_log",
+        "misuse",
+        "name",
+        "notes",
+        "now",
+        "progress",
+        "revisions",
+        "steps_without_replay",
+        "strictness",
+        "task_at",
+        "unawaited",
+        "versions",
+        "workflow",
+    )
+
     of = "workflow"
     is_open = True
     traceparent = None
     reports_doubts = False
-    late_values: LateValues | None = None
 
     def __init__(
         self,
@@ -125,6 +165,7 @@ class Execution:
         """This one only warns while the code replays entries of version 0.4."""
         self._context.run(strictness.set, self.strictness)
         self.notes = Notes(self)
+        self.late_values: LateValues | None = None
         self.unawaited = self._context.run(Unawaited, self)
 
     def __enter__(self) -> Self:
@@ -147,6 +188,9 @@ class Execution:
             self._context.run(self.loop.close)
             if self.hang is not hang:
                 logger.error("%s: a `finally` block was interrupted as the run left memory: %s", self.name, self.hang)
+            # Without these cycles, the garbage collector has little work with runs that have ended.
+            self.loop.execution = self.notes.execution = self.unawaited.execution = weakref.proxy(self)
+            self._context = Context()
 
     @property
     def size(self) -> int:

@@ -98,7 +98,7 @@ class WorkflowTask(_Branch, asyncio.Task[Any]):
         return len(self._callbacks or ()) > 1 + (self.step is not None)
 
     def _on_read(self) -> None:
-        if self._exception:
+        if self._exception and not self.get_loop().is_closed():
             self.get_loop().execution.unawaited.on_raised(self._exception, is_of_task=True)  # type: ignore[attr-defined]
 
     def __del__(self) -> None:

@@ -17,7 +17,7 @@ from functools import partial
 from typing import TYPE_CHECKING, Any, NoReturn, cast
 
 from .._duration import seconds
-from .._running_loop import running_loop
+from .._running_loop import RunningLoop
 from .asyncio_quirks import (
     coroutines_of_as_completed,
     frame_of_wait,
@@ -82,6 +82,8 @@ class WorkflowLoop(asyncio.AbstractEventLoop):
         """Unwinds the waiting tasks. The garbage collector would run their `finally` blocks on any loop or thread."""
         self._is_closed = True
         with _ignoring_unawaited_coroutines():
+            for task in [task for task in self.tasks if task.done()]:
+                del self.tasks[task]
             while self.tasks:
                 self._enter_and_watch(self._unwind_tasks)
             for held in (self._ready, self._urgent, self._started_early, self.failed):
@@ -110,14 +112,14 @@ class WorkflowLoop(asyncio.AbstractEventLoop):
         # The time at which a dropped generator is collected differs between replays, so its code must not run then.
         sys.set_asyncgen_hooks(None, _ignore)
         try:
-            with running_loop(self):
+            with RunningLoop(self):
                 thread_watchdog().watch(self.execution, function)
         finally:
             sys.set_asyncgen_hooks(*hooks)
 
     def call_soon(self, callback: Callable[..., object], *args: Any, context: Context | None = None) -> asyncio.Handle:  # type: ignore[override]
         handle = asyncio.Handle(callback, args, self, context)
-        if self.execution.may_record():
+        if not self._is_closed and self.execution.may_record():
             is_urgent = args and isinstance(args[0], _HiddenFuture | _HiddenTask)
             (self._urgent if is_urgent else self._ready).append(handle)
         return handle

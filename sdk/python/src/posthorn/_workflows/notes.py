@@ -48,7 +48,7 @@ class Subject(NamedTuple):
 
 class Notes:
     def __init__(self, execution: Execution) -> None:
-        self._execution = execution
+        self.execution = execution
         self._new: list[Entry] = []
         self._amended: list[Entry] = []
 
@@ -78,13 +78,13 @@ class Notes:
         if not subject.reader.keeps_body and b"{" in (subject.entry.body or b""):
             data = _data_of(subject.entry)
             if path := _ignored_path(subject.reader, data, subject.reader.given(value, data)):
-                self._execution.refuse(_ignoring(subject, path), subject.line, self._execution.strictness.is_strict)
+                self.execution.refuse(_ignoring(subject, path), subject.line, self.execution.strictness.is_strict)
 
     def for_result(self, bodies: Bodies) -> list[Item]:
         """A release that stops the run does not amend its notes."""
         if not (self._new or self._amended):
             return []
-        sent = [] if self._execution.stop_reason else self._amended_for_result()
+        sent = [] if self.execution.stop_reason else self._amended_for_result()
         return [{"step": one.step, "body": bodies.add(one.note, "a note")} for one in sent + self._new]
 
     def mark_sent(self) -> None:
@@ -121,7 +121,7 @@ class Notes:
         return value
 
     def _read_without_note(self, subject: Subject) -> Any:
-        execution, reader = self._execution, subject.reader
+        execution, reader = self.execution, subject.reader
         try:
             value = reader.decode(subject.entry.body)
         except (DecodeError, Reject):
@@ -147,7 +147,7 @@ class Notes:
         if given is UNKNOWN or given == before:
             return value
         if path := _ignored_path(reader, data, given, set(note.get("ignored", ()))):
-            self._execution.refuse(_ignoring(subject, path), subject.line)
+            self.execution.refuse(_ignoring(subject, path), subject.line)
         if (amended := with_fields(before, given)) != before:
             self._write(entry, {**note, "value": amended}, self._amended)
         return value
@@ -175,12 +175,12 @@ class Notes:
                     keep_unset(value, fresh)
                     return value, restored
         remedy = "Restore its type hints and defaults. A field that you add needs a default"
-        self._execution.refuse(f"{problem}. {remedy}", subject.line, True)
+        self.execution.refuse(f"{problem}. {remedy}", subject.line, True)
         raise Unreadable
 
     def _write(self, entry: Entry, note: Item, unsent: list[Entry]) -> None:
         entry.note = dump_json(note)
-        if len(entry.note) > self._execution.body_max:
+        if len(entry.note) > self.execution.body_max:
             entry.note = dump_json({name: part for name, part in note.items() if name != "value"})
         unsent.append(entry)
 

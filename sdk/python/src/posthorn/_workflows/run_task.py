@@ -144,7 +144,7 @@ def _retain(task: Task, execution: Execution, cache: ExecutionCache) -> None:
         task.log(f"the run has stopped: {execution.stop_reason}")
     if execution.ending:
         cache.drop(execution.name)
-        # An execution has reference cycles, so its values would stay until the next full garbage collection.
+        # An execution may have reference cycles, so its values would stay until the next full garbage collection.
         execution.history.clear()
     else:
         cache.keep(execution, task.item["grant"])

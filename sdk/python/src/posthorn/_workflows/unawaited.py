@@ -44,7 +44,7 @@ class Unawaited:
         """The steps that have taken a signal while no code waited for them."""
         self.first_new_step = 1
         """The number of the first step since the last event."""
-        self._execution = execution
+        self.execution = execution
         self._raised: deque[_Raised] | None = None
         self._is_trying_out = False
         self._failed: list[asyncio.Future[Any]] = []
@@ -57,7 +57,7 @@ class Unawaited:
         self._failed.clear()
 
     def on_raised(self, error: BaseException, is_of_task: bool = False) -> None:
-        execution = self._execution
+        execution = self.execution
         if not execution.ending:
             self._raised = self._raised or deque(maxlen=_RAISED_MAX)
             task = execution.loop.last_task_number if is_of_task else 0
@@ -65,11 +65,11 @@ class Unawaited:
 
     def on_ignored(self, start: Entry) -> None:
         if self._is_trying_out and start.kind in _EFFECTS:
-            self._refuse_task(start, running_line(self._execution.workflow.module))
+            self._refuse_task(start, running_line(self.execution.workflow.module))
 
     def check(self) -> None:
         """Call it whenever the code waits or has ended."""
-        execution = self._execution
+        execution = self.execution
         ending, failed = execution.ending, execution.loop.failed
         if ending:
             failed += (task for task in execution.loop.tasks if task.done())
@@ -84,18 +84,18 @@ class Unawaited:
         if error is None or isinstance(error, Abandoned | Interrupted):
             return
         if isinstance(future, asyncio.Task | WorkflowGather) and not failure_reason(error):
-            if self._execution.may_log and not self._execution.cursor.is_replaying:
+            if self.execution.may_log and not self.execution.cursor.is_replaying:
                 self.bugs.append(error)
             self._refuse(
                 f"a task that no code awaits has raised {type(decisive_error(error)).__name__}: "
                 "fix that, catch the exception in the task, or await the task before it fails",
-                raising_line(decisive_error(error), self._execution.workflow.module),
+                raising_line(decisive_error(error), self.execution.workflow.module),
             )
         else:
             self._failed.append(future)
 
     def _check_end(self) -> None:
-        execution = self._execution
+        execution = self.execution
         last_step, last_task = self._excused() if self._raised else (0, 0)
         for future in self._failed:
             step: Wait | None = future if hasattr(future, "start") else None  # type: ignore[assignment]
@@ -140,7 +140,7 @@ class Unawaited:
 
     def _check_task(self, task: WorkflowTask) -> None:
         """A task may be left waiting, but not with a step that has had no chance to run."""
-        execution, step = self._execution, task._fut_waiter  # type: ignore[attr-defined]
+        execution, step = self.execution, task._fut_waiter  # type: ignore[attr-defined]
         if step is None or step.done():
             may_log, execution.may_log, self._is_trying_out = execution.may_log, False, True
             try:
@@ -158,7 +158,7 @@ class Unawaited:
         )
 
     def _refuse(self, text: str, line: str | None) -> None:
-        self._execution.refuse(text, line, self._execution.strictness.is_strict)
+        self.execution.refuse(text, line, self.execution.strictness.is_strict)
 
 
 def _unread_error(future: asyncio.Future[Any]) -> BaseException | None:

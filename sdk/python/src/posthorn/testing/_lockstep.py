@@ -10,7 +10,7 @@ from collections.abc import Callable
 from concurrent.futures import Future
 from typing import Any
 
-from .._running_loop import running_loop
+from .._running_loop import RunningLoop
 from ..errors import AbortedError
 
 CLOSED = "the test node is closed"
@@ -61,7 +61,7 @@ class Lockstep:
         self._deadline = math.inf if self._patience is None else time.monotonic() + self._patience
         self.loop.call_soon(action, context=contextvars.Context())
         # An `async def` test has a loop of its own.
-        with running_loop(None):
+        with RunningLoop(None):
             self.loop.run_forever()
         return not self._is_stuck
 
