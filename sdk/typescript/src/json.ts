@@ -88,7 +88,13 @@ export function portableJson(
 
 /** Encodes a result, which may be missing. */
 export function resultJson(value: unknown, what: string, site?: Site): string | undefined {
-  return value === undefined ? undefined : portableJson(value, what, site);
+  if (value === undefined) return undefined;
+  return portableJson(isVoidArray(value) ? value.map(() => null) : value, what, site);
+}
+
+/** Returns true for the result of `Promise.all` over functions that return nothing. */
+function isVoidArray(value: unknown): value is undefined[] {
+  return Array.isArray(value) && 0 in value && value.every(element => element === undefined);
 }
 
 /** Encodes a message, which may be missing. */

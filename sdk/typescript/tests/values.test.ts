@@ -129,6 +129,8 @@ async function checkValues(t: TestContext, strict: boolean, names = Object.keys(
   const warn = t.mock.method(Worker.prototype, 'warn', () => {});
   let count = 0;
   const property = fc.asyncProperty(fc.constantFrom(...names), valuesOf(strict), async (route, value) => {
+    // A result of `Promise.all` over void functions is accepted, and comes back with nulls.
+    fc.pre(!(Array.isArray(value) && 0 in value && value.every(element => element === undefined)));
     Object.assign(probe, { given: value, got: Symbol('nothing has arrived') });
     warn.mock.resetCalls();
     const travel = async () => routes[route]!(node, String(++count));

@@ -1,7 +1,7 @@
 // One attempt of a step's function or of an activity.
 
 import { Rejection } from '../errors.js';
-import { fromJson, resultJson } from '../json.js';
+import { fromJson, resultJson, toJson } from '../json.js';
 import { describeError, withLine } from '../source-lines.js';
 import { checkSize, textAt } from '../wire/items.js';
 import type { ResultFields, Task } from '../worker/task.js';
@@ -14,6 +14,8 @@ export interface Origin {
   readonly what: string;
   /** The line that defines its workflow or activity. */
   readonly definedAt: string | undefined;
+  /** What follows if only a strict service refuses the result. By default, the call fails. */
+  readonly onRefusal?: 'fail' | 'stop' | 'store';
 }
 
 /**
@@ -57,8 +59,8 @@ export function reportFailure(task: Task, { what, definedAt }: Origin, error: un
   task.result({ verdict: isRejected ? 'rejected' : 'failed', reason });
 }
 
-/** A value that cannot be stored fails for good, because another attempt would only repeat the effect. */
-function resultOf(task: Task, { what, definedAt }: Origin, value: unknown): ResultFields {
+/** A value that cannot be stored is not retried, because another attempt would only repeat the effect. */
+function resultOf(task: Task, { what, definedAt, onRefusal }: Origin, value: unknown): ResultFields {
   let advice = 'Return plain data, or nothing';
   try {
     const body = resultJson(value, 'the result', task.siteOf(definedAt));
@@ -67,9 +69,25 @@ function resultOf(task: Task, { what, definedAt }: Origin, value: unknown): Resu
     return { verdict: 'done', body: 0, b: [checkSize(body, task.bodyMax, 'the result')] };
   } catch (error) {
     const cause = error instanceof Error ? error.message : String(error);
+    const body = task.host.strict && onRefusal && onRefusal !== 'fail' && lenientJson(task, value);
+    if (body && onRefusal === 'store') return { verdict: 'done', body: 0, b: [body] };
+    if (body) {
+      const reason = withLine(`${what} has had its effect, and runs again after a deploy: ${cause}`, definedAt);
+      task.log(`the run has stopped: ${reason}`);
+      return { verdict: 'stopped', started: true, reason };
+    }
     const reason = withLine(`the function has returned a value that cannot be stored: ${cause}. ${advice}`, definedAt);
     task.log(`${what} failed: ${reason}`);
     return { verdict: 'failed', final: true, reason };
+  }
+}
+
+/** Returns what a service that is not strict would store, if anything. */
+function lenientJson(task: Task, value: unknown): string | undefined {
+  try {
+    return checkSize(toJson(value, 'the result', { isPortable: true }), task.bodyMax, 'the result');
+  } catch {
+    return undefined;
   }
 }
 

@@ -1,8 +1,8 @@
 import type { UserFunction } from '../source-lines.js';
 import type { ResultFields, Task } from '../worker/task.js';
-import { reportFailure, runAttempt } from './attempt.js';
+import { type Origin, reportFailure, runAttempt } from './attempt.js';
 import { FreshReplay } from './closure-check.js';
-import type { UndoContext } from './context.js';
+import type { AttemptOptions, UndoContext } from './context.js';
 import { Execution, type Program } from './execution.js';
 import type { ExecutionCache } from './execution-cache.js';
 import { readHistory } from './history.js';
@@ -28,7 +28,7 @@ export async function attemptStep(
   const [execution, code] = fresh?.beginAttempt() ?? found;
   if (fresh?.refusal) return stopRun(task, fresh.refusal.message);
   execution.hasRunFunction = true;
-  const origin = { what: `step ${step}`, definedAt: program.definedAt };
+  const origin = { what: `step ${step}`, definedAt: program.definedAt, onRefusal: onRefusalOf(execution, step) };
   let result: ResultFields | undefined;
   execution.attemptCount++;
   try {
@@ -54,6 +54,15 @@ export async function attemptStep(
       await advanceAfterStep(task, cache, { e: 'ended', step, at, since, end: 'done', body: result.b?.[0] });
   }
   if (!task.hasEnded) task.result(result);
+}
+
+/** A failure would let the code take a step that has succeeded for one that has failed. */
+function onRefusalOf(execution: Execution, step: number): Origin['onRefusal'] {
+  const spec = execution.open.get(step)?.spec;
+  // No code reads the result of a compensation.
+  if (!spec) return 'store';
+  // A stopped run repeats the function.
+  return (spec.policy as AttemptOptions | undefined)?.attempts === 1 ? 'fail' : 'stop';
 }
 
 /** Ends the task if it finds no function. */
