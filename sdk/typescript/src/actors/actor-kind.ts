@@ -26,6 +26,8 @@ export interface Handler {
   readonly schema: Schema | undefined;
   /** It is `async`, or has returned a promise before. */
   awaits: boolean;
+  /** The number of its turns in this process, if the service is strict. */
+  turnCount: number;
 }
 
 /** The checked definition of a kind of actors. */
@@ -121,7 +123,7 @@ function handlersOf(owner: object = {}, schemas: Record<string, Schema>): Map<st
       if (type === 'then' || type === 'toJSON') throw new TypeError(`a handler cannot have the name '${type}'`);
       if (schema && !schema['~standard'])
         throw new TypeError(`the schema of '${type}' does not implement Standard Schema`);
-      return [type, { code, owner, schema, awaits: types.isAsyncFunction(code) }];
+      return [type, { code, owner, schema, awaits: types.isAsyncFunction(code), turnCount: 0 }];
     }),
   );
 }

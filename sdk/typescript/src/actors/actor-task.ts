@@ -6,6 +6,7 @@ import { refuseOrWarn, type Site, warnAt } from '../strict.js';
 import { Bodies, type MessageFields, type TurnsItem, textAt } from '../wire/items.js';
 import type { Task } from '../worker/task.js';
 import type { ActorKind, Handler } from './actor-kind.js';
+import { LateChanges } from './late-changes.js';
 import { handlerOfAsk, inputOf } from './messages.js';
 import { TurnRecorder } from './turn-recorder.js';
 
@@ -13,6 +14,10 @@ const emptyState =
   '`turn.state = {}` brings the defaults back, and a strict service keeps them cleared: assign the fields';
 const unawaitedRead =
   'the handler has returned before a read of a map or `turn.key()` has ended, so the code after it never runs: await it';
+
+/** A strict service watches the first turns of each handler for late changes, and then one in this many. */
+const watchedFirst = 16;
+const watchedStride = 1009;
 
 /** Runs a task of the sort `turns`, `query` or `index`. */
 export class ActorTask {
@@ -25,6 +30,7 @@ export class ActorTask {
   constructor(
     private readonly kind: ActorKind,
     private readonly task: Task<TurnsItem>,
+    private readonly checksAllTurns: boolean,
   ) {
     this.#state = textAt(task.item, task.item.state) || undefined;
     this.#version = task.item.version ?? 0;
@@ -48,18 +54,25 @@ export class ActorTask {
         if (input instanceof Promise) input = await input;
         const { state, cleared } = kind.state.parse(this.#state, this.#version, site);
         turn = new TurnRecorder(kind, task, at, query ? 'query' : 'turn', state, this.#timeOfTurn(at), handler.code);
+        const late = !query && this.#isWatched(handler) ? new LateChanges(state) : undefined;
         let result = invoke(handler, turn, input);
         if (isThenable(result)) {
           handler.awaits = true;
           result = await result;
         }
         if (!task.isAborted) this.#succeed(turn, result, cleared, site);
+        if (late && turn.hasSucceeded) late.watch(turn);
       } catch (error) {
         if (!task.isAborted) this.#fail(at, error, handler);
       } finally {
         if (turn) turn.isOpen = false;
       }
     }
+  }
+
+  #isWatched(handler: Handler): boolean {
+    if (this.checksAllTurns) return true;
+    return this.task.host.strict && (++handler.turnCount <= watchedFirst || handler.turnCount % watchedStride === 0);
   }
 
   /** The earlier turns of a batch take time. */

@@ -9,6 +9,7 @@ import { refuseOrWarn, warnAt } from '../strict.js';
 import { Bodies, bytesAt, type Item, type MessageFields, type TurnsItem } from '../wire/items.js';
 import type { Task, TaskHost } from '../worker/task.js';
 import type { ActorKind } from './actor-kind.js';
+import { lateChange } from './late-changes.js';
 import { MapCopies } from './map-copies.js';
 import { askId } from './messages.js';
 import type { Deferred, Envelope, ReminderTime, TimerTime, Turn } from './turn.js';
@@ -25,6 +26,7 @@ export class TurnRecorder implements Turn<object, unknown, string>, Scope {
   effects: Effect[] | undefined;
   isOpen = true;
   hasSucceeded = false;
+  hasReportedLateChange = false;
   /** Programs of 0.4 may assign `{}` to get all defaults back. */
   resetsState = false;
   readonly #kind: ActorKind;
@@ -251,9 +253,8 @@ export class TurnRecorder implements Turn<object, unknown, string>, Scope {
     queueMicrotask(() => {
       this.#isWatchingState = false;
       if (snapshotOf(this.#state) === before) return;
-      const text =
-        'the code has changed the state after its turn has ended, which is lost: await all its work in the handler';
-      warnAt(this.#task.siteOf(lineOfCaller(access) ?? this.origin), text);
+      this.hasReportedLateChange = true;
+      warnAt(this.#task.siteOf(lineOfCaller(access) ?? this.origin), lateChange);
     });
   }
 }

@@ -190,7 +190,7 @@ export class Worker {
     const kind = this.service.kindOf(actor);
     if (kind instanceof ActorKind) {
       if (sort === 'turns' || sort === 'query' || sort === 'index')
-        return new ActorTask(kind, task as Task<TurnsItem>).run();
+        return new ActorTask(kind, task as Task<TurnsItem>, this.#checkReplay).run();
     } else if (kind instanceof ActivityKind) {
       if (sort === 'call') return this.#lostAttempts.answerOr(task, () => kind.attempt(task));
     } else if (kind) {
