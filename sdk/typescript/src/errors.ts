@@ -31,9 +31,13 @@ export class StepError extends Error {
   }
 }
 
-/** Returns true for an error that fails a run. Any other exception is a bug, which stops it. */
-export function isFailure(error: unknown): error is Rejection | StepError {
-  return error instanceof Rejection || error instanceof StepError;
+/** Returns the failure if the error fails a run. Any other exception is a bug, which stops it. */
+export function failureOf(error: unknown, depth = 0): Rejection | StepError | undefined {
+  if (error instanceof Rejection || error instanceof StepError) return error;
+  // `Promise.any` throws this if all its promises have failed.
+  if (!(error instanceof AggregateError) || !Array.isArray(error.errors) || depth === 4) return undefined;
+  const failures = error.errors.map(one => failureOf(one, depth + 1));
+  return failures.includes(undefined) ? undefined : failures[0];
 }
 
 /**

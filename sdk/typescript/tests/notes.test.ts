@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { inspect } from 'node:util';
-import { type Schema, signal, update, workflow } from 'posthorn';
+import { type Schema, signal, update, type WorkflowContext, workflow } from 'posthorn';
 import { z } from 'zod';
 import { RecordedRun } from './recorded-run.js';
 import { limits } from './scripted-node.js';
@@ -34,7 +34,7 @@ test('a note says how each message was read, and has the value only if that diff
   const schema = cents.extend({ currency: z.string().default('EUR') });
   const { run } = await runWith(schema, { currency: 'USD', cents: 1 }, { cents: 'x' }, { cents: 2, by: 'ann' });
   assert.deepEqual(
-    run.history.flatMap(entry => entry.note ?? []),
+    run.history.slice(1).flatMap(entry => entry.note ?? []),
     [{ as: 'taken' }, { as: 'skipped' }, { as: 'taken', value: { cents: 2, currency: 'EUR' }, ignored: ['by'] }],
   );
 });
@@ -221,4 +221,51 @@ test('continueAsNew refuses to transform a value twice', async () => {
     );
   assert.match((await verdictOf(1)).reason, /passes the field 'price' through the schema's transform a second time/);
   assert.equal((await verdictOf(100)).verdict, 'continued');
+});
+
+test('a value that a transform computes for null is kept', async () => {
+  const schema = z.object({
+    ref: z
+      .string()
+      .nullish()
+      .transform(ref => ref ?? `ref-${++counter}`),
+  });
+  const { run, past } = await runWith(schema, { ref: null });
+  assert.equal((await run.deploy(collector(schema))).progress, past);
+});
+
+test('a changed default inside of an instance with private fields stops the run', async () => {
+  class Money {
+    readonly #cents: number;
+    constructor(amount: number) {
+      this.#cents = amount;
+    }
+    get cents(): number {
+      return this.#cents;
+    }
+  }
+  const withFee = (fee: number) =>
+    z.object({
+      fee: z
+        .int()
+        .default(fee)
+        .transform(amount => new Money(amount)),
+    });
+  const { run } = await runWith(withFee(100), {});
+  assert.equal((await run.deploy(collector(withFee(100)))).verdict, 'waiting');
+  assert.match((await run.deploy(collector(withFee(200)))).reason, /another value for the field 'fee.cents'/);
+});
+
+test('a first schema that ignores a field of the input stops a strict run, as the check says', async () => {
+  const firstSteps: [strict: boolean, (w: WorkflowContext) => Promise<unknown>][] = [
+    [true, w => w.step('a', () => 1)],
+    [false, w => w.sleep(1)],
+  ];
+  for (const [strict, code] of firstSteps) {
+    const run = new RecordedRun({ qty: 3 });
+    await run.deploy(workflow('order', code), { strict });
+    const changed = workflow('order', { input: z.object({ quantity: z.int().default(1) }) }, code);
+    assert.match((await run.check(changed, true)).stopping[0]!.reason, /now ignores the field 'qty'/);
+    assert.match((await run.deploy(changed)).reason, /now ignores the field 'qty'/);
+  }
 });

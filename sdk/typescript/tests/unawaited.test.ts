@@ -1,5 +1,7 @@
 import assert from 'node:assert/strict';
+import { readFile } from 'node:fs/promises';
 import { test } from 'node:test';
+import { setTimeout as delay } from 'node:timers/promises';
 import { reject, signal, update, type WorkflowContext, workflow } from 'posthorn';
 import { Pending } from '#internal/pending.js';
 import { RecordedRun } from './recorded-run.js';
@@ -92,6 +94,68 @@ const mistakes: [mark: string, reason: RegExp, ...Case][] = [
     },
     -1,
     2,
+  ],
+  [
+    'slow',
+    /ends before function 'refund' has ended/,
+    async w => {
+      const refund = async () => void (await w.step('refund', nothing)); // slow
+      ['secret'].forEach(async () => void (await refund()));
+      await w.step('mail', nothing);
+    },
+    2,
+  ],
+  [
+    'wrapped',
+    /ends before function 'refund' has ended/,
+    async w => {
+      void new Promise(resolve => resolve(w.step('refund', nothing))); // wrapped
+      await w.sleep(1);
+    },
+    2,
+  ],
+  [
+    'busy',
+    /ends before function 'enrich' has ended/,
+    async w => {
+      (async () => {
+        for (;;) {
+          await w.signal(used);
+          try {
+            await w.step('enrich', nothing); // busy
+          } catch {}
+        }
+      })().catch(nothing);
+      await w.sleep(1);
+      return w.continueAsNew();
+    },
+    1,
+    2,
+  ],
+  [
+    'after',
+    /ends without awaiting function 'mail'/,
+    async w => {
+      await w.step('a', nothing).catch(nothing);
+      w.step('mail', nothing); // after
+    },
+    -1,
+  ],
+  [
+    'dropped',
+    /does not await sleep/,
+    async w => {
+      w.sleep('14d'); // dropped
+      await w.step('pay', nothing);
+    },
+    2,
+  ],
+  [
+    'unheard',
+    /does not await signal 'used'/,
+    async w => {
+      if (w.id) w.signal(used); // unheard
+    },
   ],
   [
     'rejection',
@@ -205,6 +269,76 @@ const correct: Record<string, Case> = {
     },
     -1,
   ],
+  'keeps deadlines that it does not need': [
+    async w => {
+      const deadline = w.sleep(1);
+      const others = [
+        // These are no statements;
+        w.sleep(2),
+        w.signal(used),
+      ];
+      if (!w.id) await w.any([deadline, ...others]);
+    },
+  ],
+  'leaves a loser that is nested, and goes on': [
+    async w => {
+      await Promise.race([
+        (async () => void (await charge(w)))().finally(nothing),
+        (async () => charge(w))(),
+        w.sleep(1),
+      ]);
+      await w.sleep(2);
+    },
+    3,
+    4,
+  ],
+  'leaves the loser of a race of its own': [
+    async w => {
+      await new Promise((resolve, fail) => {
+        charge(w).then(resolve, fail);
+        void (async () => resolve(await charge(w)))();
+        w.sleep(1).then(resolve);
+      });
+      await w.sleep(2);
+    },
+    3,
+    4,
+  ],
+  'leaves the rest of a rejected all, and goes on': [
+    async w => {
+      await Promise.all([charge(w), w.step('b', nothing), fail()]).catch(nothing);
+      await w.sleep(1);
+    },
+    3,
+  ],
+  'leaves a loop that only waits': [
+    async w => {
+      void (async () => {
+        for (;;) await w.any([w.signal(used), w.sleep(1)]);
+      })();
+      await w.step('a', nothing);
+    },
+    3,
+  ],
+  'awaits its steps in turn, and catches the first failure': [
+    async w => {
+      const all = [w.step('a', nothing), w.step('b', nothing), charge(w), charge(w)];
+      try {
+        for (const one of all) await one;
+      } catch {}
+    },
+    -4,
+    -1,
+  ],
+  'starts a timer that it does not await': [
+    async w => {
+      const done = new Pending();
+      w.onUpdate(ask, () => done.resolve());
+      void (async () => void (await delay(1)))();
+      await done.promise;
+    },
+    1,
+  ],
   'is cancelled with an open step': [
     async w => {
       w.onCancel(nothing);
@@ -228,4 +362,44 @@ test('a run that fails need not await its other steps', async () => {
     for (const step of [w.step('a', nothing), w.step('b', nothing)]) await step;
   };
   assert.equal((await play([code, -1], true))[1].verdict, 'failed');
+});
+
+test('a `Promise.any` whose steps have all failed fails the run, unless one has a bug', async () => {
+  const [, failed] = await play([w => Promise.any([charge(w), w.step('b', nothing)]), -2, -1], true);
+  assert.deepEqual([failed.verdict, failed.reason], ['failed', "function 'charge' has failed"]);
+  assert.equal((await play([w => Promise.any([charge(w), fail()]), -1], true))[1].verdict, 'stopped');
+});
+
+const foreign: Record<string, () => Promise<unknown>> = {
+  'a timer': () => delay(100),
+  'a timer of its own': () => new Promise(resolve => setTimeout(resolve, 100)),
+  'a file': () => readFile(new URL(import.meta.url)),
+  'several timers': () => Promise.all([delay(100), (async () => void (await delay(100)))()]),
+};
+
+for (const [name, start] of Object.entries(foreign)) {
+  test(`code that awaits ${name} stops its run, although a wait is open`, async () => {
+    const code: Code = async w => {
+      w.onUpdate(ask, nothing); // handler
+      await w.sleep(1);
+      await start(); // foreign
+    };
+    const [, { verdict, reason }] = await play([code, 2], false);
+    assert.equal(verdict, 'stopped');
+    assert.match(reason, lineOf('unawaited.test.ts', 'foreign'));
+    assert.doesNotMatch(reason, lineOf('unawaited.test.ts', 'handler'));
+  });
+}
+
+test('code that resumes from something unknown while a wait is open gets a warning', async () => {
+  const gate = new Pending();
+  const code: Code = async w => {
+    w.onUpdate(ask, nothing);
+    await gate.promise;
+  };
+  const [run] = await play([code], true);
+  gate.resolve();
+  await new Promise(setImmediate);
+  assert.match(run.warnings.join(), /a run cannot go on/);
+  assert.equal((await run.end({})).verdict, 'stopped');
 });

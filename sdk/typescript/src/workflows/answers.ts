@@ -1,4 +1,4 @@
-import { isFailure } from '../errors.js';
+import { failureOf } from '../errors.js';
 import { resultJson } from '../json.js';
 import { lineOfCaller, withLine } from '../source-lines.js';
 import { reasonSizeMax } from '../worker/task.js';
@@ -29,8 +29,9 @@ export async function answerAll(next: () => Promise<UpdateRequest>, handle: (inp
       const reply = handle(request.input as never);
       request.reply(typeof (reply as Promise<unknown> | undefined)?.then === 'function' ? await reply : reply);
     } catch (error) {
-      if (!isFailure(error)) throw error;
-      request.refuse(error.message);
+      const failure = failureOf(error);
+      if (!failure) throw error;
+      request.refuse(failure.message);
     }
   }
 }

@@ -1,4 +1,4 @@
-import { isFailure } from '../errors.js';
+import { failureOf } from '../errors.js';
 import { lineOfCaller, withLine } from '../source-lines.js';
 import type { OpenStep } from './cursor.js';
 import type { Execution } from './execution.js';
@@ -37,8 +37,9 @@ export class CleanUp implements OpenStep {
       try {
         if (this.#registered.has(registration)) await registration.handler(reason);
       } catch (error) {
-        if (!isFailure(error)) throw error;
-        firstFailure ??= error;
+        const failure = failureOf(error);
+        if (!failure) throw error;
+        firstFailure ??= failure;
       }
     }
     if (firstFailure) throw firstFailure;

@@ -7,6 +7,7 @@ import { Pending } from '../pending.js';
 import { type Scope, setScope } from '../scope.js';
 import { Silence } from '../wire/silence.js';
 import type { TaskHost } from '../worker/task.js';
+import { endIoWatch, onNewPromise } from './io-watch.js';
 import { hasReader, onChild, onSettled } from './readers.js';
 import { beginWatch, countHook, endWatch, type Hang, startWatchdog } from './watchdog.js';
 
@@ -16,6 +17,8 @@ export interface Recipient extends Scope {
   readonly host: TaskHost;
   /** The time for one delivery. */
   readonly timeout: number;
+  /** A delivery sets it if the code has started a timer or I/O while a wait was open. */
+  hasStartedIo: boolean;
   onHang(hang: Hang): void;
   /** If false, a delivery reports its rejections only if one of them has no reader. */
   readonly wantsRejections: boolean;
@@ -137,6 +140,7 @@ function run(delivery: Delivery): void {
 
 function afterRun(recipient: Recipient): void {
   const hang = endWatch();
+  if (endIoWatch()) recipient.hasStartedIo = true;
   settled = undefined;
   setScope(undefined);
   if (hang) {
@@ -153,6 +157,7 @@ const hooks = {
     if (!settled) return;
     countHook();
     if (parent) onChild(promise, parent);
+    else onNewPromise();
   },
 
   onSettledInDelivery(promise: Promise<unknown>): void {

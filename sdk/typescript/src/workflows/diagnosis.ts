@@ -3,13 +3,18 @@
 import { promiseHooks } from 'node:v8';
 import { currentScope } from '../scope.js';
 import { lineOfCaller, lineOfFunction, withDeepStack, withLine } from '../source-lines.js';
-import { Execution } from './execution.js';
+import { AwaitGraph } from './await-graph.js';
+import { Execution, type Program } from './execution.js';
 import { type Entry, entryInWords, isEvent, type StepSpec, stepInWords } from './history.js';
+import type { Effect } from './unawaited.js';
+import { Wait } from './wait.js';
 
 /** Up to this many entries, a history is checked at every event. */
 export const shortHistory = 512;
 const comparedFields = ['body', 'until', 'routingKey', 'answers', 'reason'] as const;
 const oversightsMax = 10;
+/** The graph of awaits covers this many entries at the end of a history. */
+const graphedMax = 2048;
 
 /** A replay that also compares the messages and durations of the entries that `original` has made. */
 class ComparingReplay extends Execution {
@@ -48,6 +53,8 @@ export async function checkByReplay(original: Execution, first: number): Promise
   replay.progress = replay.attributes = undefined;
   replay.logLines.length = 0;
   replay.unsentNotes = original.unsentNotes;
+  replay.hasStartedIo = original.hasStartedIo;
+  replay.ioCheckedAt = original.ioCheckedAt;
   return replay;
 }
 
@@ -63,24 +70,60 @@ function differenceOf(original: Execution, replay: Execution): string | undefine
 }
 
 /** Returns true if `diagnose` may find a mistake. */
-export function isSuspect({ ending, firstAwaited, unawaited }: Execution): boolean {
-  if (!ending) return !firstAwaited;
+export function isSuspect(execution: Execution): boolean {
+  const { ending, firstAwaited, history } = execution;
+  // A logger may start I/O at each event, so its run is examined only when the history has doubled.
+  if (!ending) return !firstAwaited || (execution.hasStartedIo && history.length >= 2 * execution.ioCheckedAt);
   if (ending.verdict !== 'done' && ending.verdict !== 'continued') return false;
-  return !unawaited.isEmpty && unawaited.oversights().length + unawaited.lateStarts().length > 0;
+  return execution.unawaited.isSuspect(openSteps(execution));
 }
 
-/** Reports code that waits for no step, or that has ended without awaiting its steps. */
+/** Reports code that waits for something other than a step, or that has ended without awaiting its steps. */
 export async function diagnose(execution: Execution): Promise<void> {
   if (execution.ending) await reportOversights(execution);
+  else if (execution.firstAwaited) await stopIfAwaitingIo(execution);
   else execution.stop(await explainStall(execution));
+}
+
+function openSteps({ open }: Execution): Effect[] {
+  return open.size === 0 ? [] : [...open.values()].filter(step => step instanceof Wait);
+}
+
+async function graphOf(replay: Execution, play: () => Promise<void>): Promise<AwaitGraph> {
+  const graph = new AwaitGraph();
+  const tracedFrom = replay.history.length - graphedMax;
+  await graph.record(() => currentScope() === replay && replay.matched > tracedFrom, play);
+  return graph;
+}
+
+/** None of the open steps can resume main code that awaits a timer or I/O. */
+async function stopIfAwaitingIo(original: Execution): Promise<void> {
+  original.hasStartedIo = false;
+  original.ioCheckedAt = original.history.length;
+  const replay = new Execution(original.program, original.name, [...original.history], original.host);
+  const graph = await graphOf(replay, () => replay.replay());
+  replay.stop('it was only examined');
+  const awaits = graph.awaitsOfIo(replay.outcome!);
+  if (awaits) original.stop(describeStall(original.program, awaits));
 }
 
 /** Only this replay pays for a stack trace of each step. */
 async function reportOversights(original: Execution): Promise<void> {
   const replay = new Execution(original.program, original.name, [...original.history], original.host);
   replay.tracesSteps = true;
-  const hasLosers = await replayAndFindLosers(replay);
-  const found = ({ unawaited }: Execution) => [...unawaited.oversights(), ...(hasLosers ? [] : unawaited.lateStarts())];
+  let hasLosers = false;
+  let graph: AwaitGraph | undefined;
+  if (original.unawaited.busy(openSteps(original)).length === 0) await replay.replay();
+  else
+    graph = await graphOf(replay, async () => {
+      hasLosers = await replayAndFindLosers(replay);
+    });
+  const isAbandoned = (step: Effect, isLate: boolean) =>
+    (isLate && !hasLosers) || graph?.isOrphan(step.promise) === true;
+  const found = (one: Execution) => [
+    ...one.unawaited.oversights(),
+    ...one.unawaited.abandoned(openSteps(one), isAbandoned),
+  ];
   // Code that is not deterministic may not get as far in the replay.
   const oversights = found(replay.ending?.verdict === original.ending?.verdict ? replay : original);
   for (const { text, trace } of oversights.slice(0, oversightsMax)) original.refuse(text, trace && lineOfCaller(trace));
@@ -123,7 +166,11 @@ async function explainStall({ program, name, history, host }: Execution): Promis
     before: promise => awaits.delete(promise),
   });
   await replay.replay().finally(() => stopHooks());
-  const lines = [...awaits.values()].map(stack => lineOfCaller(stack));
+  return describeStall(program, [...awaits.values()]);
+}
+
+function describeStall(program: Program, awaits: Error[]): string {
+  const lines = awaits.map(stack => lineOfCaller(stack));
   const open = [...new Set(lines.filter(line => line && !line.includes('node_modules')))].slice(-5);
   const reason = 'its code awaits something that is not a step: do I/O in `w.step`, and wait with `w.sleep`';
   return (open.length > 0 ? open : [lineOfFunction(program.code)]).reduce<string>(withLine, reason);

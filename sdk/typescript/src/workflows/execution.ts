@@ -1,4 +1,4 @@
-import { isFailure } from '../errors.js';
+import { failureOf } from '../errors.js';
 import { resultJson } from '../json.js';
 import type { Schema } from '../schema.js';
 import { currentScope } from '../scope.js';
@@ -17,6 +17,7 @@ import { Cursor, type OpenStep } from './cursor.js';
 import { deliver, type Recipient, type Rejected } from './deliveries.js';
 import { digestOf, subjectOf } from './digest.js';
 import { type Entry, entryInWords, isEvent, isPassive, isStartOf, type StepSpec, stepInWords } from './history.js';
+import { armIoWatch } from './io-watch.js';
 import { Unawaited } from './unawaited.js';
 import type { Hang } from './watchdog.js';
 
@@ -79,6 +80,11 @@ export class Execution implements Recipient {
   attributes: Attributes | undefined;
   ending: Ending | undefined;
   hasCodeEnded = false;
+  /** The promise that the code has returned. */
+  outcome: Promise<unknown> | undefined;
+  hasStartedIo = false;
+  /** The length of the history when a diagnosis last found that the code does not await its I/O. */
+  ioCheckedAt = 0;
   isCleaningUp = false;
   /** The run has stopped at a mistake that only a strict service refuses. */
   isRefused = false;
@@ -87,6 +93,7 @@ export class Execution implements Recipient {
   #versions: Map<string, number> | undefined;
   #changedSubjects: Set<string> | undefined;
   #isMakingValue = false;
+  #hasOpenedWait = false;
 
   constructor(
     readonly program: Program,
@@ -184,6 +191,7 @@ export class Execution implements Recipient {
       if (!this.#mayResume(task)) return;
       this.#resumeBy(event, !this.expected);
       this.#close(this.#cursor.pass(event).step);
+      if (this.#hasOpenedWait && this.firstAwaited) armIoWatch();
       step.onEvent(event);
     });
   }
@@ -199,8 +207,9 @@ export class Execution implements Recipient {
       lineOfCaller(),
     );
     this.misuse = new Error(reason);
-    // No task may be open now, so the node learns of this only at the run's next event.
+    // No task may be open now, so the run stops only at its next event.
     if (!this.#isMakingValue && this.ending?.verdict !== 'stopped') this.host.log(`${this.name}: ${reason}`);
+    if (!this.#isMakingValue && this.attemptCount === 0) this.#warnOfStandstill(lineOfCaller());
     this.stop(reason);
     return false;
   }
@@ -216,6 +225,11 @@ export class Execution implements Recipient {
     return this.ending ? undefined : this.#cursor.pass(expected ?? this.#newEntry(spec));
   }
 
+  onOpenWait(): void {
+    this.#hasOpenedWait = true;
+    armIoWatch();
+  }
+
   addFunction(step: number, code: UserFunction): void {
     this.functions.set(step, code);
   }
@@ -224,6 +238,12 @@ export class Execution implements Recipient {
   hasRecorded(spec: StepSpec): boolean {
     const expected = this.#seekStart(spec);
     return expected !== undefined && isStartOf(expected, spec);
+  }
+
+  /** Returns true if the history has another entry in the place of this step's start. */
+  hasGoneOnWithout(spec: StepSpec): boolean {
+    const expected = this.#seekStart(spec);
+    return expected !== undefined && !isStartOf(expected, spec) && !this.#cursor.isCancellation(expected);
   }
 
   withdraw(step: number): void {
@@ -356,12 +376,14 @@ export class Execution implements Recipient {
     // Clean-up code may settle a promise that the abandoned code awaits. The end of that code does not count.
     const isCleanUp = this.isCleaningUp;
     try {
-      const body = resultJson(await code(), 'the result');
+      this.outcome = code();
+      const body = resultJson(await this.outcome, 'the result');
       if (isCleanUp !== this.isCleaningUp) return;
       this.#onCodeEnd({ verdict: 'done', body: body && checkSize(body, this.host.bodyMax, 'the result') });
     } catch (error) {
       if (isCleanUp !== this.isCleaningUp) return;
-      if (isFailure(error)) return this.#onCodeEnd({ verdict: 'failed', reason: error.message });
+      const failure = failureOf(error);
+      if (failure) return this.#onCodeEnd({ verdict: 'failed', reason: failure.message });
       this.hasCodeEnded ||= !this.ending;
       this.stopAtException(error);
     }
@@ -369,11 +391,19 @@ export class Execution implements Recipient {
 
   #onCodeEnd(ending: Ending): void {
     if (this.ending) return;
-    if (currentScope() === this) this.finish(ending);
-    else
-      this.stop(
-        withLine('its code ended after it awaited something that is not a step', lineOfFunction(this.program.code)),
-      );
+    if (currentScope() === this) {
+      this.finish(ending);
+    } else {
+      const line = lineOfFunction(this.program.code);
+      this.#warnOfStandstill(line);
+      this.stop(withLine('its code ended after it awaited something that is not a step', line));
+    }
+  }
+
+  /** A worker cannot stop a run between its tasks, and the next event may never come. */
+  #warnOfStandstill(line: string | undefined): void {
+    if (!this.ending && this.firstAwaited)
+      this.warn('a run cannot go on, because its code has awaited something that is not a step: use `w.step`', line);
   }
 
   /** The code had ended before its run was cancelled, so no handler is registered any more. */

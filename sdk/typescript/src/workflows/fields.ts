@@ -59,7 +59,7 @@ export function fill(value: unknown, defaults: unknown): unknown {
   );
 }
 
-/** Returns a schema's `output` with the `recorded` values in the fields that its `input` lacks, if their types agree. */
+/** Returns a schema's `output` with the `recorded` values in the fields that are missing or null in its `input`, if their types agree. */
 export function restore(output: unknown, input: unknown, recorded: unknown): unknown {
   if (isAlike(output, recorded)) {
     const restored = (key: string) => restore(output[key], fieldOf(input, key), fieldOf(recorded, key));
@@ -68,14 +68,32 @@ export function restore(output: unknown, input: unknown, recorded: unknown): unk
       Object.keys(output).map(key => [key, restored(key)]),
     );
   }
-  if (input !== undefined) return output;
+  if (input !== undefined && input !== null) return output;
   if (output instanceof Date && typeof recorded === 'string') return new Date(recorded);
   return typeof output === typeof recorded && typeof output !== 'object' ? recorded : output;
 }
 
 function comparableForm(_: string, value: unknown): unknown {
   if (value instanceof Map || value instanceof Set) return [...value];
+  if (typeof value === 'object' && value !== null && !isPlain(value) && Object.keys(value).length === 0)
+    return gettersOf(value);
   return typeof value === 'bigint' ? String(value) : value;
+}
+
+/** Only its getters show the data of an instance whose fields are all private. One that returns an object may never end. */
+function gettersOf(instance: object): object {
+  const fields: Fields = {};
+  for (let one = Object.getPrototypeOf(instance); one && Object.getPrototypeOf(one); one = Object.getPrototypeOf(one)) {
+    for (const [name, { get }] of Object.entries(Object.getOwnPropertyDescriptors(one))) {
+      try {
+        const value = get?.call(instance);
+        if (value !== undefined && typeof value !== 'object') fields[name] ??= value;
+      } catch {
+        // A getter may refuse some values of its class.
+      }
+    }
+  }
+  return fields;
 }
 
 /** Returns true for two plain objects, and for two arrays of one length. */

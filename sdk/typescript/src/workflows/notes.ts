@@ -54,12 +54,19 @@ export class EntryReader {
   /** Returns `undefined` if the run has stopped. Throws if the schema has a bug. */
   read(): Reading | undefined {
     const { note: text } = this.entry;
-    if (text === undefined) return this.execution.followsNewRules ? this.#readFirst() : this.#readWithoutNote();
+    if (text === undefined && this.execution.followsNewRules) return this.#readFirst();
+    if (text === undefined) return this.#wasTakenAsSent ? this.#readAgain({ as: 'taken' }) : this.#readWithoutNote();
     const note = JSON.parse(text) as Note;
     if (note.as === 'taken') return this.#readAgain(note);
     // A refused input has failed its run, so only an operator's retry replays it.
     if (this.sort === 'input') return this.#readFirst();
     return { error: new Rejection(this.execution.expected?.reason ?? `invalid ${this.sort}`) };
+  }
+
+  /** An input without a schema may lack a note. Version 0.4 has recorded neither of these fields in a first step. */
+  get #wasTakenAsSent(): boolean {
+    const first = this.execution.history[1];
+    return this.sort === 'input' && !this.#isMissing && (first?.due ?? first?.digest) !== undefined;
   }
 
   /** The message as it was sent. */
@@ -110,7 +117,7 @@ export class EntryReader {
   #readFirst(): Reading {
     const reading = this.#parse(() => this.#decodeFirst());
     const { schema } = this.reader;
-    if (this.sort === 'input' && !schema && !this.#isMissing) return reading;
+    if (this.sort === 'input' && !schema && !this.#isMissing && !this.execution.host.strict) return reading;
     if (reading.error) this.#record({ as: this.sort === 'signal' ? 'skipped' : 'refused' });
     else if (!schema || isWrittenAs(reading.value, this.#body)) this.#record({ as: 'taken' });
     else this.#record(this.#noteFor(fromJson(comparableJson(reading.value))));

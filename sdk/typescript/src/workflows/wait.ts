@@ -1,12 +1,12 @@
 import { handled, StepError } from '../errors.js';
 import { fromJson } from '../json.js';
-import { Pending } from '../pending.js';
 import type { Schema } from '../schema.js';
 import { lineOfCaller, lineOfFunction, withDeepStack, withLine } from '../source-lines.js';
 import { requestOf } from './answers.js';
 import type { OpenStep } from './cursor.js';
 import type { Execution } from './execution.js';
 import { type Entry, isPassive, type StepSpec, stepInWords } from './history.js';
+import { pendingStep } from './io-watch.js';
 import { EntryReader } from './notes.js';
 import type { Step } from './step.js';
 import type { Effect } from './unawaited.js';
@@ -20,7 +20,7 @@ export class Wait<T> implements Step<T>, OpenStep, Effect {
   isRead = false;
   readonly trace: Error | undefined;
   readonly #execution: Execution;
-  readonly #outcome = new Pending<T>();
+  readonly #outcome = pendingStep<T>();
   #state: 'open' | 'withdrawn' | 'ended' = 'open';
   #hasStarted = false;
   /** The deadline of a sleep, signal or update. */
@@ -29,6 +29,7 @@ export class Wait<T> implements Step<T>, OpenStep, Effect {
   #dueByOldRules: number | undefined;
   /** The time from which its end counts, and the position of the execution then. */
   #endedAt: { time: number; index: number; stepCount: number } | undefined;
+  #error: StepError | undefined;
   #isAwaited = false;
   /** The open calls of `any` that contain this step. */
   #races: Race[] = [];
@@ -40,42 +41,51 @@ export class Wait<T> implements Step<T>, OpenStep, Effect {
   ) {
     this.#execution = execution;
     this.#start();
-    if (isPassive(spec)) return;
+    if (this.number === 0 && isPassive(spec)) return;
+    if (isPassive(spec)) execution.onOpenWait();
     if (execution.tracesSteps) this.trace = withDeepStack(() => new Error());
     execution.unawaited.onStart(this);
   }
 
   /** Resolves with the one of `entries` whose end counts first, and withdraws the others. */
   static any<K>(execution: Execution, entries: [K, Wait<unknown>][]): Promise<{ key: K; value: unknown }> {
-    return new Promise((resolve, reject) => {
-      const steps = entries.map(([, step]) => step);
-      const isInOrder = execution.lastEntry.since !== undefined;
-      let ended: Wait<unknown> | undefined;
-      for (const step of steps) {
-        step.#read();
-        step.#endIfOverdue();
-        if (step.#endedAt && (!ended || (isInOrder && step.#hasEndedBefore(ended)))) ended = step;
-      }
-      const decide: Race = first => {
-        for (const step of steps) step.#leave(decide);
-        const [key, winner] = entries.find(([, step]) => step === first) ?? entries[steps.indexOf(ended!)]!;
-        winner.#outcome.promise.then(value => resolve({ key, value }), reject);
-      };
-      if (ended && !(isInOrder && steps.some(step => step.#mayCountBefore(ended)))) return decide(ended);
-      for (const step of steps) {
-        if (!ended || isPassive(step.spec)) step.#resume();
-        step.#races.push(decide);
-      }
-      if (!ended) return;
-      // Only the node knows whether an earlier message waits. It compares that with a sleep that stands for the step.
-      const standIn = new Wait(execution, { kind: 'sleep', within: 1, due: ended.#endedAt!.time });
-      standIn.#races.push(decide);
-      steps.push(standIn);
-    });
+    const { promise, resolve, reject } = pendingStep<{ key: K; value: unknown }>();
+    const steps = entries.map(([, step]) => step);
+    const isInOrder = execution.lastEntry.since !== undefined;
+    let ended: Wait<unknown> | undefined;
+    for (const step of steps) {
+      step.#read();
+      step.#endIfOverdue();
+      if (step.#endedAt && (!ended || (isInOrder && step.#hasEndedBefore(ended)))) ended = step;
+    }
+    const decide: Race = first => {
+      for (const step of steps) step.#leave(decide);
+      const [key, winner] = entries.find(([, step]) => step === first) ?? entries[steps.indexOf(ended!)]!;
+      winner.#outcome.promise.then(value => resolve({ key, value }), reject);
+    };
+    if (ended && !(isInOrder && steps.some(step => step.#mayCountBefore(ended)))) {
+      decide(ended);
+      return promise;
+    }
+    for (const step of steps) {
+      if (!ended || isPassive(step.spec)) step.#resume();
+      step.#races.push(decide);
+    }
+    if (!ended) return promise;
+    // Only the node knows whether an earlier message waits. It compares that with a sleep that stands for the step.
+    const standIn = new Wait(execution, { kind: 'sleep', within: 1, due: ended.#endedAt!.time });
+    standIn.#read();
+    standIn.#races.push(decide);
+    steps.push(standIn);
+    return promise;
   }
 
   get isOpen(): boolean {
     return this.#state === 'open';
+  }
+
+  get promise(): Promise<unknown> {
+    return this.#outcome.promise;
   }
 
   get [Symbol.toStringTag](): 'Step' {
@@ -110,8 +120,10 @@ export class Wait<T> implements Step<T>, OpenStep, Effect {
 
   onEvent(event: Entry): void {
     const { kind, name = '' } = this.spec;
-    if (kind === 'sleep' || (this.#isForMessage && event.end === 'timed_out')) {
+    if (kind === 'sleep') {
       this.#succeed(undefined);
+    } else if (this.#isForMessage && event.end === 'timed_out') {
+      this.#onTimeout();
     } else if (event.end !== 'done') {
       const code = event.end === 'timed_out' ? 'timeout' : event.rejected ? 'rejected' : 'failed';
       this.#fail(new StepError(event.reason ?? `${stepInWords(this.spec)} has failed`, name, code));
@@ -128,6 +140,20 @@ export class Wait<T> implements Step<T>, OpenStep, Effect {
 
   get #isForMessage(): boolean {
     return this.spec.kind === 'signal' || this.spec.kind === 'update';
+  }
+
+  // Code without a limit does not expect `undefined`, although an earlier release may have recorded a limit.
+  #onTimeout(): void {
+    const execution = this.#execution;
+    if (this.spec.within !== undefined) {
+      this.#succeed(undefined);
+    } else if (execution.hasGoneOnWithout(this.spec)) {
+      const text = `its history has gone on after a timeout of ${stepInWords(this.spec)}, for which the code has no \`within\``;
+      execution.stop(withLine(`${text}. Keep the limit for open runs with \`w.version\``, execution.origin));
+    } else {
+      this.#due = this.#dueByOldRules = undefined;
+      this.#start();
+    }
   }
 
   // A sender's mistake must not fail the run. The invalid message stays in the history, and the wait goes on.
@@ -177,6 +203,7 @@ export class Wait<T> implements Step<T>, OpenStep, Effect {
   #read(): void {
     this.isRead = true;
     this.#execution.unawaited.onRead(this);
+    if (this.#error) this.#execution.unawaited.onFailureRead(this.#error, this.#execution.stepCount);
   }
 
   #hasEndedBefore(other: Wait<unknown>): boolean {
@@ -229,7 +256,9 @@ export class Wait<T> implements Step<T>, OpenStep, Effect {
   }
 
   #fail(error: StepError): void {
+    this.#error = error;
     this.#execution.unawaited.onFailure(this, error);
+    if (this.isRead) this.#read();
     // `isRead` already says whether the code awaits the step itself.
     handled(this.#outcome.promise);
     this.#outcome.reject(error);

@@ -1,0 +1,36 @@
+// Only the source tells a forgotten `await` from a deadline that the code has kept in a variable and has not needed.
+
+import { readFileSync } from 'node:fs';
+
+const verdicts = new Map<string, boolean>();
+const verdictsMax = 1000;
+const call = /[\w$.]+\.(?:sleep|sleepUntil|signal|update)\b/g;
+/** The second form is the end of a statement without a semicolon. */
+const endOfStatement = /(?:[;{})]|\belse)\s*$|(?<!\b(?:await|void|return|yield))(?<=[\w'"`\]])[ \t\r]*\n\s*$/;
+
+/** Returns true if each wait on the line at `file:line:column` is a statement of its own. */
+export function dropsWait(place: string | undefined): boolean {
+  if (place === undefined) return false;
+  const verdict = verdicts.get(place) ?? isStatement(place);
+  if (verdicts.size < verdictsMax) verdicts.set(place, verdict);
+  return verdict;
+}
+
+function isStatement(place: string): boolean {
+  const [, file = '', number] = /^(?:[^/\\]* \()?(.*):(\d+):\d+\)?$/.exec(place) ?? [];
+  let lines: string[];
+  try {
+    lines = readFileSync(file.startsWith('file:') ? new URL(file) : file, 'utf8').split('\n', Number(number));
+  } catch {
+    // A deployed program may lack the sources that its source map names.
+    return false;
+  }
+  const [line = '', ...earlier] = lines
+    .slice(-20)
+    .map(one => one.replace(/(^|\s)\/\/.*/, ''))
+    .reverse();
+  const before = earlier.reverse().join('\n');
+  const calls = line.length > 1000 ? [] : [...line.matchAll(call)];
+  const textBefore = (index: number) => `${before}\n${line.slice(0, index)}`.slice(-500);
+  return calls.length > 0 && calls.every(({ index }) => endOfStatement.test(textBefore(index)));
+}
