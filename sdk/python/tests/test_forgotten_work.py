@@ -76,7 +76,7 @@ def test_awaited_work_and_that_of_other_code_is_not_reported(posthorn_node, capl
     assert not [one for one in caplog.records if one.name == "posthorn.worker"]
 
 
-def test_a_strict_step_fails_without_repeating_its_effects(posthorn_node):
+def test_a_strict_step_with_one_attempt_fails(posthorn_node):
     attempts = []
 
     async def pay() -> None:
@@ -85,7 +85,7 @@ def test_a_strict_step_fails_without_repeating_its_effects(posthorn_node):
 
     @posthorn.workflow("order", signals=[], updates=[])
     async def order(w: posthorn.WorkflowContext) -> None:
-        await w.step(pay)
+        await w.with_options(attempts=1).step(pay)
 
     with pytest.raises(posthorn.RejectedError, match=r"charge\(\) was never awaited"):
         posthorn_node([order], strict=True).call(order, "1")

@@ -193,7 +193,7 @@ async def left_waiting(w: WorkflowContext) -> None:
     async def remind() -> None:
         await w.sleep(5)
 
-    w.sleep(1)
+    _deadline = w.sleep(1)
     asyncio.create_task(remind())  # noqa: RUF006
     w.send("queue", "note")
 
@@ -279,8 +279,8 @@ def test_a_run_that_fails_or_is_cancelled_need_not_await_its_steps(scripted_run:
     assert run.start([{**BEGUN, "body": {"is_valid": False}}])["verdict"] == "failed"
 
 
-@pytest.mark.parametrize(("strict", "verdict"), [(True, "failed"), (False, "done")])
-def test_a_step_that_forgets_an_await_fails_for_good_if_it_is_strict(
+@pytest.mark.parametrize(("strict", "verdict"), [(True, "stopped"), (False, "done")])
+def test_a_step_that_forgets_an_await_stops_a_strict_run(
     scripted_run: Any, caplog: pytest.LogCaptureFixture, strict: bool, verdict: str
 ) -> None:
     async def careless() -> None:
@@ -288,5 +288,5 @@ def test_a_step_that_forgets_an_await_fails_for_good_if_it_is_strict(
 
     run = scripted_run(lambda w: w.step(careless), strict=strict)
     result = run.one(do="step", step=1, previous=run.start()["grant"])
-    assert (result["verdict"], result.get("final", False)) == (verdict, strict)
+    assert (result["verdict"], result.get("started", False)) == (verdict, strict)
     assert line("careless") in caplog.text

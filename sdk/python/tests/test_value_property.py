@@ -89,7 +89,8 @@ def kinds_for(hint, value, seen):
 
     @posthorn.workflow("reader", signals=[signal], updates=[])
     async def reader(w: posthorn.WorkflowContext, source: str) -> None:
-        seen.extend([await w.step(make)] if source == "step" else await w.signal(signal))
+        once = w.with_options(attempts=1)
+        seen.extend([await once.step(make)] if source == "step" else await w.signal(signal))
 
     return Keeper, reader, signal
 

@@ -12,6 +12,7 @@ from typing import TYPE_CHECKING, Any
 from .._codec import ANY, Codec
 from .._scope import current_scope, running
 from .._source_lines import describe_error, line_of_function, with_line
+from .._strict import Strictness, strictness
 from .._wire.items import Bodies, Item, body_at
 from .._worker.forgotten_work import ForgottenWork
 from .._worker.task import Task
@@ -37,6 +38,8 @@ class Call:
     undone: Codec[Any] | None = None
     """The codec of the step that this call undoes."""
     captures: Captures | None = None
+    may_stop: bool = False
+    """A refusal that only a strict service makes stops the run. The run then repeats the function."""
 
 
 class Attempt:
@@ -184,7 +187,7 @@ async def result_of_attempt(task: Task, call: Call, what: str) -> Item | None:
         value = await current._run()
         if value is _NOT_STARTED:
             return None
-        result = _failure_for(work, task, what) or _result_of_value(task, call, value, what)
+        result = _result_of_value(task, call, work, value, what)
         if not current._has_noticed_abort:
             task.host.keep(task, result)
     except Misuse as error:
@@ -202,32 +205,47 @@ async def result_of_attempt(task: Task, call: Call, what: str) -> Item | None:
     return result
 
 
-def _failure_for(work: ForgottenWork, task: Task, what: str) -> Item | None:
+def _result_of_value(task: Task, call: Call, work: ForgottenWork, value: object, what: str) -> Item:
     """The function has had its effects, so it is not retried."""
     try:
         work.check()
     except RuntimeError as error:
-        task.log(f"{what} failed: {error}")
-        return {"verdict": "failed", "reason": str(error), "final": True}
-    return None
+        cause = reason = str(error)
+    else:
+        try:
+            return _stored(task, call, value)
+        except Exception as error:
+            cause = str(error) if isinstance(error, PosthornError) else f"{type(error).__name__}: {error}"
+            cause, line = cause[:_CAUSE_SIZE_MAX], line_of_function(call.function)
+            remedy = (
+                "Store the data elsewhere, and return its key"
+                if isinstance(error, TooLargeError)
+                else "Return a value that has a form in JSON and matches the return hint"
+            )
+            reason = f"the function has returned, but its result cannot be stored, so it is not retried: {cause}"
+            reason = with_line(f"{reason}. {remedy}", line)
+            cause = cause if line and line in cause else with_line(cause, line)
+    # A failure would let the code take a step that has succeeded for one that has failed.
+    if call.may_stop and task.host.settings.strict and _is_stored_without_strict(task, call, value):
+        reason = f"{what} has had its effect, and runs again after a deploy: {cause}"
+        task.log(f"the run has stopped: {reason}")
+        return {"verdict": "stopped", "reason": reason, "started": True}
+    task.log(f"{what} failed: {reason}")
+    return {"verdict": "failed", "reason": reason, "final": True}
 
 
-def _result_of_value(task: Task, call: Call, value: object, what: str) -> Item:
+def _stored(task: Task, call: Call, value: object) -> Item:
     bodies = Bodies(task.body_max)
-    try:
-        body = bodies.add(call.result.encode_result(value, "result") if call.result else None, "the result")
-    except Exception as error:
-        remedy = (
-            "Store the data elsewhere, and return its key"
-            if isinstance(error, TooLargeError)
-            else "Return a value that has a form in JSON and matches the return hint"
-        )
-        cause = str(error) if isinstance(error, PosthornError) else f"{type(error).__name__}: {error}"
-        reason = with_line(
-            f"the function has returned, but its result cannot be stored, so it is not retried: "
-            f"{cause[:_CAUSE_SIZE_MAX]}. {remedy}",
-            line_of_function(call.function),
-        )
-        task.log(f"{what} failed: {reason}")
-        return {"verdict": "failed", "reason": reason, "final": True}
+    body = bodies.add(call.result.encode_result(value, "result") if call.result else None, "the result")
     return {"verdict": "done", "body": body, "b": bodies.all}
+
+
+def _is_stored_without_strict(task: Task, call: Call, value: object) -> bool:
+    token = strictness.set(Strictness(False, lambda _: None))
+    try:
+        _stored(task, call, value)
+    except Exception:
+        return False
+    finally:
+        strictness.reset(token)
+    return True

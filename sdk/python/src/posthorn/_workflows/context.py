@@ -17,6 +17,7 @@ from .._kind import message_json, publication
 from .activity import Activity
 from .added_fields import earlier_digests_of_message
 from .clean_up import CancelHandler, CleanUp
+from .dropped_waits import refuse_if_dropped
 from .execution import Ending
 from .history import Entry
 from .lines import calling_line
@@ -69,6 +70,7 @@ class WorkflowContext(Steps):
         Returns:
             Its value, or `None` after the timeout. For a signal without a value: whether it came.
         """
+        refuse_if_dropped(self._execution, "signal")
         return Receive(self._execution, Signal.checked(signal), time_limit(timeout))
 
     @overload
@@ -77,6 +79,7 @@ class WorkflowContext(Steps):
     def update(self, update: Update[T, R], /, *, timeout: Duration | None) -> Step[UpdateRequest[T, R] | None]: ...
     def update(self, update: Update[Any, Any], /, *, timeout: Duration | None = None) -> Step[Any]:
         """Waits for the next such update, which the code must answer once. Returns `None` after the timeout."""
+        refuse_if_dropped(self._execution, "update")
         return Receive(self._execution, Update.checked(update), time_limit(timeout))
 
     @overload
@@ -108,10 +111,12 @@ class WorkflowContext(Steps):
         """Waits durably, without holding a worker. A negative duration ends the wait at once."""
         count = duration.total_seconds() if isinstance(duration, timedelta) else duration
         is_past = isinstance(count, int | float) and count < 0
+        refuse_if_dropped(self._execution, "sleep")
         return Sleep(self._execution, Entry(kind="sleep", within=0 if is_past else milliseconds(duration)))
 
     def sleep_until(self, instant: datetime, /) -> Step[None]:
         """Waits durably until a datetime that has a time zone. A past one ends the wait at once."""
+        refuse_if_dropped(self._execution, "sleep_until")
         return Sleep(self._execution, Entry(kind="sleep", until=max(date_of(instant), 1)))
 
     def any(self, *steps: Step[Any]) -> Step[Step[Any]]:
@@ -127,6 +132,7 @@ class WorkflowContext(Steps):
         waits = [step for step in steps if isinstance(step, Wait)]
         if not steps or len(waits) != len(steps):
             raise TypeError("`w.any` needs one or more steps: use asyncio.wait for tasks and other futures")
+        refuse_if_dropped(self._execution, "any")
         return Race(self._execution, waits)
 
     @overload

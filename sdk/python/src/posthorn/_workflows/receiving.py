@@ -7,6 +7,7 @@ from collections.abc import Callable
 from functools import partial
 from typing import Any, Generic, TypeVar
 
+from .._source_lines import with_line
 from .._worker.task import REASON_SIZE_MAX
 from ..errors import DecodeError, Reject
 from .added_fields import earlier_digests_of_message
@@ -71,16 +72,33 @@ class Receive(Observed, Wait):
             )
         super().__init__(execution, Entry(kind=kind, name=name, within=within))
         self._message = message
+        self._has_timeout = within is not None
         self._is_flag = kind == "signal" and message.type is None
         self.line = calling_line()
 
     def settle(self, event: Entry) -> None:
         if event.end == "failed":
             self.fail(event)
-        elif event.end == "timed_out":
+        elif event.end != "timed_out":
+            self._take(event)
+        elif self._has_timeout:
             self.set_result(False if self._is_flag else None)
         else:
-            self._take(event)
+            self._outlast_timeout()
+
+    def _outlast_timeout(self) -> None:
+        """An earlier release has recorded the timeout. This code would take `None` or `False` for the message."""
+        cursor = self.execution.cursor
+        expected = cursor.seek(self.start.is_same_start)
+        if expected is None or self.start.is_same_start(expected) or cursor.is_cancellation(expected):
+            self.due_at = self._limit_at = None
+            self.restart()
+        else:
+            reason = (
+                f"its history has gone on after a timeout of {self.start.step_in_words()}, for which the code has no "
+                "`timeout`: keep the timeout for open runs with `w.version`"
+            )
+            self.execution.stop(with_line(reason, self.line))
 
     def _take(self, event: Entry) -> None:
         execution, message = self.execution, self._message

@@ -213,7 +213,8 @@ class Steps:
             if captures and captured and result:
                 captures.remember()
         start.digest = arguments.digest
-        return Call(function, arguments, result, undone, captures if captures and captures.cells else None)
+        may_stop = result is not None and self._options.get("attempts") != 1
+        return Call(function, arguments, result, undone, captures if captures and captures.cells else None, may_stop)
 
     def _compensate(self, start: Entry, call: Call) -> None:
         execution = self._execution
