@@ -173,6 +173,31 @@ test('a compensation may read a later value, but not a random one', async () => 
   assert.match(reason, at('undo'));
 });
 
+test('a compensation that reads a variable which is filled later stops a strict run, and warns in any other', async t => {
+  const booking = workflow('booking', async w => {
+    const held: { seats: string[] } = { seats: [] };
+    let row = 1;
+    w.onFailure('log', () => use(row));
+    if (w.id === 'early') w.onFailure('release', () => use(held.seats)); // late
+    held.seats.push(await w.step('hold', () => 'A'));
+    if (w.id !== 'early') w.onFailure('release', () => use(held.seats));
+    row++;
+    await w.sleep(1);
+  });
+  for (const strict of [true, false]) {
+    const log: string[] = [];
+    const node = await testNode([booking], { strict, log: line => log.push(line) });
+    t.after(() => node.close());
+    await (await node.start(booking, 'after')).result();
+    assert.deepEqual(log, []);
+    const run = await node.start(booking, 'early');
+    await node.advance('1s');
+    assert.equal((await run.describe()).state, strict ? 'stopped' : 'completed');
+    assert.match(log.join(), /a compensation reads 'held.seats', which the workflow fills later/);
+    assert.match(log.join(), at('late'));
+  }
+});
+
 test('without an inspector, the variables are not checked', async t => {
   t.mock.method(createRequire(import.meta.url)('node:inspector').Session.prototype, 'connect', () => assert.fail());
   assert.equal((await attempt(mistakes.random![1])).verdict, 'done');

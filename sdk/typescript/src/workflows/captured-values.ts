@@ -46,15 +46,27 @@ export class CapturedValues {
     return this.#values.get(JSON.stringify(path))?.value === undefined;
   }
 
+  get hasBlank(): boolean {
+    return [...this.#values.values()].some(({ path }) => this.isBlank(path));
+  }
+
+  /** Returns true if the path ends in `undefined`, `null`, `false`, or an empty string or container. */
+  isBlank(path: NamedPath): boolean {
+    let value = this.#values.get(JSON.stringify(path))?.value;
+    for (const field of path.fields)
+      if (value instanceof Copy && value.parts.has(field)) value = value.parts.get(field);
+    return value instanceof Copy ? value.size === 0 : !value && value !== 0;
+  }
+
   /**
    * Returns the paths that have another value in `other`. `twin` is from another execution than `this`.
    * An object that both executions have belongs to the program, and may change.
    */
-  differences(other: CapturedValues, twin: CapturedValues): NamedPath[] {
+  differences(other: CapturedValues, twin?: CapturedValues): NamedPath[] {
     const differs = (one: unknown, two: unknown): boolean => {
       if (one === unknown || two === unknown) return false;
       if (!(one instanceof Copy && two instanceof Copy)) return !Object.is(one, two);
-      if (one.original === two.original && twin.#objects.has(one.original)) return false;
+      if (twin && one.original === two.original && twin.#objects.has(one.original)) return false;
       if (one.size !== two.size) return true;
       const isWhole = two.parts.size === two.size;
       return [...one.parts].some(([key, part]) => (two.parts.has(key) ? differs(part, two.parts.get(key)) : isWhole));

@@ -41,7 +41,7 @@ export class FreshReplay extends Execution {
   override addFunction(step: number, code: UserFunction): void {
     super.addFunction(step, code);
     if (step !== this.#step) return;
-    // A compensation is meant to run later, so it may read later values.
+    // A compensation sees the values from the end of its replay. `LateValues` examines those.
     const values = this.open.has(step) ? this.#read(code) : undefined;
     this.#call = { trace: withDeepStack(() => new Error()), values };
   }

@@ -2,10 +2,11 @@
 
 import { promiseHooks } from 'node:v8';
 import { currentScope } from '../scope.js';
-import { lineOfCaller, lineOfFunction, withDeepStack, withLine } from '../source-lines.js';
+import { lineOfCaller, lineOfFunction, type UserFunction, withDeepStack, withLine } from '../source-lines.js';
 import { AwaitGraph } from './await-graph.js';
 import { Execution, type Program } from './execution.js';
 import { type Entry, entryInWords, isEvent, type StepSpec, stepInWords } from './history.js';
+import { LateValues } from './late-values.js';
 import type { Effect } from './unawaited.js';
 import { Wait } from './wait.js';
 
@@ -18,11 +19,23 @@ const graphedMax = 2048;
 
 /** A replay that also compares the messages and durations of the entries that `original` has made. */
 class ComparingReplay extends Execution {
+  readonly lateValues: LateValues;
   readonly #first: number;
 
   constructor(original: Execution) {
     super(original.program, original.name, [...original.history], original.host);
     this.#first = original.givenCount;
+    this.lateValues = new LateValues(original);
+  }
+
+  override addFunction(step: number, code: UserFunction): void {
+    super.addFunction(step, code);
+    if (!this.open.has(step)) this.lateValues.add(code);
+  }
+
+  override deliver(...event: Parameters<Execution['deliver']>): Promise<void> {
+    this.lateValues.beforeEvent();
+    return super.deliver(...event);
   }
 
   protected override checkRecorded(entry: Entry, spec: StepSpec): void {
@@ -49,6 +62,8 @@ export async function checkByReplay(original: Execution, first: number): Promise
   const difference = differenceOf(original, replay);
   if (difference)
     return `its code is not deterministic. Take times and random values from \`w\`, and let steps return their results. In a replay, ${difference}`;
+  replay.lateValues.report();
+  if (original.isRefused) return original;
   // The original reports these.
   replay.progress = replay.attributes = undefined;
   replay.logLines.length = 0;
