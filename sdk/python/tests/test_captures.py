@@ -64,6 +64,13 @@ async def attribute(w: WorkflowContext) -> None:
     booking.receipt = await w.step(use)
 
 
+async def flag(w: WorkflowContext) -> None:
+    is_charged = False
+    w.with_options(name="refund").on_failure(lambda: use(is_charged))  # flag
+    await w.step(use)
+    is_charged = True
+
+
 def to_the_end(run: Any) -> Any:
     result = run.start()
     while result["verdict"] == "waiting":
@@ -72,7 +79,7 @@ def to_the_end(run: Any) -> Any:
     return result
 
 
-@pytest.mark.parametrize("code", [unbound, still_none, appended, attribute])
+@pytest.mark.parametrize("code", [unbound, still_none, appended, attribute, flag])
 def test_a_variable_that_is_filled_too_late_for_a_compensation_is_reported(
     scripted_run: Any, caplog: pytest.LogCaptureFixture, code: Any
 ) -> None:

@@ -132,7 +132,7 @@ def _blanks_of(captures: Captures, line: str | None) -> Iterator[_Blank]:
     for name, cell in captures.cells.items():
         value = _value_in(cell)
         if _is_blank(value):
-            if value is None or value is _UNBOUND or not captures.program.reaches(value):
+            if value is None or value is _UNBOUND or type(value) in (bool, str) or not captures.program.reaches(value):
                 yield _Blank(name, cell, None, value, captures, line)
             continue
         for field in fields_of(value) or ():
@@ -172,4 +172,4 @@ def _value_in(cell: CellType) -> object:
 
 def _is_blank(value: object) -> bool:
     is_container = issubclass(type(value), list | dict | set | frozenset | tuple | deque)
-    return value is None or value is _UNBOUND or (is_container and not value)
+    return value is None or value is _UNBOUND or ((is_container or type(value) in (bool, str)) and not value)
