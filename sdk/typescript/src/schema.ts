@@ -53,6 +53,14 @@ export function trySchema(schema: Schema, value: unknown): { readonly value: unk
   return undefined;
 }
 
+/** Returns the required fields that the object lacks. There are none if the schema has any other objection. */
+export function lackingFields(schema: Schema, value: unknown): string[] {
+  if (typeof value !== 'object' || value === null || Array.isArray(value)) return [];
+  const result = schema['~standard'].validate(value);
+  const paths = result instanceof Promise ? [] : (result.issues ?? []).map(keysOf);
+  return paths.every(path => path.length === 1 && !(path[0]! in value)) ? [...new Set(paths.flat())] : [];
+}
+
 /** Returns the JSON Schema for OpenAPI, if the library can make one. */
 export function jsonSchemaOf(schema: Schema | undefined): object | undefined {
   try {
@@ -79,7 +87,11 @@ function outputOf(result: Validation<unknown>, what: string): unknown {
   throw reject(`invalid ${what}: ${result.issues.slice(0, listedIssuesMax).map(issueText).join('; ')}`);
 }
 
-function issueText({ message, path = [] }: Issue): string {
-  const keys = Array.from(path, part => String(typeof part === 'object' ? part.key : part));
-  return keys.length > 0 ? `${keys.join('.')}: ${message}` : message;
+function keysOf({ path = [] }: Issue): string[] {
+  return Array.from(path, part => String(typeof part === 'object' ? part.key : part));
+}
+
+function issueText(issue: Issue): string {
+  const keys = keysOf(issue);
+  return keys.length > 0 ? `${keys.join('.')}: ${issue.message}` : issue.message;
 }

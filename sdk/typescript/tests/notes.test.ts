@@ -111,6 +111,28 @@ test('a taken signal stops the run in both modes if the schema rejects it or cha
   }
 });
 
+test('a run goes on without a new required field until it reads that, and the check reports it', async () => {
+  const billing = (schema: Schema, read: (taken: Record<string, unknown>) => unknown) => {
+    const used = signal('used', schema);
+    return workflow('bill', { signals: [used] }, async w => {
+      for (;;) w.report(read((await w.signal(used)) as Record<string, unknown>));
+    });
+  };
+  const run = new RecordedRun();
+  await run.deploy(billing(cents, taken => taken.cents));
+  await run.end({ cents: 5 });
+  const stricter = cents.extend({ source: z.string() });
+  const unread = billing(stricter, taken => taken.cents);
+  const result = await run.deploy(unread, { strict: true });
+  assert.deepEqual([result.verdict, result.progress], ['waiting', 5]);
+  assert.match((await run.check(unread, false)).stopping[0]!.reason, /rejects it .*source/);
+  for (const read of [(taken: Record<string, unknown>) => taken.source, (taken: object) => ({ ...taken })]) {
+    const { verdict, reason } = await run.deploy(billing(stricter, read), { strict: false });
+    assert.equal(verdict, 'stopped');
+    assert.match(reason, /without the field 'source', but now reads that[\s\S]*notes\.test\.ts:\d+/);
+  }
+});
+
 test('a field that the code now ignores, or now gets, stops a strict run and warns in any other', async () => {
   const { run } = await runWith(cents.extend({ discount: z.int() }), { cents: 9, discount: 4, by: 'secret' });
   for (const [schema, reason] of [

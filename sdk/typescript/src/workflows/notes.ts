@@ -4,7 +4,7 @@ import { checkDigits } from '../actors/messages.js';
 import { Rejection } from '../errors.js';
 import { fromJson } from '../json.js';
 import { isMissing, missingJson, missingValue, type Reader, standsForMissing } from '../missing-message.js';
-import { type Schema, trySchema, validateNow } from '../schema.js';
+import { lackingFields, type Schema, trySchema, validateNow } from '../schema.js';
 import { lineOfCaller, withLine } from '../source-lines.js';
 import type { Execution } from './execution.js';
 import { comparableJson, compare, type Difference, fill, omit, restore } from './fields.js';
@@ -168,11 +168,33 @@ export class EntryReader {
     const candidates = this.#candidates(note, JSON.parse(recorded));
     const best = candidates.find(isSame) ?? candidates.find(one => one.changed.length === 0);
     if (best) return this.#accept(best, note, recorded);
+    // The deploy check cannot know what the code reads later.
+    const isPlain = plain.error && !('value' in note) && !note.opaque && !this.execution.onDoubt;
+    const asTaken = isPlain && this.#withoutNewFields();
+    if (asTaken) return asTaken;
     const problem = candidates[0]
       ? `its schema now gives another value for ${inWords(candidates[0].changed)}`
       : `its schema now rejects it (${plain.error?.message})`;
     const advice = 'Keep the meaning of its fields, and give each new field a default';
     return this.#stop(`its code has already taken ${this.#subject}, but ${problem}. ${advice}`);
+  }
+
+  /** Gives the code what it has taken, if that only lacks new required fields. Reading one of them stops the run. */
+  #withoutNewFields(): Reading | undefined {
+    const { execution } = this;
+    const value = fromJson(this.#body);
+    const lacking = lackingFields(this.reader.schema!, fromJson(this.#body));
+    for (const field of lacking) {
+      const get = (): never => {
+        const reason = `its code has already taken ${this.#subject} without the field '${field}', but now reads that. Give each new field a default`;
+        // In a step's function, this error stops the run instead of failing the attempt.
+        execution.misuse ??= new Error(withLine(reason, lineOfCaller() ?? execution.origin));
+        execution.stop(execution.misuse.message);
+        throw execution.misuse;
+      };
+      Object.defineProperty(value, field, { get, enumerable: true });
+    }
+    return lacking.length > 0 ? { value } : undefined;
   }
 
   #stop(reason: string): undefined {
