@@ -8,6 +8,7 @@
 #include "durable/calls/call_replies.hpp"
 #include "durable/encoding/known_types.hpp"
 #include "durable/turns/key_epochs.hpp"
+#include "durable/turns/message_handler.hpp"
 #include "durable/turns/stop_times.hpp"
 #include "durable/turns/translation.hpp"
 #include "durable/workflows/execution.hpp"

@@ -21,12 +21,13 @@ TEST_CASE("JSON that is passed on keeps the digits of its numbers", "[json]") {
   CHECK(passed_on("[19.90, 1e2]") == json_text(parse_json("[19.90, 1e2]").value));
 }
 
+bool fits(std::string_view text) { return check_numbers_fit_doubles(text).has_value(); }
+
 TEST_CASE("a number fits a double unless a digit would change", "[json]") {
-  CHECK(check_numbers_fit_doubles(
-      R"([19.90, 0.10000000000000001, 0.30000000000000004, 18446744073709551615])"));
-  CHECK(check_numbers_fit_doubles(R"("99999999999999.99")"));
-  CHECK_FALSE(check_numbers_fit_doubles("[99999999999999.99]"));
-  CHECK_FALSE(check_numbers_fit_doubles("123456789012345678901234567890"));
+  CHECK(fits(R"([19.90, 0.10000000000000001, 0.30000000000000004, 18446744073709551615])"));
+  CHECK(fits(R"("99999999999999.99")"));
+  CHECK_FALSE(fits("[99999999999999.99]"));
+  CHECK_FALSE(fits("123456789012345678901234567890"));
 }
 
 }  // namespace json_numbers_test

@@ -238,7 +238,7 @@ TEST_CASE_METHOD(hubs, "the warnings of a worker are problems until it leaves", 
     const item warning{.head = {{"t", "warning"},
                                 {"kind", "bill"},
                                 {"text", std::to_string(n) + " is wrong\n    at a.ts:3"}}};
-    REQUIRE(nodes[0].pool.receive(1, {warning}));
+    REQUIRE(nodes[0].pool.receive(1, {warning}).has_value());
   }
   CHECK(problems() == "the code of 'bill' may give a wrong result: 0 is wrong at a.ts:3");
   CHECK(nodes[0].pool.warnings().size() == 32);
