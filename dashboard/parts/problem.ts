@@ -189,7 +189,7 @@ function tellOfNode(problem: Problem): ToldProblem {
         ...seen,
         href: null,
         title: `The code of ${shortened(namesIn(path)[1] ?? '')} may give a wrong result`,
-        detail: `${detail}. To fix this, ${problem.remedy}.`,
+        detail: `${detail.replace(/^.*? may give a wrong result: /, '')}. To fix this, ${problem.remedy}.`,
       };
     case 'link':
       return {
