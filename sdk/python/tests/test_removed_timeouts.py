@@ -11,9 +11,13 @@ from scripted_run import words
 WAITS = {
     "signal consent": lambda w, **options: w.signal(consent, **options),
     "signal amount": lambda w, **options: w.signal(amount, **options),
-    "update offer": lambda w, **options: w.update(offer, **options),
+    "update counterbid": lambda w, **options: w.update(counterbid, **options),
 }
-consent, amount, offer = posthorn.Signal("consent"), posthorn.Signal("amount", int), posthorn.Update("offer", int)
+consent, amount, counterbid = (
+    posthorn.Signal("consent"),
+    posthorn.Signal("amount", int),
+    posthorn.Update("counterbid", int),
+)
 pytestmark = [pytest.mark.parametrize("wait", WAITS), pytest.mark.parametrize("strict", [True, False])]
 
 
