@@ -1,8 +1,11 @@
-// Splits the input as a JSON object.
+// Splits the input as a JSON object, and passes its numbers on.
 //
 // Invariant: each member is one value, and the members have the names that a parser finds.
+// Restoring the digits of its numbers changes no value.
 #include "base/json_members.hpp"
+#include "base/json_numbers.hpp"
 #include "base/json_parse.hpp"
+#include "base/json_text.hpp"
 #include "tests/fuzz/invariant.hpp"
 
 #include <cstdint>
@@ -14,6 +17,7 @@ using namespace posthorn::fuzz;
 extern "C" int LLVMFuzzerTestOneInput(const std::uint8_t* data, std::size_t size) {
   constexpr std::size_t depth_max = 100;
   const std::string_view text{reinterpret_cast<const char*>(data), size};
+  (void)check_numbers_fit_doubles(text);
   const auto members = json_members(text, depth_max);
   if (!members) return 0;
   std::string joined = "{";
@@ -25,5 +29,8 @@ extern "C" int LLVMFuzzerTestOneInput(const std::uint8_t* data, std::size_t size
   require(whole.as_object().size() == again.as_object().size(), "no member is lost or added");
   for (const auto& member : whole.as_object())
     require(again.as_object().contains(member.key()), "each member keeps its name");
+  const auto printed = json_text(whole);
+  require(json_text(parse_json(with_digits_of(text, printed)).value) == json_text(parse_json(printed).value),
+          "a number keeps its nearest double");
   return 0;
 }
