@@ -24,7 +24,7 @@ run_turn::waiting_event run_turn::next_event(const run_code& code) {
 run_turn::waiting_event run_turn::next_message(const run_code& code) {
   waiting_event out;
   if (run_.signal_count + run_.update_count == 0) return out;
-  // Of several steps that wait for the same type, the oldest gets the message.
+  // If several steps wait for the same type, the oldest gets the message.
   std::set<std::pair<step_kind, std::uint64_t>> seen;
   code.each_open([&](std::uint32_t step, const step_spec& spec) {
     if (!reads_inbox(spec.kind) || !seen.emplace(spec.kind, spec.result_type).second) return;
