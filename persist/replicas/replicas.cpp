@@ -56,37 +56,67 @@ result<void> add_written_facts(const store_snapshot& stored, replicated_mailbox&
   return {};
 }
 
+struct mailbox_page {
+  std::vector<replicated_mailbox> mailboxes;
+  std::optional<mailbox_id> next;  // nullopt at the end
+};
+
+// Looks at up to `count_max` mailboxes in memory, and as many in the tables.
+result<mailbox_page> read_page(const replica_writer& writer, group_id group, mailbox_id from,
+                               std::size_t count_max) {
+  mailbox_page out;
+  std::map<mailbox_id, replicated_mailbox> all;
+  std::set<mailbox_id> dropped;
+  const auto stored = writer.snapshot([&](const replica_writer::group_map& groups) {
+    const auto found = groups.find(group);
+    if (found == groups.end()) return;
+    const auto& changed = found->second.mailboxes();
+    auto at = changed.lower_bound(from);
+    for (std::size_t count = 0; at != changed.end() && count < count_max; ++at, ++count) {
+      const auto& [id, its] = *at;
+      if (its.delta.dropped_by != 0) dropped.insert(id);
+      if (its.delta.exists) all[id] = {id, its.delta.used, !its.messages.empty(), its.delta.path};
+    }
+    if (at != changed.end()) out.next = at->first;
+  });
+  if (!stored) return stored.error();
+  std::size_t count = 0;
+  const auto take = [&](std::string_view key, auto) {
+    const mailbox_id id{id_key::read(as_key(key))};
+    if (out.next && *out.next <= id) return false;
+    if (count++ == count_max) {
+      out.next = id;
+      return false;
+    }
+    if (!dropped.contains(id)) all[id].id = id;
+    return true;
+  };
+  if (auto r = stored->read().each_member(group, replica_key::listed, as_text(id_key{from.value}), take); !r)
+    return r.error();
+  for (auto& [id, one] : all) {
+    if (out.mailboxes.size() == count_max && (!out.next || id < *out.next)) out.next = id;
+    if (out.next && *out.next <= id) break;
+    if (auto r = dropped.contains(id) ? result<void>{} : add_written_facts(*stored, one); !r)
+      return r.error();
+    if (one.may_have_messages || one.path.empty()) out.mailboxes.push_back(std::move(one));
+  }
+  return out;
+}
+
 }  // namespace
 
 replicas::replicas(store& of) : writer_{std::make_unique<replica_writer>(of)} {}
 replicas::~replicas() = default;
 
-result<std::vector<replicated_mailbox>> replicas::mailboxes_of(group_id group) const {
-  std::map<mailbox_id, replicated_mailbox> all;
-  std::set<mailbox_id> dropped;
-  const auto stored = writer_->snapshot([&](const replica_writer::group_map& groups) {
-    const auto found = groups.find(group);
-    if (found == groups.end()) return;
-    for (const auto& [id, its] : found->second.mailboxes()) {
-      if (its.delta.dropped_by != 0) dropped.insert(id);
-      if (its.delta.exists) all[id] = {id, its.delta.used, !its.messages.empty(), its.delta.path};
-    }
-  });
-  if (!stored) return stored.error();
-  const auto listed =
-      stored->read().each_member(group, replica_key::listed, {}, [&](std::string_view key, auto) {
-        const mailbox_id id{id_key::read(as_key(key))};
-        if (!dropped.contains(id)) all[id].id = id;
-        return true;
-      });
-  if (!listed) return listed.error();
-  std::vector<replicated_mailbox> out;
-  for (auto& [id, one] : all) {
-    if (auto r = dropped.contains(id) ? result<void>{} : add_written_facts(*stored, one); !r)
-      return r.error();
-    if (one.may_have_messages || one.path.empty()) out.push_back(std::move(one));
+result<std::vector<replicated_mailbox>> replicas::mailboxes_of(group_id group, mailbox_id from,
+                                                               std::size_t count_max) const {
+  expects(count_max != 0, "a page has room for a mailbox");
+  for (;;) {
+    auto page = read_page(*writer_, group, from, count_max);
+    if (!page) return page.error();
+    if (!page->mailboxes.empty() || !page->next) return std::move(page->mailboxes);
+    from = *page->next;
   }
-  return out;
 }
 
 result<group_id> replicas::group_of(mailbox_id mailbox) const {

@@ -48,8 +48,10 @@ public:
   replicas(const replicas&) = delete;
   replicas& operator=(const replicas&) = delete;
 
-  // Returns the group's mailboxes in id order, except for actors that have no messages.
-  [[nodiscard]] result<std::vector<replicated_mailbox>> mailboxes_of(group_id group) const;
+  // Returns up to `count_max` of the group's mailboxes in id order, beginning at `from`. It leaves out actors
+  // that have no messages. Only an empty list means that there are no more.
+  [[nodiscard]] result<std::vector<replicated_mailbox>> mailboxes_of(group_id group, mailbox_id from = {},
+                                                                     std::size_t count_max = SIZE_MAX) const;
   // Both return 0 for a mailbox that belongs to no group on this node.
   [[nodiscard]] result<group_id> group_of(mailbox_id mailbox) const;
   [[nodiscard]] result<sequence> used(mailbox_id mailbox) const;
