@@ -1,23 +1,10 @@
 #include "access/shard_rule.hpp"
 
 #include "base/readable_text.hpp"
-#include "mailbox/message/outbox_ids.hpp"
 
 #include <algorithm>
-#include <charconv>
 
 namespace posthorn {
-
-std::uint32_t shard_position(shard_key key, std::string_view id) noexcept {
-  if (key.from == shard_key::part::position) {
-    std::uint32_t position = 0;
-    if (std::from_chars(id.data(), id.data() + id.size(), position).ec == std::errc{}) return position;
-  }
-  if (key.from == shard_key::part::before_separator) id = id.substr(0, id.find(key.separator));
-  // The last byte of an id hardly reaches the high bits of FNV-1a, so these are mixed once more.
-  const auto hash = lasting_hash(id);
-  return static_cast<std::uint32_t>((hash ^ (hash >> 32U)) * 0x9e3779b97f4a7c15U >> 32U);
-}
 
 shard_range range_of_shard(std::uint32_t index, std::uint32_t count) { return piece_of({}, index, count); }
 

@@ -7,6 +7,7 @@
 #pragma once
 
 #include "base/result.hpp"
+#include "mailbox/message/shard_position.hpp"
 
 #include <cstdint>
 #include <string>
@@ -22,20 +23,6 @@ inline constexpr std::uint16_t succession_protocol = 6;
 // The metadata keeps a cluster singleton as a kind with one shard, whose name starts with this.
 inline constexpr std::string_view singleton_prefix = "singleton:";
 
-// The part of an actor's id that selects its shard.
-struct shard_key {
-  // The values are stored.
-  enum class part : std::uint8_t {
-    whole_id = 0,
-    before_separator = 1,
-    position = 2,  // the id is the position itself, as for the queues of an activity
-  };
-  part from = part::whole_id;
-  char separator = 0;
-
-  friend bool operator==(const shard_key&, const shard_key&) = default;
-};
-
 // The shards that a program requests for one kind.
 struct shard_rule {
   static constexpr std::uint32_t count_max = 256;
@@ -50,13 +37,6 @@ struct shard_rule {
   friend bool operator==(const shard_rule&, const shard_rule&) = default;
 };
 
-// Both ends belong to the range.
-struct shard_range {
-  std::uint32_t first = 0, last = UINT32_MAX;
-};
-
-// This function is part of the store format, and must never change.
-[[nodiscard]] std::uint32_t shard_position(shard_key key, std::string_view id) noexcept;
 // Divides all positions evenly among `count` shards.
 [[nodiscard]] shard_range range_of_shard(std::uint32_t index, std::uint32_t count);
 

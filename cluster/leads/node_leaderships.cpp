@@ -99,7 +99,10 @@ void node_leaderships::on_won(group_id group, std::uint64_t epoch) {
 }
 
 void node_leaderships::begin(group_id group, std::uint64_t epoch, unsigned waits_left) {
-  const auto stored = with_.node.store.replicas().mailboxes_of(group);
+  // A group of actors has no queues, so only its outboxes matter here.
+  const bool has_actors = !with_.node.access->snapshot()->kinds_of(group).empty();
+  const auto stored =
+      with_.node.store.replicas().mailboxes_of(group, has_actors ? first_between_journals : mailbox_id{});
   if (!stored) return with_.node.on_store_failure("cannot read from the store: " + stored.error().text);
   const bool has_seal = is_sealed(group);
   {

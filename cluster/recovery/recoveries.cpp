@@ -402,7 +402,7 @@ void recoveries::end_if_hopeless(group_id group) {
 
 // The group's dead letters that were still on their way go on by this node's own journal. A crash meanwhile doubles them.
 void recoveries::empty_outboxes(group_id group, replica_end end) {
-  const auto stored = with_.node.store.replicas().mailboxes_of(group);
+  const auto stored = with_.node.store.replicas().mailboxes_of(group, first_between_journals);
   if (!stored) return with_.node.on_store_failure("cannot read from the store: " + stored.error().text);
   group_filler::order what{.sources = {}, .end = std::move(end)};
   for (const auto& one : *stored) {

@@ -46,6 +46,27 @@ result<patch_progress> run_patch_step(node_context& node, group_id group, segmen
       phase::needs_bytes, {partition, name.base, name.generation, patch.position()}, patch.failure_count()};
 }
 
+result<bool> as_last_step(const result<void>& written) {
+  if (!written) return written.error();
+  return true;
+}
+
+// The committer runs this. Returns true when the group is ready for a copy, and `kept` describes what is left.
+result<bool> run_clear_step(replica_writer& writer, group_id group, segment_audit* audit, std::string& kept) {
+  const auto has_erased = writer.erase_some_actors(group);
+  if (!has_erased) return has_erased.error();
+  if (*has_erased) return false;
+  if (audit != nullptr) {
+    const auto stored = writer.snapshot();
+    if (!stored) return stored.error();
+    if (audit->step(*stored, group)) return false;
+  }
+  auto described = writer.begin_copy(group, audit);
+  if (!described) return described.error();
+  kept = std::move(*described);
+  return true;
+}
+
 class stored_replicas final : public replica_store {
 public:
   stored_replicas(node_context& node, links& network, const replica_store_limits& limits)
@@ -53,7 +74,10 @@ public:
         network_{network},
         writer_{node.store.replicas().writer()},
         limits_{limits},
-        back_{std::make_shared<cluster_executor>(network)} {
+        back_{std::make_shared<cluster_executor>(network)},
+        relabeling_{node.system.metrics().gauge_singleton(
+            "posthorn", "store-shards-relabeling",
+            "Split or recovered shards whose actors this store is still relabeling in the background.")} {
     // A small disk has a small reserve, and then less waits for it.
     const auto reserve = node.store.space(false).reserve;
     const auto planned = std::min<std::uint64_t>(limits.waiting_max, 2 * reserve);
@@ -104,7 +128,14 @@ public:
 
   void begin_copy(group_id group, std::function<void(std::string)> done) override {
     const bool is_damaged = writer_.scrub().damaged_groups().contains(group);
-    audit_and_clear(group, is_damaged ? std::make_shared<segment_audit>() : nullptr, std::move(done));
+    const auto audit = is_damaged ? std::make_shared<segment_audit>() : nullptr;
+    const auto kept = std::make_shared<std::string>();
+    insist_in_steps(
+        group,
+        [group, audit, kept](replica_writer& writer) {
+          return run_clear_step(writer, group, audit.get(), *kept);
+        },
+        [kept, done = std::move(done)] { done(std::move(*kept)); });
   }
 
   void read_slice(group_id group, std::string name, std::shared_ptr<const std::string> kept,
@@ -149,25 +180,21 @@ public:
         std::move(done));
   }
   void erase(group_id group, std::function<void()> done) override {
-    insist(
-        group, [group](replica_writer& writer) { return writer.erase(group); }, std::move(done));
+    const auto step = [group](replica_writer& writer) -> result<bool> {
+      const auto has_erased = writer.erase_some_actors(group);
+      if (!has_erased) return has_erased.error();
+      return *has_erased ? false : as_last_step(writer.erase(group));
+    };
+    insist_in_steps(group, step, std::move(done));
   }
 
   void write_out(group_id group, std::function<void()> done) override {
     insist(
         group, [group](replica_writer& writer) { return writer.write_out(group); }, std::move(done));
   }
-  // Each step is a job of its own, so that the committer serves other groups in between.
   void pass_on(group_succession plan, std::function<void()> done) override {
-    const auto is_done = std::make_shared<bool>(false);
-    const auto step = [plan, is_done](replica_writer& writer) -> result<void> {
-      const auto passed = writer.pass_on(plan);
-      if (!passed) return passed.error();
-      *is_done = *passed;
-      return {};
-    };
-    insist(plan.from, step,
-           [this, plan, is_done, done = std::move(done)] { *is_done ? done() : pass_on(plan, done); });
+    insist_in_steps(
+        plan.from, [plan](replica_writer& writer) { return writer.pass_on(plan); }, std::move(done));
   }
 
   [[nodiscard]] std::map<group_id, std::string> damaged_groups() const override {
@@ -221,7 +248,7 @@ private:
     std::function<void()> done;
   };
   struct group_job {
-    std::function<result<void>(replica_writer&)> work;
+    std::function<result<bool>(replica_writer&)> work;
     std::function<void()> done;
   };
 
@@ -246,37 +273,26 @@ private:
 
   // The jobs of a group are done in order, and each is tried until it finds room.
   void insist(group_id group, std::function<result<void>(replica_writer&)> work, std::function<void()> done) {
-    auto& jobs = unfinished_[group];
-    jobs.push_back({std::move(work), std::move(done)});
-    if (jobs.size() == 1) try_job(group);
+    insist_in_steps(
+        group, [work = std::move(work)](replica_writer& writer) { return as_last_step(work(writer)); },
+        std::move(done));
   }
 
-  // Each step of an audit is a job of its own, so that the committer serves other groups in between.
-  void audit_and_clear(group_id group, const std::shared_ptr<segment_audit>& audit,
-                       std::function<void(std::string)> done) {
-    const auto kept = std::make_shared<std::optional<std::string>>();
-    const auto step = [group, audit, kept](replica_writer& writer) -> result<void> {
-      if (audit) {
-        const auto stored = writer.snapshot();
-        if (!stored) return stored.error();
-        if (audit->step(*stored, group)) return {};
-      }
-      auto described = writer.begin_copy(group, audit.get());
-      if (!described) return described.error();
-      *kept = std::move(*described);
-      return {};
-    };
-    insist(group, step, [this, group, audit, kept, done = std::move(done)] {
-      *kept ? done(std::move(**kept)) : audit_and_clear(group, audit, done);
-    });
+  // Repeats the step until it returns true. The committer serves other groups in between.
+  void insist_in_steps(group_id group, std::function<result<bool>(replica_writer&)> step,
+                       std::function<void()> done) {
+    auto& jobs = unfinished_[group];
+    jobs.push_back({std::move(step), std::move(done)});
+    if (jobs.size() == 1) try_job(group);
   }
 
   void try_job(group_id group) {
     const auto run = [work = unfinished_.at(group).front().work](node_context& node) {
       return work(node.store.replicas().writer());
     };
-    ask(run, [this, group](const result<void>& written) {
-      if (!written) return network_.after(limits_.delay, [this, group] { try_job(group); });
+    ask(run, [this, group](const result<bool>& is_done) {
+      if (!is_done) return network_.after(limits_.delay, [this, group] { try_job(group); });
+      if (!*is_done) return try_job(group);
       auto& jobs = unfinished_.at(group);
       const auto done = std::move(jobs.front().done);
       jobs.pop_front();
@@ -295,11 +311,30 @@ private:
     network_.after(std::max(limits_.delay / 2, std::chrono::milliseconds{1}), [this] { on_tick(); });
     if (was_full_ != is_full()) tell();
     if (open_request_count_ != 0) stalled_for_ += limits_.delay / 2;
+    relabel_if_needed();
     const auto older = std::exchange(at_tick_, last_);
     if (++ticks_ % 2 != 0 || (!is_serving_ && last_ == 0)) return;
     due_ = std::max(due_, older);
     is_time_ = true;
     flush_if_needed();
+  }
+
+  // The pauses leave the committer to the groups. A step that finds no room is repeated later.
+  void relabel_if_needed() {
+    constexpr std::chrono::milliseconds step_pause{10};
+    const auto count = writer_.succession_count();
+    relabeling_->value(static_cast<std::int64_t>(count));
+    if (count == 0 || !is_serving_ || is_relabeling_ || is_full()) return;
+    is_relabeling_ = true;
+    ask([](node_context& node) { return node.store.replicas().writer().relabel(); },
+        [this, step_pause](const result<void>& written) {
+          if (!written && written.error().code != errc::overloaded)
+            return node_.on_store_failure("cannot write to the store: " + written.error().text);
+          network_.after(written ? step_pause : limits_.delay, [this] {
+            is_relabeling_ = false;
+            relabel_if_needed();
+          });
+        });
   }
 
   void flush_if_needed() {
@@ -362,6 +397,7 @@ private:
   replica_writer& writer_;
   const replica_store_limits limits_;
   const std::shared_ptr<cluster_executor> back_;
+  caf::telemetry::int_gauge* const relabeling_;
   std::size_t crowded_size_ = 0;  // messages are written early while more than this waits
   std::uint64_t margin_ = 0;      // the store holds so much of the disk for the changes that are under way
 
@@ -375,7 +411,7 @@ private:
   std::size_t passed_size_ = 0;  // counts the octets that are carried out
   unsigned ticks_ = 0, open_request_count_ = 0;
   std::chrono::milliseconds stalled_for_{0};  // counted in ticks, so that a pause of the process adds little
-  bool is_scrubbing_ = false;
+  bool is_scrubbing_ = false, is_relabeling_ = false;
   bool is_serving_ = false;  // the committer was asked before, so it exists
   bool is_flushing_ = false, is_time_ = false, was_full_ = false;
   bool has_more_ = false;     // the next flush does not wait for its time

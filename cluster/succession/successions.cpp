@@ -2,8 +2,8 @@
 
 #include "base/fault_injection.hpp"
 #include "broker/interfaces/catalog_port.hpp"
+#include "broker/node_context.hpp"
 #include "cluster/recovery/recoveries.hpp"
-#include "durable/actor_registry.hpp"
 
 #include <algorithm>
 
@@ -133,12 +133,16 @@ bool successions::founds(const group_record& group) const {
 }
 
 void successions::clear(group_id old, const std::shared_ptr<const access_registry>& access) {
-  group_succession plan{.from = old, .group_of = [access](std::string_view path) {
-                          return access->group_of_actor(actor_registry::name_of(path));
-                        }};
+  group_succession plan{.from = old};
   for (const auto& group : access->groups()) {
-    if (!group->ancestors.empty() && group->ancestors.back() == old && founds(*group))
-      plan.successors.push_back(group->id);
+    if (!is_listed(group->ancestors, old)) continue;
+    if (group->ancestors.back() != old || !founds(*group)) {
+      plan.is_partial = true;
+      continue;
+    }
+    plan.to.successors.push_back({group->id, group->range});
+    for (const auto& kind : group->kinds)
+      plan.to.keys[kind] = group->is_shard() ? group->keys.at(kind) : shard_key{};
   }
   const auto name = "Raft group " + std::to_string(old.value);
   in_store_.insert(old);
@@ -147,21 +151,21 @@ void successions::clear(group_id old, const std::shared_ptr<const access_registr
     to_clear_.erase(old);
     cleared_.insert(old);
   };
-  if (plan.successors.empty()) {
+  if (plan.to.successors.empty()) {
     if (with_.store.stored_index(old) != 0)
       with_.node.log(node_context::severity::warning,
                      name + " was split or recovered without this node, whose replica is erased");
     return with_.store.erase(old, on_cleared);
   }
   fault_site("split.passing_on");
-  with_.store.pass_on(plan, [this, name, on_cleared, successors = plan.successors,
+  with_.store.pass_on(plan, [this, name, on_cleared, successors = plan.to.successors,
                              was_damaged = with_.store.damaged_groups().contains(old)] {
     on_cleared();
     replaced_count_->inc();
     std::string ids;
-    for (const auto one : successors) {
-      ids += ' ' + std::to_string(one.value);
-      if (was_damaged) with_.store.mark_damaged(one, "it has the content of the damaged " + name);
+    for (const auto& one : successors) {
+      ids += ' ' + std::to_string(one.id.value);
+      if (was_damaged) with_.store.mark_damaged(one.id, "it has the content of the damaged " + name);
     }
     with_.node.log(node_context::severity::info,
                    "the actors of " + name + " now belong to its successors:" + ids);

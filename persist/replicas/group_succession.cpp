@@ -1,18 +1,21 @@
+// A succession takes constant time, because it only stores a record. The rows that name the replaced group are
+// relabeled later, in slices. Until then, readers resolve them through the record.
+//
+// A mailbox is resolved through the path of its actor. So a write that may add or remove a member, or change the
+// actor of a mailbox, first relabels their rows. An actor's mailbox is relabeled no later than its path.
 #include "persist/replicas/group_succession.hpp"
 
 #include "mailbox/message/outbox_ids.hpp"
 #include "persist/replicas/replica_transaction.hpp"
 
-#include <algorithm>
-
 namespace posthorn {
 
 namespace {
 
-result<std::vector<std::string>> first_members(const replica_tables& tables, group_id group, replica_key kind,
-                                               std::size_t count_max) {
+result<std::vector<std::string>> first_rows(const replica_tables& tables, group_id label, replica_key kind,
+                                            std::string_view from, std::size_t count_max) {
   std::vector<std::string> out;
-  const auto listed = tables.each_member(group, kind, {}, [&](std::string_view member, auto) {
+  const auto listed = tables.each_row(label, kind, from, [&](std::string_view member, auto) {
     out.emplace_back(member);
     return out.size() < count_max;
   });
@@ -20,37 +23,89 @@ result<std::vector<std::string>> first_members(const replica_tables& tables, gro
   return out;
 }
 
+std::string succession_key(group_id replaced) {
+  return key_under(0, replica_key::succession, replaced.value);
+}
+
 }  // namespace
 
-// An actor leaves the list of the old group in the transaction that moves it, so a crash only repeats a call.
 result<bool> replica_transaction::pass_on(const group_succession& plan, std::size_t count_max) {
-  expects(!plan.successors.empty(), "a group has a successor");
-  const auto paths = first_members(read(), plan.from, replica_key::path, count_max);
-  if (!paths) return paths.error();
-  for (const auto& path : *paths) {
-    if (auto r = pass_actor_on(plan, path); !r) return r.error();
-  }
-  const bool is_last = paths->size() < count_max;
-  if (auto r = is_last ? pass_rest_on(plan) : result<void>{}; !r) return r.error();
-  for (const auto successor : plan.successors) {
-    if (auto r = write_index(successor, is_last ? 1 : 0); !r) return r.error();
+  expects(!plan.to.successors.empty(), "a group has a successor");
+  const auto is_ready = plan.is_partial ? relabel_for(plan, count_max) : result<bool>{true};
+  if (!is_ready) return is_ready;
+  if (auto r = *is_ready ? pass_outboxes_on(plan) : result<void>{}; !r) return r.error();
+  for (const auto& successor : plan.to.successors) {
+    if (auto r = write_index(successor.id, *is_ready ? 1 : 0); !r) return r.error();
   }
   if (auto r = write_index(plan.from, 0); !r) return r.error();
-  return is_last;
+  if (plan.is_partial) return is_ready;
+  if (auto r = put_replica_record(txn_, tables_.group_members, succession_key(plan.from), plan.to.encoded());
+      !r)
+    return r.error();
+  successions_.reset();
+  return true;
 }
 
-result<void> replica_transaction::pass_actor_on(const group_succession& plan, const std::string& path) {
-  const auto to = plan.group_of(path);
-  if (std::find(plan.successors.begin(), plan.successors.end(), to) == plan.successors.end())
-    return erase_actor(plan.from, path);
-  const auto state = tables_.actors.state_of(txn_.handle(), path);
-  if (!state) return state.error();
-  if (auto r = *state ? pass_mailbox_on(plan.from, to, (*state)->mailbox) : result<void>{}; !r) return r;
-  if (auto r = add_member(key_under(to.value, replica_key::path, path)); !r) return r;
-  return txn_.erase(tables_.group_members, as_key(key_under(plan.from.value, replica_key::path, path)));
+// The plan is not stored: after a crash, the node may found other successors, or none.
+result<bool> replica_transaction::relabel_for(const group_succession& plan, std::size_t count_max) {
+  if (auto r = load_successions(); !r) return r.error();
+  if (successions_->records.empty()) return relabel_rows({{{plan.from, plan.to}}}, plan.from, count_max);
+  // Rows of earlier groups may belong to this one.
+  if (auto r = relabel(count_max); !r) return r.error();
+  return false;
 }
 
-result<void> replica_transaction::pass_mailbox_on(group_id from, group_id to, mailbox_id mailbox) {
+// The oldest record is first, because its rows may need the later records.
+result<void> replica_transaction::relabel(std::size_t count_max) {
+  if (auto r = load_successions(); !r || successions_->records.empty()) return r;
+  const auto oldest = successions_->records.begin()->first;
+  const auto is_done = relabel_rows(*successions_, oldest, count_max);
+  if (!is_done) return is_done.error();
+  if (!*is_done) return {};
+  successions_.reset();
+  return txn_.erase(tables_.group_members, as_key(succession_key(oldest)));
+}
+
+// Returns true if no row of an actor or of its mailbox is left.
+result<bool> replica_transaction::relabel_rows(const stored_successions& known, group_id label,
+                                               std::size_t count_max) {
+  const auto mailboxes = first_rows(read(), label, replica_key::mailbox, {}, count_max);
+  if (!mailboxes) return mailboxes.error();
+  std::size_t count = 0;
+  for (const auto& key : *mailboxes) {
+    const mailbox_id mailbox{id_key::read(as_key(key))};
+    if (mailbox >= first_between_journals) break;
+    if (auto r = relabel_mailbox(known, label, mailbox); !r) return r.error();
+    ++count;
+  }
+  if (count == count_max) return false;
+  const auto paths = first_rows(read(), label, replica_key::path, {}, count_max - count);
+  if (!paths) return paths.error();
+  for (const auto& path : *paths) {
+    if (auto r = relabel_path(known, label, path); !r) return r.error();
+  }
+  return count + paths->size() < count_max;
+}
+
+result<void> replica_transaction::relabel_mailbox(const stored_successions& known, group_id label,
+                                                  mailbox_id mailbox) {
+  const auto path = tables_.actors.path_of(txn_.handle(), mailbox);
+  if (!path) return path.error();
+  const auto to = *path ? known.group_of(label, **path) : group_id{};
+  return to != group_id{} ? move_mailbox(label, to, mailbox)
+                          : erase_mailbox_rows(label, mailbox, {{0}, sequence_end});
+}
+
+result<void> replica_transaction::relabel_path(const stored_successions& known, group_id label,
+                                               std::string_view path) {
+  const auto to = known.group_of(label, path);
+  auto done = to != group_id{} ? add_member(key_under(to.value, replica_key::path, path))
+                               : tables_.actors.erase(txn_, path);
+  if (!done) return done;
+  return txn_.erase(tables_.group_members, as_key(key_under(label.value, replica_key::path, path)));
+}
+
+result<void> replica_transaction::move_mailbox(group_id from, group_id to, mailbox_id mailbox) {
   for (const auto kind : {replica_key::listed, replica_key::mailbox}) {
     if (auto r = txn_.erase(tables_.group_members, as_key(key_under(from.value, kind, mailbox.value))); !r)
       return r;
@@ -60,25 +115,61 @@ result<void> replica_transaction::pass_mailbox_on(group_id from, group_id to, ma
 }
 
 // Each successor gets all receipts, because a parcel that the old group took may have had letters for any.
-result<void> replica_transaction::pass_rest_on(const group_succession& plan) {
+result<void> replica_transaction::pass_outboxes_on(const group_succession& plan) {
   auto records = read().records(receipts_of(plan.from));
   if (!records) return records.error();
   const bool is_sealed = records->erase(std::string{seal_key}) != 0;
-  for (const auto successor : plan.successors) {
+  for (const auto& successor : plan.to.successors) {
+    const auto receipts = receipts_of(successor.id);
     for (const auto& [key, value] : *records) {
-      if (auto r = put_mailbox_record(txn_, tables_, {receipts_of(successor), key, value}); !r) return r;
+      if (auto r = put_mailbox_record(txn_, tables_, {receipts, key, value}); !r) return r;
     }
-    if (auto r = write_standing(successor, receipts_of(successor), {}); !r) return r;
+    if (auto r = write_standing(successor.id, receipts, {}); !r) return r;
   }
-  const auto mailboxes = first_members(read(), plan.from, replica_key::mailbox, SIZE_MAX);
+  const auto mailboxes = first_rows(read(), plan.from, replica_key::mailbox,
+                                    as_text(id_key{first_between_journals.value}), SIZE_MAX);
   if (!mailboxes) return mailboxes.error();
   for (const auto& key : *mailboxes) {
     const mailbox_id mailbox{id_key::read(as_key(key))};
     // The outboxes of a sealed group are empty, but its replicas may differ in which of them still exist.
     const bool keeps = !is_sealed && is_between_journals(mailbox) && mailbox != receipts_of(plan.from);
-    auto moved = keeps ? pass_mailbox_on(plan.from, plan.successors.front(), mailbox)
-                       : erase_mailbox(plan.from, mailbox);
+    auto moved = keeps ? move_mailbox(plan.from, plan.to.successors.front().id, mailbox)
+                       : erase_mailbox_rows(plan.from, mailbox, {{0}, sequence_end});
     if (!moved) return moved;
+  }
+  return {};
+}
+
+// --- before a write -----------------------------------------------------------------------------------------------
+
+result<void> replica_transaction::load_successions() {
+  if (successions_) return {};
+  auto stored = read().successions();
+  if (!stored) return stored.error();
+  successions_ = std::move(*stored);
+  return {};
+}
+
+result<void> replica_transaction::claim_mailbox(mailbox_id mailbox) {
+  if (auto r = load_successions(); !r || successions_->records.empty()) return r;
+  const auto standing = read().standing(mailbox);
+  if (!standing) return standing.error();
+  if (!successions_->is_replaced(standing->group)) return {};
+  return relabel_mailbox(*successions_, standing->group, mailbox);
+}
+
+result<void> replica_transaction::claim_actor(group_id group, std::string_view path) {
+  if (auto r = load_successions(); !r) return r;
+  for (const auto label : successions_->ancestors_of(group)) {
+    const auto row =
+        find(txn_.handle(), tables_.group_members, as_key(key_under(label.value, replica_key::path, path)));
+    if (!row) return row.error();
+    if (!*row) continue;
+    // A damaged state must not stop the write that replaces or erases it.
+    const auto state = tables_.actors.state_of(txn_.handle(), path);
+    if (!state && state.error().code != errc::corrupted) return state.error();
+    if (auto r = state && *state ? claim_mailbox((*state)->mailbox) : result<void>{}; !r) return r;
+    return relabel_path(*successions_, label, path);
   }
   return {};
 }

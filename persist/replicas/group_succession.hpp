@@ -3,21 +3,23 @@
 #pragma once
 
 #include "mailbox/message/ids.hpp"
+#include "persist/tables/succession_record.hpp"
 
-#include <functional>
 #include <string_view>
-#include <vector>
 
 namespace posthorn {
 
 // A group with this record in `receipts_of(group)` has committed its last change.
 inline constexpr std::string_view seal_key = "sealed";
 
+// Outboxes and receipts have ids from here on, and the mailboxes of actors and queues have lower ones.
+inline constexpr mailbox_id first_between_journals{std::uint64_t{1} << 63U};
+
 struct group_succession {
   group_id from{};
-  std::vector<group_id> successors{};  // not empty; the first gets the outboxes, unless `from` is sealed
-  // Returns the group of the actor with this path. The actor is erased if that is none of `successors`.
-  std::function<group_id(std::string_view)> group_of{};
+  succession_record to{};  // has a successor; the first gets the outboxes, unless `from` is sealed
+  // This node lacks some successors. Their actors are erased before the others start, so that no copy meets them.
+  bool is_partial = false;
 };
 
 }  // namespace posthorn

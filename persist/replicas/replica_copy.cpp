@@ -185,12 +185,12 @@ public:
   [[nodiscard]] result<void> check_indices(group_id group) const {
     const auto tables = from_.read();
     for (const auto& [id, batch] : batches_) {
-      const auto standing = tables.standing(id);
-      if (!standing) return standing.error();
-      if (standing->group != group)
+      const auto owner = tables.group_of(id);
+      if (!owner) return owner.error();
+      if (*owner != group)
         return corrupted("mailbox " + std::to_string(id.value) + " does not name its group");
-      const auto listed = tables.each_member(group, replica_key::listed, as_text(id_key{id.value}),
-                                             [](auto, auto) { return false; });
+      const auto listed = tables.each_row(group, replica_key::listed, as_text(id_key{id.value}),
+                                          [](auto, auto) { return false; });
       if (!listed) return listed;
       if (batch.appends.empty()) continue;
       const auto is_inside = [last = batch.appends.back().at](std::string_view key, auto) {

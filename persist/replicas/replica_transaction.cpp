@@ -27,6 +27,8 @@ result<void> replica_transaction::write_turn(group_id group, const atomic_writes
   const auto key = [group](std::string_view path) { return key_under(group.value, replica_key::path, path); };
   std::vector<std::string_view> paths;
   for (const auto& one : turn.states) {
+    if (auto r = claim_mailbox(one.now.mailbox); !r) return r;
+    if (auto r = one.forget ? claim_actor(group, one.now.path) : result<void>{}; !r) return r;
     if (!one.forget) {
       paths.push_back(one.now.path);
     } else if (auto r = txn_.erase(tables_.group_members, as_key(key(one.now.path))); !r) {
@@ -42,12 +44,14 @@ result<void> replica_transaction::write_turn(group_id group, const atomic_writes
   }
   paths.erase(std::unique(paths.begin(), paths.end()), paths.end());
   for (const auto path : paths) {
+    if (auto r = claim_actor(group, path); !r) return r;
     if (auto r = add_member(key(path)); !r) return r;
   }
   return tables_.actors.overwrite(txn_, turn);
 }
 
 result<void> replica_transaction::write_mailbox(group_id group, const mailbox_extract& one) {
+  if (auto r = claim_mailbox(one.id); !r) return r;
   if (one.delta.dropped_by != 0) {
     if (auto r = erase_mailbox(group, one.id); !r) return r;
     if (auto r = drop_segments(one.id); !r) return r;
@@ -226,6 +230,12 @@ result<void> replica_transaction::add_member(const std::string& key) {
 }
 
 result<void> replica_transaction::erase_mailbox(group_id group, mailbox_id mailbox, sequence_range range) {
+  if (auto r = claim_mailbox(mailbox); !r) return r;
+  return erase_mailbox_rows(group, mailbox, range);
+}
+
+result<void> replica_transaction::erase_mailbox_rows(group_id label, mailbox_id mailbox,
+                                                     sequence_range range) {
   // This also erases the notes of a damaged mailbox whose messages are missing.
   if (range.first == sequence{} && range.last >= sequence_end) {
     const std::string all{as_text(id_key{mailbox.value})};
@@ -236,7 +246,7 @@ result<void> replica_transaction::erase_mailbox(group_id group, mailbox_id mailb
   if (auto r = erase_notes(records, records); !r) return r;
   if (auto r = tables_.bin.erase(txn_, mailbox); !r) return r;
   for (const auto kind : {replica_key::listed, replica_key::mailbox}) {
-    if (auto r = txn_.erase(tables_.group_members, as_key(key_under(group.value, kind, mailbox.value))); !r)
+    if (auto r = txn_.erase(tables_.group_members, as_key(key_under(label.value, kind, mailbox.value))); !r)
       return r;
   }
   return txn_.erase(tables_.replicas, id_key{mailbox.value});
@@ -244,6 +254,7 @@ result<void> replica_transaction::erase_mailbox(group_id group, mailbox_id mailb
 
 result<void> replica_transaction::erase_actor(group_id group, std::string_view path, std::uint64_t first,
                                               std::uint64_t last) {
+  if (auto r = claim_actor(group, path); !r) return r;
   if (auto r = tables_.actors.erase(txn_, path, first, last); !r || first != 0) return r;
   return txn_.erase(tables_.group_members, as_key(key_under(group.value, replica_key::path, path)));
 }

@@ -43,9 +43,11 @@ public:
   // Gives the stored segments and records of `from` to a new mailbox of the group.
   result<void> copy_partition(mailbox_id from, group_id group, mailbox_id to);
 
-  // Moves up to `count_max` actors from a group to its successors. Returns true when the group has nothing
-  // left, and the successors are at index 1. It is defined in group_succession.cpp.
+  // Gives a group's content to its successors. Returns true when they are at index 1. Only a partial plan needs
+  // several calls, each of which relabels up to `count_max` rows. Both are defined in group_succession.cpp.
   result<bool> pass_on(const group_succession& plan, std::size_t count_max);
+  // Relabels up to `count_max` rows that name a replaced group. With its last row, its record is erased.
+  result<void> relabel(std::size_t count_max);
 
   // `adopt` moves mailboxes of this node into the group. `dissolve` turns the mailboxes of all groups into
   // mailboxes of this node. Both are defined in replica_adoption.cpp.
@@ -66,9 +68,17 @@ private:
   result<void> erase_range(mailbox_id mailbox, sequence_range range);
   result<void> erase_notes(const std::string& first, std::string_view last);
   result<void> adopt_one(group_id group, mailbox_id mailbox, const past_deliveries& known);
-  result<void> pass_actor_on(const group_succession& plan, const std::string& path);
-  result<void> pass_mailbox_on(group_id from, group_id to, mailbox_id mailbox);
-  result<void> pass_rest_on(const group_succession& plan);
+  result<void> erase_mailbox_rows(group_id label, mailbox_id mailbox, sequence_range range);
+  result<void> pass_outboxes_on(const group_succession& plan);
+  result<bool> relabel_for(const group_succession& plan, std::size_t count_max);
+  result<bool> relabel_rows(const stored_successions& known, group_id label, std::size_t count_max);
+  result<void> relabel_mailbox(const stored_successions& known, group_id label, mailbox_id mailbox);
+  result<void> relabel_path(const stored_successions& known, group_id label, std::string_view path);
+  result<void> move_mailbox(group_id from, group_id to, mailbox_id mailbox);
+  result<void> load_successions();
+  // Both relabel the rows if they still name a replaced group. Call them before the data changes.
+  result<void> claim_mailbox(mailbox_id mailbox);
+  result<void> claim_actor(group_id group, std::string_view path);
   result<void> keep_receipts(mailbox_id mailbox);
   result<void> dissolve_definitions();
 
@@ -77,6 +87,7 @@ private:
   pending_erasures& erasures_;
   segment_writer& segments_;
   std::size_t erased_max_;
+  std::optional<stored_successions> successions_;  // read at the first use
 };
 
 }  // namespace posthorn

@@ -103,7 +103,17 @@ std::uint64_t replica_writer::complete_spans() {
   return missing->streams_size;
 }
 
+result<void> replica_writer::count_successions() {
+  const auto stored = snapshot();
+  if (!stored) return stored.error();
+  const auto known = stored->read().successions();
+  if (!known) return known.error();
+  succession_count_ = known->records.size();
+  return {};
+}
+
 result<void> replica_writer::open() {
+  if (auto r = count_successions(); !r) return r;
   const auto streams_size = complete_spans();
   const auto stored = snapshot();
   if (!stored) return stored.error();
@@ -332,29 +342,63 @@ result<void> replica_writer::erase(group_id group) {
   return erased;
 }
 
+result<bool> replica_writer::erase_some_actors(group_id group, std::size_t count_max) {
+  std::vector<std::string> mailboxes, paths;
+  {
+    const auto stored = snapshot();
+    if (!stored) return stored.error();
+    const auto list = [&](replica_key kind, std::vector<std::string>& into) {
+      return stored->read().each_member(group, kind, {}, [&](std::string_view member, auto) {
+        into.emplace_back(member);
+        return into.size() < count_max;
+      });
+    };
+    if (auto r = list(replica_key::path, paths); !r) return r.error();
+    if (paths.size() < count_max) return false;
+    if (auto r = list(replica_key::mailbox, mailboxes); !r) return r.error();
+  }
+  // The mailboxes are first, so that each step changes adjacent rows.
+  if (!mailboxes.empty()) paths.clear();
+  const auto erased = restart_at(group, 0, [&](replica_transaction& txn) -> result<void> {
+    for (const auto& key : mailboxes) {
+      if (auto r = txn.erase_mailbox(group, {id_key::read(as_key(key))}); !r) return r;
+    }
+    for (const auto& path : paths) {
+      if (auto r = txn.erase_actor(group, path); !r) return r;
+    }
+    return txn.write_index(group, 0);
+  });
+  if (!erased) return erased.error();
+  return true;
+}
+
 result<void> replica_writer::write_out(group_id group) { return write_if_room(extract(UINT64_MAX, group)); }
 
 result<void> replica_writer::copy_partition(mailbox_id from, group_id group, mailbox_id to) {
   return write([&](replica_transaction& txn) { return txn.copy_partition(from, group, to); });
 }
 
-result<bool> replica_writer::pass_on(const group_succession& plan) {
-  // This many take the committer about 10 ms, for which other groups wait.
-  constexpr std::size_t actors_at_once = 1024;
+result<bool> replica_writer::pass_on(const group_succession& plan, std::size_t count_max) {
   if (auto r = write_out(plan.from); !r) return r.error();
   bool is_done = false;
   auto written = restart_at(plan.from, 0, [&](replica_transaction& txn) -> result<void> {
-    const auto passed = txn.pass_on(plan, actors_at_once);
+    const auto passed = txn.pass_on(plan, count_max);
     if (!passed) return passed.error();
     is_done = *passed;
     return {};
   });
   if (!written) return written.error();
+  if (auto r = count_successions(); !r) return r.error();
   if (!is_done) return false;
   scrub_.forget(plan.from);
   const std::lock_guard guard{mutex_};
-  for (const auto successor : plan.successors) groups_.insert_or_assign(successor, unwritten_group{1});
+  for (const auto& successor : plan.to.successors) groups_.insert_or_assign(successor.id, unwritten_group{1});
   return true;
+}
+
+result<void> replica_writer::relabel(std::size_t count_max) {
+  if (auto r = write([count_max](replica_transaction& txn) { return txn.relabel(count_max); }); !r) return r;
+  return count_successions();
 }
 
 result<void> replica_writer::dissolve() {

@@ -36,6 +36,9 @@ class replica_writer {
 public:
   using group_map = std::map<group_id, unwritten_group>;
 
+  // This many rows take the committer a few milliseconds, for which other groups wait.
+  static constexpr std::size_t rows_at_once = 1024;
+
   explicit replica_writer(store& of);
 
   // `change` may be null.
@@ -56,6 +59,10 @@ public:
   // The number of messages that were flushed to the tables since the start.
   [[nodiscard]] std::uint64_t written_count() const noexcept {
     return written_count_.load(std::memory_order_relaxed);
+  }
+  // The number of replaced groups that rows of the tables still name. `relabel` lowers it.
+  [[nodiscard]] std::size_t succession_count() const noexcept {
+    return succession_count_.load(std::memory_order_relaxed);
   }
   [[nodiscard]] std::uint64_t stored_index(group_id group) const;
   [[nodiscard]] bool has_turns_up_to(group_id group, change_serial last) const;
@@ -86,12 +93,19 @@ public:
   // Does nothing if the group has an index already.
   result<void> adopt(group_id group, std::span<const mailbox_id> mailboxes);
   result<void> erase(group_id group);
+  // Erases up to `count_max` actors or mailboxes of a group that has at least that many actors, and sets its index
+  // to 0. Returns false if it has fewer. Call it until then before `erase` and `begin_copy`, whose one transaction
+  // would keep all changed pages in memory.
+  result<bool> erase_some_actors(group_id group, std::size_t count_max = rows_at_once);
   // Writes all of the group's changes to the tables.
   result<void> write_out(group_id group);
   // See `replica_transaction::copy_partition`.
   result<void> copy_partition(mailbox_id from, group_id group, mailbox_id to);
-  // Moves some of a group's actors to its successors. Call it until it returns true.
-  result<bool> pass_on(const group_succession& plan);
+  // Gives a group's content to its successors. Call it until it returns true, which takes one call unless the plan
+  // is partial.
+  result<bool> pass_on(const group_succession& plan, std::size_t count_max = rows_at_once);
+  // Relabels up to `count_max` rows that name a replaced group. It changes no group's content.
+  result<void> relabel(std::size_t count_max = rows_at_once);
   // Turns all replicas into ordinary queues and actors, for a standalone node. Call it before
   // `store::recover`.
   result<void> dissolve();
@@ -116,6 +130,7 @@ private:
                                                    std::optional<group_id> only = {}) const;
   result<void> restart_at(group_id group, std::uint64_t index, const filler& fill);
   void count_waiting();
+  result<void> count_successions();
   // Returns the size of all streams.
   std::uint64_t complete_spans();
 
@@ -128,7 +143,7 @@ private:
   group_map groups_;
   change_serial last_serial_ = 0;
 
-  std::atomic<std::size_t> waiting_size_{0}, waiting_log_size_{0};
+  std::atomic<std::size_t> waiting_size_{0}, waiting_log_size_{0}, succession_count_{0};
   std::atomic<std::uint64_t> written_count_{0};
   std::atomic<bool> is_used_{false}, is_short_{false};
   replica_scrub scrub_;  // declared last, because its thread reads the other members

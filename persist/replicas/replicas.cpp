@@ -127,9 +127,7 @@ result<group_id> replicas::group_of(mailbox_id mailbox) const {
   });
   if (!stored) return stored.error();
   if (unwritten) return *unwritten;
-  const auto standing = stored->read().standing(mailbox);
-  if (!standing) return standing.error();
-  return standing->group;
+  return stored->read().group_of(mailbox);
 }
 
 result<sequence> replicas::used(mailbox_id mailbox) const {

@@ -14,6 +14,7 @@ bool has_replica_sizes(std::string_view table, std::string_view key, std::size_t
   if (table == "replicas") return key.size() == 8 && content == 16;
   if (key.size() < 9) return false;
   switch (static_cast<replica_key>(key[8])) {
+    case replica_key::succession:
     case replica_key::listed:
     case replica_key::mailbox: return key.size() == 17;
     case replica_key::count:
@@ -23,6 +24,44 @@ bool has_replica_sizes(std::string_view table, std::string_view key, std::size_t
     case replica_key::record: return true;
   }
   return false;
+}
+
+// Reads the rows of `group_members` that have one prefix.
+class member_rows {
+public:
+  member_rows(cursor rows, group_id label, replica_key kind)
+      : rows_{std::move(rows)}, label_{label}, prefix_{key_under(label.value, kind)} {}
+
+  [[nodiscard]] group_id label() const noexcept { return label_; }
+  // Returns nullopt after the last row.
+  [[nodiscard]] const std::optional<std::string>& member() const noexcept { return member_; }
+
+  result<void> seek(std::string_view from) { return take(rows_.seek(as_key(prefix_ + std::string{from}))); }
+  result<void> next() { return take(rows_.next()); }
+
+private:
+  result<void> take(const result<std::optional<cursor::item>>& item) {
+    member_.reset();
+    if (!item) return item.error();
+    if (!*item || !as_text((*item)->key).starts_with(prefix_)) return {};
+    if (auto r = read_replica_record("group_members", **item); !r) return r.error();
+    member_.emplace(as_text((*item)->key).substr(prefix_.size()));
+    return {};
+  }
+
+  cursor rows_;
+  group_id label_;
+  std::string prefix_;
+  std::optional<std::string> member_;
+};
+
+// Returns null if all are at their end.
+member_rows* with_first_member(std::vector<member_rows>& all) {
+  member_rows* out = nullptr;
+  for (auto& one : all) {
+    if (one.member() && (out == nullptr || *one.member() < *out->member())) out = &one;
+  }
+  return out;
 }
 
 }  // namespace
@@ -127,9 +166,70 @@ result<replica_standing> replica_tables::standing(mailbox_id mailbox) const {
   return replica_standing{{id_key::read(*content)}, {id_key::read(content->subspan(8))}};
 }
 
+result<stored_successions> replica_tables::successions() const {
+  stored_successions out;
+  const auto read = each_row({}, replica_key::succession, {}, [&](auto key, auto content) -> result<bool> {
+    auto one = succession_record::decode(content);
+    if (!one) return one.error();
+    out.records.emplace(group_id{id_key::read(as_key(key))}, std::move(*one));
+    return true;
+  });
+  if (!read) return read.error();
+  return out;
+}
+
+result<group_id> replica_tables::group_of(mailbox_id mailbox) const {
+  const auto stored = standing(mailbox);
+  if (!stored) return stored.error();
+  if (stored->group == group_id{}) return group_id{};
+  const auto is_replaced =
+      find(txn_, tables_.group_members, as_key(key_under(0, replica_key::succession, stored->group.value)));
+  if (!is_replaced) return is_replaced.error();
+  if (!*is_replaced) return stored->group;
+  const auto known = successions();
+  if (!known) return known.error();
+  auto group = group_of_member(*known, stored->group, replica_key::mailbox, as_text(id_key{mailbox.value}));
+  if (group && *group == group_id{}) return stored->group;
+  return group;
+}
+
+result<group_id> replica_tables::group_of_member(const stored_successions& known, group_id label,
+                                                 replica_key kind, std::string_view member) const {
+  if (!known.is_replaced(label)) return label;
+  if (kind == replica_key::path) return known.group_of(label, member);
+  const auto path = tables_.actors.path_of(txn_, {id_key::read(as_key(member))});
+  if (!path) return path.error();
+  return *path ? known.group_of(label, **path) : group_id{};
+}
+
 result<void> replica_tables::each_member(group_id group, replica_key kind, std::string_view from,
                                          const visitor& visit) const {
-  return each("group_members", tables_.group_members, key_under(group.value, kind), from, visit);
+  const auto known = successions();
+  if (!known) return known.error();
+  if (known->is_replaced(group)) return {};
+  auto labels = known->ancestors_of(group);
+  if (labels.empty()) return each_row(group, kind, from, visit);
+  labels.push_back(group);
+  std::vector<member_rows> all;
+  for (const auto label : labels) {
+    auto rows = cursor::open(txn_, tables_.group_members);
+    if (!rows) return rows.error();
+    if (auto r = all.emplace_back(std::move(*rows), label, kind).seek(from); !r) return r;
+  }
+  while (auto* const first = with_first_member(all)) {
+    const auto owner = group_of_member(*known, first->label(), kind, *first->member());
+    if (!owner) return owner.error();
+    const auto goes_on = *owner == group ? visit(*first->member(), {}) : result<bool>{true};
+    if (!goes_on) return goes_on.error();
+    if (!*goes_on) break;
+    if (auto r = first->next(); !r) return r;
+  }
+  return {};
+}
+
+result<void> replica_tables::each_row(group_id label, replica_key kind, std::string_view from,
+                                      const visitor& visit) const {
+  return each("group_members", tables_.group_members, key_under(label.value, kind), from, visit);
 }
 
 result<sequence> replica_tables::last_message(mailbox_id mailbox, sequence up_to) const {

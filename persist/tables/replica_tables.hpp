@@ -8,6 +8,7 @@
 #include "persist/lmdb/keys.hpp"
 #include "persist/tables/message_outlines.hpp"
 #include "persist/tables/store_tables.hpp"
+#include "persist/tables/succession_record.hpp"
 
 #include <functional>
 #include <map>
@@ -24,6 +25,7 @@ enum class replica_key : char {
   listed = 'l',  // the mailbox has messages, or belongs to no actor
   mailbox = 'm',
   path = 'p',
+  succession = 's',  // under group 0, followed by the id of a replaced group
   count = 'c',
   outlines = 'o',
   record = 'r',
@@ -32,7 +34,7 @@ enum class replica_key : char {
 [[nodiscard]] std::string key_under(std::uint64_t id, replica_key kind, std::uint64_t number);
 
 struct replica_standing {
-  group_id group{};  // 0 if the mailbox is not replicated
+  group_id group{};  // 0 if the mailbox is not replicated. It may be a replaced group: see `group_of`
   sequence used{};
 };
 
@@ -71,8 +73,16 @@ public:
 
   [[nodiscard]] result<std::map<group_id, std::uint64_t>> indices() const;
   [[nodiscard]] result<replica_standing> standing(mailbox_id mailbox) const;
+  [[nodiscard]] result<stored_successions> successions() const;
+  // Returns 0 if the mailbox is not replicated. A mailbox that no successor has stays in the replaced group.
+  [[nodiscard]] result<group_id> group_of(mailbox_id mailbox) const;
+  // Visits the members in order, including those whose rows still name an ancestor of the group. A replaced
+  // group has no members.
   [[nodiscard]] result<void> each_member(group_id group, replica_key kind, std::string_view from,
                                          const visitor& visit) const;
+  // Visits only the rows that name this group.
+  [[nodiscard]] result<void> each_row(group_id label, replica_key kind, std::string_view from,
+                                      const visitor& visit) const;
   // Includes messages whose erasure is pending. Returns 0 if there is no message up to `up_to`.
   [[nodiscard]] result<sequence> last_message(mailbox_id mailbox, sequence up_to = sequence_end) const;
   [[nodiscard]] result<std::vector<past_deliveries::returned_message>> counts(mailbox_id mailbox,
@@ -86,6 +96,9 @@ public:
                                                 sequence from = {}) const;
 
 private:
+  // Returns the group of a member whose row names `label`, or 0 if it has none.
+  [[nodiscard]] result<group_id> group_of_member(const stored_successions& known, group_id label,
+                                                 replica_key kind, std::string_view member) const;
   // Returns an empty span if there is no such record.
   [[nodiscard]] result<std::span<const std::byte>> note(const std::string& key) const;
   [[nodiscard]] result<void> each(std::string_view name, table_id table, const std::string& prefix,

@@ -471,6 +471,26 @@ private:
       note_altered("a prepared transaction: ", decrypt_annotations(*part, *keys_));
   }
 
+  void read_succession(const cursor::item& item) {
+    const auto prefix = key_under(0, replica_key::succession);
+    if (!as_text(item.key).starts_with(prefix)) return;
+    const auto content = read_replica_record("group_members", item);
+    if (!content) return;
+    auto one = succession_record::decode(*content);
+    if (!one) return problem(one.error().text);
+    successions_.records.emplace(group_id{id_key::read(item.key.subspan(prefix.size()))}, std::move(*one));
+  }
+
+  // Returns null for a mailbox of a replaced group that no successor has.
+  replica_summary* summary_of(group_id label, mailbox_id mailbox) {
+    if (!successions_.is_replaced(label)) return &report_.replicas[label.value];
+    const id_key key{mailbox.value};
+    const auto path =
+        read_actor_record(key, look_up(table("actors"), key).value_or(std::span<const std::byte>{}));
+    const auto group = path ? successions_.group_of(label, *path) : group_id{};
+    return group != group_id{} ? &report_.replicas[group.value] : nullptr;
+  }
+
   void read_replicas() {
     for (const auto* name : {"groups", "group_members", "replica_notes"}) {
       each(name, [&](const cursor::item& item) {
@@ -502,6 +522,8 @@ private:
           }
         },
         false);
+    each(
+        "group_members", [&](const cursor::item& item) { read_succession(item); }, false);
     const auto members = table("group_members");
     each("replicas", [&](const cursor::item& item) {
       const auto r = read_replica_record("replicas", item);
@@ -543,7 +565,7 @@ private:
         is_replica = standing.has_value();
         const auto group =
             read_replica_record("replicas", {key, standing.value_or(std::span<const std::byte>{})});
-        summary = group ? &report_.replicas[id_key::read(*group)] : nullptr;
+        summary = group ? summary_of({id_key::read(*group)}, mailbox) : nullptr;
         known = is_replica || mailboxes_.contains(mailbox) || source_of(mailbox) == id_source::outbox ||
                 look_up(actors, id_key{mailbox.value}).has_value();
       }
@@ -623,6 +645,7 @@ private:
   recent_actors recent_actors_{0};
   std::map<mailbox_id, std::vector<sequence_range>> recent_erasures_;
   verify_report report_;
+  stored_successions successions_;
   std::set<mailbox_id> mailboxes_, queues_;
   erasure_map erasures_;
   std::map<sequence, references> shared_;  // by place
