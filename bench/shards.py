@@ -2,15 +2,22 @@
 """Measures turns per second and CPU time per turn of a sharded kind on 1, 3 and 5 nodes of this machine.
 
     bench/shards.py --node build/bench/actors/shard_node [--rounds 3] [--seconds 8] [--nodes 1 3 5]
+    bench/shards.py --node build/bench/actors/shard_node --split 300000 [--pieces 4]
 
 1000 actors in 15 shards pass 2000 messages on for ever, to an actor with the same shard key or to any actor. No client runs
 meanwhile. The clusters take turns, and figures are medians of the rounds. CPU time is that of all nodes together.
+
+With --split, three nodes get that many idle actors in one shard, which is then split once. Eight callers each call one of the
+actors 20 times a second. The pause is the longest call from the request until all stores have relabeled their actors.
 """
 import argparse
+import concurrent.futures
 import json
 import re
 import statistics
+import threading
 import time
+import uuid
 from typing import Any
 
 import launcher
@@ -20,11 +27,16 @@ import harness  # type: ignore[import]
 
 KEYS, MESSAGES, NODE_COUNTS = 200, 2000, (1, 3, 5)
 RATIO_MAX, CROSSING_RATIO_MAX = 1.3, 1.6
+CALLER_COUNT, PAUSE_MAX = 8, 1.0
 
 
-def turn_count(node: Any) -> float:
-    found = re.search(r'^posthorn_actor_turn_duration_seconds_count{kind="hop"} (\S+)', node.http_get("/metrics", 60)[1], re.MULTILINE)
+def metric(node: Any, name: str) -> float:
+    found = re.search(rf"^posthorn_{name} (\S+)", node.http_get("/metrics", 60)[1], re.MULTILINE)
     return float(found.group(1)) if found else 0
+
+
+def turn_count(node: Any, kind: str = "hop") -> float:
+    return metric(node, f'actor_turn_duration_seconds_count{{kind="{kind}"}}')
 
 
 def is_spread(nodes: Any) -> bool:
@@ -56,6 +68,61 @@ def measure(program: str, count: int, crosses: bool, seconds: float) -> tuple[fl
         return turns / took, cpu * 1e6 / turns
 
 
+def idle_actor(number: int) -> str:
+    """The ids look random, as most do, so their order differs from that of their creation."""
+    return f"idle/{uuid.uuid5(uuid.NAMESPACE_OID, str(number)).hex}"
+
+
+def create_idle_actors(nodes: Any, count: int) -> None:
+    with nodes[0].connect() as connection:
+        channel = connection.channel()
+        channel.call("confirm.select")
+        for number in range(count):
+            channel.publish("", idle_actor(number), "{}", type="Tick", content_type="application/json", delivery_mode=2)
+            if number % 2000 == 1999:
+                channel.confirm(timeout=120)
+        channel.confirm(timeout=120)
+    harness.poll("all turns have run", lambda: sum(turn_count(each, "idle") for each in nodes) >= count, 600, 0.5)
+
+
+def longest_call(node: Any, actor: str, done: threading.Event) -> float:
+    """Calls the actor until `done` is set. A call that fails ends the benchmark."""
+    longest = 0.0
+    while not done.wait(0.05):
+        began = time.monotonic()
+        node.api("POST", "actors/ask", {"name": actor, "type": "Ask", "body": {}, "timeout_ms": 25_000})
+        longest = max(longest, time.monotonic() - began)
+    return longest
+
+
+def is_split(nodes: Any) -> bool:
+    return all(metric(each, "cluster_shards_replaced_total") for each in nodes)
+
+
+def measure_split(program: str, count: int, pieces: int) -> None:
+    with launcher.scenario(program) as context, concurrent.futures.ThreadPoolExecutor(CALLER_COUNT) as callers:
+        nodes = cluster_harness.cluster(context, 3, launcher.QUIET, start=False)
+        for each in nodes:
+            each.environment = {"SHARD_NODE_IDLE": "1"}
+        nodes.start()
+        harness.poll("the shard has its replicas", lambda: is_spread(nodes), 120, 0.2)
+        create_idle_actors(nodes, count)
+        done = threading.Event()
+        calls = [callers.submit(longest_call, nodes[number % 3], idle_actor(number), done) for number in range(CALLER_COUNT)]
+        try:
+            began = time.monotonic()
+            nodes[0].api("POST", "actors/reshard", {"name": "idle", "shards": pieces})
+            harness.poll("the shard is split", lambda: is_split(nodes), 300, 0.5)
+            time.sleep(1)  # A node updates the next metric twice a second.
+            harness.poll("the actors are relabeled", lambda: not any(metric(each, "store_shards_relabeling") for each in nodes), 600, 0.5)
+            took = time.monotonic() - began
+        finally:
+            done.set()
+        pause = max(each.result() for each in calls)
+    print(f"a split of {count:,} actors into {pieces} paused for {pause:.2f} s, which {'meets' if pause < PAUSE_MAX else 'MISSES'} "
+          f"the target of {PAUSE_MAX} s; they were relabeled after {took:.0f} s")
+
+
 def verdict(what: str, ratio: float, target: float) -> str:
     return f"{what}: {ratio:.2f} times the CPU time, which {'meets' if ratio <= target else 'MISSES'} the target of {target}"
 
@@ -66,7 +133,12 @@ def main() -> None:
     parser.add_argument("--rounds", type=int, default=3)
     parser.add_argument("--seconds", type=float, default=8)
     parser.add_argument("--nodes", type=int, nargs="+", default=NODE_COUNTS, help="the sizes of the clusters")
+    parser.add_argument("--split", type=int, metavar="ACTORS", help="measure the pause of a split instead")
+    parser.add_argument("--pieces", type=int, default=4, help="the number of shards after that split")
     chosen = parser.parse_args()
+    if chosen.split:
+        measure_split(chosen.node, chosen.split, chosen.pieces)
+        return
     names = {False: "within a shard", True: "across shards"}
     cases = [(count, crosses) for count in chosen.nodes for crosses in names]
     rounds = [[measure(chosen.node, *case, chosen.seconds) for case in cases] for _ in range(chosen.rounds)]

@@ -1,4 +1,5 @@
-// posthornd with one sharded kind, for bench/shards.py. Each turn counts, and passes its message on to another actor.
+// posthornd with one sharded kind, for bench/shards.py. Each turn of a `hop` counts, and passes its message on to another
+// actor. With SHARD_NODE_IDLE in the environment, the kind is `idle`, whose one shard the benchmark splits.
 #include "broker/broker.hpp"
 #include "counter.capnp.h"
 #include "durable/actor_registry.hpp"
@@ -6,6 +7,7 @@
 #include "posthorn/slim/durable.hpp"
 
 #include <cstdint>
+#include <cstdlib>
 #include <string>
 
 namespace {
@@ -23,12 +25,24 @@ void on_hop(posthorn::turn<counter::Counter>& turn, counter::Hop::Reader hop) {
   });
 }
 
+void on_tick(posthorn::turn<counter::Counter>& turn, counter::Tick::Reader) {
+  turn.state().setCount(turn.state().getCount() + 1);
+}
+
+void on_ask(posthorn::turn<counter::Counter>& turn, counter::Ask::Reader) {
+  on_tick(turn, {});
+  turn.reply<counter::Answer>([&](auto answer) { answer.setCount(turn.state().getCount()); });
+}
+
 posthorn::result<void> add_kind(posthorn::broker& node) {
   const auto hops = posthorn::durable<counter::Counter>("hop")
                         .shards(shard_count)
                         .shard_by(posthorn::before_first('.'))
                         .on<counter::Hop>(on_hop);
-  return node.context().actors->add({hops.kind()});
+  const auto idle =
+      posthorn::durable<counter::Counter>("idle").shards(1).on<counter::Tick>(on_tick).on<counter::Ask>(
+          on_ask);
+  return node.context().actors->add({std::getenv("SHARD_NODE_IDLE") != nullptr ? idle.kind() : hops.kind()});
 }
 
 }  // namespace
