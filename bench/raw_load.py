@@ -53,8 +53,8 @@ def delivery_size(tag_size, key_size, size, exchange_size=0, properties=None, fr
 class publisher:
     """A connection that sends batches, each (bytes, count of messages), with at most `window` unconfirmed messages."""
 
-    def __init__(self, port, batches, window=5000):
-        connection = amqp_raw.connection(port, timeout=SILENCE_MAX).open()
+    def __init__(self, port, batches, window=5000, capabilities=None):
+        connection = amqp_raw.connection(port, timeout=SILENCE_MAX).open(capabilities=capabilities)
         connection.channel().call("confirm.select")
         self.sock, self.batches, self.window = connection.sock, iter(batches), window
         self.sock.setblocking(False)

@@ -25,3 +25,12 @@ executable('counter_node', 'counter_node.cpp', build_by_default: false,
   dependencies: [bench_allocator, posthorn_api_dep, node_dep, caf_dep, boost_dep,
     declare_dependency(link_with: bench_actors_schema, sources: bench_actors_capnp[1],
       include_directories: include_directories('.', is_system: true))])
+backlog_capnp = custom_target('backlog.capnp', input: 'backlog.capnp',
+  output: ['backlog.capnp.c++', 'backlog.capnp.h'], command: capnp_cpp)
+backlog_schema = static_library('backlog_schema', backlog_capnp, dependencies: capnp_dep, build_by_default: false,
+  override_options: warnings_off, cpp_args: '-w')
+# It has the allocator of posthornd, because bench/backlog.py measures its memory.
+executable('backlog_node', 'backlog_node.cpp', build_by_default: false,
+  dependencies: [posthorn_run_dep, caf_dep, boost_dep,
+    declare_dependency(link_with: backlog_schema, sources: backlog_capnp[1],
+      include_directories: include_directories('.', is_system: true))])
