@@ -38,7 +38,7 @@ atomic_writes turn_of(std::uint64_t actor, mailbox_id mailbox, std::uint64_t tur
 
 change_ptr forgetting(std::uint64_t actor, mailbox_id mailbox) {
   atomic_writes with;
-  with.states.push_back({{path_of(actor), mailbox}, true});
+  with.states.push_back({{path_of(actor), mailbox, {}, 0, 0, {}}, true});
   return change_of({}, {}, with);
 }
 
