@@ -13,7 +13,7 @@ from posthorn._client import jobs, limits, schedules
 from posthorn._client.calls import Call, CallLimits, Calls
 from posthorn._client.deduplication import Deduplication
 from posthorn._environment import REAL_ENVIRONMENT
-from posthorn._wire.items import FEATURES
+from posthorn._wire.items import DEADLINES, FEATURES
 from posthorn.testing import AsyncTestNode, TestNode
 from posthorn.testing._clock import VirtualClock
 
@@ -247,3 +247,41 @@ def test_a_timeout_has_the_reason_that_the_node_has_given():
         node.calls.receive({"t": "blocked", **notice})
         node.tick(1000)
     assert [str(one.exception()).partition(": ")[2] for one in replies] == ["no worker", "an alarm", ""]
+
+
+def test_a_repeated_call_has_the_rest_of_its_deadline_and_is_not_reported_as_unhandled():
+    node = Script()
+    node.open = lambda hello, receiver: node.welcome([DEADLINES])
+    once, twice = Future(), Future()
+    for reply in (once, twice):
+        node.calls.start(Call({"do": "request", "to": "echo/1", "b": [b"1"]}, "change", 60_000, 500), reply)
+    node.reply(1, type="posthorn.dropped")
+    node.calls.lost(posthorn.UnavailableError("lost"), False)
+    node.tick(800)
+    node.welcome([DEADLINES])
+    node.reply(2, type="posthorn.dropped")
+    assert [one["deadline"] for one in node.sent] == [500, 500, 0]
+    assert [type(one.exception()) for one in (once, twice)] == [posthorn.DroppedError, posthorn.CallTimeoutError]
+
+
+def test_a_node_without_deadlines_gets_no_call_that_has_one():
+    node, reply = Script(), Future()
+    node.calls.start(Call({"do": "request", "to": "echo/1", "b": [b"1"]}, "change", 60_000, 500), reply)
+    assert isinstance(reply.exception(), posthorn.RefusedError)
+    assert node.sent == []
+
+
+def test_a_call_that_has_not_begun_by_its_deadline_is_dropped(posthorn_node):
+    node = posthorn_node([Till, bill])
+    node.stop_worker()
+    late = node.submit(node.with_options(deadline=1).call, Till.add, "1", 1)
+    node.advance(2)
+    node.start_worker()
+    with pytest.raises(posthorn.DroppedError, match="not handled"):
+        late.result()
+    node.with_options(deadline=1).call(Till.add, "1", 20)
+    assert node.query(Till.total, "1") == Total(20)
+    hurried = node.with_options(deadline=1)
+    for mistake in (lambda: hurried.send(Till.add, "1", 1), lambda: hurried.start(bill, "1", 1)):
+        with pytest.raises(TypeError, match="'deadline' does not apply"):
+            mistake()

@@ -48,6 +48,7 @@ export function failureOf(error: unknown, depth = 0): Rejection | StepError | un
  * - `conflict`: the idempotency key was used for another message.
  * - `invalid`, `forbidden`, `not_found`: the node did not accept the call.
  * - `overloaded`: too many calls are open, so this one was not sent.
+ * - `dropped`: the call had not begun by its `deadline`, so it was not handled.
  * - `timeout`, `closed`: the client stopped waiting. The message may still be handled.
  * - `unavailable`: no node could be reached.
  * - `refused`: the node did not accept the login or the service, or is too old for the call.
@@ -59,6 +60,7 @@ export type ErrorCode =
   | 'forbidden'
   | 'not_found'
   | 'overloaded'
+  | 'dropped'
   | 'timeout'
   | 'closed'
   | 'unavailable'

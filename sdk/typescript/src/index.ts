@@ -3,7 +3,7 @@ export { type ActorMap, type MapOf, map, type PageOptions, type ReadonlyActorMap
 export type { Answer, Deferred, Envelope, ReminderTime, TimerTime, Turn, View } from './actors/turn.js';
 export { type CheckOptions, checkRuns, type RunSource } from './check/check-runs.js';
 export type { DeployReport, Finding, VersionUse } from './check/report.js';
-export type { CallOptions, WaitOptions } from './client/calls.js';
+export type { CallOptions, RequestOptions, WaitOptions } from './client/calls.js';
 export type { Client, ClientOptions, FindOptions } from './client/client.js';
 export type { Job, JobOptions, Jobs } from './client/jobs.js';
 export type { LimitBounds, LimitDefinition, LimitOptions, LimitStatus, LimitSummary, Limits } from './client/limits.js';

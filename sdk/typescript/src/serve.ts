@@ -1,4 +1,5 @@
 import { checkInsteadOfServing, checkVariable } from './check/checked-program.js';
+import { Calls } from './client/calls.js';
 import { Client, type ClientOptions } from './client/client.js';
 import type { ConnectOptions } from './connect.js';
 import { realEnvironment } from './environment.js';
@@ -20,7 +21,7 @@ export class App extends Client {
   readonly #worker: Worker;
 
   constructor(worker: Worker, transport: Transport, options: ClientOptions, handleSignals: boolean) {
-    super(transport, options, realEnvironment, worker);
+    super(new Calls(transport, options, realEnvironment, true), options, realEnvironment, worker);
     const unregister = handleSignals ? drainOnSignal(() => this.close()) : undefined;
     this.#worker = worker;
     this.closed = worker.closed.finally(() => {
@@ -55,7 +56,7 @@ export class App extends Client {
  */
 export async function serve(service: string, kinds: readonly Kind[], options: ServeOptions = {}): Promise<App> {
   const { release, shards, replicas, concurrency, cache, checkReplay, drainTimeout, exitOnHang, ...client } = options;
-  const { handleSignals = true, strict, timeout, openCallsMax, openBytesMax, ...connection } = client;
+  const { handleSignals = true, strict, timeout, deadline, openCallsMax, openBytesMax, ...connection } = client;
   const worker = new Worker(service, kinds, new SocketTransport(connection), options);
   if (process.env[checkVariable])
     return checkInsteadOfServing(service, kinds, { ...connection, timeout }, worker.strict);

@@ -76,6 +76,7 @@ from .errors import CallTimeoutError as CallTimeoutError
 from .errors import ClosedError as ClosedError
 from .errors import ConflictError as ConflictError
 from .errors import DecodeError as DecodeError
+from .errors import DroppedError as DroppedError
 from .errors import EncodeError as EncodeError
 from .errors import ForbiddenError as ForbiddenError
 from .errors import InvalidError as InvalidError

@@ -105,6 +105,12 @@ class OverloadedError(PosthornError):
     code = "overloaded"
 
 
+class DroppedError(PosthornError):
+    """The call had not begun by its deadline, so it was not handled."""
+
+    code = "dropped"
+
+
 class CallTimeoutError(PosthornError, TimeoutError):
     """No reply came in time. The message may still be handled."""
 

@@ -4,7 +4,7 @@ import type { Environment } from '../environment.js';
 import { type ErrorCode, handled, PosthornError } from '../errors.js';
 import { fromJson } from '../json.js';
 import { Pending } from '../pending.js';
-import { checkControls, features, needsControls } from '../wire/features.js';
+import { checkControls, checkFeature, deadlines, features, needsControls } from '../wire/features.js';
 import { checkSize, type Item, textAt, type Welcome } from '../wire/items.js';
 import type { Transport } from '../wire/transport.js';
 import { Deduplication } from './deduplication.js';
@@ -23,11 +23,21 @@ export interface CallOptions extends WaitOptions {
   key?: string;
 }
 
+export interface RequestOptions extends CallOptions {
+  /**
+   * The actor drops the call unless its turn begins within this time. The call then fails with `dropped`.
+   * Make it shorter than `timeout` by the duration of the handler. `Infinity` sets none. Default: that of the client.
+   */
+  deadline?: Duration;
+}
+
 export interface ClientOptions {
   /** Refuses a message that would arrive changed, instead of warning of it. Default: true if `POSTHORN_STRICT` is 1. */
   strict?: boolean;
   /** The default timeout of a call. Default: 60 s. */
   timeout?: Duration;
+  /** The default deadline of each `call` that gets a turn of an actor. Default: none, so no call is dropped. */
+  deadline?: Duration;
   /** Further calls fail with `overloaded`. Default: 100,000. */
   openCallsMax?: number;
   /** The same for the total size of their messages. Default: 64 MiB. */
@@ -37,16 +47,24 @@ export interface ClientOptions {
 /** What a repeated call does: a `query` changes nothing, and only a `change` needs a key or a number to happen once. */
 export type Nature = 'query' | 'idempotent' | 'change';
 
+/** The deadline of one call, or that of its client. */
+export type Deadline = Duration | 'default';
+
 interface OpenCall {
   readonly nature: Nature;
   readonly item: Item;
   readonly size: number;
   readonly timeout: number;
-  readonly deadline: number;
+  /** The end of the timeout. */
+  readonly endsAt: number;
+  /** The end of the deadline. */
+  readonly beginBy: number;
   readonly resolve: (value: unknown) => void;
   readonly reject: (error: unknown) => void;
   /** The node has the call, and owes a reply. */
   isSent: boolean;
+  /** An earlier copy of the call may have reached the actor. */
+  wasRepeated: boolean;
   /** The caller has stopped waiting. The call still counts until its reply, since a socket's buffer may hold it. */
   isAbandoned: boolean;
   lastFailure: string | undefined;
@@ -61,6 +79,7 @@ export class Calls {
   readonly #open = new Map<unknown, OpenCall>();
   readonly #deduplication: Deduplication;
   readonly #timeout: number;
+  readonly #deadline: number;
   readonly #countMax: number;
   readonly #sizeMax: number;
   #size = 0;
@@ -76,9 +95,12 @@ export class Calls {
     private readonly transport: Transport,
     options: ClientOptions,
     readonly environment: Environment,
+    /** The calls are those of a worker, and so pass a memory alarm. */
+    private readonly isOfWorker = false,
   ) {
     this.#deduplication = new Deduplication(environment.uuid().replaceAll('-', ''));
     this.#timeout = timeoutOf(options.timeout ?? '60s');
+    this.#deadline = timeoutOf(options.deadline ?? Number.POSITIVE_INFINITY);
     this.#countMax = checkInteger(options.openCallsMax ?? 100_000, "'openCallsMax'");
     this.#sizeMax = checkInteger(options.openBytesMax ?? 64 << 20, "'openBytesMax'");
   }
@@ -97,23 +119,29 @@ export class Calls {
   }
 
   /** Takes over `item`, and resolves with the decoded reply. */
-  make(item: Item, nature: Nature, { timeout: given, signal }: WaitOptions): Promise<unknown> {
+  make(item: Item, nature: Nature, { timeout: given, signal }: WaitOptions, deadline?: Deadline): Promise<unknown> {
     return new Promise((resolve, reject) => {
       const timeout = given === undefined ? this.#timeout : timeoutOf(given);
+      const beginWithin = deadline === 'default' ? this.#deadline : timeoutOf(deadline ?? Number.POSITIVE_INFINITY);
       const size = item.b?.[0]?.length ?? 0;
       signal?.throwIfAborted();
       this.#admit(size);
       if (nature === 'change' && item.key === undefined) this.#deduplication.mark(item, Number.isFinite(timeout));
       item.id = ++this.#lastId;
+      if (deadline === 'default' && Number.isFinite(beginWithin)) item.defaultDeadline = true;
+      if (this.isOfWorker) item.fromWorker = true;
+      const now = this.environment.now();
       const call = {
         nature,
         item,
         size,
         timeout,
-        deadline: this.environment.now() + timeout,
+        endsAt: now + timeout,
+        beginBy: now + beginWithin,
         resolve,
         reject,
         isSent: false,
+        wasRepeated: false,
         isAbandoned: false,
         lastFailure: undefined,
       };
@@ -141,8 +169,8 @@ export class Calls {
     const now = this.environment.now();
     for (const call of this.#open.values()) {
       if (call.isAbandoned) continue;
-      if (now >= call.deadline) this.#abandon(call, timeoutError(call, this.#outage ?? call.lastFailure));
-      else if (!call.isSent) this.#send(call, call.deadline - now);
+      if (now >= call.endsAt) this.#abandon(call, timeoutError(call, this.#outage ?? call.lastFailure));
+      else if (!call.isSent) this.#send(call, call.endsAt - now);
     }
     if (this.#open.size > 0) return;
     clearInterval(this.#sweeper);
@@ -187,6 +215,10 @@ export class Calls {
     if (item.do === 'request') item.within = Number.isFinite(within) ? Math.ceil(within) : 0;
     try {
       if (needsControls(item)) checkControls(this.#welcome);
+      if (Number.isFinite(call.beginBy)) {
+        checkFeature(this.#welcome, deadlines);
+        item.deadline = Math.max(Math.ceil(call.beginBy - this.environment.now()), 0);
+      }
       if (item.b) checkSize(item.b[0] as string, this.#welcome.bodyMax, 'the message');
       call.isSent = true;
       this.transport.send(item);
@@ -215,7 +247,7 @@ export class Calls {
   #onReply(reply: Item): void {
     const call = this.#open.get(reply.id);
     if (!call) return;
-    const isEarly = reply.error === 'timeout' && call.nature === 'idempotent' && this.environment.now() < call.deadline;
+    const isEarly = reply.error === 'timeout' && call.nature === 'idempotent' && this.environment.now() < call.endsAt;
     if ((reply.error === 'unavailable' || isEarly) && !call.isAbandoned) {
       this.#markUnsent(call);
       call.lastFailure = isEarly ? undefined : String(reply.text);
@@ -223,6 +255,7 @@ export class Calls {
     }
     this.#remove(call);
     try {
+      if (reply.type === 'posthorn.dropped') throw droppedError(call);
       call.resolve(decodeReply(reply));
     } catch (error) {
       call.reject(error);
@@ -244,6 +277,7 @@ export class Calls {
 
   #markUnsent(call: OpenCall): void {
     if (call.isSent) this.#deduplication.onRepeated(call.item);
+    call.wasRepeated ||= call.isSent;
     call.isSent = false;
   }
 
@@ -266,6 +300,13 @@ function timeoutOf(duration: Duration): number {
 function timeoutError({ item, timeout }: OpenCall, cause: string | undefined): PosthornError {
   const text = `no reply from '${item.to ?? item.exchange ?? item.kind ?? item.op}' within ${timeout} ms`;
   return new PosthornError('timeout', cause ? `${text}: ${cause}` : text);
+}
+
+function droppedError({ item, wasRepeated }: OpenCall): PosthornError {
+  const text = `the call to '${item.to}' had not begun by its deadline`;
+  return wasRepeated
+    ? new PosthornError('timeout', `${text}, but it was sent twice, and the first copy may still be handled`)
+    : new PosthornError('dropped', `${text}, so it was dropped and not handled`);
 }
 
 function decodeReply(reply: Item): unknown {

@@ -21,7 +21,14 @@ import type { Signal } from '../workflows/signal.js';
 import type { Update } from '../workflows/update.js';
 import type { Workflow } from '../workflows/workflow.js';
 import { WorkflowKind } from '../workflows/workflow-kind.js';
-import { type CallOptions, Calls, type ClientOptions, type Nature, type WaitOptions } from './calls.js';
+import {
+  type CallOptions,
+  Calls,
+  type ClientOptions,
+  type Nature,
+  type RequestOptions,
+  type WaitOptions,
+} from './calls.js';
 import { Jobs } from './jobs.js';
 import { Limits } from './limits.js';
 import { Requests } from './requests.js';
@@ -69,10 +76,10 @@ export class Client {
   }
 
   /** Sends a message, and resolves with the reply once its turn is durable: `call(stock, 'lamp').add({ count: 5 })`. */
-  call<M, Q>(kind: Kind<M, Q>, id: string): Caller<M & Q, CallOptions> {
+  call<M, Q>(kind: Kind<M, Q>, id: string): Caller<M & Q, RequestOptions> {
     const to = addressOf(kind, id);
     return stub((type, message, options) =>
-      this.#requests.request(this.#requests.encode(to, type, message, options), natureOf(kind, type), options),
+      this.#requests.call(this.#requests.encode(to, type, message, options), natureOf(kind, type), options),
     );
   }
 

@@ -6,7 +6,7 @@ import { missingJson } from '../missing-message.js';
 import { type Schema, validateNow } from '../schema.js';
 import { currentScope } from '../scope.js';
 import type { Strictness } from '../strict.js';
-import type { CallOptions, Calls, Nature, WaitOptions } from './calls.js';
+import type { CallOptions, Calls, Deadline, Nature, RequestOptions, WaitOptions } from './calls.js';
 
 const advice = {
   turn: 'inside a turn, a client can only query: use turn.send, turn.ask or turn.publish',
@@ -29,10 +29,15 @@ export class Requests {
     return keepsOldForm ? { ...encoded, body: '{}' } : encoded;
   }
 
-  request<T>({ to, type, body }: Outgoing, nature: Nature, options: CallOptions = {}): Promise<T> {
+  /** Is like `request`, but the call may have a deadline. */
+  call<T>(message: Outgoing, nature: Nature, { deadline, ...options }: RequestOptions = {}): Promise<T> {
+    return this.request(message, nature, options, deadline ?? (nature === 'change' ? 'default' : undefined));
+  }
+
+  request<T>({ to, type, body }: Outgoing, nature: Nature, options: CallOptions = {}, deadline?: Deadline): Promise<T> {
     const traceparent = check(options, nature === 'query');
     const item = { t: 'call', do: 'request', to, type, key: options.key, traceparent, body: 0, b: [body] };
-    return this.calls.make(item, nature, options) as Promise<T>;
+    return this.calls.make(item, nature, options, deadline) as Promise<T>;
   }
 
   send({ to, type, body }: Outgoing, nature: Nature, options: CallOptions = {}): Promise<void> {
@@ -84,6 +89,7 @@ export function refuseInvalid(
 function check({ key, timeout, signal, traceparent, ...others }: CallOptions, isQuery = false): string | undefined {
   const scope = currentScope();
   if (scope && !(isQuery && scope.of === 'turn')) throw new Error(advice[scope.of]);
+  if ('deadline' in others) throw new TypeError("the option 'deadline' applies only to `call` of an actor");
   checkNoOthers(others, 'a call');
   if (key !== undefined && checkString(key, 'the key') === '') throw new TypeError('the key must not be empty');
   return traceparent === undefined ? scope?.traceparent : checkString(traceparent, "'traceparent'");

@@ -1,4 +1,4 @@
-import { Calls, type ClientOptions, type Nature, type WaitOptions } from '../client/calls.js';
+import { Calls, type ClientOptions, type Deadline, type Nature, type WaitOptions } from '../client/calls.js';
 import { type Duration, milliseconds } from '../duration.js';
 import { handled, PosthornError } from '../errors.js';
 import { type Item, textAt } from '../wire/items.js';
@@ -37,12 +37,12 @@ export class TestCalls extends Calls {
     pipe.repeatCalls = () => this.sweep();
   }
 
-  override make(item: Item, nature: Nature, options: WaitOptions): Promise<unknown> {
+  override make(item: Item, nature: Nature, options: WaitOptions, deadline?: Deadline): Promise<unknown> {
     const { simulation } = this.network;
     const timeout = options.timeout ?? this.#timeout;
     const limit = timeout === Number.POSITIVE_INFINITY ? timeout : Math.max(milliseconds(timeout), 1);
     const cancel = simulation.clock.after(limit, this.pipe.repeatCalls);
-    const reply = simulation.wait(super.make(item, nature, options).finally(cancel));
+    const reply = simulation.wait(super.make(item, nature, options, deadline).finally(cancel));
     // A test may advance the time before it awaits the failure of a call.
     return handled(reply.catch(error => this.#explain(error)));
   }

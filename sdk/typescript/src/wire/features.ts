@@ -2,6 +2,7 @@ import { PosthornError } from '../errors.js';
 import type { Item, Welcome } from './items.js';
 
 const controls = 'workflow-controls';
+export const deadlines = 'deadlines';
 
 /** The features of the protocol that this package names in its `hello`. */
 export const features = [controls, 'activities', 'wait-reasons'];
@@ -12,6 +13,10 @@ export function needsControls(call: Item): boolean {
 
 /** Throws if the node is too old for workflows, schedules, limits and searches. */
 export function checkControls(welcome: Welcome): void {
-  if (welcome.features?.includes(controls)) return;
-  throw new PosthornError('refused', `the node lacks the feature '${controls}': upgrade posthornd`);
+  checkFeature(welcome, controls);
+}
+
+export function checkFeature(welcome: Welcome, feature: string): void {
+  if (welcome.features?.includes(feature)) return;
+  throw new PosthornError('refused', `the node lacks the feature '${feature}': upgrade posthornd`);
 }

@@ -105,7 +105,10 @@ class AsyncClient:
             await client.call("stock/lamp", "add", {"count": 5})
         """
         target, message = self._requests.encode(resolve, first, second, args, kwargs)
-        return target.reply.decode(await self._requests.request(target.name, message, target.nature), "reply")
+        body = await self._requests.request(
+            target.name, message, target.nature, takes_deadline=target.nature == "change"
+        )
+        return target.reply.decode(body, "reply")
 
     @overload
     async def query(

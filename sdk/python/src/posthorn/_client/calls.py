@@ -9,9 +9,9 @@ from dataclasses import dataclass, field
 from typing import Literal, TypeAlias
 
 from .._environment import Environment
-from .._wire.items import CONTROLS, FEATURES, Item, check_size
+from .._wire.items import CONTROLS, DEADLINES, FEATURES, Item, check_size
 from .._wire.transport import Transport
-from ..errors import CallTimeoutError, ClosedError, OverloadedError, PosthornError, RefusedError
+from ..errors import CallTimeoutError, ClosedError, DroppedError, OverloadedError, PosthornError, RefusedError
 from .deduplication import Deduplication
 
 Nature: TypeAlias = Literal["query", "idempotent", "change"]
@@ -40,12 +40,18 @@ class Call:
     item: Item
     nature: Nature = "query"
     timeout: float = math.inf
+    deadline: float = math.inf
     reply: Reply | None = field(init=False, default=None)
     """It is None once the caller has stopped waiting."""
     id: int = field(init=False, default=0)
-    deadline: float = field(init=False, default=math.inf)
+    ends_at: float = field(init=False, default=math.inf)
+    """The end of the timeout."""
+    begin_by: float = field(init=False, default=math.inf)
+    """The end of the deadline."""
     cancel_timer: Callable[[], object] | None = field(init=False, default=None)
     is_sent: bool = field(init=False, default=False)
+    was_repeated: bool = field(init=False, default=False)
+    """An earlier copy of the call may have reached the actor."""
     last_failure: str | None = field(init=False, default=None)
 
     @property
@@ -81,12 +87,14 @@ class Calls:
         except Exception as error:
             reply.set_exception(error)
             return
-        has_deadline = math.isfinite(call.timeout)
+        has_timeout = math.isfinite(call.timeout)
         if call.nature == "change" and call.item.get("key") is None:
-            self._deduplication.mark(call.item, has_deadline)
-        if has_deadline:
-            call.deadline = self._environment.now() + call.timeout
+            self._deduplication.mark(call.item, has_timeout)
+        if has_timeout:
+            call.ends_at = self._environment.now() + call.timeout
             call.cancel_timer = self._after(call.timeout, lambda: self._time_out(call))
+        if math.isfinite(call.deadline):
+            call.begin_by = self._environment.now() + call.deadline
         call.reply = reply
         call.id = self._last_id = self._last_id + 1
         self._open[call.id] = call
@@ -147,6 +155,8 @@ class Calls:
             self._end(call, self._welcome)
             return
         try:
+            if math.isfinite(call.begin_by):
+                call.item["deadline"] = max(math.ceil(call.begin_by - self._environment.now()), 0)
             _check_features(call.item, self._welcome)
             check_size(call.body, self._welcome["bodyMax"], "the message")
             self._transport.send({"t": "call", "id": call.id, "within": self._within(call), **call.item})
@@ -157,17 +167,17 @@ class Calls:
     def _within(self, call: Call) -> int | None:
         if call.item["do"] != "request":
             return None
-        left = call.deadline - self._environment.now()
+        left = call.ends_at - self._environment.now()
         if call.nature == "idempotent" and self._environment.is_real_time:
             left = min(left, _RESULT_PERIOD)
         return max(math.ceil(left), 1) if math.isfinite(left) else 0
 
     def _on_reply(self, call: Call, reply: Item) -> None:
         error = reply.get("error")
-        is_early = error == "timeout" and call.nature == "idempotent" and self._environment.now() < call.deadline
+        is_early = error == "timeout" and call.nature == "idempotent" and self._environment.now() < call.ends_at
         if call.reply is None or not (is_early or error == "unavailable"):
             call.is_sent = False
-            self._end(call, reply)
+            self._end(call, _dropped_error(call) if reply.get("type") == "posthorn.dropped" else reply)
             return
         self._mark_unsent(call)
         call.last_failure = None if is_early else reply.get("text")
@@ -178,12 +188,13 @@ class Calls:
     def _repeat(self) -> None:
         self._is_repetition_due = False
         now = self._environment.now()
-        for call in [call for call in self._open.values() if not call.is_sent and now < call.deadline]:
+        for call in [call for call in self._open.values() if not call.is_sent and now < call.ends_at]:
             self._send(call)
 
     def _mark_unsent(self, call: Call) -> None:
         if call.is_sent:
             self._deduplication.on_repeated(call.item)
+            call.was_repeated = True
         call.is_sent = False
 
     def _time_out(self, call: Call) -> None:
@@ -207,7 +218,15 @@ def closed_error() -> ClosedError:
     return ClosedError("the client is closed")
 
 
+def _dropped_error(call: Call) -> PosthornError:
+    text = f"the call to {call.item['to']!r} had not begun by its deadline"
+    if call.was_repeated:
+        return CallTimeoutError(f"{text}, but it was sent twice, and the first copy may still be handled")
+    return DroppedError(f"{text}, so it was dropped and not handled")
+
+
 def _check_features(call: Item, welcome: Item) -> None:
     needs_controls = call["do"] == "control" or call.get("type") in ("posthorn.start", "posthorn.reset")
-    if needs_controls and CONTROLS not in welcome.get("features", ()):
-        raise RefusedError(f"the node lacks the feature '{CONTROLS}': upgrade posthornd")
+    for feature, is_needed in ((CONTROLS, needs_controls), (DEADLINES, "deadline" in call)):
+        if is_needed and feature not in welcome.get("features", ()):
+            raise RefusedError(f"the node lacks the feature '{feature}': upgrade posthornd")

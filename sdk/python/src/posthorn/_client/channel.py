@@ -19,6 +19,8 @@ class Channel(ABC):
     strictness: Strictness | None
     timeout: float
     """The default timeout of a call."""
+    deadline = math.inf
+    """The default deadline of a call to an actor."""
     poll_timeout = math.inf
     """The default timeout of a wait that polls."""
 
@@ -40,6 +42,7 @@ class LoopChannel(Channel):
     def __init__(self, settings: ClientSettings) -> None:
         self.strictness = settings.strictness
         self.timeout = settings.timeout
+        self.deadline = settings.deadline
         self._settings = settings
         self._calls: Calls | None = None
         self._owner: object = None

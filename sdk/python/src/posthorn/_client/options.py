@@ -21,12 +21,14 @@ class ClientOptions(ConnectionOptions, total=False):
         strict: Refuses a message that would arrive changed. Otherwise, it gets a warning. Default: the setting of the
             handler that is running, or else `POSTHORN_STRICT` is 1.
         timeout: The default timeout of a call. `None` sets no limit. Default: 60 s.
+        deadline: The default deadline of each `call` that gets a turn of an actor. Default: none.
         open_calls_max: Further calls raise `OverloadedError`. Default: 100,000.
         open_bytes_max: The same for the total size of their messages. Default: 64 MiB.
     """
 
     strict: bool
     timeout: Duration | None
+    deadline: Duration | None
     open_calls_max: int
     open_bytes_max: int
 
@@ -36,12 +38,15 @@ class CallOptions(TypedDict, total=False):
 
     Attributes:
         timeout: How long to wait, across all reconnects. `None` sets no limit. The message may still be handled later.
+        deadline: The actor drops a `call` unless its turn begins within this time, which raises `DroppedError`. Make it
+            shorter than `timeout` by the duration of the handler. `None` sets none. Default: that of the client.
         key: An idempotency key. For 24 hours, the actor answers repetitions with its first reply.
         traceparent: The W3C trace context that the turn continues.
         reuse: Applies to a start whose id already has a run. Default: the policy of the workflow.
     """
 
     timeout: Duration | None
+    deadline: Duration | None
     key: str | None
     traceparent: str | None
     reuse: IdReuse | None
@@ -54,6 +59,7 @@ def timeout_of(duration: Duration | None) -> float:
 def check_call_options(options: CallOptions) -> None:
     check_options(options, CallOptions.__annotations__, "a call")
     timeout_of(options.get("timeout"))
+    timeout_of(options.get("deadline"))
     check_reuse(options.get("reuse"))
     for name in ("key", "traceparent"):
         if (value := options.get(name)) is not None and not check_string(value, f"'{name}'"):
@@ -68,6 +74,7 @@ class ClientSettings:
         rest: dict[str, Any] = {"connect_timeout": 10, **options}
         self.strictness = own_strictness(rest.pop("strict", None))
         self.timeout = timeout_of(rest.pop("timeout", 60))
+        self.deadline = timeout_of(rest.pop("deadline", None))
         self._limits = CallLimits(
             check_integer(rest.pop("open_calls_max", CallLimits.count), "'open_calls_max'"),
             check_integer(rest.pop("open_bytes_max", CallLimits.size), "'open_bytes_max'"),

@@ -1,5 +1,6 @@
 """Builds the `call` items of a client, and turns the errors in their replies into exceptions."""
 
+import math
 from collections.abc import Callable, Container
 from typing import Any, TypeVar, Unpack
 
@@ -51,9 +52,9 @@ class Requests:
         finally:
             strictness.reset(token)
 
-    async def request(self, to: str, message: Message, nature: Nature) -> bytes | None:
+    async def request(self, to: str, message: Message, nature: Nature, *, takes_deadline: bool = False) -> bytes | None:
         """Returns the body of the actor's reply."""
-        reply = await self._deliver("request", to, message, nature)
+        reply = await self._deliver("request", to, message, nature, takes_deadline)
         match reply.get("type"):
             case "posthorn.done":
                 return None
@@ -78,25 +79,35 @@ class Requests:
             after = page["next"]
         return entries
 
-    async def make(self, item: Item, nature: Nature) -> Item:
+    async def make(self, item: Item, nature: Nature, deadline: float = math.inf) -> Item:
         scope = current_scope()
         if scope and scope.of in _ADVICE and (scope.of, nature) != ("turn", "query"):
             raise RuntimeError(_ADVICE[scope.of])
         self._refuse_unused(item)
         item["traceparent"] = self.options.get("traceparent") or (scope.traceparent if scope else None)
-        reply = await self.channel.make(Call(item, nature, self.timeout))
+        if scope:
+            # The calls of handlers end a backlog, so they pass a memory alarm.
+            item["fromWorker"] = True
+        reply = await self.channel.make(Call(item, nature, self.timeout, deadline))
         if "error" in reply:
             raise _ERRORS.get(reply["error"], errors.PosthornError)(reply.get("text"))
         return reply
 
-    async def _deliver(self, verb: str, to: str, message: Message, nature: Nature) -> Item:
+    async def _deliver(
+        self, verb: str, to: str, message: Message, nature: Nature, takes_deadline: bool = False
+    ) -> Item:
         item: Item = {"do": verb, "to": to, "type": message.type, "body": 0, "b": [message.body]}
         if nature != "query":
             item["key"] = self.options.get("key")
-        return await self.make(item, nature)
+        if not takes_deadline:
+            return await self.make(item, nature)
+        deadline = timeout_of(self.options["deadline"]) if "deadline" in self.options else self.channel.deadline
+        if math.isfinite(deadline):
+            item |= {"deadline": deadline, "defaultDeadline": "deadline" not in self.options}
+        return await self.make(item, nature, deadline)
 
     def _refuse_unused(self, used: Container[str]) -> None:
-        for name in ("key", "reuse"):
+        for name in ("deadline", "key", "reuse"):
             if name not in used and self.options.get(name) is not None:
                 raise TypeError(f"the option '{name}' does not apply to this call")
 

@@ -50,6 +50,7 @@ class ThreadChannel(Channel):
     def __init__(self, settings: ClientSettings) -> None:
         self.strictness = settings.strictness
         self.timeout = settings.timeout
+        self.deadline = settings.deadline
         self._settings = settings
         # A signal handler may close the client while its thread holds the lock.
         self._lock = threading.RLock()

@@ -11,6 +11,7 @@ A frame omits the item's own fields that are `None`. In nested objects, `None` i
 """
 
 CONTROLS = "workflow-controls"
+DEADLINES = "deadlines"
 ACTIVITIES = "activities"
 WARNINGS = "warnings"
 FEATURES = [CONTROLS, ACTIVITIES, "wait-reasons"]
