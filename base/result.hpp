@@ -37,6 +37,7 @@ enum class error_detail : std::uint8_t {
   segment_file,        // a segment file is damaged, missing or unreadable
   damaged_replica,     // the node has marked its replica as damaged, so another one will lead
   login_disabled,      // an outside service has no logins, and serves everyone
+  dropped,             // the call had not begun by its deadline, and was not handled
 };
 
 // A failure, with a sentence that says where, what, and with which values.

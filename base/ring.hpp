@@ -4,6 +4,7 @@
 // thousand idle queues, so an empty one must cost nothing.
 #pragma once
 
+#include <algorithm>
 #include <bit>
 #include <cstddef>
 #include <memory>
@@ -84,7 +85,8 @@ private:
     }
   }
   void grow() {
-    const std::size_t capacity = capacity_ == 0 ? 8 : capacity_ * 2;
+    // Most mailboxes of actors never have two messages. Eight slots took 1 kB more for each (bench/backlog.py).
+    const std::size_t capacity = capacity_ == 0 ? 1 : std::max<std::size_t>(capacity_ * 2, 8);
     auto slots = std::make_unique<T[]>(capacity);
     for (std::size_t i = 0; i < size_; ++i) slots[i] = std::move((*this)[i]);
     slots_ = std::move(slots);

@@ -60,6 +60,17 @@ child_definition vhost_tree_child(const std::string& name, std::shared_ptr<super
   return child;
 }
 
+std::uint64_t memory_for_actors(const broker_settings& settings) {
+  constexpr std::uint64_t default_max = std::uint64_t{1} << 30U;
+  if (settings.memory_actors_max != 0) return settings.memory_actors_max;
+  // A test node has no flags, so it takes the setting's variable itself, in bytes.
+  const char* const wished =
+      settings.simulated != nullptr ? std::getenv("POSTHORN_MEMORY_ACTORS_MAX") : nullptr;
+  if (const auto bytes = wished != nullptr ? std::strtoull(wished, nullptr, 10) : 0; bytes != 0) return bytes;
+  const auto limit = settings.memory_high_watermark;
+  return limit == 0 ? default_max : std::min(limit / 4, default_max);
+}
+
 // An actor gives its thread to others after so many messages. One message is `work`, which stands for many.
 constexpr std::uint64_t messages_per_turn = 8;
 
@@ -398,7 +409,7 @@ result<void> broker::start_tree(recovered_store recovered) {
   }
   node.actors_vhost = *ports.find("/");
   vhosts_ = std::make_shared<const vhost_map>(std::move(ports));
-  open_actor_directory(node, recovered, settings_.data_directory);
+  open_actor_directory(node, recovered, settings_.data_directory, memory_for_actors(settings_));
   follow_service_subscriptions(node);
   child_definition all_actors;
   all_actors.spec.name = "actors";
@@ -603,6 +614,7 @@ void broker::watch_memory() {
   const bool is_low = now > limit;
   if (!alarms_.measured(resource::memory, is_low)) return;
   announce_alarm(runtime_->context, to_string(resource::memory), is_low);
+  runtime_->context.durable->on_memory_low(is_low);
   const auto mebibytes = [](std::uint64_t bytes) { return std::to_string(bytes >> 20U) + " MiB"; };
   settings_.log(is_low ? node_context::severity::warning : node_context::severity::info,
                 (is_low ? "memory alarm set: publishers are blocked until consumers free memory ("

@@ -193,6 +193,11 @@ void add_mailboxes(const std::vector<std::shared_ptr<vhost_port>>& vhosts, const
     ++awake;
     all.add(port);
   });
+  const auto asleep = actors.messages_asleep();
+  all.ready += asleep.ready;
+  all.delayed += asleep.delayed;
+  if (asleep.head_since != 0 && (all.head_since == 0 || asleep.head_since < all.head_since))
+    all.head_since = asleep.head_since;
   lines.gauge("posthorn_queues", "Queues.", queues);
   lines.gauge("posthorn_durable_actors_awake", "Durable actors that are in memory.", awake);
   lines.gauge("posthorn_exchanges", "Exchanges.", exchanges);

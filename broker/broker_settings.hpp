@@ -58,6 +58,8 @@ struct broker_settings {
   std::uint64_t memory_publishes_max = std::uint64_t{32} << 20;  // the same for incoming publishes
   // Publishers are blocked while the process uses more bytes of private memory than this; 0: never.
   std::uint64_t memory_high_watermark = 0;
+  // Durable actors in memory may take this many bytes. 0: a quarter of the watermark, and at most 1 GiB.
+  std::uint64_t memory_actors_max = 0;
   // The number of threads for the node's actors, and again for the program's actors; 0: one per CPU core.
   unsigned threads = 0;
   password_cost passwords{};  // the cost of new password hashes

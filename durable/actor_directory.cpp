@@ -1,4 +1,4 @@
-// The part of the registry that only the broker calls: its start, metrics and problems.
+// How others reach the registry, and the part of it that only the broker calls: its start, metrics and problems.
 #include "broker/interfaces/catalog_port.hpp"
 #include "broker/interfaces/internal_actors.hpp"
 #include "broker/interfaces/turn_totals.hpp"
@@ -9,6 +9,7 @@
 #include "durable/controls/search/run_gauges.hpp"
 #include "durable/kinds/kind_metrics.hpp"
 #include "durable/kinds/poison_problems.hpp"
+#include "durable/scheduler/shared_scheduler.hpp"
 #include "durable/workers/dispatcher/worker_hub.hpp"
 #include "durable/workflows/run_problems.hpp"
 
@@ -40,11 +41,35 @@ void add_releases(const service_map& services, metrics_text& lines) {
 
 }  // namespace
 
-void open_actor_directory(node_context& node, recovered_store& recovered,
-                          const std::filesystem::path& data_directory) {
-  node.actors = std::make_shared<actor_registry>(node, std::move(recovered.actors),
-                                                 std::move(recovered.mailboxes), data_directory);
+void open_actor_directory(node_context& node, const recovered_store& recovered,
+                          const std::filesystem::path& data_directory, std::uint64_t memory_max) {
+  node.actors = std::make_shared<actor_registry>(node, recovered, data_directory, memory_max);
   node.durable = node.actors.get();
+}
+
+const kind_table& kinds_of(const node_context& node) noexcept { return *node.actors; }
+const led_shards& shards_of(const node_context& node) noexcept { return *node.actors; }
+stored_actors& stored_actors_of(const node_context& node) noexcept { return *node.actors; }
+actor_host& host_of(const node_context& node) noexcept { return *node.actors; }
+
+const std::shared_ptr<workers::worker_hub>& worker_hub_of(const node_context& node) noexcept {
+  return node.actors->workers();
+}
+control::control_hub& controls_of(const node_context& node) noexcept { return node.actors->controls(); }
+permits::permit_keeper& permits_of(const node_context& node) noexcept { return node.actors->held_permits(); }
+const std::shared_ptr<crash_log>& crash_log_of(const node_context& node) noexcept {
+  return node.actors->crashes();
+}
+failed_attempts& step_failures_of(const node_context& node) noexcept { return node.actors->step_failures(); }
+const kind_sweeps& sweeps_of(const node_context& node) noexcept { return node.actors->sweeps(); }
+reminder_port& reminders_of(const node_context& node) noexcept { return node.actors->reminders(); }
+shared_scheduler& scheduler_of(const node_context& node) noexcept { return node.actors->scheduler(); }
+
+void add_client_mailbox(const node_context& node, const std::string& name, std::shared_ptr<queue_port> port) {
+  node.actors->keep(name, std::move(port));
+}
+std::shared_ptr<queue_port> remove_client_mailbox(const node_context& node, const std::string& name) {
+  return node.actors->release(name);
 }
 
 turn_totals turn_totals_of(const node_context& node) {
@@ -69,7 +94,27 @@ actor_directory::ports actor_registry::route_by_router(const envelope& message) 
 
 void actor_registry::each_meter(
     const std::function<void(const std::string& kind, kind_meter& meter)>& visit) const {
-  each_kind([&visit](const actor_kind& kind, const kind_stats& stats) { visit(kind.name, stats.meter()); });
+  each_kind([&](const actor_kind& kind, const kind_stats& stats) {
+    const auto asleep =
+        scheduler_->change([&](actor_scheduler& core) { return core.sleepers().totals(kind.name); });
+    stats.meter().depth_asleep = static_cast<std::int64_t>(asleep.messages);
+    visit(kind.name, stats.meter());
+  });
+}
+
+sleeping_messages actor_registry::messages_asleep() const {
+  sleeping_messages out;
+  for (const auto& one : scheduler_->loads()) {
+    out.ready += one.asleep.messages - one.asleep.delayed_messages;
+    out.delayed += one.asleep.delayed_messages;
+    if (one.head_since != 0 && (out.head_since == 0 || one.head_since < out.head_since))
+      out.head_since = one.head_since;
+  }
+  return out;
+}
+
+void actor_registry::on_memory_low(bool is_low) {
+  scheduler_->change([is_low](actor_scheduler& core) { core.set_memory_low(is_low); });
 }
 
 void actor_registry::add_metrics(metrics_text& out) const {
@@ -88,6 +133,7 @@ void actor_registry::find_problems(std::vector<problem>& out) const {
     for (auto& one : threads->overdue()) out.push_back(std::move(one));
   }
   for (auto& one : find_poison_problems(node_, *crashes_)) out.push_back(std::move(one));
+  find_unlisted_failures(node_, out);
   workflows::find_run_problems(node_, out);
   workers_->find_problems(out);
   for (const auto& feature : control::builtin_features()) {

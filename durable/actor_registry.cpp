@@ -17,6 +17,7 @@
 #include "durable/kinds/kind_hook.hpp"
 #include "durable/kinds/kind_sweeps.hpp"
 #include "durable/kinds/served_kind.hpp"
+#include "durable/scheduler/shared_scheduler.hpp"
 #include "durable/state/history.hpp"
 #include "durable/timers/reminders.hpp"
 #include "durable/turns/actor_port.hpp"
@@ -99,11 +100,11 @@ queue_ptr actor_definition(node_context& node, std::string name) {
   return actor_definition(node, id, std::move(name));
 }
 
-actor_registry::actor_registry(node_context& node, std::map<mailbox_id, std::string> with_messages,
-                               std::map<mailbox_id, recovered_mailbox> mailboxes,
-                               const std::filesystem::path& data_directory)
+actor_registry::actor_registry(node_context& node, const recovered_store& recovered,
+                               const std::filesystem::path& data_directory, std::uint64_t memory_max)
     : node_{node},
       reminders_{std::make_shared<reminder_port>(node)},
+      scheduler_{std::make_shared<shared_scheduler>(node, memory_max, data_directory, reminders_->waker())},
       routers_{node},
       crashes_{std::make_shared<crash_log>(
           data_directory, node.clock.date(),
@@ -114,16 +115,22 @@ actor_registry::actor_registry(node_context& node, std::map<mailbox_id, std::str
       workers_{posthorn::workers::make_worker_hub(node)},
       controls_{std::make_unique<control::control_hub>(node)},
       permits_{permits::make_permit_keeper(node)},
-      with_messages_{std::move(with_messages)},
-      mailboxes_{std::move(mailboxes)} {
+      messages_at_start_{recovered.actor_messages} {
   if (node.simulated == nullptr) watch_fatal_signals();
   node_.on_reminders = [port = reminders_] { port->post(look_at_reminders{}); };
   clients_ = supervisor::make(node.system, {.how = strategy::dynamic}, {}, node.on_supervision_event).value();
   if (node.others != nullptr) {
-    homes_ = std::make_unique<actor_owners>(node, *clients_, mailboxes_);
-    // Each lead reads the messages of its actors anew.
-    with_messages_.clear();
-    mailboxes_.clear();
+    // Each lead finds the messages of its actors.
+    homes_ = std::make_unique<actor_owners>(node, *clients_, recovered.mailboxes);
+  } else {
+    scheduler_->change([&](actor_scheduler& core) {
+      for (const auto& [id, path] : recovered.actors)
+        core.put_sleeper(
+            untried_sleeper(std::string{name_of(path)}, id, {}, recovered.mailboxes.at(id), node.now()),
+            node.now());
+    });
+    if (recovered.first_unread_actor != mailbox_id{})
+      scheduler_->begin_scan({{}, recovered.first_unread_actor});
   }
   child_definition clients;
   clients.spec.name = "clients";
@@ -206,7 +213,6 @@ result<void> actor_registry::add(std::vector<std::shared_ptr<const actor_kind>> 
   if (auto claimed = homes_ ? homes_->claim(rules) : result<void>{}; !claimed) return claimed;
   ports awake;
   {
-    // Nobody finds an actor of theirs before those that have messages are awake with them.
     const std::lock_guard guard{mutex_};
     for (const auto& kind : kinds) {
       if (auto checked = check_addition(*kind); !checked) return checked;
@@ -218,8 +224,7 @@ result<void> actor_registry::add(std::vector<std::shared_ptr<const actor_kind>> 
         entry.threads = std::make_shared<activity_threads>(node_, kind->activity, crashes_);
     }
     awake = update_awake_actors(added);
-    for (const auto& kind : kinds) wake_all(kinds_.at(kind->name));
-    added_count_ += kinds.size();
+    for (const auto& kind : kinds) prepare_kind(kinds_.at(kind->name));
   }
   announce_kinds(added, awake);
   if (!homes_) store_shard_rules(node_, std::move(rules));
@@ -255,36 +260,19 @@ std::shared_ptr<const key_epochs> actor_registry::epochs_for(const actor_kind& k
     }
     return known = begin_key_epoch(node_, *lead, reserved);
   }
-  sequence_range waiting{sequence_end, {}};
-  for (const auto& [id, path] : with_messages_) {
-    const auto& stored = mailboxes_[id];
-    waiting = {std::min(waiting.first, stored.first), std::max(waiting.last, stored.last)};
-  }
-  return known = begin_key_epoch(node_, waiting);
+  return known = begin_key_epoch(node_, messages_at_start_);
 }
 
-// Under the lock: those that have messages in the store.
-void actor_registry::wake_all(const kind_entry& of) {
-  if (!homes_) {
-    epochs_for(*of.kind, nullptr);
-    sweeps_->begin(of.kind, nullptr);
-  }
-  const auto prefix = path_of(of.kind->name) + "/";
-  for (auto m = with_messages_.begin(); m != with_messages_.end();) {
-    if (!m->second.starts_with(prefix)) {
-      ++m;
-      continue;
-    }
-    wake(of, std::string{name_of(m->second)}, mailboxes_[m->first]);
-    mailboxes_.erase(m->first);
-    m = with_messages_.erase(m);
-  }
+// The caller holds the lock. In a cluster, `prepare_leads` does this.
+void actor_registry::prepare_kind(const kind_entry& of) {
+  if (homes_) return;
+  epochs_for(*of.kind, nullptr);
+  sweeps_->begin(of.kind, nullptr);
 }
 
 // Under the lock.
 std::shared_ptr<queue_port> actor_registry::wake(const kind_entry& of, const std::string& name,
-                                                 recovered_mailbox recovered,
-                                                 const std::shared_ptr<journal>& lead) {
+                                                 const std::shared_ptr<journal>& lead, bool is_admitted) {
   auto path = path_of(name);
   auto stored = node_.store.read_state(path);
   if (!stored) {
@@ -305,8 +293,17 @@ std::shared_ptr<queue_port> actor_registry::wake(const kind_entry& of, const std
     if (!of.kind->queries.empty()) state.life = actor_life::unborn;
   }
   const auto epochs = epochs_for(*of.kind, lead.get());
-  if (epochs) recovered.used = std::max(recovered.used, epochs->used());
-  recovered.used = std::max(recovered.used, state.used);
+  auto scheduled = std::make_shared<awake_actor>(scheduler_);
+  if (!is_new) scheduled->slept = scheduler_->take_sleeper(state.mailbox, lead ? lead->group() : group_id{});
+  recovered_mailbox recovered{.used = std::max(state.used, epochs ? epochs->used() : sequence{})};
+  if (const auto* const slept = scheduled->slept.get(); slept != nullptr) {
+    const auto last = slept->used != sequence{} || lead ? result<sequence>{slept->used}
+                                                        : node_.store.last_stored(state.mailbox);
+    if (!last)
+      node_.on_store_failure("cannot read from the store: the messages of " + path + ": " +
+                             last.error().text);
+    recovered.used = std::max(recovered.used, *last);
+  }
   auto figures = of.figures;
   if (lead) figures.count_turns_in(group_turns_[lead->group()]);
   const auto id = state.mailbox;
@@ -321,7 +318,9 @@ std::shared_ptr<queue_port> actor_registry::wake(const kind_entry& of, const std
                          of.kind->may_wait ? runs::waiting_handlers : runs::handlers,
                          lead,
                          is_new,
-                         of.rules},
+                         of.rules,
+                         std::move(scheduled),
+                         is_admitted},
                         recovered, handler_maker_for(of.kind, figures, std::move(state), of.threads, epochs));
   port->elsewhere = lead ? way_within(lead, name) : way_to(node_, port->origin->name);
   if (is_new) {
@@ -364,6 +363,28 @@ std::shared_ptr<queue_port> actor_registry::find(std::string_view name) {
     if (group == group_id{} && home == node_.number) return find_awake(name);
     return homes_->proxy_for(name, *home, group);
   }
+  return find_alone(name, /*is_admitted=*/false);
+}
+
+std::shared_ptr<queue_port> actor_registry::wake_admitted(std::string_view name) {
+  return homes_ ? find_in(nullptr, name, /*is_admitted=*/true) : find_alone(name, /*is_admitted=*/true);
+}
+
+std::shared_ptr<queue_port> actor_registry::find_with_messages(std::string_view name) {
+  if (auto awake = find_awake(name)) return awake;
+  const auto state = node_.store.read_stored_state(path_of(name));
+  if (!state || !*state || !scheduler_->may_have_messages((*state)->mailbox, group_of(name)))
+    return find_awake(name);
+  return homes_ ? find_led(name) : find(name);
+}
+
+std::unique_ptr<sleeper> actor_registry::find_sleeper(std::string_view name) const {
+  const auto state = node_.store.read_stored_state(path_of(name));
+  auto found = state && *state ? scheduler_->find_sleeper((*state)->mailbox) : std::nullopt;
+  return found ? std::make_unique<sleeper>(std::move(*found)) : nullptr;
+}
+
+std::shared_ptr<queue_port> actor_registry::find_alone(std::string_view name, bool is_admitted) {
   // The supervisor's thread may preempt this one, so it is woken after the locks are released.
   std::optional<woken_together> after_unlock;
   const std::lock_guard guard{mutex_};
@@ -371,7 +392,7 @@ std::shared_ptr<queue_port> actor_registry::find(std::string_view name) {
   if (const auto found = awake_.find(name); found != awake_.end()) return found->second;
   const auto* kind = kind_of(name);
   if (!woken_together::is_active()) after_unlock.emplace();
-  return kind == nullptr ? nullptr : wake(*kind, std::string{name}, {});
+  return kind == nullptr ? nullptr : wake(*kind, std::string{name}, nullptr, is_admitted);
 }
 
 std::shared_ptr<queue_port> actor_registry::find_awake(std::string_view name) const {
@@ -484,7 +505,7 @@ std::shared_ptr<queue_port> actor_registry::release(const std::string& name) {
   return port;
 }
 
-bool actor_registry::go_to_sleep(queue_port& port, bool removes) {
+bool actor_registry::go_to_sleep(queue_port& port, const sleeper* rest, bool removes) {
   const std::lock_guard guard{mutex_};
   {
     const std::lock_guard places{port.reserved_mutex};
@@ -493,6 +514,7 @@ bool actor_registry::go_to_sleep(queue_port& port, bool removes) {
     port.closed = true;
   }
   awake_.erase(port.origin->name);
+  scheduler_->remove(*port.scheduled, rest);
   if (removes) remove(port);
   return true;
 }

@@ -4,6 +4,7 @@
 #include "broker/interfaces/catalog_port.hpp"
 #include "durable/kinds/actor_owners.hpp"
 #include "durable/kinds/kind_sweeps.hpp"
+#include "durable/scheduler/shared_scheduler.hpp"
 #include "durable/timers/reminders.hpp"
 #include "mailbox/message/outbox_ids.hpp"
 #include "persist/replicas/replicas.hpp"
@@ -17,6 +18,7 @@ void actor_registry::on_lead_opened(const std::shared_ptr<journal>& lead) {
   {
     const std::lock_guard guard{mutex_};
     leads_[lead->group()] = {lead, {}};
+    scheduler_->begin_scan({lead->group(), {}});
     if (kinds_.empty()) return;
   }
   reminders_->post(leads_changed{});
@@ -32,9 +34,11 @@ void actor_registry::on_lead_ended(group_id group) {
     for (const auto& [name, port] : awake_) {
       if (port->group != group) continue;
       port->close_to_others();
+      scheduler_->remove(*port->scheduled, nullptr);
       ended.emplace(name, port);
     }
     for (const auto& one : ended) awake_.erase(one.first);
+    scheduler_->drop_group(group);
   }
   for (const auto& [name, port] : ended) port->post(journal_lead_lost{});
   reminders_->post(leads_changed{});
@@ -44,33 +48,30 @@ result<void> actor_registry::add_empty_shard(const std::string& kind) {
   return homes_->claim({{kind, shard_rule{kind}}}, succession_protocol);
 }
 
-void actor_registry::wake_led_actors() {
-  for (const auto& [group, lead] : leads_with_kinds()) wake_actors_of(lead);
+void actor_registry::prepare_leads() {
+  for (const auto& [group, lead] : leads_with_kinds()) {
+    const std::lock_guard guard{mutex_};
+    if (const auto own = leads_.find(group); own == leads_.end() || own->second.writes != lead) continue;
+    for (const auto& kind : node_.access->snapshot()->kinds_of(group)) {
+      const auto own = kinds_.find(kind);
+      if (own == kinds_.end()) continue;
+      epochs_for(*own->second.kind, lead.get());
+      sweeps_->begin(own->second.kind, lead);
+    }
+  }
+  end_problems_of_others();
 }
 
-// Reading all mailboxes of a group is slow, so a change of one shard's leader does not repeat it for the others.
-void actor_registry::wake_actors_of(const std::shared_ptr<journal>& lead) {
-  const auto entry = [&]() -> lead_entry* {
-    const auto found = leads_.find(lead->group());
-    return found != leads_.end() && found->second.writes == lead ? &found->second : nullptr;
-  };
-  std::unique_lock held{mutex_};
-  const auto kind_count = added_count_;
-  if (entry() == nullptr || entry()->woken_kinds == kind_count) return;
-  for (const auto& kind : node_.access->snapshot()->kinds_of(lead->group())) {
-    const auto own = kinds_.find(kind);
-    if (own == kinds_.end()) continue;
-    epochs_for(*own->second.kind, lead.get());
-    sweeps_->begin(own->second.kind, lead);
+// An actor that is awake ends its own problems when its lead ends. The next leader lists them again.
+void actor_registry::end_problems_of_others() {
+  for (const auto what : {problem_kind::unable, problem_kind::failing, problem_kind::unknown_type,
+                          problem_kind::workflow_stopped}) {
+    for (const auto& one : node_.problems.of(what)) {
+      if (!one.path.starts_with(actor_path_prefix)) continue;
+      const auto group = group_of(name_of(one.path));
+      if (group != group_id{} && !lead_of(group)) node_.problems.end(what, one.path);
+    }
   }
-  held.unlock();
-  const auto all = node_.store.replicas().mailboxes_of(lead->group());
-  if (!all) node_.on_store_failure("cannot read the actors from the store: " + all.error().text);
-  for (const auto& one : *all) {
-    if (one.may_have_messages && !one.path.empty()) (void)find_in(lead.get(), name_of(one.path));
-  }
-  held.lock();
-  if (auto* const own = entry()) own->woken_kinds = kind_count;
 }
 
 // Under the lock. A group counts the ids of its actors itself, under a home that no node has. When a lead opens, its store has
@@ -97,7 +98,8 @@ mailbox_id& actor_registry::last_mailbox_in(group_id group) {
 std::shared_ptr<queue_port> actor_registry::find_led(std::string_view name) { return find_in(nullptr, name); }
 
 // Without a lead, any will do.
-std::shared_ptr<queue_port> actor_registry::find_in(const journal* lead, std::string_view name) {
+std::shared_ptr<queue_port> actor_registry::find_in(const journal* lead, std::string_view name,
+                                                    bool is_admitted) {
   const std::lock_guard guard{mutex_};
   const auto* kind = kind_of(name);
   if (kind == nullptr && name.find('/') != std::string_view::npos) {
@@ -108,7 +110,8 @@ std::shared_ptr<queue_port> actor_registry::find_in(const journal* lead, std::st
   if (kind == nullptr || own == leads_.end() || (lead != nullptr && own->second.writes.get() != lead))
     return nullptr;
   const auto found = awake_.find(name);
-  return found != awake_.end() ? found->second : wake(*kind, std::string{name}, {}, own->second.writes);
+  return found != awake_.end() ? found->second
+                               : wake(*kind, std::string{name}, own->second.writes, is_admitted);
 }
 
 // When the lead is over, the message is dropped without an answer: its proxy asks the next leader.

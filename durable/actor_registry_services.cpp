@@ -8,6 +8,8 @@
 #include "durable/controls/limits/permit_keeper.hpp"
 #include "durable/encoding/known_types.hpp"
 #include "durable/kinds/kind_sweeps.hpp"
+#include "durable/kinds/served_kind.hpp"
+#include "durable/scheduler/shared_scheduler.hpp"
 #include "durable/timers/reminders.hpp"
 #include "durable/workers/dispatcher/worker_hub.hpp"
 #include "durable/workers/node_side/stored_kinds.hpp"
@@ -84,8 +86,10 @@ void actor_registry::follow_builtins(const access_registry* before, const access
   for (const auto& feature : control::builtin_features()) {
     if (access.revision_of(feature.kind) == (before == nullptr ? 0 : before->revision_of(feature.kind)))
       continue;
-    if (const std::lock_guard guard{mutex_}; !kinds_.contains(feature.kind))
+    if (const std::lock_guard guard{mutex_}; !kinds_.contains(feature.kind)) {
       put_stored_kind(control::make_builtin_kind(feature), /*is_deleted=*/false);
+      schedule_kind(std::string{feature.kind});
+    }
   }
   // The actor of the reminders passes changed definitions on. A kind may also have got its shard.
   reminders_->post(leads_changed{});
@@ -102,6 +106,7 @@ actor_directory::ports actor_registry::put_stored_kinds(const kind_map& changed,
 void actor_registry::announce_kinds(const kind_map& changed, const ports& awake) {
   std::unique_lock held{mutex_};
   const auto listener = on_kinds_added_;
+  for (const auto& [name, kind] : changed) schedule_kind(name);
   held.unlock();
   // Only a kind that a program can have affects the choice of leaders.
   const auto is_json = [](const auto& one) { return one.second->reads_only_json(); };
@@ -136,9 +141,17 @@ void actor_registry::put_stored_kind(const std::shared_ptr<const actor_kind>& ki
                          " while this program added it: rename one of the two");
   }
   const auto& entry = put_kind(kind, is_deleted);
-  if (was_live || is_deleted) return;
-  ++added_count_;
-  wake_all(entry);
+  if (!was_live && !is_deleted) prepare_kind(entry);
+}
+
+// The caller holds the lock.
+void actor_registry::schedule_kind(const std::string& name) {
+  const auto found = kinds_.find(name);
+  scheduler_->change([&](actor_scheduler& core) {
+    if (found == kinds_.end()) return core.pause_kind(name);
+    const auto& kind = *found->second.kind;
+    core.set_kind(name, kind.idle_after.count(), kind.make_remote != nullptr ? kind.served->service : "");
+  });
 }
 
 // The caller holds the lock. A kind keeps its supervisor and its counters through all changes.

@@ -76,6 +76,8 @@ struct store_settings {
   std::uint64_t read_at_start_max = UINT64_MAX;
   // Has the master keys, and gets the store's other keys. If it is null, the store opens without any key.
   std::shared_ptr<key_ring> keys{};
+  // `recover` reads the messages of up to this many actors.
+  std::size_t actors_read_at_start_max = 4096;
 };
 
 struct store_space {
@@ -162,7 +164,14 @@ public:
 
   // Counts what the store holds of one mailbox now, for one that is built again while the node runs: what does not survive
   // a restart counts, too. Takes as long as reading all of its messages. `empty` may ask for segments or keys.
-  [[nodiscard]] result<recovered_mailbox> survey(mailbox_id mailbox, recovered_mailbox empty = {}) const;
+  [[nodiscard]] result<recovered_mailbox> survey(mailbox_id mailbox, recovered_mailbox empty = {},
+                                                 sequence up_to = sequence_end) const;
+  // Returns the counts of the deliveries of these messages, for an actor that `recover` has not read.
+  [[nodiscard]] result<past_deliveries> read_deliveries(mailbox_id mailbox, sequence_range where) const;
+  // Looks at up to `count_max` mailboxes that have messages in the tables, from `from` on. The path is empty for a
+  // mailbox that belongs to no actor.
+  [[nodiscard]] result<std::vector<std::pair<mailbox_id, std::string>>> mailboxes_with_messages(
+      mailbox_id from, std::size_t count_max) const;
 
   // The mailboxes of journal groups: persist/replicas/replicas.hpp.
   [[nodiscard]] posthorn::replicas& replicas() const noexcept { return *replicas_; }
@@ -196,9 +205,11 @@ public:
   // The highest id below this one that the mailbox of an actor has; 0: there is none.
   [[nodiscard]] result<mailbox_id> last_actor_mailbox(mailbox_id below) const;
   // Up to `count_max` timers that are due at `until` or before, the earliest first, and not before `from`. See
-  // `timer_record::due`. Their messages are not decrypted, since most may belong to other leaders.
+  // `timer_record::due`. Of those that are due at `from`, it leaves out the paths before `from_path`. Their messages are not
+  // decrypted, since most may belong to other leaders.
   [[nodiscard]] result<std::vector<timer_record>> timers_due(std::int64_t until, std::size_t count_max,
-                                                             std::int64_t from = 0) const;
+                                                             std::int64_t from = 0,
+                                                             std::string_view from_path = {}) const;
   // Up to `count_max` timers of one actor, in the order of their names.
   [[nodiscard]] result<std::vector<timer_record>> timers_of(std::string_view path,
                                                             std::size_t count_max) const;

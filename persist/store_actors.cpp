@@ -123,10 +123,10 @@ result<mailbox_id> store::last_actor_mailbox(mailbox_id below) const {
 }
 
 result<std::vector<timer_record>> store::timers_due(std::int64_t until, std::size_t count_max,
-                                                    std::int64_t from) const {
+                                                    std::int64_t from, std::string_view from_path) const {
   const auto reader = read_actors();
   if (!reader) return reader.error();
-  return reader->timers_due(until, count_max, from);
+  return reader->timers_due(until, count_max, from, from_path);
 }
 
 result<std::vector<timer_record>> store::timers_of(std::string_view path, std::size_t count_max) const {

@@ -2,6 +2,7 @@
 #include "persist/store.hpp"
 
 #include "mailbox/message/encrypted_envelope.hpp"
+#include "mailbox/queue/encrypted_annotations.hpp"
 #include "persist/lmdb/keys.hpp"
 #include "persist/lmdb/pages_ahead.hpp"
 #include "persist/replicas/replica_writer.hpp"
@@ -129,11 +130,11 @@ result<receipt> store::read_receipt(mailbox_id outbox, node_number from) const {
   return tables_.receipts.read(txn->handle(), outbox, from);
 }
 
-result<recovered_mailbox> store::survey(mailbox_id mailbox, recovered_mailbox empty) const {
+result<recovered_mailbox> store::survey(mailbox_id mailbox, recovered_mailbox empty, sequence up_to) const {
   const auto group = replicas_->group_of(mailbox);
   if (!group) return group.error();
-  if (*group != group_id{}) return replicas_->survey(mailbox, sequence_end, std::move(empty));
-  recent_part recent{recent_mutex_, recent_, mailbox, {{0}, {UINT64_MAX}}, SIZE_MAX};
+  if (*group != group_id{}) return replicas_->survey(mailbox, up_to, std::move(empty));
+  recent_part recent{recent_mutex_, recent_, mailbox, {{0}, up_to}, SIZE_MAX};
   auto txn = read_transaction::begin(environment_.get());
   if (!txn) return txn.error();
   auto out = std::move(empty);
@@ -160,6 +161,7 @@ result<recovered_mailbox> store::survey(mailbox_id mailbox, recovered_mailbox em
   auto item = c->seek(message_key{mailbox, {0}});
   for (; item && *item && message_key::mailbox_of((*item)->key) == mailbox; item = c->next()) {
     const auto at = message_key::sequence_of((*item)->key);
+    if (up_to < at) break;
     if ((*item)->key.size() != message_key::size || lies_in(*erasures, at) || recent.has_erased(at)) continue;
     if (recent.visit_before(at, count_recent) || out.binned.contains(at)) continue;
     const auto r = read_decrypted_message(*c, **item, keys());
@@ -170,6 +172,34 @@ result<recovered_mailbox> store::survey(mailbox_id mailbox, recovered_mailbox em
   recent.visit_rest(count_recent);
   if (!decrypted) return decrypted.error();
   out.used = std::max(out.used, out.last);
+  return out;
+}
+
+result<past_deliveries> store::read_deliveries(mailbox_id mailbox, sequence_range where) const {
+  const auto txn = readers_.begin();
+  if (!txn) return txn.error();
+  auto found = tables_.deliveries.read_notes(txn->get(), mailbox, where);
+  if (!found) return found.error();
+  if (auto r = decrypt_annotations(*found, keys()); !r) return r.error();
+  return past_deliveries{sequence_end, std::move(*found), /*interrupted=*/true};
+}
+
+result<std::vector<std::pair<mailbox_id, std::string>>> store::mailboxes_with_messages(
+    mailbox_id from, std::size_t count_max) const {
+  const auto txn = read_transaction::begin(environment_.get());
+  if (!txn) return txn.error();
+  auto c = cursor::open(txn->handle(), tables_.messages);
+  if (!c) return c.error();
+  std::vector<std::pair<mailbox_id, std::string>> out;
+  auto item = c->seek(message_key{from, {0}});
+  while (item && *item && out.size() < count_max) {
+    const auto mailbox = message_key::mailbox_of((*item)->key);
+    auto path = tables_.actors.path_of(txn->handle(), mailbox);
+    if (!path) return path.error();
+    out.emplace_back(mailbox, std::move(*path).value_or(""));
+    item = c->seek(part_key{mailbox, {UINT64_MAX}, UINT32_MAX});
+  }
+  if (!item) return item.error();
   return out;
 }
 

@@ -38,6 +38,7 @@ recorded_tests = ['[#turn_recorder_test]', '[#durable_test]', '[#lifecycle_test]
 worker_tests = ['[#limited_calls_test]', '[#lifecycle_test]', '[#key_epochs_test]', '[#lease_test]', '[#failing_test]~"a service that is away*"',
   '[#conversation_test]~[threads]~"activities wait on threads*"~"of an answer and its deadline*"',
   '[workflow]~"a crash at any fault point*"~"cancelled calls are not made*"~"thousands of*"']
+two_actors_tests = {'actors': '[model]', 'simulator': '[scenarios]'}
 
 unit_tests = []
 concurrency_tests = []
@@ -78,16 +79,21 @@ foreach row : programs
       runs += {'actors-@0@'.format(share + 1): ['--shard-count', '4', '--shard-index', share.to_string()]}
     endforeach
   endif
+  # These runs repeat tests with memory for two actors, so that each wake and each eviction races with something.
+  if program in ['actors', 'simulator']
+    runs += {program + '-two-actors': ['--filenames-as-tags', two_actors_tests[program]]}
+  endif
   foreach name, selection : runs
+    budget = name.endswith('-two-actors') ? {'POSTHORN_MEMORY_ACTORS_MAX': '24576'} : {}
     # The report is what bootstrap.sh counts.
     test(name, test_binary,
       args: ['--order', 'decl', selection,
         '--reporter', 'console', '--reporter', 'xml::out=' + meson.project_build_root() / 'meson-logs' / name + '.catch2.xml'],
-      suite: name in ['recorded', 'in-worker'] ? ['unit'] : row[4],
+      suite: name in ['recorded', 'in-worker'] or budget != {} ? ['unit'] : row[4],
       timeout: 600,
       is_parallel: true,
       priority: program in ['simulator', 'cluster', 'gateway'] ? 1 : 0,  # The longest start first.
-      env: {
+      env: budget + {
         'RECORD_TURNS': name == 'recorded' ? '1' : '',
         'IN_WORKER': name == 'in-worker' ? '1' : '',
         'ASAN_OPTIONS': 'detect_stack_use_after_return=1:strict_string_checks=1',

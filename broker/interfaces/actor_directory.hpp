@@ -24,6 +24,12 @@ struct problem;
 struct queue_port;
 struct recovered_store;
 
+// The messages of the actors that sleep although they have some.
+struct sleeping_messages {
+  std::uint64_t ready = 0, delayed = 0;
+  std::int64_t head_since = 0;  // when the oldest ready one arrived; 0 if there is none
+};
+
 class actor_directory {
 public:
   using ports = std::vector<std::shared_ptr<queue_port>>;
@@ -49,6 +55,7 @@ public:
   [[nodiscard]] virtual std::shared_ptr<queue_port> find_awake(std::string_view name) const = 0;
   virtual void each_awake(
       const std::function<void(const std::string& name, const queue_port& port)>& visit) const = 0;
+  [[nodiscard]] virtual sleeping_messages messages_asleep() const = 0;
   virtual void each_meter(
       const std::function<void(const std::string& kind, kind_meter& meter)>& visit) const = 0;
   [[nodiscard]] virtual ports dead_letter_queues() const = 0;
@@ -60,6 +67,8 @@ public:
   [[nodiscard]] virtual const std::shared_ptr<supervisor>& clients() const noexcept = 0;
   // Adds the kinds that the catalog stores, and follows their changes. Call it after the tree has started.
   virtual void start() = 0;
+  // While memory is low, fewer actors stay awake.
+  virtual void on_memory_low(bool is_low) = 0;
   // Stops the threads of activities. Call it after the tree has stopped.
   virtual void stop_threads() = 0;
 
@@ -69,9 +78,9 @@ public:
 
 // durable/ defines the following functions. They are needed before the directory exists.
 
-// Sets `node.durable` and `node.actors`. It takes the actors and mailboxes out of `recovered`.
-void open_actor_directory(node_context& node, recovered_store& recovered,
-                          const std::filesystem::path& data_directory);
+// Sets `node.durable` and `node.actors`. `memory_max` is the budget in bytes for the actors that are awake.
+void open_actor_directory(node_context& node, const recovered_store& recovered,
+                          const std::filesystem::path& data_directory, std::uint64_t memory_max);
 
 // Makes a formerly standalone node the owner of the kinds that have actors or manifests in its store.
 result<void> claim_stored_kinds(const node_context& node, access_registry& access,

@@ -58,6 +58,8 @@ void set_option(options& out, std::string_view name, const option_value& value) 
   if (name == first_open_header) out.first_open = time;
   if (name == undone_header) out.undone_at = time;
   if (name == waits_until_header) out.waits_until = time;
+  if (name == begin_by_header) out.begin_by = time;
+  if (name == "x-death") out.is_dead_letter = true;
   if (name == reminder_header) out.reminder = value.text;
   if (name == key_seed_header) out.key_seed = static_cast<std::uint64_t>(value.number);
   if (name == received_header) out.received = value.text;

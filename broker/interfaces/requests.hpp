@@ -63,6 +63,8 @@ inline constexpr std::string_view optional_header = "x-optional";
 inline constexpr std::string_view deferred_header = "x-deferred-reply";
 // The call of an activity is abandoned at this time, in milliseconds since 1970.
 inline constexpr std::string_view deadline_header = "x-deadline";
+// A call to an actor is dropped if its first turn has not begun before this date. A dead letter has no such limit.
+inline constexpr std::string_view begin_by_header = "x-begin-by";
 // The receiver derives its `idempotency_key()` from this text and the body.
 inline constexpr std::string_view call_id_header = "x-call-id";
 // The error of a step has this header (true) if the receiver has refused the request, and no attempt is running.
@@ -93,6 +95,10 @@ inline constexpr std::string_view turn_app_id = "posthorn.turn";
 // A worker's reply has this type.
 inline constexpr std::string_view result_type = "posthorn.result";
 inline constexpr std::string_view done_type = "posthorn.done";
+// The call was not handled, because of `begin_by_header`. This reply is never recorded.
+inline constexpr std::string_view dropped_type = "posthorn.dropped";
+inline constexpr std::string_view dropped_reason =
+    "the call had not begun by its deadline, so it was dropped and not handled";
 // The key was used before, with another message.
 inline constexpr std::string_view conflict_type = "posthorn.conflict";
 // Asks for the reply that is recorded under the key, without waiting. The answer is that reply, or one of the
@@ -169,6 +175,8 @@ struct options {
   bool is_refused_repeat = false, is_unconfirmed = false;
   std::string reminder{};
   std::uint64_t key_seed = 0;
+  std::int64_t begin_by = 0;  // 0: none
+  bool is_dead_letter = false;
 
   [[nodiscard]] static options of(std::span<const std::byte> properties);
 };

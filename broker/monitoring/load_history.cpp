@@ -208,9 +208,10 @@ void load_history::sample_queue(const queue_definition& queue, std::int64_t tick
 void load_history::sample_kinds(std::int64_t tick, load_sample& total) {
   std::set<std::string> present;
   node_.context().durable->each_meter([&](const std::string& kind, kind_meter& meter) {
-    const load_sample change{meter.in.exchange(0), meter.out.exchange(0),
-                             static_cast<std::uint64_t>(std::max<std::int64_t>(0, meter.depth.load())),
-                             take_latencies(meter.latency)};
+    const load_sample change{
+        meter.in.exchange(0), meter.out.exchange(0),
+        static_cast<std::uint64_t>(std::max<std::int64_t>(0, meter.depth + meter.depth_asleep)),
+        take_latencies(meter.latency)};
     record_kind_load(kinds_.try_emplace(kind, tick, 0).first->second, tick, change);
     present.insert(kind);
     total += change;

@@ -42,7 +42,7 @@ mailbox_actor::mailbox_actor(queue_port& port, const recovered_mailbox& recovere
       origin_{*port.origin},
       node_{origin_.node},
       rules_{port.rules()},
-      box_{port.durable, node_.limits, recovered, *rules_},
+      box_{rules_, port.durable, node_.limits, recovered},
       writer_{port},
       limits_{port, box_},
       dead_letters_{port, box_, writer_},

@@ -25,6 +25,7 @@
 
 namespace posthorn {
 
+class awake_actor;
 struct subscribed_actor;
 struct quota_account;
 
@@ -205,6 +206,7 @@ struct queue_port final : mailbox_port, std::enable_shared_from_this<queue_port>
   enum class retirement : std::uint8_t { none, announced, due, over };
   std::atomic<retirement> retires{retirement::none};
 
+  std::shared_ptr<awake_actor> scheduled;  // null unless this is the mailbox of a durable actor
   std::string path;  // of the durable actor whose mailbox this is; empty: it is a queue or an exchange
   // A message that comes when the durable actor has fallen asleep goes this way, to whoever has its name then. False, and the
   // message is left as it was: this program has no such kind of actors. Null for a queue.

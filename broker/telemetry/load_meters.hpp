@@ -30,8 +30,8 @@ private:
 
 // The totals of all actors of one kind on this node.
 struct kind_meter {
-  std::atomic<std::uint64_t> in{0}, out{0};  // since the history last took them
-  std::atomic<std::int64_t> depth{0};
+  std::atomic<std::uint64_t> in{0}, out{0};             // since the history last took them
+  std::atomic<std::int64_t> depth{0}, depth_asleep{0};  // of the actors that are awake, and of the others
   latency_meter latency;
 };
 

@@ -182,16 +182,20 @@ void problem_list::begin(problem_kind what, const std::string& path, std::string
     found->second.last_at = now;
     found->second.cause = cause;
     ++found->second.count;
-  } else if (entries_.size() < entries_max) {
+  } else if (auto& count = counts_.at(static_cast<std::size_t>(what)); count < entries_max) {
+    ++count;
     entries_.emplace(std::pair{what, path},
                      known_problem{std::move(reason), now, now, 1, cause, std::move(stack)});
+  } else {
+    has_overflowed_ = true;
   }
 }
 
 void problem_list::end(problem_kind what, const std::string& path) {
   const std::lock_guard guard{mutex_};
-  if (!entries_.empty() && entries_.erase({what, path}) != 0)
-    version_.fetch_add(1, std::memory_order_relaxed);
+  if (entries_.empty() || entries_.erase({what, path}) == 0) return;
+  --counts_.at(static_cast<std::size_t>(what));
+  version_.fetch_add(1, std::memory_order_relaxed);
 }
 
 bool problem_list::has(problem_kind what, const std::string& path) const {
@@ -207,6 +211,18 @@ std::optional<known_problem> problem_list::find(std::span<const problem_kind> ki
     if (const auto found = entries_.find({what, path}); found != entries_.end()) return found->second;
   }
   return std::nullopt;
+}
+
+std::uint64_t problem_list::count_under(std::span<const problem_kind> kinds,
+                                        const std::string& prefix) const {
+  const std::lock_guard guard{mutex_};
+  std::uint64_t out = 0;
+  for (const auto what : kinds) {
+    auto at = entries_.lower_bound({what, prefix});
+    for (; at != entries_.end() && at->first.first == what && at->first.second.starts_with(prefix); ++at)
+      ++out;
+  }
+  return out;
 }
 
 std::vector<problem> problem_list::of(problem_kind what) const {

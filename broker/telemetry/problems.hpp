@@ -3,7 +3,7 @@
 //
 // Owns      an entry for each actor and kind of problem, as long as it lasts.
 // Threads   any.
-// Limits    `entries_max` entries; further problems are not listed.
+// Limits    `entries_max` entries of each kind; further problems are not listed.
 #pragma once
 
 #include <array>
@@ -172,6 +172,11 @@ public:
                                                   const std::string& path) const;
   // A number that changes whenever the list changes.
   [[nodiscard]] std::uint64_t version() const noexcept { return version_.load(std::memory_order_relaxed); }
+  // Counts the problems among `kinds` whose paths begin with `prefix`.
+  [[nodiscard]] std::uint64_t count_under(std::span<const problem_kind> kinds,
+                                          const std::string& prefix) const;
+  // Returns true if a problem was ever left out.
+  [[nodiscard]] bool has_overflowed() const noexcept { return has_overflowed_; }
   // Returns the problems of one kind, without grouping them by reason.
   [[nodiscard]] std::vector<problem> of(problem_kind what) const;
   // One for each reason, the worst first. Reasons are the same if they differ only in digits and quoted words.
@@ -179,8 +184,10 @@ public:
 
 private:
   std::atomic<std::uint64_t> version_{0};
+  std::atomic<bool> has_overflowed_{false};
   mutable std::mutex mutex_;
   std::map<std::pair<problem_kind, std::string>, known_problem> entries_;
+  std::array<std::size_t, all_problem_kinds.size()> counts_{};  // by kind
 };
 
 }  // namespace posthorn

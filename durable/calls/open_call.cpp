@@ -1,7 +1,7 @@
 #include "durable/calls/open_call.hpp"
 
+#include "broker/interfaces/actor_directory.hpp"
 #include "broker/node_context.hpp"
-#include "durable/actor_registry.hpp"
 #include "durable/controls/limits/limit_messages.hpp"
 #include "durable/controls/limits/limit_scope.hpp"
 
@@ -22,7 +22,7 @@ bool limit_use::applies(const node_context& node) const {
 
 // The registry adds the kind a moment after the catalog has its first definition.
 bool limit_use::is_in_force(const node_context& node) const {
-  return applies(node) && node.actors->has_kind(limit_kind);
+  return applies(node) && node.durable->has_kind(limit_kind);
 }
 
 void open_call::claim(const permits::offer& offered, std::function<void()> on_change) {
@@ -99,6 +99,11 @@ attempt_terms open_call::begin(std::shared_ptr<attempt> next, limit_use limit) {
 void open_call::on_unstorable(std::string reason) {
   pending_ =
       state.on_end({attempt_end::type::unstorable, std::move(reason)}, /*is_overdue=*/false, node_.now());
+}
+
+bool open_call::is_all_stored() const noexcept {
+  return !permit_ && !(current_ && current_->permit) && overdue_.empty() && lost_.empty() &&
+         pending_.what <= decision::type::repeat && state.so_far().empty_ends == 0 && !state.is_cancelled();
 }
 
 bool open_call::withdraw() {

@@ -59,6 +59,8 @@ public:
   [[nodiscard]] attempt_terms begin(std::shared_ptr<attempt> next, limit_use limit);
   [[nodiscard]] const decision& pending() const noexcept { return pending_; }
   void on_applied() { pending_ = {}; }
+  // Returns true if it has no permit, and nothing has happened that its owner has not stored, except a start.
+  [[nodiscard]] bool is_all_stored() const noexcept;
   // The turn could not store the result.
   void on_unstorable(std::string reason);
 

@@ -8,16 +8,19 @@
 #include "broker/interfaces/metadata_log.hpp"
 #include "broker/queues/queue.hpp"
 #include "broker/queues/vhost.hpp"
-#include "durable/actor_registry.hpp"
 #include "durable/client/blocked_publishes.hpp"
+#include "durable/client/call_admission.hpp"
 #include "durable/client/reply_mailbox.hpp"
 #include "durable/controls/core/control_hub.hpp"
 #include "durable/encoding/known_types.hpp"
 #include "durable/encoding/message_tree.hpp"
+#include "durable/kinds/kind_table.hpp"
+#include "durable/kinds/node_parts.hpp"
 #include "durable/wait_reasons.hpp"
 #include "mailbox/message/properties.hpp"
 #include "mailbox/routing/queue_arguments.hpp"
 #include "mailbox/routing/topic_arguments.hpp"
+#include "persist/lmdb/fatal_signals.hpp"
 
 #include <boost/container/small_vector.hpp>
 #include <caf/actor_companion.hpp>
@@ -42,6 +45,11 @@ std::future<result<T>> at_once(result<T> what) {
   std::promise<result<T>> made;
   made.set_value(std::move(what));
   return made.get_future();
+}
+
+// An activity ends the backlog that may have caused a memory alarm, so its calls pass that alarm.
+alarm_passage passage_of_thread() noexcept {
+  return message_in_progress::exists() ? alarm_passage::memory : alarm_passage::none;
 }
 
 using property_bytes = boost::container::small_vector<char, 128>;
@@ -112,7 +120,8 @@ struct client::state : std::enable_shared_from_this<client::state> {
   std::unordered_map<request_token, std::function<void(reply&)>> requests;
 
   std::future<result<void>> publish(std::string_view exchange, std::string_view key, const typed_message& m,
-                                    std::string_view reply_to = "", std::string_view correlation = "") {
+                                    std::string_view reply_to = "", std::string_view correlation = "",
+                                    std::optional<std::chrono::milliseconds> deadline = std::nullopt) {
     if (exchange.size() > envelope::name_size_max || key.size() > envelope::name_size_max ||
         m.type.size() > envelope::name_size_max) {
       return at_once<void>(refused("a name must not exceed 255 bytes"));
@@ -128,21 +137,28 @@ struct client::state : std::enable_shared_from_this<client::state> {
           refused("a message of type '" + readable_type(m.type) + "' " + checked.error().text));
     }
     if (exchange.empty()) {
-      if (const auto known = node.context().actors->check_type(key, m.type); !known)
+      if (const auto known = kinds_of(node.context()).check_type(key, m.type); !known)
         return at_once<void>(known.error());
     }
     property_bytes properties;
     encode_own_properties(m, reply_to, correlation, properties);
     auto message = make_envelope(
         exchange, key, std::as_bytes(std::span{properties.data(), properties.size()}), true, m.body);
-    return submit(std::move(message), correlation);
+    if (!deadline) return submit(std::move(message), correlation);
+    auto& context = node.context();
+    constexpr std::chrono::milliseconds deadline_max = std::chrono::years{100};
+    if (deadline->count() <= 0) return at_once<void>(refused("a deadline must be at least 1 ms"));
+    auto limited = with_deadline(context, *context.actors_vhost.lock()->snapshot(), message,
+                                 context.clock.date() + std::min(*deadline, deadline_max).count());
+    return limited ? submit(std::move(*limited), correlation) : at_once<void>(limited.error());
   }
 
   std::future<result<void>> submit(envelope_ptr message, std::string_view correlation) {
     pending entry;
     entry.question = correlation;
     auto out = entry.sent.get_future();
-    if (const auto vhost = node.context().actors_vhost.lock(); blocked.admit(*vhost)) [[likely]] {
+    if (const auto vhost = node.context().actors_vhost.lock();
+        blocked.admit(*vhost) || overtakes_alarm(node, *vhost, *message, passage_of_thread())) [[likely]] {
       send(*vhost, std::move(message), std::move(entry));
     } else {
       send_when_unblocked(message, std::move(entry));
@@ -190,7 +206,7 @@ struct client::state : std::enable_shared_from_this<client::state> {
     path.record(*message, route.queues, route.figures, {});
     path.flush();
     if (!route.queues.empty()) return post(message, route.queues, std::move(entry));
-    if (exchange.empty()) return finish(entry, context.actors->why_nowhere(message->routing_key()));
+    if (exchange.empty()) return finish(entry, kinds_of(context).why_nowhere(message->routing_key()));
     if (lease == lease_state::held) return finish(entry, {});
     finish(entry,
            overloaded("the message reached no queue, but this node lags or has no majority, and may not know "
@@ -424,6 +440,14 @@ std::future<result<envelope_ptr>> client::ask_raw(std::string_view to, const typ
   return state_->ask(to, send, deadline);
 }
 
+std::future<result<envelope_ptr>> client::ask_raw(std::string_view to, const typed_message& m,
+                                                  const ask_options& options) {
+  const auto send = [&](std::string_view id) {
+    return state_->publish("", to, m, state_->name, id, options.deadline);
+  };
+  return state_->ask(to, send, options.timeout);
+}
+
 std::future<result<void>> client::publish_envelope(envelope_ptr message) {
   return state_->submit(std::move(message), "");
 }
@@ -484,8 +508,9 @@ std::future<result<std::string>> client::control(std::string_view operation, std
     return at_once<std::string>(refused("the arguments of a control call must be a JSON object"));
   const auto promise = std::make_shared<std::promise<result<std::string>>>();
   auto out = promise->get_future();
-  state_->node.context().actors->controls().run(
-      {std::string{operation}, std::move(given->get_object())}, [promise](const control::call_outcome& how) {
+  controls_of(state_->node.context())
+      .run({std::string{operation}, std::move(given->get_object())}, [promise](
+                                                                         const control::call_outcome& how) {
         promise->set_value(how.failure ? result<std::string>{how.failure->as_error()} : json_text(how.value));
       });
   return out;

@@ -24,6 +24,14 @@ namespace posthorn {
 
 class broker;
 
+// The options of a request.
+struct ask_options {
+  std::chrono::milliseconds timeout = std::chrono::seconds{20};  // the time to wait for the reply
+  // The actor drops the request unless it begins within this time. The error then has `error_detail::dropped`. Only the
+  // turns of actors support it.
+  std::optional<std::chrono::milliseconds> deadline{};
+};
+
 class client {
 public:
   explicit client(broker& node);
@@ -39,7 +47,9 @@ public:
   // Sends it; the future has the answer, or says that none came in time. One that comes after the deadline is dropped.
   [[nodiscard]] std::future<result<envelope_ptr>> ask_raw(std::string_view to, const typed_message& m,
                                                           std::chrono::milliseconds deadline);
-  // These two are like the last two, for a message that has its own properties. They do not check it.
+  [[nodiscard]] std::future<result<envelope_ptr>> ask_raw(std::string_view to, const typed_message& m,
+                                                          const ask_options& options);
+  // These two are like `publish_raw` and `ask_raw`, for a message that has its own properties. They do not check it.
   [[nodiscard]] std::future<result<void>> publish_envelope(envelope_ptr message);
   using request_maker = std::function<envelope_ptr(std::string_view reply_to, std::string_view correlation)>;
   [[nodiscard]] std::future<result<envelope_ptr>> ask_envelope(std::string_view to, const request_maker& make,

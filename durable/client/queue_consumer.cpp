@@ -5,8 +5,8 @@
 #include "broker/queues/clients/delivery_lease.hpp"
 #include "broker/queues/queue_port.hpp"
 #include "broker/queues/vhost.hpp"
-#include "durable/actor_registry.hpp"
 #include "durable/kinds/crash_log.hpp"
+#include "durable/kinds/node_parts.hpp"
 #include "mailbox/message/properties.hpp"
 
 #include <caf/logger.hpp>
@@ -39,7 +39,7 @@ public:
   consumer_shell(connection_actor::pointer self, consumer_parts parts)
       : self_{self},
         parts_{std::move(parts)},
-        crashes_{parts_.node->actors->crashes()},
+        crashes_{crash_log_of(*parts_.node)},
         described_{"a consumer of " + parts_.queue->described} {}
   // Without this message, the queue would take the end for a crash.
   ~consumer_shell() { parts_.queue->post(release_holders{{parts_.request.consumer.id}}); }

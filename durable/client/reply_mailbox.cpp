@@ -1,6 +1,8 @@
 #include "durable/client/reply_mailbox.hpp"
 
-#include "durable/actor_registry.hpp"
+#include "broker/interfaces/actor_directory.hpp"
+#include "broker/queues/queue_port.hpp"
+#include "durable/kinds/node_parts.hpp"
 #include "durable/turns/actor_port.hpp"
 #include "durable/turns/message_handler.hpp"
 
@@ -10,19 +12,19 @@ void open_reply_mailbox(node_context& node, const std::string& name,
                         const std::function<void(const envelope_ptr&)>& take) {
   actor_mailbox_spec spec;
   spec.name = name;
-  spec.path = actor_registry::path_of(name);
+  spec.path = actor_directory::path_of(name);
   spec.supervision.restart = restart_kind::transient;
   spec.durable = false;
-  auto port = add_actor(node, *node.actors->clients(), spec, {},
+  auto port = add_actor(node, *node.durable->clients(), spec, {},
                         [take](queue_port&) { return std::make_unique<message_forwarder>(take); });
   port->is_brief = true;
   // On a test node, the arrival of a reply is a step whose order the seed chooses.
   if (node.simulated == nullptr) port->reply_sink = std::make_unique<queue_port::sink>(take);
-  node.actors->keep(name, std::move(port));
+  add_client_mailbox(node, name, std::move(port));
 }
 
 void close_reply_mailbox(node_context& node, const std::string& name) {
-  if (const auto port = node.actors->release(name)) port->post(queue_removed_now{port});
+  if (const auto port = remove_client_mailbox(node, name)) port->post(queue_removed_now{port});
 }
 
 }  // namespace posthorn

@@ -7,6 +7,7 @@
 #pragma once
 
 #include "broker/interfaces/requests.hpp"
+#include "durable/handler/call_deadlines.hpp"
 #include "durable/handler/durable_actor.hpp"
 #include "durable/state/actor_entries.hpp"
 #include "durable/state/known_callers.hpp"
@@ -57,7 +58,7 @@ public:
   [[nodiscard]] bool is_removable(std::int64_t now) const override {
     return state_.life == actor_life::forgotten && end_.is_removable(now);
   }
-  [[nodiscard]] std::chrono::milliseconds idle_after() const override { return kind_->idle_after; }
+  [[nodiscard]] std::size_t state_size() const override { return state_.state.size(); }
   [[nodiscard]] std::size_t turns_at_once() const override;
   [[nodiscard]] const kind_stats* figures() const override { return &figures_; }
   [[nodiscard]] std::string name_of_type(std::string_view type) const override;
@@ -73,6 +74,7 @@ protected:
     envelope_ptr reply{};                         // the first that its turn gave
     const actor_kind::handler* handle = nullptr;  // If set, it runs in place of the kind's handler.
     std::chrono::nanoseconds prepared_for{0};     // counts as part of the turn
+    bool is_dropped = false;                      // It has missed its deadline.
 
     request(const delivery& taken, outgoing& to, const occasion& at);
   };
@@ -103,6 +105,8 @@ protected:
   answer take_repeated(request& asked, recorded_reply record);
   answer take_deferred_reply(request& asked, std::string_view key);
   answer take_new(request& asked);
+  answer run_before_deadline(request& asked, const actor_kind::handler& handle);
+  answer drop(request& asked);
   answer without_handler(request& asked);
   // Runs `send` as a turn that leaves the state alone.
   answer only_send(request& asked, const std::function<void(raw_turn&)>& send);
@@ -167,6 +171,7 @@ protected:
   std::uint64_t last_event_;  // of the journal
   actor_entries entries_{node_, state_.path};
   recorded_replies replies_{entries_, state_.path, &recent_};
+  call_deadlines deadlines_;  // is unused if workers run the code
   forget_timer end_{node_, state_.path};
   std::shared_ptr<void> memory_;  // see `raw_turn::memory`; it may refer to the kind
   bool is_indexed_ = false;       // a turn has compared its index values since it woke

@@ -2,11 +2,12 @@
 
 #include "base/exception_text.hpp"
 #include "broker/queues/vhost.hpp"
-#include "durable/actor_registry.hpp"
 #include "durable/encoding/known_types.hpp"
 #include "durable/encoding/message_tree.hpp"
 #include "durable/handler/actor_handler.hpp"
 #include "durable/kinds/crash_log.hpp"
+#include "durable/kinds/kind_table.hpp"
+#include "durable/kinds/node_parts.hpp"
 #include "durable/kinds/served_kind.hpp"
 #include "durable/state/history.hpp"
 #include "durable/state/reminder_marks.hpp"
@@ -46,7 +47,7 @@ private:
 actor_handler::actor_handler(actor_parts parts)
     : node_{parts.node},
       port_{parts.port},
-      crashes_{node_.actors->crashes()},
+      crashes_{crash_log_of(node_)},
       kind_{std::move(parts.kind)},
       figures_{parts.figures},
       name_{port_.origin->name},
@@ -60,7 +61,7 @@ actor_handler::actor_handler(actor_parts parts)
 
 result<void> actor_handler::begin() {
   if (state_.schema_version > kind_->schema_version && state_.life == actor_life::living && !remote_) {
-    node_.actors->report_newer_state(port_.group, kind_->name, state_.schema_version);
+    kinds_of(node_).report_newer_state(port_.group, kind_->name, state_.schema_version);
     return refused("the state of actor '" + name_ + "' was written by version " +
                    std::to_string(state_.schema_version) + " of its schema; this program knows " +
                    std::to_string(kind_->schema_version) + ": start a newer program");

@@ -1,5 +1,5 @@
 // The part of a durable actor that decides whether a message needs a turn. Duplicates, repeated idempotency
-// keys, late and unwanted replies, and abandoned calls need none.
+// keys, late and unwanted replies, and calls that are abandoned or have missed their deadline need none.
 #include "broker/node_context.hpp"
 #include "broker/queues/salvaged_state.hpp"
 #include "broker/queues/vhost.hpp"
@@ -130,6 +130,7 @@ message_handler::answer actor_handler::take_keyed(request& asked) {
   if (out.what != verdict::done || !out.changed) return out;
   const auto& envelope = *asked.message.message;
   erase_received(received_in(asked.options, envelope), asked.sent);
+  if (asked.is_dropped) return out;
   recorded_reply record{recorded_reply::hash_of(envelope)};
   if (asked.reply) {
     record.set_reply(*asked.reply);
@@ -217,8 +218,29 @@ message_handler::answer actor_handler::take_new(request& asked) {
   }
   if (remote_ && (handle != nullptr || is_answer(asked))) [[unlikely]]
     return run_remote(asked);
-  return handle == nullptr ? without_handler(asked)
-                           : run_turn(asked, *(asked.handle != nullptr ? asked.handle : handle));
+  if (handle == nullptr) return without_handler(asked);
+  if (asked.handle != nullptr) return run_turn(asked, *asked.handle);
+  return asked.options.begin_by == 0 || kind_->is_workflow ? run_turn(asked, *handle)
+                                                           : run_before_deadline(asked, *handle);
+}
+
+message_handler::answer actor_handler::run_before_deadline(request& asked,
+                                                           const actor_kind::handler& handle) {
+  deadlines_.prune(asked.when.box);
+  if (is_deadline_over(deadlines_.of(asked.message, asked.options), node_.clock)) return drop(asked);
+  auto out = run_turn(asked, handle);
+  const auto at = asked.message.at;
+  out.what == verdict::stashed ? deadlines_.on_begun(at) : deadlines_.on_ended(at);
+  return out;
+}
+
+message_handler::answer actor_handler::drop(request& asked) {
+  asked.is_dropped = true;
+  auto out = only_send(asked, [](raw_turn& turn) {
+    turn.reply_status(turn.caller(), requests::dropped_type, raw_turn::reply_way::now);
+  });
+  if (out.what == verdict::done) figures_.on_call_dropped();
+  return out;
 }
 
 message_handler::answer actor_handler::without_handler(request& asked) {

@@ -1,8 +1,9 @@
 // The part of a durable actor that takes its turns from the results of workers.
+#include "broker/interfaces/actor_directory.hpp"
 #include "broker/node_context.hpp"
-#include "durable/actor_registry.hpp"
 #include "durable/handler/actor_handler.hpp"
 #include "durable/kinds/crash_log.hpp"
+#include "durable/kinds/kind_table.hpp"
 #include "mailbox/message/properties.hpp"
 
 #include <algorithm>
@@ -26,16 +27,16 @@ remote_context actor_handler::context_for_workers() {
 }
 
 bool actor_handler::is_outdated() const {
-  const auto next = kind_->served ? node_.actors->find_kind(kind_->name) : nullptr;
+  const auto next = kind_->served ? kinds_of(node_).find_kind(kind_->name) : nullptr;
   // The handlers of an activity with a queue run in the node, and contain its options.
   return next && next != kind_ && next->is_activity() == kind_->is_activity() &&
          (!next->served || next->worker_queue);
 }
 
 bool actor_handler::update_kind() {
-  const auto version = node_.actors->kinds_version();
+  const auto version = kinds_of(node_).kinds_version();
   if (std::exchange(kinds_version_, version) == version) return false;
-  auto next = node_.actors->find_kind(kind_->name);
+  auto next = kinds_of(node_).find_kind(kind_->name);
   is_kind_removed_ = !next || next->make_remote != kind_->make_remote ||
                      next->activity.make_remote != kind_->activity.make_remote;
   if (is_kind_removed_ && remote_) remote_->interrupt();
@@ -69,10 +70,11 @@ message_handler::answer actor_handler::run_remote(request& asked) {
     has_given_key_ = has_given_key_ || result.is == state::needs_commit;
     return {.what = verdict::pending, .why = {}, .changed = result.is == state::needs_commit};
   }
+  if (result.is == state::dead && result.why == requests::dropped_reason) return drop(asked);
   if (result.is == state::rejected && kind_->reads_only_json()) {
     // An actor names itself as `reply_to` in each message, and waits only if it asks for a reply.
     const auto caller = reply_to_of(message.message->properties()).value_or("");
-    if (asked.options.replies_always || (!caller.empty() && !node_.actors->knows(caller))) {
+    if (asked.options.replies_always || (!caller.empty() && !node_.durable->knows(caller))) {
       return only_send(asked, [&result](raw_turn& turn) {
         turn.reply_refusal(turn.caller(), result.why, raw_turn::reply_way::now);
       });

@@ -1,10 +1,10 @@
 #include "durable/kinds/actor_owners.hpp"
 
 #include "actors/supervisor.hpp"
+#include "broker/interfaces/actor_directory.hpp"
 #include "broker/interfaces/catalog_port.hpp"
 #include "broker/interfaces/metadata_log.hpp"
 #include "broker/queues/port_factory.hpp"
-#include "durable/actor_registry.hpp"
 #include "mailbox/message/outbox_ids.hpp"
 #include "persist/replicas/replicas.hpp"
 
@@ -156,7 +156,7 @@ std::shared_ptr<queue_port> actor_owners::new_proxy(std::string_view name, node_
       queue_origin{node_, *node_.journal, node_.actors_vhost, std::string{name}});
   port->id = id_of_actor(name);
   port->durable = true;
-  port->path = actor_registry::path_of(name);
+  port->path = actor_directory::path_of(name);
   port->described = "actor '" + std::string{name} + "'";
   port->remote_home = home;
   port->group = group;
@@ -179,11 +179,11 @@ result<void> claim_stored_kinds(const node_context& node, access_registry& acces
     if (auto claimed = access.on(claim_kind{kind, node.number}, touched); !claimed) return claimed.error();
   }
   for (std::string after;;) {
-    const auto next = node.store.actor_paths(actor_registry::path_of(""), after, 1);
+    const auto next = node.store.actor_paths(actor_directory::path_of(""), after, 1);
     if (!next) return next.error();
     if (next->empty()) return {};
-    const std::string kind{kind_in_name(actor_registry::name_of(next->front()))};
-    after = actor_registry::path_of(kind) + '0';  // the character behind '/'
+    const std::string kind{kind_in_name(actor_directory::name_of(next->front()))};
+    after = actor_directory::path_of(kind) + '0';  // the character behind '/'
     const auto state = node.store.read_stored_state(next->front());
     if (!state) return state.error();
     const auto group = node.store.replicas().group_of(state->value_or(actor_state{}).mailbox);

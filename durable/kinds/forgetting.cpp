@@ -1,6 +1,7 @@
 #include "durable/kinds/forgetting.hpp"
 
-#include "durable/actor_registry.hpp"
+#include "durable/kinds/led_shards.hpp"
+#include "durable/kinds/stored_actors.hpp"
 
 #include <future>
 
@@ -11,9 +12,10 @@ result<std::vector<std::string>> forget_actors(const node_context& node,
   constexpr std::chrono::seconds wait_max{8};
   std::vector<std::string> existing;
   for (const auto& name : names) {
-    if (const auto group = node.actors->group_of(name); group != group_id{} && !node.actors->lead_of(group))
+    if (const auto group = shards_of(node).group_of(name);
+        group != group_id{} && !shards_of(node).lead_of(group))
       return error{errc::unreachable, "the group of '" + name + "' currently has no leader: try again later"};
-    const auto state = node.actors->state_of(name);
+    const auto state = stored_actors_of(node).state_of(name);
     if (!state) return state.error();
     if (*state) existing.push_back(name);
   }
@@ -21,8 +23,8 @@ result<std::vector<std::string>> forget_actors(const node_context& node,
   for (const auto& name : existing) {
     const auto done = std::make_shared<std::promise<result<void>>>();
     outcomes.push_back(done->get_future());
-    node.actors->order(name, order_text::verb::forget,
-                       [done](const result<void>& how) { done->set_value(how); });
+    stored_actors_of(node).order(name, order_text::verb::forget,
+                                 [done](const result<void>& how) { done->set_value(how); });
   }
   const auto deadline = std::chrono::steady_clock::now() + wait_max;
   for (auto& one : outcomes) {

@@ -8,44 +8,52 @@ namespace posthorn {
 
 kind_stats::kind_stats(caf::actor_system& system, const std::string& kind, bool is_workflow) {
   auto& registry = system.metrics();
+  counters made;
   constexpr double bounds[] = {0.0001, 0.0003, 0.001, 0.003, 0.01, 0.03, 0.1,
                                0.3,    1.0,    3.0,   10.0,  30.0, 60.0};
-  seconds_ = registry
-                 .histogram_family<double>("posthorn", "actor-turn-duration", {"kind"}, bounds,
-                                           "Time of one turn of a durable actor.", "seconds")
-                 ->get_or_add({{"kind", kind}});
-  failures_ = registry
-                  .counter_family("posthorn", "actor-turns-failed", {"kind"},
-                                  "Turns of durable actors that failed.", "1", true)
-                  ->get_or_add({{"kind", kind}});
-  forgotten_ = registry
-                   .counter_family("posthorn", "actors-forgotten", {"kind"},
-                                   "Durable actors that were forgotten.", "1", true)
-                   ->get_or_add({{"kind", kind}});
-  dropped_replies_ = registry
-                         .counter_family("posthorn", "actor-replies-dropped", {"kind"},
-                                         "Replies for which the receiving kind has no handler.", "1", true)
-                         ->get_or_add({{"kind", kind}});
-  erased_replies_ =
+  made.seconds = registry
+                     .histogram_family<double>("posthorn", "actor-turn-duration", {"kind"}, bounds,
+                                               "Time of one turn of a durable actor.", "seconds")
+                     ->get_or_add({{"kind", kind}});
+  made.failures = registry
+                      .counter_family("posthorn", "actor-turns-failed", {"kind"},
+                                      "Turns of durable actors that failed.", "1", true)
+                      ->get_or_add({{"kind", kind}});
+  made.forgotten = registry
+                       .counter_family("posthorn", "actors-forgotten", {"kind"},
+                                       "Durable actors that were forgotten.", "1", true)
+                       ->get_or_add({{"kind", kind}});
+  made.dropped_replies =
+      registry
+          .counter_family("posthorn", "actor-replies-dropped", {"kind"},
+                          "Replies for which the receiving kind has no handler.", "1", true)
+          ->get_or_add({{"kind", kind}});
+  made.dropped_calls = registry
+                           .counter_family("posthorn", "actor-calls-dropped", {"kind"},
+                                           "Calls that had not begun by their deadline.", "1", true)
+                           ->get_or_add({{"kind", kind}});
+  made.erased_replies =
       registry
           .counter_family("posthorn", "actor-replies-erased", {"kind"},
                           "Recorded replies that were erased because they had arrived.", "1", true)
           ->get_or_add({{"kind", kind}});
-  repeated_requests_ = registry
-                           .counter_family("posthorn", "actor-requests-repeated", {"kind"},
-                                           "Requests whose idempotency key was known.", "1", true)
-                           ->get_or_add({{"kind", kind}});
-  if (is_workflow) add_run_counters(system, kind);
+  made.repeated_requests = registry
+                               .counter_family("posthorn", "actor-requests-repeated", {"kind"},
+                                               "Requests whose idempotency key was known.", "1", true)
+                               ->get_or_add({{"kind", kind}});
   auto* queries = registry.counter_family("posthorn", "actor-queries", {"kind", "outcome"},
                                           "Queries that durable actors served without a write.", "1", true);
-  queries_ = {queries->get_or_add({{"kind", kind}, {"outcome", "answered"}}),
-              queries->get_or_add({{"kind", kind}, {"outcome", "failed"}})};
+  made.queries = {queries->get_or_add({{"kind", kind}, {"outcome", "answered"}}),
+                  queries->get_or_add({{"kind", kind}, {"outcome", "failed"}})};
   auto* deaths = registry.counter_family("posthorn", "actor-messages-given-up", {"kind", "reason"},
                                          "Messages dead-lettered by durable actors.", "1", true);
   for (const auto why :
        {death_reason::rejected, death_reason::expired, death_reason::maxlen, death_reason::delivery_limit}) {
-    deaths_[static_cast<std::size_t>(why)] = deaths->get_or_add({{"kind", kind}, {"reason", to_string(why)}});
+    made.deaths[static_cast<std::size_t>(why)] =
+        deaths->get_or_add({{"kind", kind}, {"reason", to_string(why)}});
   }
+  all_ = std::make_shared<const counters>(std::move(made));
+  if (is_workflow) add_run_counters(system, kind);
 }
 
 void kind_stats::add_run_counters(caf::actor_system& system, const std::string& kind) {
@@ -53,7 +61,8 @@ void kind_stats::add_run_counters(caf::actor_system& system, const std::string& 
   count_failed_steps(system, kind, 0);
   auto* runs = registry.counter_family("posthorn", "workflow-runs", {"kind", "event"},
                                        "Runs of workflows that started or ended.", "1", true);
-  auto counter = runs_.begin();
+  auto made = *all_;
+  auto counter = made.runs.begin();
   for (const std::string event : {"started", "completed", "failed", "cancelled", "terminated"})
     *counter++ = runs->get_or_add({{"kind", kind}, {"event", event}});
   auto* incidents = registry.counter_family(
@@ -67,6 +76,7 @@ void kind_stats::add_run_counters(caf::actor_system& system, const std::string& 
                                           "Updates that runs have received.", "1", true);
   for (const std::string outcome : {"answered", "refused", "unanswered"})
     *counter++ = updates->get_or_add({{"kind", kind}, {"outcome", outcome}});
+  all_ = std::make_shared<const counters>(std::move(made));
 }
 
 }  // namespace posthorn

@@ -50,8 +50,8 @@ public:
   void add_run_counters(caf::actor_system& system, const std::string& kind);
 
   void on_turn(std::chrono::nanoseconds took, bool has_failed) const noexcept {
-    seconds_->observe(std::chrono::duration<double>(took).count());
-    if (has_failed) failures_->inc();
+    all_->seconds->observe(std::chrono::duration<double>(took).count());
+    if (has_failed) all_->failures->inc();
     if (group_turns_) group_turns_->fetch_add(1, std::memory_order_relaxed);
   }
   // This copy also counts its turns in the counter of its actor's Raft group, which is created if it is null.
@@ -60,45 +60,52 @@ public:
     if (!counter) counter = std::make_shared<std::atomic<std::uint64_t>>(0);
     group_turns_ = counter;
   }
-  void on_query(bool has_failed) const noexcept { queries_[has_failed ? 1 : 0]->inc(); }
-  void on_forgotten() const noexcept { forgotten_->inc(); }
-  void on_reply_dropped() const noexcept { dropped_replies_->inc(); }
-  void on_request_repeated() const noexcept { repeated_requests_->inc(); }
-  void on_reply_erased() const noexcept { erased_replies_->inc(); }
+  void on_query(bool has_failed) const noexcept { all_->queries[has_failed ? 1 : 0]->inc(); }
+  void on_forgotten() const noexcept { all_->forgotten->inc(); }
+  void on_reply_dropped() const noexcept { all_->dropped_replies->inc(); }
+  void on_call_dropped() const noexcept { all_->dropped_calls->inc(); }
+  void on_request_repeated() const noexcept { all_->repeated_requests->inc(); }
+  void on_reply_erased() const noexcept { all_->erased_replies->inc(); }
   // Only for a workflow.
-  void on_run(run_event what) const noexcept { runs_[static_cast<std::size_t>(what)]->inc(); }
+  void on_run(run_event what) const noexcept { all_->runs[static_cast<std::size_t>(what)]->inc(); }
   // Counts a dead-lettered message.
-  void on_death(death_reason why) const noexcept { deaths_[static_cast<std::size_t>(why)]->inc(); }
+  void on_death(death_reason why) const noexcept { all_->deaths[static_cast<std::size_t>(why)]->inc(); }
 
   // All copies of these stats share it.
-  [[nodiscard]] kind_meter& meter() const noexcept { return *meter_; }
+  [[nodiscard]] kind_meter& meter() const noexcept { return *all_->meter; }
 
   [[nodiscard]] std::uint64_t turn_count() const noexcept {
     std::int64_t count = 0;
-    for (const auto& bucket : seconds_->buckets()) count += bucket.count.value();
+    for (const auto& bucket : all_->seconds->buckets()) count += bucket.count.value();
     return static_cast<std::uint64_t>(count);
   }
   [[nodiscard]] std::uint64_t failure_count() const noexcept {
-    return static_cast<std::uint64_t>(failures_->value());
+    return static_cast<std::uint64_t>(all_->failures->value());
   }
   // Returns 0 unless the kind is a workflow.
   [[nodiscard]] std::uint64_t count_of(run_event what) const noexcept {
-    const auto* const counter = runs_[static_cast<std::size_t>(what)];
+    const auto* const counter = all_->runs[static_cast<std::size_t>(what)];
     return counter == nullptr ? 0 : static_cast<std::uint64_t>(counter->value());
   }
 
 private:
-  std::shared_ptr<kind_meter> meter_ = std::make_shared<kind_meter>();
-  caf::telemetry::dbl_histogram* seconds_;
+  // Each awake actor has copies of the stats, so they share this part.
+  struct counters {
+    std::shared_ptr<kind_meter> meter = std::make_shared<kind_meter>();
+    caf::telemetry::dbl_histogram* seconds = nullptr;
+    caf::telemetry::int_counter* failures = nullptr;
+    caf::telemetry::int_counter* forgotten = nullptr;
+    caf::telemetry::int_counter* dropped_replies = nullptr;
+    caf::telemetry::int_counter* dropped_calls = nullptr;
+    caf::telemetry::int_counter* repeated_requests = nullptr;
+    caf::telemetry::int_counter* erased_replies = nullptr;
+    std::array<caf::telemetry::int_counter*, 17> runs{};    // by run_event
+    std::array<caf::telemetry::int_counter*, 2> queries{};  // answered, and failed
+    std::array<caf::telemetry::int_counter*, 4> deaths{};   // by death_reason
+  };
+
+  std::shared_ptr<const counters> all_;
   turn_counter group_turns_;  // null unless the actor is replicated
-  caf::telemetry::int_counter* failures_;
-  caf::telemetry::int_counter* forgotten_;
-  caf::telemetry::int_counter* dropped_replies_;
-  caf::telemetry::int_counter* repeated_requests_;
-  caf::telemetry::int_counter* erased_replies_;
-  std::array<caf::telemetry::int_counter*, 17> runs_{};    // by run_event
-  std::array<caf::telemetry::int_counter*, 2> queries_{};  // answered, and failed
-  std::array<caf::telemetry::int_counter*, 4> deaths_{};   // by death_reason
 };
 
 using kind_figures = kind_stats;  // the name in 0.2

@@ -1,9 +1,13 @@
 #include "durable/kinds/kind_sweeps.hpp"
 
+#include "broker/interfaces/actor_directory.hpp"
 #include "broker/interfaces/catalog_port.hpp"
 #include "broker/queues/writing/outgoing.hpp"
-#include "durable/actor_registry.hpp"
 #include "durable/kinds/actor_command.hpp"
+#include "durable/kinds/led_shards.hpp"
+#include "durable/kinds/node_parts.hpp"
+#include "durable/kinds/stored_actors.hpp"
+#include "durable/scheduler/shared_scheduler.hpp"
 #include "mailbox/message/outbox_ids.hpp"
 #include "persist/replicas/replicas.hpp"
 #include "persist/tables/run_index.hpp"
@@ -174,16 +178,18 @@ bool kind_sweeps::go_on() {
       some_wait = some_wait || waits;
     }
   }
-  for (const auto& one : due) step(one);
+  for (const auto& one : due) {
+    if (scheduler_of(node_).admit(one->kind->name)) step(one);
+  }
   return !some_wait;
 }
 
 void kind_sweeps::step(const std::shared_ptr<sweep>& one) {
   std::unique_lock held{one->mutex};
-  const auto paths = node_.store.select_actors({.prefix = actor_registry::path_of(one->kind->name) + '/',
+  const auto paths = node_.store.select_actors({.prefix = actor_directory::path_of(one->kind->name) + '/',
                                                 .after = one->after,
                                                 .count_max = swept_at_once_max,
-                                                .accepts = node_.actors->is_in({one->group})});
+                                                .accepts = shards_of(node_).is_in({one->group})});
   if (!paths) node_.on_store_failure("cannot read the actors from the store: " + paths.error().text);
   const auto commands = one->commands();
   one->open_count = std::max<std::size_t>(paths->size() * commands.size(), 1);
@@ -221,7 +227,7 @@ void kind_sweeps::step(const std::shared_ptr<sweep>& one) {
   };
   for (const auto& path : *paths) {
     for (const auto command : commands)
-      node_.actors->order(actor_registry::name_of(path), command, on_refreshed);
+      stored_actors_of(node_).order(actor_directory::name_of(path), command, on_refreshed);
   }
 }
 

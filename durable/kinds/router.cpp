@@ -2,8 +2,9 @@
 
 #include "actors/supervisor.hpp"
 #include "base/random.hpp"
+#include "broker/interfaces/actor_directory.hpp"
+#include "broker/queues/queue_port.hpp"
 #include "broker/queues/vhost.hpp"
-#include "durable/actor_registry.hpp"
 #include "mailbox/message/field_table.hpp"
 #include "mailbox/message/properties.hpp"
 #include "mailbox/queue/balance.hpp"
@@ -45,13 +46,13 @@ constexpr balance_algorithm algorithm_of(routing how) noexcept {
 }
 
 // The mailbox of a member, woken if it sleeps; null: it is not there.
-std::shared_ptr<queue_port> reach(actor_registry& actors, const topology& where, const std::string& name) {
+std::shared_ptr<queue_port> reach(actor_directory& actors, const topology& where, const std::string& name) {
   const auto* queue = where.find_queue(name);
   if (queue != nullptr && (*queue)->is_hidden()) return nullptr;
   return queue != nullptr && (*queue)->port ? actors.port_for(**queue) : actors.find(name);
 }
 
-bool is_there(const actor_registry& actors, const topology& where, std::string_view name) {
+bool is_there(const actor_directory& actors, const topology& where, std::string_view name) {
   const auto* queue = where.find_queue(name);
   return queue != nullptr ? !(*queue)->is_hidden() : actors.knows(name);
 }
@@ -252,7 +253,7 @@ private:
     seen_version_ = where.version();
     for (auto& [id, m] : members_) {
       m.port.reset();
-      const bool present = is_there(*node_.actors, where, m.name);
+      const bool present = is_there(*node_.durable, where, m.name);
       if (std::exchange(m.present, present) == present) continue;
       m.unanswered = 0;
       balance_.reweight(id, present ? m.weight : 0);
@@ -264,7 +265,7 @@ private:
     if (!port || (port->lead && port->is_closed())) {
       const auto* queue = where.find_queue(m.name);
       const bool is_queue = queue != nullptr && (*queue)->port && !(*queue)->of_actor;
-      port = is_queue ? port_of(**queue).shared_from_this() : node_.actors->find_awake(m.name);
+      port = is_queue ? port_of(**queue).shared_from_this() : node_.durable->find_awake(m.name);
       m.port = port;
       m.unseen = 0;
     }
@@ -303,7 +304,7 @@ private:
     if (definition_.how == routing::broadcast) {
       for (const auto id : balance_.choose(by)) {
         auto& m = members_.at(id);
-        if (auto port = reach(*node_.actors, where, m.name)) {
+        if (auto port = reach(*node_.durable, where, m.name)) {
           ++m.chosen;
           out.push_back(std::move(port));
         }
@@ -316,7 +317,7 @@ private:
       if (chosen.empty()) return out;
       const auto id = chosen.front();
       auto& m = members_.at(id);
-      if (auto port = reach(*node_.actors, where, m.name)) {
+      if (auto port = reach(*node_.durable, where, m.name)) {
         ++m.chosen;
         ++m.unseen;
         ++m.unanswered;
@@ -433,7 +434,7 @@ result<void> router_table::check(const std::string& router, const std::vector<ro
     if (is_name(m.name)) {
       return wrong(m.name, "a router cannot be a member of another: list that router's members instead");
     }
-    if (is_there(*node_.actors, *where, m.name)) continue;
+    if (is_there(*node_.durable, *where, m.name)) continue;
     const auto slash = m.name.find('/');
     if (slash == std::string::npos) {
       return wrong(m.name, "there is no such queue in vhost '/': declare it before the router");

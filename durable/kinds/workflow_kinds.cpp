@@ -1,7 +1,7 @@
 #include "durable/kinds/workflow_kinds.hpp"
 
 #include "broker/node_context.hpp"
-#include "durable/actor_registry.hpp"
+#include "durable/kinds/kind_table.hpp"
 
 #include <cstdint>
 #include <functional>
@@ -19,13 +19,13 @@ std::optional<bool> is_workflow_kind(const node_context& node, std::string_view 
     std::map<std::string, bool, std::less<>> is_workflow;
   };
   thread_local known_kinds known;
-  const auto version = node.actors->kinds_version();
+  const auto version = kinds_of(node).kinds_version();
   if (known.version != version || known.registry.owner_before(node.actors) ||
       node.actors.owner_before(known.registry))
     known = {node.actors, version, {}};
   if (const auto cached = known.is_workflow.find(kind); cached != known.is_workflow.end())
     return cached->second;
-  const auto found = node.actors->find_kind(kind);
+  const auto found = kinds_of(node).find_kind(kind);
   if (!found) return std::nullopt;
   known.is_workflow.emplace(kind, found->is_workflow);
   return found->is_workflow;

@@ -1,8 +1,9 @@
 #include "durable/state/history.hpp"
 
+#include "broker/interfaces/actor_directory.hpp"
 #include "broker/node_context.hpp"
-#include "durable/actor_registry.hpp"
 #include "durable/kinds/actor_owners.hpp"
+#include "durable/kinds/kind_table.hpp"
 
 #include <capnp/message.h>
 #include <capnp/serialize.h>
@@ -48,7 +49,7 @@ result<std::vector<history_event>> history_of(const node_context& node, std::str
   if (slash == std::string_view::npos || slash == 0 || slash + 1 == name.size()) {
     return refused("'" + std::string{name} + "' is not an actor name: the format is \"kind/id\"");
   }
-  const auto stored = node.store.read_history(actor_registry::path_of(name), from, count_max);
+  const auto stored = node.store.read_history(actor_directory::path_of(name), from, count_max);
   if (!stored) return stored.error();
   std::vector<history_event> out;
   out.reserve(stored->size());
@@ -76,7 +77,7 @@ result<std::uint64_t> last_event_of(const node_context& node, std::string_view n
 
 actor_state with_all_events(const node_context& node, actor_state stored) {
   if (stored.path.empty() || stored.life != actor_life::living) return stored;
-  const auto kind = node.actors->find_kind(kind_in_name(actor_registry::name_of(stored.path)));
+  const auto kind = kinds_of(node).find_kind(kind_in_name(actor_directory::name_of(stored.path)));
   if (!kind || !kind->journal.on()) return stored;
   auto current = with_later_events(node, *kind, stored, SIZE_MAX);
   return current.last_event == stored.last_event ? stored : current;
@@ -94,7 +95,7 @@ actor_state with_later_events(const node_context& node, const actor_kind& kind, 
     kind.journal.load_state(state, stored.state);
     auto last = stored.last_event;
     while (last - stored.last_event < applied_max) {
-      const auto page = history_of(node, actor_registry::name_of(stored.path), last + 1, at_once);
+      const auto page = history_of(node, actor_directory::name_of(stored.path), last + 1, at_once);
       if (!page || page->empty() || page->front().number != last + 1) break;
       for (const auto& one : *page) kind.journal.appliers.at(one.type)(state, one.body);
       last = page->back().number;

@@ -1,9 +1,9 @@
 #include "durable/timers/date_review.hpp"
 
 #include "base/cron_schedule.hpp"
+#include "broker/interfaces/actor_directory.hpp"
 #include "broker/interfaces/internal_actors.hpp"
 #include "broker/interfaces/requests.hpp"
-#include "durable/actor_registry.hpp"
 #include "mailbox/message/field_table.hpp"
 #include "mailbox/message/properties.hpp"
 #include "persist/tables/actor_encryption.hpp"
@@ -85,7 +85,7 @@ bool date_review::correct(timer_record& timer, std::int64_t now) const {
   // A reminder that cannot be decrypted is reported when it is due.
   if (!timer.message || !decrypt_record(node_.store.keys(), timer)) return false;
   // The actor of a schedule computes its next time whenever it wakes.
-  if (actor_registry::name_of(timer.path).starts_with(std::string{schedule_kind} + '/')) {
+  if (actor_directory::name_of(timer.path).starts_with(std::string{schedule_kind} + '/')) {
     timer.due = now + 1;
     return true;
   }

@@ -1,6 +1,6 @@
 #include "durable/timers/forget_timer.hpp"
 
-#include "durable/actor_registry.hpp"
+#include "broker/interfaces/actor_directory.hpp"
 
 #include <algorithm>
 
@@ -29,7 +29,7 @@ void forget_timer::on_forgotten(atomic_writes& to, std::int64_t now, std::int64_
 
 void forget_timer::repeat(atomic_writes& to, std::int64_t due, const order_text& what) {
   due_ = due;
-  to.timers.push_back({{path_, std::string{name}, due, 0, what.as_message(actor_registry::name_of(path_))}});
+  to.timers.push_back({{path_, std::string{name}, due, 0, what.as_message(actor_directory::name_of(path_))}});
 }
 
 bool forget_timer::is_set(std::int64_t now) const {

@@ -1,10 +1,15 @@
 #include "durable/timers/reminders.hpp"
 
 #include "base/fault_injection.hpp"
+#include "broker/interfaces/actor_directory.hpp"
 #include "broker/queues/writing/outgoing.hpp"
 #include "broker/telemetry/failure_streak.hpp"
-#include "durable/actor_registry.hpp"
+#include "durable/backlog_waker.hpp"
+#include "durable/kinds/actor_host.hpp"
+#include "durable/kinds/led_shards.hpp"
+#include "durable/kinds/node_parts.hpp"
 #include "durable/timers/date_review.hpp"
+#include "durable/timers/due_reminders.hpp"
 #include "persist/tables/actor_encryption.hpp"
 
 #include <algorithm>
@@ -19,13 +24,97 @@ namespace posthorn {
 
 namespace {
 
-constexpr std::size_t moved_at_once_max = 256;
 // A reminder of a kind that does not run here waits until it does, or for this long.
 constexpr std::chrono::milliseconds unknown_delay{5000};
 // A reminder that its actor is just changing is looked at again after this time.
 constexpr std::chrono::milliseconds announced_delay{10};
 
 constexpr std::chrono::milliseconds background_retry{500};
+
+// One look at the reminders gathers the batches that send them.
+class reminder_round final : public reminder_sink {
+public:
+  explicit reminder_round(node_context& node) : node_{node} {}
+
+  std::vector<timer_record> read(std::int64_t until, std::size_t count_max, std::int64_t from,
+                                 std::string_view from_path) override {
+    return checked(node_.store.timers_due(until, count_max, from, from_path));
+  }
+  bool runs(std::string_view actor) override {
+    return (node_.others == nullptr || leads.contains(shards_of(node_).group_of(actor))) &&
+           node_.durable->knows(actor);
+  }
+  bool is_awake(std::string_view actor) override { return node_.durable->find_awake(actor) != nullptr; }
+  bool admit(std::string_view kind) override { return scheduler_of(node_).admit(kind); }
+
+  bool send(timer_record& timer) override {
+    if (const auto clear = decrypt_record(node_.store.keys(), timer); !clear)
+      node_.on_fatal("cannot read a reminder of " + timer.path + " from the store: " + clear.error().text);
+    return send_decrypted(timer);
+  }
+
+  bool send_all(const std::string& path, std::int64_t from, std::int64_t until) override {
+    constexpr std::size_t count_max = 256;
+    auto own = checked(node_.store.timers_of(path, count_max));
+    if (own.size() == count_max) return false;
+    std::erase_if(own, [&](const timer_record& one) { return one.due < from || one.due > until; });
+    std::ranges::stable_sort(own, {}, &timer_record::due);
+    return std::ranges::all_of(own, [this](const timer_record& one) { return send_decrypted(one); });
+  }
+
+  void reschedule(timer_record timer) {
+    const bool is_member = node_.others != nullptr;
+    const auto group =
+        is_member ? shards_of(node_).group_of(actor_directory::name_of(timer.path)) : group_id{};
+    if ((is_member && !leads.contains(group)) || is_announced(timer)) return;
+    moves[group].writes.timers.push_back({std::move(timer)});
+  }
+
+  std::set<std::pair<std::string_view, std::string_view>> announced;  // paths and names
+  std::map<group_id, std::shared_ptr<journal>> leads;  // these were open before the reminders were read
+  std::map<group_id, outgoing> moves;
+  std::int64_t now = 0;  // by the clock of the reminders that are being sent
+  bool comes_again_soon = false, has_unreachable = false;
+
+private:
+  std::vector<timer_record> checked(result<std::vector<timer_record>> found) const {
+    if (!found) node_.on_store_failure("cannot read the reminders from the store: " + found.error().text);
+    return std::move(*found);
+  }
+
+  // An announced timer without a name cancels all timers of its actor.
+  [[nodiscard]] bool is_announced(const timer_record& timer) const {
+    return announced.contains({timer.path, timer.name}) || announced.contains({timer.path, ""});
+  }
+
+  bool send_decrypted(const timer_record& timer) {
+    if (sent_.contains({timer.path, timer.name})) return true;
+    const auto name = actor_directory::name_of(timer.path);
+    const auto own = timer.message ? host_of(node_).wake_admitted(name) : nullptr;
+    const auto to = own && node_.others != nullptr ? node_.durable->find(name) : own;
+    const auto lead = to ? leads.find(to->group) : leads.end();
+    if (!to || (node_.others != nullptr && lead == leads.end())) return has_unreachable = true;
+    auto& batch = moves[to->group];
+    if (is_announced(timer) ||
+        !batch.add(lead != leads.end() ? *lead->second : *node_.journal, *to, timer.message, node_.now())) {
+      comes_again_soon = true;
+      return false;
+    }
+    timer_write w;
+    w.timer = timer;
+    const auto next = next_by_schedule(*timer.message, now);
+    if (next) w.timer.due = *next;
+    w.cancel = timer.period == 0 && !next;
+    // Those that were missed while the node was down come once.
+    if (timer.period != 0) w.timer.due += ((now - timer.due) / timer.period + 1) * timer.period;
+    batch.writes.timers.push_back(std::move(w));
+    sent_.emplace(timer.path, timer.name);
+    return true;
+  }
+
+  node_context& node_;
+  std::set<std::pair<std::string, std::string>> sent_;
+};
 
 }  // namespace
 
@@ -37,20 +126,24 @@ public:
     self_ = self;
     armed_ = 0;
     if (after_failure) {
-      from_ = {0, by_date};
+      reads_all_at_ = 0;
     } else {
       failures_.reset();
     }
     failures_.on_recovered(node_.now());
+    if (!waker_) waker_.emplace(node_, port_.waker());
     guarded_look();
   }
   void on(reminder_message& message) {
     if (const auto* moved = std::get_if<reminders_moved>(&message)) moving_.erase(moved->batch);
-    if (std::holds_alternative<leads_changed>(message) && node_.others != nullptr) have_leads_changed_ = true;
-    guarded_look();
+    if (std::holds_alternative<leads_changed>(message)) have_leads_changed_ = true;
+    has_news_ = true;
   }
   void discard(reminder_message&) {}
-  void on_idle() {}
+  // One look serves all messages that have come.
+  void on_idle() {
+    if (std::exchange(has_news_, false)) guarded_look();
+  }
   void on_tick(const tick& t) {
     if (t.number != armed_) return;
     armed_ = 0;
@@ -59,35 +152,13 @@ public:
   void on_down(const caf::down_msg&) {}
 
 private:
-  // Reminders are due by one of two clocks, and each has its own part of the list.
-  struct part {
-    std::int64_t begin = 0;  // of its times in the list
-    std::int64_t now = 0;    // as it stands there
-    std::int64_t& from;      // all before this time wait for their kind
-    bool some_wait = false;
-  };
-  // One look at the list gathers this.
-  struct round {
-    std::set<std::pair<std::string_view, std::string_view>> announced;  // paths and names
-    std::map<group_id, std::shared_ptr<journal>> leads;  // these were open before the list was read
-    std::map<group_id, outgoing> moves;
-    std::size_t count = 0;
-    bool comes_again_soon = false;
-
-    // An announced timer without a name cancels all timers of its actor.
-    [[nodiscard]] bool is_announced(const timer_record& timer) const {
-      return announced.contains({timer.path, timer.name}) || announced.contains({timer.path, ""});
-    }
-  };
-
   // The reminders are in the store, so a failure loses none. While this actor has stopped, they wait there.
   void guarded_look() {
-    if (failures_.is_stopped()) return;
+    if (failures_.is_stopped() || node_.stopping) return;
     try {
       review_.watch_date();
       if (have_leads_changed_) follow_leads();
       have_leads_changed_ = false;
-      if (!node_.actors->do_background_work()) arm(background_retry.count());
       look();
     } catch (...) {
       failures_.rethrow_or_stop(node_, "/actors/reminders", "the actor that sends reminders");
@@ -96,24 +167,43 @@ private:
 
   // A lead that is over answers no batch.
   void follow_leads() {
-    node_.actors->wake_led_actors();
-    std::erase_if(moving_, [](const auto& one) { return one.second->is_over(); });
     reads_all_at_ = 0;
+    if (node_.others == nullptr) return;
+    host_of(node_).prepare_leads();
+    std::erase_if(moving_, [](const auto& one) { return one.second->is_over(); });
     review_.on_leads_changed();
   }
 
-  // The reminders that other nodes have to send may be many, and are not read again with each look. A new one of this node may be
-  // due before them.
-  void take_announced(round& into) {
-    if (node_.others == nullptr || node_.now() >= reads_all_at_) {
+  void look() {
+    auto& scheduler = scheduler_of(node_);
+    scheduler.begin_round();
+    wait_.reset();
+    const bool has_more = waker_->update_list();
+    waker_->on_time();
+    // Sleepers and reminders take turns in getting the free places first.
+    if ((are_sleepers_first_ = !are_sleepers_first_)) waker_->wake_sleepers();
+    if (moving_.empty()) send_reminders();
+    waker_->wake_sleepers();
+    if (!host_of(node_).do_background_work()) look_after(background_retry.count());
+    const auto due = scheduler.end_round();
+    if (has_more) look_after(0);
+    if (due != actor_scheduler::never) look_after(due - node_.now());
+    if (wait_) set_tick(*wait_);
+  }
+
+  // The reminders that stay in the store may be many, and are not read again with each look. A new one may be due before them.
+  void take_announced(reminder_round& into) {
+    const auto skipped = static_cast<std::int64_t>(parts_[0].skipped_count() + parts_[1].skipped_count());
+    // Reading ten of them takes far less than a millisecond.
+    const bool is_time = node_.now() >= reads_all_at_ + skipped / 10 && !is_reading_;
+    if (reads_all_at_ == 0 || is_time || (node_.others == nullptr && skipped == 0 && !is_reading_)) {
       reads_all_at_ = node_.now() + unknown_delay.count();
-      from_ = {0, by_date};
+      for (auto& part : parts_) part.restart();
     }
     std::erase_if(port_.announced, [&](const reminder_port::timer_list& list) {
       const bool is_written = list.use_count() == 1;
       for (const auto& w : *list) {
-        auto& from = from_[w.timer.due >= by_date ? 1 : 0];
-        if (!w.cancel) from = std::min(from, w.timer.due);
+        if (!w.cancel) parts_.at(w.timer.due >= by_date ? 1 : 0).rewind(w.timer.due);
         if (!is_written) into.announced.emplace(w.timer.path, w.timer.name);
       }
       return is_written;
@@ -131,43 +221,60 @@ private:
     fault_site("reminders.batch_sent", "the reminders");
   }
 
-  void look() {
-    if (!moving_.empty()) return;
+  void send_reminders() {
     const std::lock_guard guard{port_.announced_mutex};
-    round found;
+    reminder_round found{node_};
     take_announced(found);
     if (node_.others != nullptr) {
-      found.leads = node_.actors->leads_with_kinds();
-      if (found.leads.empty()) return;
+      found.leads = shards_of(node_).leads_with_kinds();
+      if (found.leads.empty()) return report_waiting({});
     }
-    part both[] = {{0, node_.now(), from_[0]}, {by_date, by_date + node_.clock.date(), from_[1]}};
-    const std::span<part> parts{both, node_.clock.is_date_confirmed() ? 2U : 1U};
-    for (auto& p : parts) {
-      p.from = std::min(p.from, p.now);
-      p.some_wait = p.from != p.begin;
-      // Those that wait for their kind must not stand in the way of the others.
-      auto count_max = moved_at_once_max;
-      while (move_due(p, count_max, found) == count_max && found.count == 0) count_max *= 4;
+    const std::array times{node_.now(), by_date + node_.clock.date()};
+    const std::size_t part_count = node_.clock.is_date_confirmed() ? 2 : 1;
+    is_reading_ = false;
+    actor_scheduler::kind_times waiting;
+    for (std::size_t index = 0; index < part_count; ++index) {
+      found.now = times.at(index);
+      is_reading_ = parts_.at(index).send_due(found.now, found) || is_reading_;
+      for (const auto& [kind, due] : parts_.at(index).waiting_since()) {
+        auto& since = waiting.try_emplace(kind, INT64_MAX).first->second;
+        since = std::min(since, times[0] - (found.now - due));
+      }
     }
-    for (auto& timer : review_.next_page()) reschedule(std::move(timer), found);
+    report_waiting(waiting);
+    for (auto& timer : review_.next_page()) found.reschedule(std::move(timer));
     for (auto& [group, moves] : found.moves) {
       if (!moves.empty()) write(found.leads[group], std::move(moves));
     }
-    if (found.count != 0) return;
-    auto wait = review_.wait();
-    if (found.comes_again_soon) wait = announced_delay.count();
-    for (const auto& p : parts) {
-      const auto next = node_.store.next_timer_due(p.some_wait ? p.now : p.begin - 1);
+    if (!moving_.empty()) return;
+    if (is_reading_) return look_after(0);
+    if (const auto wait = review_.wait()) look_after(*wait);
+    if (found.comes_again_soon) look_after(announced_delay.count());
+    for (std::size_t index = 0; index < part_count; ++index) {
+      const auto begin = index == 0 ? 0 : by_date;
+      const bool some_wait = parts_.at(index).skipped_count() != 0 ||
+                             !parts_.at(index).waiting_since().empty() || found.has_unreachable ||
+                             found.comes_again_soon;
+      const auto next = node_.store.next_timer_due(some_wait ? times.at(index) : begin - 1);
       if (!next) node_.on_store_failure("cannot read the reminders from the store: " + next.error().text);
-      if (p.some_wait) wait = std::min(wait.value_or(INT64_MAX), unknown_delay.count());
-      if (!*next || (p.begin < by_date && **next >= by_date)) continue;
-      wait = std::min(wait.value_or(INT64_MAX), std::max<std::int64_t>(0, **next - p.now));
+      if (some_wait) look_after(unknown_delay.count());
+      if (!*next || (index == 0 && **next >= by_date)) continue;
+      parts_.at(index).rewind(**next);
+      look_after(**next - times.at(index));
     }
-    if (wait) arm(*wait);
   }
 
+  void report_waiting(const actor_scheduler::kind_times& since) {
+    scheduler_of(node_).change([&since](actor_scheduler& core) { core.set_waiting_reminders(since); });
+  }
+
+  void look_after(std::int64_t wait) { wait_ = std::min(wait_.value_or(wait), wait); }
+
   // A tick that comes too early looks again, so that one is enough. Each stays in memory until it has come.
-  void arm(std::int64_t wait) {
+  void set_tick(std::int64_t wait) {
+    constexpr std::int64_t wait_max = 60'000;
+    if (wait <= 0) return port_.post(look_at_reminders{});
+    if (node_.simulated == nullptr) wait = std::min(wait, wait_max);
     const auto at = node_.now() + wait;
     if (armed_ != 0 && armed_for_ <= at) return;
     armed_ = ++last_tick_;
@@ -175,72 +282,32 @@ private:
     self_->delayed_send(self_, std::chrono::milliseconds{wait}, tick{armed_});
   }
 
-  // Looks at the oldest `count_max` reminders that are due, and sends those that have a receiver, but not more than go into
-  // one batch. Returns how many it has looked at.
-  std::size_t move_due(part& p, std::size_t count_max, round& into) {
-    auto due = node_.store.timers_due(p.now, count_max, p.from);
-    if (!due) node_.on_store_failure("cannot read the reminders from the store: " + due.error().text);
-    for (auto& timer : *due) {
-      if (into.count >= moved_at_once_max) break;
-      if (move(timer, p.now, into)) continue;
-      p.some_wait = true;
-      if (into.count == 0 && !into.comes_again_soon) p.from = timer.due;
-    }
-    if (into.count == 0 && !into.comes_again_soon && !due->empty() && due->size() < count_max) ++p.from;
-    return due->size();
-  }
-
-  bool move(timer_record& timer, std::int64_t now, round& into) {
-    const auto name = actor_registry::name_of(timer.path);
-    const auto to = node_.actors->find(name);
-    if (!to || !timer.message) return false;
-    auto& moves = into.moves[to->group];
-    const auto& lead = into.leads[to->group];
-    if (node_.others != nullptr && (!lead || !node_.actors->find_led(name))) return false;
-    if (const auto clear = decrypt_record(node_.store.keys(), timer); !clear)
-      node_.on_fatal("cannot read a reminder of " + timer.path + " from the store: " + clear.error().text);
-    if (into.is_announced(timer) ||
-        !moves.add(lead ? *lead : *node_.journal, *to, timer.message, node_.now())) {
-      into.comes_again_soon = true;
-      return false;
-    }
-    timer_write w;
-    w.timer = timer;
-    const auto next = next_by_schedule(*timer.message, now);
-    if (next) w.timer.due = *next;
-    w.cancel = timer.period == 0 && !next;
-    // Those that were missed while the node was down come once.
-    if (timer.period != 0) w.timer.due += ((now - timer.due) / timer.period + 1) * timer.period;
-    moves.writes.timers.push_back(std::move(w));
-    ++into.count;
-    return true;
-  }
-
-  void reschedule(timer_record timer, round& into) const {
-    const bool is_member = node_.others != nullptr;
-    const auto group = is_member ? node_.actors->group_of(actor_registry::name_of(timer.path)) : group_id{};
-    if ((is_member && !into.leads[group]) || into.is_announced(timer)) return;
-    into.moves[group].writes.timers.push_back({std::move(timer)});
-    ++into.count;
-  }
-
   worker_actor::pointer self_ = nullptr;  // the actor of now
   node_context& node_;
   reminder_port& port_;
   std::map<std::uint64_t, std::shared_ptr<journal>> moving_;  // the batches under way, with their leads
   std::uint64_t last_batch_ = 0;
-  std::array<std::int64_t, 2> from_{0, by_date};  // each part is read from here on
-  std::int64_t reads_all_at_ = 0;                 // and from its beginning again at this time
-  std::uint64_t armed_ = 0, last_tick_ = 0;       // 0: none is
-  std::int64_t armed_for_ = 0;                    // `node_.now` by then
+  // Reminders are due by one of two clocks, and each has its own part of the table.
+  std::array<due_reminders, 2> parts_{due_reminders{0}, due_reminders{by_date}};
+  std::int64_t reads_all_at_ = 0;            // Both are read from their beginnings again at this time.
+  std::uint64_t armed_ = 0, last_tick_ = 0;  // 0: none is
+  std::int64_t armed_for_ = 0;               // `node_.now` by then
+  std::optional<std::int64_t> wait_;         // until the next look
   date_review review_{node_};
+  std::optional<backlog_waker> waker_;
   failure_streak failures_;
-  bool have_leads_changed_ = false;
+  bool have_leads_changed_ = false, has_news_ = false, is_reading_ = false, are_sleepers_first_ = false;
 };
 
 reminder_port::reminder_port(node_context& node) : state{std::make_unique<reminder_logic>(node, *this)} {}
 reminder_port::~reminder_port() = default;
 void reminder_port::post(reminder_message message) { (void)in.post(std::move(message)); }
+
+std::function<void()> reminder_port::waker() {
+  return [weak = weak_from_this()] {
+    if (const auto port = weak.lock()) port->post(look_at_reminders{});
+  };
+}
 
 reminder_port::timer_list reminder_port::announce(std::vector<timer_write> timers) {
   auto list = std::make_shared<const std::vector<timer_write>>(std::move(timers));

@@ -1,19 +1,21 @@
 // The actor of the durable reminders: when one is due, its message goes to its actor's mailbox in the transaction that
 // takes it off the list, or sets it anew. In a cluster, it leaves those alone whose group another node leads.
 //
-// It also drives the registry's background work, such as the building of indexes.
+// It also wakes the actors that sleep with messages, and drives the registry's background work, such as the building of indexes.
 //
 // Owns      nothing: the store has the reminders.
-// Receives  look_at_reminders  from whoever set one; reminders_moved from a journal
-//           leads_changed      from the registry, whose actors it then wakes, because that takes too long for the cluster's thread
+// Receives  look_at_reminders  from whoever set one, and from the scheduler; reminders_moved from a journal
+//           leads_changed      from the registry, when its kinds or the groups that it leads have changed
 // Sends     write_batch        to the journals of the actors, and waits for all before it looks again
 #pragma once
 
 #include "actors/supervisor.hpp"
 #include "broker/node_context.hpp"
 
+#include <functional>
 #include <memory>
 #include <mutex>
+#include <string>
 #include <variant>
 #include <vector>
 
@@ -33,6 +35,8 @@ struct reminder_port : std::enable_shared_from_this<reminder_port> {
   explicit reminder_port(node_context& node);
   ~reminder_port();
   void post(reminder_message message);
+  // Returns a function that posts `look_at_reminders`, and does not keep the port alive.
+  [[nodiscard]] std::function<void()> waker();
   [[nodiscard]] reminder_logic& logic() noexcept { return *state; }
 
   // A replicated actor calls this before it writes these timers, and keeps the result until they are written. Meanwhile their

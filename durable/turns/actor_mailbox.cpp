@@ -1,20 +1,22 @@
 #include "durable/turns/actor_mailbox.hpp"
 
 #include "base/stack_trace.hpp"
+#include "broker/interfaces/actor_names.hpp"
 #include "broker/queues/mailbox_actor.hpp"
-#include "durable/actor_registry.hpp"
+#include "durable/kinds/actor_host.hpp"
 #include "durable/kinds/kind_share.hpp"
+#include "durable/kinds/node_parts.hpp"
+#include "durable/scheduler/shared_scheduler.hpp"
 #include "durable/timers/reminders.hpp"
 #include "durable/turns/message_handler.hpp"
 #include "durable/turns/pending_replies.hpp"
 #include "durable/turns/remote_turns.hpp"
 #include "durable/turns/turn_runner.hpp"
+#include "mailbox/message/properties.hpp"
 
 #include <caf/detail/scope_guard.hpp>
-#include <caf/disposable.hpp>
 
 #include <algorithm>
-#include <chrono>
 #include <string>
 #include <thread>
 #include <utility>
@@ -23,10 +25,8 @@ namespace posthorn {
 
 namespace {
 
-// Beside those of a mailbox_actor and a turn_runner.
-constexpr std::uint64_t idle_tick = 3;
-// Idle timers are rounded up by at most this time, so that many actors share one wake-up of each thread.
-constexpr std::chrono::milliseconds idle_step_max{100};
+// An actor with more messages stays awake, because each wake counts them all.
+constexpr std::uint64_t sleeping_depth_max = 1024;
 // A message waits this many milliseconds for the result of its worker before it is written. One sync then serves both.
 constexpr std::int64_t write_hold_max = 10;
 
@@ -41,14 +41,14 @@ public:
     watches_peers_ = false;
   }
 
-  // A pending timer would keep the memory of the CAF actor.
-  ~actor_mailbox() override { idle_timer_.dispose(); }
-
   void begin(worker_actor::pointer self, bool) override {
     if (!begin_work(self)) return;
     noted_.give_all_back(box_);  // messages that were set aside come again, and may stand before them
+    const auto slept = scheduled_ != nullptr ? std::move(scheduled_->slept) : nullptr;
+    if (slept) resume(*slept);
     turns_.begin(self_, fx());
-    is_idle_armed_ = false;
+    // At this time, no message has expired and no retry is due.
+    if (slept && slept->has_held) dispatch(/*now=*/1);
     is_outdated_ = turns_.handler().is_outdated();
     run();
   }
@@ -60,19 +60,14 @@ public:
     switch (t.number) {
       case batch_writer::retry_tick: writer_.on_tick(); break;
       case expiry_tick: on_expiry_tick(); break;
-      case idle_tick: return sleep_if_idle();
       case turn_runner::timer_tick: turns_.on_timer_tick(); break;
       default: break;  // the next turn
     }
     run();
+    report();
   }
   void on_down(const caf::down_msg&) override {}
-  void on_idle() override {
-    if (has_served_ && !removed_ && !port_.status.ending && turns_.handler().may_sleep_at_once())
-      (void)sleep();
-    // A timer that is set before the first turn is written would end too early, and need a second one.
-    if (!is_idle_armed_ && !removed_ && !writer_.is_writing()) arm_idle();
-  }
+  void on_idle() override { report(); }
 
   [[nodiscard]] bool awaits_foreign_erasures() const override { return turns_.awaits_foreign_erasures(); }
   void salvage(salvaged_state& into) override {
@@ -99,7 +94,11 @@ private:
     // A handler that never returns must show in the age of its message.
     if (!fx().deliveries.empty() && port_.head_since.load(std::memory_order_relaxed) == 0)
       port_.head_since.store(now, std::memory_order_relaxed);
-    if (is_creation_due_ ? take_first_turns(now) : turns_.take(fx(), next_, now)) last_used_ = now;
+    if (may_hold_back_ && !fx().deliveries.empty()) {
+      may_hold_back_ = false;
+      turns_.hold_back(!scheduled_->has_caller && scheduled_->is_crowded());
+    }
+    is_creation_due_ ? take_first_turns(now) : void(turns_.take(fx(), next_, now));
     if (writer_.is_finishing()) turns_.settle_offers(fx(), next_, INT64_MAX);
     share_.on_turns(turns_.count() - before, turns_.has_failed(), box_);
     if (turns_.count() != before) last_turn_in_ = batches_taken_ + 1;
@@ -144,7 +143,7 @@ private:
   void replace_handler(std::int64_t now) {
     if (writer_.is_writing() || !next_.empty()) return;
     is_outdated_ = false;
-    auto next = node_.actors->make_handler(port_);
+    auto next = host_of(node_).make_handler(port_);
     if (!next || next->uses_workers()) return;
     auto orders = std::exchange(pending_orders_, {});
     close_remote();
@@ -166,10 +165,10 @@ private:
 
   // --- turns ---
 
-  bool take_first_turns(std::int64_t now) {
+  void take_first_turns(std::int64_t now) {
     port_.creator = std::this_thread::get_id();
     const auto at_end = caf::detail::make_scope_guard([this] { port_.creator = std::thread::id{}; });
-    return turns_.take(fx(), next_, now);
+    (void)turns_.take(fx(), next_, now);
   }
 
   void take_urgent(std::int64_t now) {
@@ -199,6 +198,7 @@ private:
     const bool has_moved = std::exchange(turns_seen_, turns_.count()) != turns_.count();
     if (!some_wait) {
       port_.stands_since.store(0, std::memory_order_relaxed);
+      if (scheduled_ != nullptr) scheduled_->has_caller = false;
     } else if (has_moved || port_.stands_since.load(std::memory_order_relaxed) == 0) {
       port_.stands_since.store(now, std::memory_order_relaxed);
     }
@@ -223,10 +223,7 @@ private:
   void serve_replies(std::int64_t now) {
     const bool is_all_written = !writer_.is_writing() && !box_.has_unsent() && next_.empty();
     const auto written = is_all_written ? UINT64_MAX : batches_written_;
-    if (replies_.run(turns_.handler(), written, last_turn_in_, now)) {
-      has_served_ = true;
-      last_used_ = now;
-    }
+    if (replies_.run(turns_.handler(), written, last_turn_in_, now)) has_served_ = true;
     replies_.release(origin_.journal, written);
     if (writer_.is_finishing() ||
         !turns_.handler().save_receipts(next_, {port_.last_sequence.load(std::memory_order_relaxed)}))
@@ -246,8 +243,7 @@ private:
     if (std::exchange(is_creation_due_, false)) writer_.create_actor_next();
     turns_.on_batch_taken();
     ++batches_taken_;
-    if (!next_.writes.timers.empty())
-      timers_under_way_ = node_.actors->reminders().announce(next_.writes.timers);
+    if (!next_.writes.timers.empty()) timers_under_way_ = reminders_of(node_).announce(next_.writes.timers);
     return std::exchange(next_, {});
   }
 
@@ -259,40 +255,112 @@ private:
 
   // --- sleep ---
 
-  void arm_idle() {
-    is_idle_armed_ = true;
-    const auto after = turns_.idle_after();
-    if (after.count() <= 0) return;
-    auto& clock = node_.system.clock();
-    auto due = clock.now() + after;
-    if (node_.simulated == nullptr) {
-      const auto step = std::clamp(after / 16, std::chrono::milliseconds{1}, idle_step_max);
-      due += step - due.time_since_epoch() % step;
+  // Tells the scheduler what the actor does now, and sleeps if that is asked for.
+  void report() {
+    if (scheduled_ == nullptr || removed_ || port_.status.ending) return;
+    const auto now = node_.now();
+    sleeper rest;
+    const auto is = current_activity(rest, now);
+    const bool is_done = is == activity::resting && rest.message_count == 0 && has_served_ &&
+                         turns_.handler().may_sleep_at_once();
+    const bool was_held_back = turns_.is_held_back() && is != activity::busy;
+    activity_report news{is, actor_scheduler::size_with_state(turns_.handler().state_size()),
+                         turns_.trouble()};
+    const bool leaves = is_done || (was_held_back && is == activity::queued) ? scheduled_->freeze()
+                                                                             : scheduled_->report(news);
+    if (leaves && (store_rest(now) || sleep(rest, now))) {
+      if (removed_) return;
+      news.is = activity::busy;
+    } else if (was_held_back) {
+      turns_.hold_back(false);
+      self_->send(self_, tick{turn_runner::next_turn_tick});
+      news.is = activity::busy;
+    } else if (leaves) {
+      news.is = activity::expecting;
+    } else {
+      return;
     }
-    idle_timer_.dispose();
-    idle_timer_ = clock.schedule_message(
-        due, caf::weak_actor_ptr{self_->ctrl()},
-        caf::make_mailbox_element(nullptr, caf::make_message_id(), {}, tick{idle_tick}));
+    (void)scheduled_->report(news);
   }
 
-  void sleep_if_idle() {
-    const auto idle_for = std::chrono::milliseconds{node_.now() - last_used_};
-    if (idle_for < turns_.idle_after() || !sleep()) arm_idle();
+  // Fills in the part of `rest` that says what its messages wait for.
+  [[nodiscard]] activity current_activity(sleeper_facts& rest, std::int64_t now) const {
+    if (writer_.is_writing() || box_.has_unsent() || !next_.empty() ||
+        (records_ && records_->wants_batch()) || is_outdated_ || turns_.wants_turn(now))
+      return activity::busy;
+    if (!replies_.empty() || !pending_orders_.empty() || box_.waiting_dead_count() != 0)
+      return activity::pinned;
+    rest.message_count = box_.whole_count();
+    if (rest.message_count == 0) {
+      if (!turns_.at_rest()) return activity::pinned;
+      return has_served_ || port_.status.handled.load(std::memory_order_relaxed) != 0 ? activity::resting
+                                                                                      : activity::expecting;
+    }
+    if (rest.message_count > sleeping_depth_max || !noted_.empty() || (repairs_ && !repairs_->empty()) ||
+        !turns_.describe_wait(rest, now))
+      return activity::pinned;
+    return rest.cause <= wait_cause::queued ? static_cast<activity>(rest.cause) : activity::resting;
   }
 
-  // Nothing of the actor stays in memory. The store has its state, and whoever sends to its name wakes it.
-  bool sleep() {
-    const auto waiting =
-        box_.ready_count() + box_.held_count() + box_.delayed_count() + box_.waiting_dead_count();
-    const bool at_rest = waiting == 0 && !writer_.is_writing() && !box_.has_unsent() && next_.empty() &&
-                         peers_.consumers().empty() && turns_.at_rest() && replies_.empty() &&
-                         pending_orders_.empty() && !(records_ && records_->wants_batch());
-    if (!at_rest || !node_.actors->go_to_sleep(port_, turns_.handler().is_removable(node_.now())))
+  // Returns true if the store lacks something of the messages, and gets it now.
+  bool store_rest(std::int64_t now) {
+    const bool has_noted =
+        now < turns_.pause_end() && turns_.next_to_take() != sequence_end && box_.has_noted_deliveries();
+    if (!has_noted && box_.memory_only_count() == 0) return false;
+    if (has_noted) turns_.return_paused(now);
+    box_.store_all();
+    run(now);
+    return true;
+  }
+
+  // The store has the actor's state and its messages, and a message for its name wakes it.
+  bool sleep(sleeper& rest, std::int64_t now) {
+    const bool has_messages = rest.message_count != 0;
+    if (has_messages) complete(rest);
+    if (!host_of(node_).go_to_sleep(port_, has_messages ? &rest : nullptr,
+                                    !has_messages && turns_.handler().is_removable(now)))
       return false;
     removed_ = true;
+    if (has_messages) close_remote();
+    share_.report(port_, 0);
     port_.status.ending = true;
     self_->quit();
     return true;
+  }
+
+  void complete(sleeper& rest) const {
+    rest.name = origin_.name;
+    rest.was_awake = true;
+    rest.mailbox = port_.id;
+    rest.group = port_.group;
+    rest.release = scheduled_->release;
+    rest.has_held = box_.held_count() != 0;
+    rest.delayed_count = box_.delayed_count();
+    rest.ready_count = box_.ready_count();
+    rest.ready_size = box_.ready_size();
+    rest.used = {port_.last_sequence.load(std::memory_order_relaxed)};
+    rest.inherited = scheduled_->inherited;
+    rest.head_since = port_.head_since;
+    rest.stands_since = port_.stands_since;
+    rest.last_arrival = arrivals_.time_of(rest.used);
+    rest.last_turn_at = port_.turns.last_at;
+    rest.failure_count = port_.turns.failures;
+    rest.deliveries = std::make_shared<const past_deliveries>(box_.deliveries_so_far());
+  }
+
+  void resume(const sleeper& slept) {
+    may_hold_back_ = false;
+    if (slept.stands_since != 0) {
+      arrivals_ = {};
+      arrivals_.note(box_.oldest(), slept.head_since != 0 ? slept.head_since : slept.stands_since);
+      arrivals_.note(slept.used, slept.last_arrival != 0 ? slept.last_arrival : node_.now());
+    }
+    if (!slept.was_awake) return;
+    const bool is_same_release = slept.release == scheduled_->release;
+    turns_.resume(slept, is_same_release);
+    for (const auto& one : slept.deliveries->returned) {
+      if (one.change.due != 0) box_.restore_retry(one.at, is_same_release ? one.change.due : 2, reader());
+    }
   }
 
   // --- messages ---
@@ -304,6 +372,12 @@ private:
     } else {
       pending_replies::reject_receipts(message);
     }
+    // A query must see the turns of the messages before it.
+    if (!replies_.empty()) {
+      may_hold_back_ = false;
+      turns_.hold_back(false);
+    }
+    note_callers(message.messages);
     if (had_messages && message.messages.empty()) {
       message.from = nullptr;
       return run();
@@ -314,11 +388,22 @@ private:
   void handle(arrived& message) {
     if (message.offer) turns_.take_offer(std::move(message.offer), fx(), node_.now());
     if (!message.unstored.empty()) expect_messages();
+    note_callers(message.stored);
+    note_callers(message.unstored);
     mailbox_actor::handle(message);
   }
   void handle(change_rules& message) {
     is_outdated_ = turns_.handler().is_outdated();
+    if (scheduled_ != nullptr) scheduled_->renew_release();
     mailbox_actor::handle(message);
+  }
+  // An actor names itself as `reply_to` whether it waits or not.
+  void note_callers(const auto& messages) {
+    if (scheduled_ == nullptr || scheduled_->has_caller) return;
+    scheduled_->has_caller = std::ranges::any_of(messages, [](const auto& one) {
+      const auto to = one.message ? reply_to_of(one.message->properties()).value_or("") : "";
+      return !to.empty() && (is_name_of_client(to) || to.find('/') == std::string_view::npos);
+    });
   }
   void expect_messages() {
     // A first write of its own would start a commit, and the first turn would wait for the next one.
@@ -426,8 +511,10 @@ private:
                                 last_turn_in_ = 0;
   std::vector<std::shared_ptr<actor_command>> pending_orders_;  // they wait for a worker
   std::int64_t held_until_ = 0;
-  caf::disposable idle_timer_;
-  bool is_idle_armed_ = false;
+  awake_actor* const scheduled_ = port_.scheduled.get();  // null for a client's mailbox
+  // Its first messages may go to the list of sleepers. Workers have their credit instead.
+  bool may_hold_back_ =
+      scheduled_ != nullptr && !turns_.handler().uses_workers() && !turns_.handler().prepares();
   bool is_creation_due_ = false;  // a message has come, and `queue_port::first_write` may still wait
   bool is_outdated_ = false;      // its handler has to be replaced
   bool has_served_ = false;       // it has had a turn, a query or an order since it woke

@@ -3,6 +3,8 @@
 #include "actors/supervisor.hpp"
 #include "broker/queues/loading/rebuild.hpp"
 #include "broker/queues/replication/leadership_guard.hpp"
+#include "durable/kinds/node_parts.hpp"
+#include "durable/scheduler/shared_scheduler.hpp"
 #include "durable/turns/actor_mailbox.hpp"
 #include "durable/turns/message_handler.hpp"
 #include "persist/replicas/replicas.hpp"
@@ -19,21 +21,59 @@ std::unique_ptr<mailbox_logic> make_actor_logic(queue_port& port, const recovere
   return rebuilt_after_failure(
       port, make_actor_mailbox(port, recovered, pause, std::move(first)),
       [pause, make = std::move(make_handler)](queue_port& same, const stored_content& found) {
+        if (same.scheduled) same.scheduled->inherited = {same.last_sequence};
         return make_actor_mailbox(same, found.mailbox, pause, make(same));
       });
 }
 
-std::unique_ptr<mailbox_logic> make_led_actor(queue_port& port, const backoff& pause,
-                                              std::unique_ptr<message_handler> handler,
-                                              handler_maker make_handler) {
-  const auto used = std::max(sequence{port.last_sequence},
-                             read_or_stop(port, port.origin->node.store.replicas().used(port.id)));
+// The mailbox gets the times of its retries later.
+std::shared_ptr<const past_deliveries> counts_in(const sleeper& slept) {
+  if (!slept.was_awake) return slept.deliveries;
+  auto out = std::make_shared<past_deliveries>(*slept.deliveries);
+  for (auto& one : out->returned) one.change = {};
+  return out;
+}
+
+// Later messages come to the mailbox as `arrived`.
+recovered_mailbox read_mailbox(queue_port& port, sequence used) {
+  const auto& store = port.origin->node.store;
+  auto found = read_or_stop(port, port.lead ? port.lead->survey(port.id, {.used = used})
+                                            : store.survey(port.id, {.used = used}, used));
+  if (const auto* const slept = port.scheduled->slept.get(); slept != nullptr && slept->deliveries) {
+    found.deliveries = counts_in(*slept);
+  } else if (!port.lead && found.count != 0) {
+    found.deliveries = std::make_shared<const past_deliveries>(
+        read_or_stop(port, store.read_deliveries(port.id, {found.first, found.last})));
+  }
+  return found;
+}
+
+// The actor reads its messages on its own thread.
+std::unique_ptr<mailbox_logic> make_reading_actor(queue_port& port, const backoff& pause,
+                                                  std::unique_ptr<message_handler> handler,
+                                                  handler_maker make_handler) {
+  auto used = sequence{port.last_sequence};
+  if (port.lead) used = std::max(used, read_or_stop(port, port.origin->node.store.replicas().used(port.id)));
   port.last_sequence = used.value;
   const auto kept = std::make_shared<std::unique_ptr<message_handler>>(std::move(handler));
   return within_lead(port, [&port, pause, used, kept, make = std::move(make_handler)] {
-    const auto found = read_or_stop(port, port.lead->survey(port.id, {.used = used}));
-    return make_actor_logic(port, found, pause, *kept ? std::move(*kept) : make(port), make);
+    return make_actor_logic(port, read_mailbox(port, used), pause, *kept ? std::move(*kept) : make(port),
+                            make);
   });
+}
+
+// Senders and reports read these figures before the actor has counted its messages.
+void restore_figures(queue_port& port, const sleeper& slept) {
+  port.ready = slept.ready_count;
+  port.ready_size = slept.ready_size;
+  port.delayed = slept.delayed_count;
+  port.held = slept.message_count - slept.ready_count - slept.delayed_count;
+  port.head_since = slept.head_since;
+  port.stands_since = slept.stands_since;
+  port.turns.last_at = slept.last_turn_at;
+  port.turns.failures = slept.failure_count;
+  port.scheduled->has_caller = slept.cause == wait_cause::called;
+  if (slept.was_awake) port.scheduled->inherited = slept.inherited;
 }
 
 }  // namespace
@@ -54,10 +94,15 @@ std::shared_ptr<queue_port> add_actor(node_context& node, supervisor& under, act
       queue_origin{node, spec.lead ? *spec.lead : *node.journal, node.actors_vhost, std::move(spec.name)});
   port->lead = spec.lead;
   port->group = port->origin->journal.group();
+  port->scheduled = std::move(spec.scheduled);
+  const auto* const slept = port->scheduled ? port->scheduled->slept.get() : nullptr;
+  if (port->scheduled) port->scheduled->inherited = {port->last_sequence};
+  if (slept != nullptr) restore_figures(*port, *slept);
   auto handler = make_handler(*port);
+  const auto size = actor_scheduler::size_with_state(handler->state_size());
   const auto& pause = spec.supervision.back_off;
-  port->state = spec.lead
-                    ? make_led_actor(*port, pause, std::move(handler), std::move(make_handler))
+  port->state = spec.lead || slept != nullptr
+                    ? make_reading_actor(*port, pause, std::move(handler), std::move(make_handler))
                     : make_actor_logic(*port, recovered, pause, std::move(handler), std::move(make_handler));
   auto supervision = spec.supervision;
   supervision.back_off = {};
@@ -67,6 +112,7 @@ std::shared_ptr<queue_port> add_actor(node_context& node, supervisor& under, act
     const auto alive = weak.lock();
     return alive && alive->has_worked.exchange(false, std::memory_order_relaxed);
   };
+  if (port->scheduled) scheduler_of(node).add(*port, size, spec.is_admitted);
   under.add(std::move(child));
   return port;
 }

@@ -18,6 +18,9 @@ struct actor_mailbox_spec {
   std::shared_ptr<journal> lead{};
   bool is_new = false;                                // see `queue_port::is_new`
   std::shared_ptr<const mailbox_rules> kind_rules{};  // replaces `rules` unless it is null
+  // It is null for a client's mailbox. An actor that has `slept` reads its messages itself, as one with a lead does.
+  std::shared_ptr<awake_actor> scheduled{};
+  bool is_admitted = false;  // see `actor_scheduler::add`
 };
 using handler_maker = std::function<std::unique_ptr<message_handler>(queue_port&)>;
 // The mailbox of a durable actor. `under` is the supervisor of its kind. `make_handler` is called at once, and is kept: the

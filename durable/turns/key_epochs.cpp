@@ -83,18 +83,23 @@ std::shared_ptr<const key_epochs> begin_key_epoch(node_context& node, journal& l
   if (out->all.empty()) *out = stored_epochs(node, {});
   // An older leader would give the same messages other keys.
   if (out->all.empty() && !node.members_support_sagas()) return out;
-  const auto mailboxes = node.store.replicas().mailboxes_of(lead.group());
-  if (!mailboxes) node.on_store_failure("cannot read the actors from the store: " + mailboxes.error().text);
-  // Finding the oldest message takes a read for each mailbox, so a few epochs may stay unused.
-  constexpr std::size_t unpruned_max = 16;
+  // Finding the oldest message takes a read for each mailbox, so a few epochs may stay unused. During a large backlog, all do.
+  constexpr std::size_t unpruned_max = 16, page_size = 4096;
   sequence_range waiting{out->all.size() < unpruned_max ? sequence{} : sequence_end, reserved};
-  for (const auto& one : *mailboxes) {
-    if (one.path.empty()) continue;
-    if (reserved == sequence{}) out->taken_over_at = node.clock.date();
-    waiting.last = std::max(waiting.last, one.used);
-    if (waiting.first == sequence{}) continue;
-    const auto first = node.store.replicas().load(one.id, {{{1}, waiting.first}, 1, 0, true});
-    if (!first || !first->empty()) waiting.first = first ? first->front().at : sequence{};
+  for (mailbox_id from{};;) {
+    const auto page = node.store.replicas().mailboxes_of(lead.group(), from, page_size);
+    if (!page) node.on_store_failure("cannot read the actors from the store: " + page.error().text);
+    if (page->empty()) break;
+    if (page->size() >= page_size) waiting.first = {};
+    for (const auto& one : *page) {
+      if (one.path.empty()) continue;
+      if (reserved == sequence{}) out->taken_over_at = node.clock.date();
+      waiting.last = std::max(waiting.last, one.used);
+      if (waiting.first == sequence{}) continue;
+      const auto first = node.store.replicas().load(one.id, {{{1}, waiting.first}, 1, 0, true});
+      if (!first || !first->empty()) waiting.first = first ? first->front().at : sequence{};
+    }
+    from = {page->back().id.value + 1};
   }
   add_epoch(node, lead, *out, waiting);
   return out;

@@ -129,8 +129,8 @@ public:
   [[nodiscard]] virtual bool may_sleep_at_once() const { return false; }
   // Returns true if the actor is forgotten, and its last records are no longer needed.
   [[nodiscard]] virtual bool is_removable(std::int64_t) const { return false; }
-  // How long it stays awake without a message; 0: for ever.
-  [[nodiscard]] virtual std::chrono::milliseconds idle_after() const = 0;
+  // Returns the bytes of its state.
+  [[nodiscard]] virtual std::size_t state_size() const { return 0; }
   // So many turns may stand in one transaction.
   [[nodiscard]] virtual std::size_t turns_at_once() const { return 256; }
   // Those of its kind; null: nobody counts.
@@ -149,7 +149,6 @@ public:
     return {.why = {}, .changed = false};
   }
   void save(outgoing&, sequence) override {}
-  [[nodiscard]] std::chrono::milliseconds idle_after() const override { return {}; }
 
 private:
   std::function<void(const envelope_ptr&)> take_;

@@ -1,13 +1,15 @@
 #include "durable/turns/node_turn.hpp"
 
+#include "broker/interfaces/actor_directory.hpp"
 #include "broker/interfaces/internal_actors.hpp"
 #include "broker/interfaces/requests.hpp"
 #include "broker/node_context.hpp"
 #include "broker/publishing/publish_path.hpp"
+#include "broker/queues/queue_port.hpp"
 #include "broker/queues/vhost.hpp"
 #include "broker/queues/writing/outgoing.hpp"
-#include "durable/actor_registry.hpp"
 #include "durable/kinds/actor_owners.hpp"
+#include "durable/kinds/kind_table.hpp"
 #include "durable/kinds/workflow_kinds.hpp"
 #include "durable/state/reminder_marks.hpp"
 #include "durable/turns/key_epochs.hpp"
@@ -30,14 +32,14 @@ constexpr std::size_t questions_max = 1000;
 bool is_full_for(const journal& from, const queue_port& to) {
   if (from.group() == group_id{} || to.is_forwarding_port()) return to.is_full();
   if (to.group != from.group()) return false;
-  const auto led = to.path.empty() ? to.led.load() : to.origin->node.actors->find_awake(to.origin->name);
+  const auto led = to.path.empty() ? to.led.load() : to.origin->node.durable->find_led(to.origin->name);
   return led && led->is_full();
 }
 
 // An actor that cannot be read counts as one that is there.
 bool is_stored_actor(const node_context& node, std::string_view name) {
   if (name.find('/') == std::string_view::npos || is_internal_actor(name)) return false;
-  const auto stored = node.store.read_stored_state(actor_registry::path_of(name));
+  const auto stored = node.store.read_stored_state(actor_directory::path_of(name));
   return stored ? stored->has_value() : stored.error().code != errc::refused;
 }
 
@@ -73,12 +75,12 @@ bool raw_turn::supports_sagas() const { return context().node.members_support_sa
 
 std::string raw_turn::address_of_activity(std::string_view activity) const {
   const auto& in = context();
-  return in.node.actors->address_of_activity(activity, shard_position(in.kind.shards.key, id()));
+  return kinds_of(in.node).address_of_activity(activity, shard_position(in.kind.shards.key, id()));
 }
 
 bool raw_turn::is_actor(std::string_view name) const {
   const auto& in = context();
-  return in.where.find_queue(name) == nullptr && in.node.actors->knows(name);
+  return in.where.find_queue(name) == nullptr && in.node.durable->knows(name);
 }
 
 void raw_turn::send_to(std::span<const std::shared_ptr<queue_port>> targets, const envelope_ptr& message,
@@ -91,7 +93,7 @@ void raw_turn::send_to(std::span<const std::shared_ptr<queue_port>> targets, con
     }
     // By way of an outbox, the message would be overtaken by those that are sent when the kind is there.
     if (port->is_replicated() && port->group == in.writes.group() && !port->path.empty() &&
-        !in.node.actors->find_led(port->origin->name)) {
+        !in.node.durable->find_led(port->origin->name)) {
       throw turn_error{port->described +
                        " has to run on this node, whose program lacks its kind: add kinds that send to each "
                        "other to the same program"};
@@ -103,9 +105,9 @@ void raw_turn::send_to(std::span<const std::shared_ptr<queue_port>> targets, con
       }
       if (in.writes.is_over()) throw turn_error{"another node leads actor '" + in.name + "' now"};
       // An actor fell asleep after it was found. A queue that was removed meanwhile counts as never bound.
-      port = port->path.empty() ? nullptr : in.node.actors->find(actor_registry::name_of(port->path));
+      port = port->path.empty() ? nullptr : in.node.durable->find(actor_directory::name_of(port->path));
     }
-    if (!port && must_exist) throw turn_error{in.node.actors->why_nowhere(to).text};
+    if (!port && must_exist) throw turn_error{kinds_of(in.node).why_nowhere(to).text};
   }
 }
 
@@ -159,14 +161,14 @@ void node_turn::deliver(envelope_ptr message, bool must_exist, std::string_view 
                                               is_hidden ? std::string_view{} : p_.name, p_.kind.name},
                                              message);
   if (is_builtin_actor(to) && may_reach_builtin(p_.kind, *message)) [[unlikely]] {
-    const auto port = p_.node.actors->find(to);
+    const auto port = p_.node.durable->find(to);
     targets.assign(port ? 1 : 0, port);
   }
   if (p_.is_unstored || (p_.node.others != nullptr && is_polled_reply(*message, targets))) {
     for (const auto& port : targets) p_.sent.pass(*port, message);
     return;
   }
-  if (targets.empty() && must_exist) throw turn_error{p_.node.actors->why_nowhere(to).text};
+  if (targets.empty() && must_exist) throw turn_error{kinds_of(p_.node).why_nowhere(to).text};
   // After a start, those who answer may run before the program has added the kind of those who asked.
   if (targets.empty() && message->exchange().empty() && is_stored_actor(p_.node, to)) {
     throw turn_error{"a message is for actor '" + std::string{to} +
@@ -183,9 +185,9 @@ void node_turn::post_raw(std::string_view to, const typed_message& m, const extr
     named.headers = &sender;
   }
   const auto message = make("", to, m, named);
-  const auto known = must_exist ? p_.node.actors->check_type(to, m.type) : result<void>{};
+  const auto known = must_exist ? kinds_of(p_.node).check_type(to, m.type) : result<void>{};
   if (known) return deliver(message, must_exist, to);
-  const auto receiver = p_.node.actors->find_kind(kind_in_name(to));
+  const auto receiver = kinds_of(p_.node).find_kind(kind_in_name(to));
   const bool is_reply = with.correlation.starts_with(requests::question_start) &&
                         !with.correlation.starts_with(question_prefix(p_.mailbox));
   auto other = translate(p_.kind, receiver.get(), m, message_role::by_name);
@@ -204,7 +206,7 @@ void node_turn::start_raw(std::string_view activity, const typed_message& m, std
   if (supports_sagas())
     headers.add(std::string{requests::call_id_header},
                 field_value::of_string(p_.name + '#' + std::to_string(random_id(p_.node))));
-  const auto other = translate(p_.kind, p_.node.actors->find_kind(activity).get(), m, message_role::input);
+  const auto other = translate(p_.kind, kinds_of(p_.node).find_kind(activity).get(), m, message_role::input);
   post_raw(address_of_activity(activity), other ? other->view() : m,
            {.correlation = correlation, .with_reply_to = true, .headers = &headers});
 }

@@ -1,7 +1,7 @@
 #include "durable/turns/recorded_replies.hpp"
 
+#include "broker/interfaces/actor_directory.hpp"
 #include "broker/interfaces/requests.hpp"
-#include "durable/actor_registry.hpp"
 #include "durable/kinds/actor_command.hpp"
 #include "durable/turns/turn.hpp"
 #include "mailbox/message/outbox_ids.hpp"
@@ -152,7 +152,7 @@ void recorded_replies::set_timer(atomic_writes& to, std::int64_t now) const {
   if (!first) return;
   to.timers.push_back(
       {{path_, std::string{timer_name}, *first <= now ? now : *first + expiry_slack, 0,
-        order_text{order_text::verb::expire_keys}.as_message(actor_registry::name_of(path_))}});
+        order_text{order_text::verb::expire_keys}.as_message(actor_directory::name_of(path_))}});
 }
 
 std::optional<std::int64_t> recorded_replies::first_expiry() const {

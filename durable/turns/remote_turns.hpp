@@ -7,6 +7,7 @@
 // Threads     the actor's.
 #pragma once
 
+#include "durable/scheduler/sleeper.hpp"
 #include "durable/turns/message_handler.hpp"
 #include "durable/turns/turn.hpp"
 
@@ -62,6 +63,12 @@ public:
     state is = state::ready;
     std::string why{};
   };
+  // What the messages of the actor wait for.
+  struct wait {
+    bool must_stay = false;                           // It would lose something by sleeping.
+    std::optional<wait_cause> cause{};                // is nullopt if they wait for nothing here
+    std::uint64_t generation = sleeper_facts::never;  // of the workers that have stopped it
+  };
   using query_number = std::uint64_t;
 
   remote_turns() = default;
@@ -91,6 +98,7 @@ public:
   virtual void on_batch_taken() {}
   virtual void on_batch_written() {}
   [[nodiscard]] virtual bool at_rest() const = 0;
+  [[nodiscard]] virtual wait waits() const = 0;
 
   // The rest is for actors. The node itself keeps the state of a run, and answers its queries.
 

@@ -1,10 +1,12 @@
 // The part of a turn that replies, at once or in a later turn.
 #include "base/json_parse.hpp"
+#include "broker/interfaces/actor_names.hpp"
 #include "broker/interfaces/requests.hpp"
 #include "broker/node_context.hpp"
 #include "broker/queues/writing/outgoing.hpp"
-#include "durable/actor_registry.hpp"
 #include "durable/kinds/actor_owners.hpp"
+#include "durable/kinds/kind_table.hpp"
+#include "durable/kinds/node_parts.hpp"
 #include "durable/state/known_callers.hpp"
 #include "durable/state/recent_replies.hpp"
 #include "durable/turns/failed_attempts.hpp"
@@ -96,12 +98,12 @@ void node_turn::reply_raw(const reply_address& caller, const typed_message& m, r
     headers.add(std::string{requests::deferred_header}, field_value::of_bool(true));
   if (is_not_found_) headers.add(std::string{requests::not_found_header}, field_value::of_bool(true));
   if (!is_for_client && requests::rest_of(caller.correlation, to, requests::step_prefix).empty() &&
-      p_.node.actors->may_lack_handler(to, m.type))
+      kinds_of(p_.node).may_lack_handler(to, m.type))
     headers.add(std::string{requests::optional_header}, field_value::of_bool(true));
   // A reply by `send` does not know in which format an actor has asked.
   const auto other =
       way == reply_way::sent && !is_for_client
-          ? translate(p_.kind, p_.node.actors->find_kind(kind_in_name(to)).get(), m, message_role::reply)
+          ? translate(p_.kind, kinds_of(p_.node).find_kind(kind_in_name(to)).get(), m, message_role::reply)
           : std::nullopt;
   auto message =
       make("", to, other ? other->view() : m,
@@ -156,7 +158,7 @@ void raw_turn::reply_refusal(const reply_address& caller, std::string_view why, 
 
 void raw_turn::note_failed_attempt(std::string_view correlation, std::uint32_t count,
                                    std::string_view why) const {
-  context().node.actors->step_failures().note(correlation, count, why, now(), self());
+  step_failures_of(context().node).note(correlation, count, why, now(), self());
 }
 
 void raw_turn::reply_error(const std::string& why) { reply_error(caller(), why, reply_way::now); }

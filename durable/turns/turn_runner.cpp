@@ -237,6 +237,9 @@ bool turn_runner::take(effects& fx, outgoing& to, std::int64_t now) {
   }
   if (handler_->prepares()) take_due_work(fx, to, now);
   tell_of_failures();
+  if (slept_trouble_ != actor_trouble::none && (count_ != 0 || failed_ || box_.whole_count() == 0))
+      [[unlikely]]
+    end_slept_problems();
   // The pending message may have been removed.
   if (!is_pending_) pending_since_ = 0;
   box_.set_credit(own_, plenty);
@@ -421,6 +424,7 @@ turn_runner::turn_end turn_runner::take_message(effects& fx, outgoing& to, turn_
     case message_handler::verdict::unknown:
       box_.set_aside(own_, unknown_, which);
       if (std::exchange(has_unknown_, true)) return turn_end::taken;
+      has_stopped_ = answer.problem == problem_kind::workflow_stopped;
       node_.log(node_context::severity::warning, port_.described + " keeps a message: " + answer.why);
       node_.problems.begin(answer.problem, port_.path, answer.why, node_.clock.date());
       return turn_end::taken;
@@ -603,7 +607,7 @@ void turn_runner::arm_timers(std::int64_t now) {
 
 // While a batch is under way, the turns behind it gather for the next one, but not without end.
 bool turn_runner::may_take(std::int64_t now) const {
-  return !unable_ && !batch_is_full_ && now >= from_ &&
+  return !unable_ && !is_held_back_ && !batch_is_full_ && now >= from_ &&
          !(box_.batch_under_way() && unwritten_ >= unwritten_max);
 }
 

@@ -21,6 +21,7 @@
 #include "broker/node_context.hpp"
 #include "broker/queues/queue_port.hpp"
 #include "broker/queues/writing/outgoing.hpp"
+#include "durable/scheduler/sleeper.hpp"
 #include "durable/timers/volatile_timers.hpp"
 #include "durable/turns/message_handler.hpp"
 #include "durable/turns/result_offers.hpp"
@@ -113,10 +114,21 @@ public:
   [[nodiscard]] bool has_failed() const noexcept { return failed_.has_value(); }
   // The reason why the actor has to end, given once.
   [[nodiscard]] std::optional<std::string> failure() { return std::exchange(failed_, std::nullopt); }
-  // How long it stays awake without a message; 0: for ever.
-  [[nodiscard]] std::chrono::milliseconds idle_after() const { return handler_->idle_after(); }
   // Nothing would be lost if it fell asleep.
   [[nodiscard]] bool at_rest() const;
+
+  // --- sleeping with messages (turn_runner_sleep.cpp) ---
+
+  // Sets `cause` and `until`, and what `resume` needs. Returns false if the actor would lose something by sleeping.
+  [[nodiscard]] bool describe_wait(sleeper_facts& into, std::int64_t now) const;
+  // Call it before `begin`. A new release ends the pause.
+  void resume(const sleeper_facts& slept, bool is_same_release);
+  [[nodiscard]] actor_trouble trouble() const noexcept;
+  // Returns the messages that wait for the end of a pause to the mailbox, so that none counts as delivered.
+  void return_paused(std::int64_t now);
+  // No turn runs while it is held back.
+  void hold_back(bool is_held) noexcept { is_held_back_ = is_held; }
+  [[nodiscard]] bool is_held_back() const noexcept { return is_held_back_; }
 
 private:
   void consume();
@@ -146,6 +158,7 @@ private:
   [[nodiscard]] std::chrono::milliseconds pause_after(std::uint32_t failures,
                                                       std::chrono::milliseconds most) const;
   void tell_of_failures();
+  void end_slept_problems();
   void arm_timers(std::int64_t now);
 
   // fixed after construction, except by `replace_handler`
@@ -178,9 +191,13 @@ private:
   std::int64_t from_ = 0;         // no turn before this time
   unsigned failures_in_row_ = 0;  // of different messages
   std::uint64_t count_ = 0;
-  bool last_failed_ = false;   // the last turn did
-  bool is_failing_ = false;    // the node's problems have it
-  bool has_unknown_ = false;   // the same
+  bool last_failed_ = false;  // the last turn did
+  bool is_failing_ = false;   // the node's problems have it
+  bool has_unknown_ = false;  // the same
+  bool has_stopped_ = false;  // That problem is of a stopped run.
+  bool is_held_back_ = false;
+  // The node's problems may still list this from before the actor slept.
+  actor_trouble slept_trouble_ = actor_trouble::none;
   std::size_t unwritten_ = 0;  // turns that are in no batch yet
   bool batch_is_full_ = false;
   bool is_pending_ = false;  // the next turn waits for a worker

@@ -2,9 +2,10 @@
 
 #include "base/backoff.hpp"
 #include "base/readable_text.hpp"
+#include "broker/interfaces/actor_directory.hpp"
 #include "broker/node_context.hpp"
+#include "broker/queues/queue_port.hpp"
 #include "broker/queues/writing/outgoing.hpp"
-#include "durable/actor_registry.hpp"
 #include "durable/state/actor_entries.hpp"
 #include "durable/turns/key_epochs.hpp"
 #include "durable/turns/message_handler.hpp"
@@ -55,7 +56,7 @@ void remind(raw_turn& turn, std::string name, std::chrono::milliseconds after, c
 // Returns false if the peer's kind is missing now. The probe is repeated, so that must not fail the turn.
 bool try_send(raw_turn& turn, message what) {
   const auto to = std::exchange(what.wait.peer, turn.self());
-  const auto port = turn.context().node.actors->find(to);
+  const auto port = turn.context().node.durable->find(to);
   if (!port) return false;
   try {
     turn.send_to({&port, 1}, command_for(to, what));

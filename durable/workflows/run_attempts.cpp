@@ -11,7 +11,6 @@
 #include "durable/workflow.capnp.h"
 #include "durable/workflows/run_turn.hpp"
 #include "durable/workflows/step_heartbeats.hpp"
-#include "durable/workflows/step_states.hpp"
 #include "persist/tables/actor_records.hpp"
 
 #include <algorithm>
@@ -86,9 +85,8 @@ void run_turn::on_attempt(std::uint32_t step, const std::string& id) {
   if (const auto closing = is_current() ? history_.closing.find(step) : std::nullopt)
     return closing->spec.kind == step_kind::function ? close_function(*closing) : void();
   if (is_current() && run_.state == run_state::compensating && step != 0 && step == run_.step_count) {
-    const auto entries = history_.read();
-    if (const auto last = states_of(entries).back(); last.is_open() && last.start->spec.is_function()) {
-      auto outcome = next_attempt(step, last.start->spec, nullptr);
+    if (const auto last = history_.last_step_if_open(); last && last->is_function()) {
+      auto outcome = next_attempt(step, *last, nullptr);
       return outcome ? end_compensation(std::move(*outcome)) : void();
     }
   }

@@ -56,9 +56,14 @@ void run_turn::compensate_next() {
   if (!history_.closing.empty()) return;
   std::vector<history_entry> entries;
   std::vector<step_state> steps;
+  const auto needs_undo = [&](std::uint32_t step) {
+    if (const auto* const settled = host_ != nullptr ? host_->settled_step(step) : nullptr)
+      return settled->needs_undo();
+    if (steps.empty()) steps = states_of(entries = history_.read());
+    return steps.at(step - 1).needs_undo();
+  };
   while (auto spec = history_.pop_undo()) {
-    if (spec->undoes != 0 && steps.empty()) steps = states_of(entries = history_.read());
-    if (spec->undoes != 0 && !steps.at(spec->undoes - 1).needs_undo()) continue;
+    if (spec->undoes != 0 && !needs_undo(spec->undoes)) continue;
     spec->kind = step_kind::compensate;
     history_entry start{history_entry::event::started, run_.step_count + 1, 0, std::move(*spec)};
     steps_.address(start);

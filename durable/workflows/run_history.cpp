@@ -482,6 +482,23 @@ std::vector<history_entry> run_history::read() const {
   return out;
 }
 
+std::optional<step_spec> run_history::last_step_if_open() const {
+  using event = history_entry::event;
+  std::vector<history_entry> entries;
+  decode_entries(flat_tail(record), entries);
+  for (auto chunks = record.chunk_count;;) {
+    for (; !entries.empty(); entries.pop_back()) {
+      auto& last = entries.back();
+      if (last.step != record.step_count || last.what > event::ended) continue;
+      if (last.what != event::started || !has_outcome(last.spec.kind)) return std::nullopt;
+      return std::move(last.spec);
+    }
+    const auto chunk = chunks == 0 ? std::nullopt : turn_.map_get(history_map, numbered_key(--chunks));
+    if (!chunk) throw turn_error{"the history of '" + turn_.self() + "' is incomplete"};
+    decode_entries(read_value(*chunk)->body, entries);
+  }
+}
+
 void run_history::append(const history_entry& entry) {
   const auto bytes = encode_entry(entry);
   record.history_size += bytes.size();

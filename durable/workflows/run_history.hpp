@@ -146,6 +146,8 @@ public:
   void save();
 
   [[nodiscard]] std::vector<history_entry> read() const;
+  // Reads only the end of the history.
+  [[nodiscard]] std::optional<step_spec> last_step_if_open() const;
   void append(const history_entry& entry);
   void clear();
 

@@ -10,6 +10,7 @@
 namespace posthorn::workflows {
 
 class run_history;
+struct step_state;
 
 // The actor keeps the call of a function in memory while a message of the run waits for it.
 struct function_call {
@@ -31,6 +32,8 @@ public:
 
   // The history lives as long as the turn.
   virtual void begin_turn(run_history& history) = 0;
+  // Returns the final state of a step of a compensating run, or null if the turn has to read the history for it.
+  [[nodiscard]] virtual const step_state* settled_step(std::uint32_t step) const = 0;
   // A probe only replays.
   [[nodiscard]] virtual std::unique_ptr<run_code> make_code(bool is_probe) = 0;
   // Returns the time of this turn's events. It stays the same when the turn runs again.

@@ -5,7 +5,7 @@
 #include "broker/interfaces/actor_names.hpp"
 #include "broker/interfaces/internal_actors.hpp"
 #include "broker/node_context.hpp"
-#include "durable/actor_registry.hpp"
+#include "durable/kinds/kind_table.hpp"
 #include "durable/workflows/run_senders.hpp"
 
 #include <algorithm>
@@ -31,7 +31,7 @@ run_link link_to_actor(const raw_turn& turn, std::string_view role, const std::s
   const auto kind_name = kind_in_name(name);
   if (kind_name == schedule_kind || kind_name == job_kind)
     return {role, kind_name == job_kind ? "job" : "schedule", name.substr(name.find('/') + 1)};
-  const auto kind = turn.context().node.actors->find_kind(kind_name);
+  const auto kind = kinds_of(turn.context().node).find_kind(kind_name);
   if (kind && kind->is_activity()) return {role, "activity", std::string{kind_name}};
   return {role, kind && kind->is_workflow ? "run" : "actor", name};
 }

@@ -1,8 +1,8 @@
 // The part of a run's turn that keeps signals and updates for the code, and replies to their senders.
 #include "base/readable_text.hpp"
+#include "broker/interfaces/actor_directory.hpp"
 #include "broker/interfaces/requests.hpp"
 #include "broker/node_context.hpp"
-#include "durable/actor_registry.hpp"
 #include "durable/encoding/known_types.hpp"
 #include "durable/kinds/kind_stats.hpp"
 #include "durable/kinds/served_kind.hpp"
@@ -109,7 +109,7 @@ void run_turn::decline(const std::string& why) {
   const auto caller = turn_.caller();
   const bool waits =
       !caller.to.empty() && (requests::options::of(turn_.message().properties()).replies_always ||
-                             !turn_.context().node.actors->knows(caller.to));
+                             !turn_.context().node.durable->knows(caller.to));
   if (!waits) return turn_.reject(why);
   turn_.reply_refusal(caller, why, raw_turn::reply_way::now);
   if (run_.state == run_state::none && stop_reason(turn_).empty()) turn_.forget();

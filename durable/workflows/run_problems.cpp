@@ -1,9 +1,12 @@
 #include "durable/workflows/run_problems.hpp"
 
 #include "base/readable_text.hpp"
+#include "broker/interfaces/actor_directory.hpp"
 #include "broker/interfaces/requests.hpp"
 #include "broker/node_context.hpp"
-#include "durable/actor_registry.hpp"
+#include "durable/kinds/kind_table.hpp"
+#include "durable/kinds/led_shards.hpp"
+#include "durable/kinds/stored_actors.hpp"
 #include "durable/workflows/run_history.hpp"
 #include "durable/workflows/run_waits.hpp"
 
@@ -11,21 +14,21 @@ namespace posthorn::workflows {
 
 void find_run_problems(const node_context& node, std::vector<problem>& out) {
   std::vector<std::string> kinds;
-  node.actors->each_kind([&kinds](const actor_kind& kind, const kind_stats&) {
+  kinds_of(node).each_kind([&kinds](const actor_kind& kind, const kind_stats&) {
     if (kind.is_workflow) kinds.push_back(kind.name);
   });
   if (kinds.empty()) return;
   std::vector<group_id> led;
-  for (const auto& [group, lead] : node.actors->leads_with_kinds()) led.push_back(group);
+  for (const auto& [group, lead] : shards_of(node).leads_with_kinds()) led.push_back(group);
   const auto find = [&](const std::string& kind, problem_kind what, std::string_view value) {
-    const auto paths = node.store.select_actors({.prefix = actor_registry::path_of(kind) + '/',
+    const auto paths = node.store.select_actors({.prefix = actor_directory::path_of(kind) + '/',
                                                  .count_max = 1000,
                                                  .index = std::string{requests::run_problem_index},
                                                  .value = std::string{value},
-                                                 .accepts = node.actors->is_in(led)});
+                                                 .accepts = shards_of(node).is_in(led)});
     if (!paths || paths->empty()) return;
-    const auto name = actor_registry::name_of(paths->front());
-    const auto stored = node.actors->state_of(name);
+    const auto name = actor_directory::name_of(paths->front());
+    const auto stored = stored_actors_of(node).state_of(name);
     const auto run = stored && *stored ? record_in((*stored)->state) : run_record{};
     const auto which = "the run " + in_quotes(name);
     if (what == problem_kind::compensation_failed) {

@@ -1,12 +1,13 @@
 #include "durable/workflows/run_steps.hpp"
 
 #include "base/readable_text.hpp"
+#include "broker/interfaces/actor_names.hpp"
 #include "broker/interfaces/requests.hpp"
 #include "broker/node_context.hpp"
 #include "broker/queues/writing/outgoing.hpp"
-#include "durable/actor_registry.hpp"
 #include "durable/calls/call_replies.hpp"
 #include "durable/encoding/known_types.hpp"
+#include "durable/kinds/kind_table.hpp"
 #include "durable/turns/key_epochs.hpp"
 #include "durable/turns/message_handler.hpp"
 #include "durable/turns/stop_times.hpp"
@@ -149,7 +150,8 @@ void run_steps::post(const history_entry& start, bool is_retry) {
   if (spec.kind == step_kind::child) add_child_headers(start, is_retry, headers);
   spec.options.add_headers(headers);
   const auto& in = turn_.context();
-  const auto kind = spec.kind == step_kind::ask ? nullptr : in.node.actors->find_kind(kind_in_name(receiver));
+  const auto kind =
+      spec.kind == step_kind::ask ? nullptr : kinds_of(in.node).find_kind(kind_in_name(receiver));
   const auto other = translate(in.kind, kind.get(), message,
                                spec.kind == step_kind::child ? message_role::input : message_role::by_name);
   turn_.post_raw(receiver, other ? other->view() : message,
@@ -244,7 +246,7 @@ void run_steps::cancel(const history_entry& ended) {
   field_table headers;
   if (ended.is_closing) {
     const auto& node = turn_.context().node;
-    const auto deadline = calls::end_of_wait(node, node.actors->find_kind(spec.name).get(), turn_.now());
+    const auto deadline = calls::end_of_wait(node, kinds_of(node).find_kind(spec.name).get(), turn_.now());
     wait_for_closing(ended.step, deadline);
     headers.set(requests::started_header, field_value::of_long(spec.started_at));
     headers.set(requests::cancelled_header, field_value::of_long(turn_.now()));

@@ -1,12 +1,13 @@
 #include "durable/workflows/run_waits.hpp"
 
+#include "broker/interfaces/actor_names.hpp"
 #include "broker/interfaces/requests.hpp"
 #include "broker/node_context.hpp"
-#include "durable/actor_registry.hpp"
 #include "durable/controls/limits/limit_messages.hpp"
 #include "durable/controls/limits/permits.hpp"
 #include "durable/encoding/known_types.hpp"
 #include "durable/kinds/kind_stats.hpp"
+#include "durable/kinds/kind_table.hpp"
 #include "durable/workflows/run_forgetting.hpp"
 #include "durable/workflows/run_turn.hpp"
 #include "durable/workflows/step_states.hpp"
@@ -110,7 +111,7 @@ private:
 
   [[nodiscard]] bool is_safe_to_repeat(const step_spec& spec, request_state state) const {
     if (spec.kind == step_kind::child) return state == request_state::absent;
-    const auto kind = turn_.context().node.actors->find_kind(kind_in_name(steps_.receiver_of(spec)));
+    const auto kind = kinds_of(turn_.context().node).find_kind(kind_in_name(steps_.receiver_of(spec)));
     // The call id gives the repeated call the same idempotency key.
     if (spec.kind == step_kind::call || (kind && kind->is_activity())) return spec.call_id != 0;
     const auto& input = *spec.input;

@@ -173,6 +173,11 @@ public:
   // Ask this in `on_input` before each publish. False: an alarm, the memory budget, a quota or the lease has stalled the
   // input, so leave the frame unconsumed. True uses up one message of a rate quota.
   [[nodiscard]] bool admit();
+  // These three are for a protocol in which some messages pass an alarm. The first returns the alarm's reason, or an empty
+  // string. The second takes the place of `admit`. The third reports the client as blocked, but does not stall its input.
+  [[nodiscard]] const std::string& alarm();
+  [[nodiscard]] bool admit_despite_alarm();
+  void defer_for_alarm();
   // For a protocol that grants credit to publishers: returns how many of `wanted` messages it may grant now. That is 0
   // under an alarm, a blocking quota or backpressure, and `protocol::on_grantable` then follows. It never stalls.
   [[nodiscard]] std::uint32_t grantable(std::uint32_t wanted);

@@ -44,6 +44,20 @@ bool broker_session::admit_slowly() {
   return !waits_for_room(node_.publishes) && !waits_for_quota();
 }
 
+const std::string& broker_session::alarm() { return active().alarm; }
+
+bool broker_session::admit_despite_alarm() {
+  if (active().alarm.empty()) return admit();
+  return !waits_for_lease() && !waits_for_room(node_.publishes) && !waits_for_quota();
+}
+
+void broker_session::defer_for_alarm() {
+  auto& a = active();
+  expects(!a.alarm.empty(), "only an alarm defers a publish");
+  set_blocked(a.alarm);
+  a.alarm_defers = true;
+}
+
 bool broker_session::is_blocked() {
   return !active().alarm.empty() || node_.quotas->blocking_wait(*vhost_->account);
 }
@@ -145,7 +159,7 @@ bool broker_session::waits_for_queues() const {
 void broker_session::on(const alarm_changed& message) {
   if (!is_open_ || !active_) return;
   active_->alarm = message.reason;
-  if (!message.blocked) active_->alarm_blocks = false;
+  if (!message.blocked) active_->alarm_blocks = active_->alarm_defers = false;
   if (!message.blocked || waits_for_queues()) set_blocked(message.reason);
 }
 

@@ -148,7 +148,8 @@ void broker_session::describe(client_report& to, std::int64_t passed) {
   if (!active_) return;
   const auto& a = *active_;
   const auto quota = a.awaits_grantable ? node_.quotas->blocking_wait(*vhost_->account) : a.quota;
-  if (a.alarm_blocks || (a.awaits_grantable && !a.alarm.empty()) || (quota && quota->blocks())) {
+  if (a.alarm_blocks || a.alarm_defers || (a.awaits_grantable && !a.alarm.empty()) ||
+      (quota && quota->blocks())) {
     to.state = "blocked";
     if (to.alarm.empty() && quota) to.alarm = quota->text();
   } else if (to.alarm.empty() && (a.in_line || a.quota || a.awaits_grantable || a.traffic.is_full())) {

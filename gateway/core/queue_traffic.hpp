@@ -140,8 +140,9 @@ public:
   // Gathers a message for its queues, and gives its number in the channel's ledger. A message without queues is settled.
   std::uint64_t publish(channel_traffic& c, const envelope_ptr& message,
                         const std::vector<queue_ptr>& queues) {
-    const auto size =
-        message->footprint() + publish_budget::message_cost + queues.size() * publish_budget::place_cost;
+    auto size = message->footprint() + publish_budget::message_cost;
+    for (const auto& queue : queues)
+      size += queue->of_actor ? publish_budget::actor_cost : publish_budget::place_cost;
     const auto number = c.published.enter(static_cast<std::uint32_t>(queues.size()), size);
     if (queues.empty()) return number;
     in_flight_ += size;

@@ -50,6 +50,7 @@ struct broker_session::activity {
   const publish_budget* has_room_in = nullptr;  // after it has waited there
   std::string alarm;  // Unless this is empty, the next publish blocks the input [amqp 75].
   bool alarm_blocks = false;
+  bool alarm_defers = false;  // The protocol keeps publishes for the end of the alarm, and reads on.
   bool is_told_blocked = false;
   std::optional<quota_wait> quota;
   quota_turn quota_slot;

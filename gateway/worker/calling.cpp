@@ -1,5 +1,6 @@
 #include "gateway/worker/calling.hpp"
 
+#include "access/service_rights.hpp"
 #include "base/json_text.hpp"
 #include "base/readable_text.hpp"
 #include "broker/interfaces/requests.hpp"
@@ -70,30 +71,116 @@ bool calling::receive(const workers::item& call) {
   if (!leaves_because_.empty()) return true;
   try {
     const auto verb = workers::verb_of_call(call);
+    if (verb != workers::call_verb::request && given.has("deadline"))
+      throw workers::invalid_item{"only a request can have a 'deadline'"};
+    if (verb != workers::call_verb::find && verb != workers::call_verb::control) return receive_message(call);
     // Control calls share the limit of searches.
-    const bool is_search = verb == workers::call_verb::find || verb == workers::call_verb::control;
-    if (is_search ? search_count_ == searches_max : session_.traffic().is_full() || !session_.admit()) {
+    if (search_count_ == searches_max) {
       client_.stall();
       return false;
     }
-    if (is_search && search_count_ == 0) searching_since_ = node_.now();
-    if (verb == workers::call_verb::control) {
-      start_control(id, call);
-    } else if (is_search) {
-      start_search(id, call);
-    } else if (verb == workers::call_verb::request) {
-      start_request(id, call);
-    } else {
-      start_send(id, call);
-    }
+    if (search_count_ == 0) searching_since_ = node_.now();
+    verb == workers::call_verb::control ? start_control(id, call) : start_search(id, call);
   } catch (const workers::invalid_item& wrong) {
     out_.send(reply_item(id, call_error::invalid, wrong.what()));
   }
   return true;
 }
 
+// --- alarms -------------------------------------------------------------------------------------------------------
+
+bool calling::receive_message(const workers::item& call) {
+  if (!start_deferred()) return false;
+  if (is_blocked_by_alarm(call)) return defer(call);
+  if (!admit()) return false;
+  start_message(call);
+  return true;
+}
+
+bool calling::admit() {
+  if (!session_.traffic().is_full() && !client_.is_congested() && session_.admit_despite_alarm()) return true;
+  client_.stall();
+  return false;
+}
+
+bool calling::is_blocked_by_alarm(const workers::item& call) {
+  const auto& alarm = session_.alarm();
+  if (alarm.empty()) return false;
+  const workers::fields given{call};
+  auto passage = given.text("do") == "publish" ? alarm_passage::none
+                                               : alarm_passage_of(node_, session_.snapshot(),
+                                                                  given.text_or("to"), given.text_or("type"));
+  // The steps of a worker end the backlog that may have caused a memory alarm.
+  if (given.flag("fromWorker") && may_serve()) passage = std::max(passage, alarm_passage::memory);
+  return !passes_alarm(alarm, passage);
+}
+
+// Returns true if the user may serve any service.
+bool calling::may_serve() {
+  if (node_.now() < may_serve_until_) return may_serve_;
+  may_serve_until_ = node_.now() + rights_check_period;
+  const auto access = client_.server().node.access();
+  may_serve_ = std::ranges::any_of(access->services(), [this](const auto& named) {
+    const auto& service = named.second;
+    const auto* const release = service.find_release(service.current);
+    return release != nullptr && !check_manifest_rights(*session_.permissions().operator->(), *release,
+                                                        &service, session_.snapshot());
+  });
+  return may_serve_;
+}
+
+bool calling::defer(const workers::item& call) {
+  session_.defer_for_alarm();
+  if (deferred_size_ >= deferred_size_max) {
+    client_.stall();
+    return false;
+  }
+  // The copy must not keep the memory of its whole frame.
+  deferred_call entry{{boost::json::object{call.head, boost::json::storage_ptr{}}, call.bodies},
+                      node_.clock.date()};
+  entry.size = deferred_call_cost + json_text(call.head).size() + bodies_size(call);
+  deferred_size_ += entry.size;
+  deferred_.push_back(std::move(entry));
+  arm_timer();
+  return true;
+}
+
+// A deferred call has passed `is_blocked_by_alarm` before, so that does not throw here.
+bool calling::start_deferred() {
+  if (const auto& alarm = session_.alarm(); alarm != deferred_by_) {
+    for (auto one = deferred_.begin(); one != deferred_.end();) {
+      if (is_blocked_by_alarm(one->call)) {
+        ++one;
+        continue;
+      }
+      if (!admit()) return false;
+      start_message(one->call, one->received_at);
+      deferred_size_ -= one->size;
+      one = deferred_.erase(one);
+    }
+    deferred_by_ = alarm;
+  }
+  if (!deferred_.empty()) session_.defer_for_alarm();
+  return true;
+}
+
+// --- starting calls -----------------------------------------------------------------------------------------------
+
+void calling::start_message(const workers::item& call, std::optional<std::int64_t> received_at) {
+  const workers::fields given{call};
+  const auto id = given.number("id");
+  try {
+    if (workers::verb_of_call(call) == workers::call_verb::request)
+      return start_request(id, call, received_at);
+    start_send(id, call);
+  } catch (const workers::invalid_item& wrong) {
+    out_.send(reply_item(id, call_error::invalid, wrong.what()));
+  }
+}
+
 // At the limit, a request is refused. If it stalled the input, it could block the signal that the others wait for.
-void calling::start_request(std::int64_t id, const workers::item& call) {
+void calling::start_request(std::int64_t id, const workers::item& call,
+                            std::optional<std::int64_t> received_at) {
   if (requests_.size() == requests_max || requests_size_ >= requests_size_max)
     return out_.send(reply_item(id, call_error::unavailable, "this connection has too many open requests"));
   const auto within = workers::fields{call}.number_or("within");
@@ -101,6 +188,13 @@ void calling::start_request(std::int64_t id, const workers::item& call) {
   const auto sender = user_for_run(node_, session_.permissions().who(), call);
   open_request request{id, workers::envelope_of_call(
                                call, {account_, channel_.replies->address, std::to_string(number), sender})};
+  if (const workers::fields given{call}; given.has("deadline")) {
+    auto limited = with_deadline(node_, session_.snapshot(), request.message,
+                                 received_at.value_or(node_.clock.date()) + given.number("deadline"),
+                                 given.flag("defaultDeadline"));
+    if (!limited) throw workers::invalid_item{limited.error().text};
+    request.message = std::move(*limited);
+  }
   if (const auto no = publish(request.message)) return refuse(id, *no);
   const auto now = node_.now();
   if (within != 0) request.deadline = now + within;
@@ -264,10 +358,14 @@ void calling::plan_poll(request_map::iterator request, std::int64_t at) {
 
 // Unanswered polls wait in the actor's mailbox, so their delay doubles without a limit.
 void calling::poll(request_map::iterator request, std::int64_t now) {
-  if (session_.is_blocked() || session_.traffic().is_full() || client_.is_congested())
+  if (session_.traffic().is_full() || client_.is_congested())
     return plan_poll(request, now + first_poll_delay);
   auto message = repetition_of(node_, session_.snapshot(), request->second.message);
   if (!message) return plan_poll(request, never);
+  if (session_.is_blocked() &&
+      (session_.alarm().empty() ||
+       !passes_alarm(session_.alarm(), alarm_passage_of(node_, session_.snapshot(), *message))))
+    return plan_poll(request, now + first_poll_delay);
   if (const auto no = publish(std::move(message)); no && no->why != refusal::kind::resource_error)
     return finish(request, reply_item(request->second.id, call_error_of(no->why), no->text));
   plan_poll(request, node_.others == nullptr ? never : now + (request->second.poll_delay *= 2));
@@ -276,13 +374,15 @@ void calling::poll(request_map::iterator request, std::int64_t now) {
 void calling::arm_timer() {
   const bool has_unexplained_send =
       wants_reasons_ && !sends_.empty() && sends_.back().number > explained_send_;
-  if ((!requests_.empty() || has_unexplained_send) && !std::exchange(is_timer_armed_, true))
+  if ((!requests_.empty() || !deferred_.empty() || has_unexplained_send) &&
+      !std::exchange(is_timer_armed_, true))
     client_.call_after(tick, [this] { on_tick(); });
 }
 
 void calling::on_tick() {
   constexpr std::size_t at_once_max = 2000;
   is_timer_armed_ = false;
+  if (leaves_because_.empty()) (void)start_deferred();
   const auto now = node_.now();
   if (auto& replies = *channel_.replies;
       replies.under_way < replies_size_max / 2 && replies.has_dropped.exchange(false)) {

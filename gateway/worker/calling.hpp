@@ -4,16 +4,20 @@
 // replies are not stored, so a leader that fails or a client that reads slowly can lose one. Then the connection
 // polls the actor for the reply that is recorded under the request's key, or repeats a query.
 //
+// During an alarm, the calls that it blocks wait here in order, so that those which pass it can be read.
+//
 // Threads   its connection's, within an event.
 // Limits    see the constants. The broker session limits unconfirmed messages.
 #pragma once
 
+#include "durable/client/call_admission.hpp"
 #include "durable/workers/dispatcher/calls.hpp"
 #include "gateway/worker/actor_searches.hpp"
 #include "gateway/worker/item_output.hpp"
 
 #include <algorithm>
 #include <deque>
+#include <list>
 #include <map>
 #include <set>
 
@@ -41,12 +45,14 @@ public:
 private:
   static constexpr std::size_t requests_max = 65'536, requests_size_max = std::size_t{256} << 20;
   static constexpr std::size_t replies_size_max = std::size_t{64} << 20, searches_max = 16;
+  // Beyond this size of deferred calls, the input is stalled.
+  static constexpr std::size_t deferred_size_max = std::size_t{4} << 20, deferred_call_cost = 1024;
   // Times are milliseconds of the node's clock.
   static constexpr std::int64_t never = INT64_MAX, first_poll_delay = 1000, pending_poll_delay_max = 30'000;
   // The client's own timer ends a call, so the reason for a wait is sent before the deadline. A send has none here.
   static constexpr std::int64_t explain_ahead = 1000, explain_send_after = 200;
   // An SDK reconnects without a pause if its connection has lasted 2 s.
-  static constexpr std::int64_t stay_min = 2100, stuck_after = 1000;
+  static constexpr std::int64_t stay_min = 2100, stuck_after = 1000, rights_check_period = 1000;
   static constexpr std::chrono::milliseconds tick{50};
 
   struct open_request {
@@ -61,9 +67,23 @@ private:
     std::int64_t id = 0, sent_at = 0;
     std::string receiver{};  // empty for an exchange
   };
+  struct deferred_call {
+    workers::item call{};
+    std::int64_t received_at = 0;  // a date
+    std::size_t size = 0;
+  };
   using request_map = std::map<std::uint64_t, open_request>;
 
-  void start_request(std::int64_t id, const workers::item& call);
+  // These four return false if the input is stalled.
+  [[nodiscard]] bool receive_message(const workers::item& call);
+  [[nodiscard]] bool defer(const workers::item& call);
+  [[nodiscard]] bool admit();
+  [[nodiscard]] bool start_deferred();
+  [[nodiscard]] bool is_blocked_by_alarm(const workers::item& call);
+  [[nodiscard]] bool may_serve();
+  // `received_at` is a date, from which the call's deadline counts. Without it, the call has just arrived.
+  void start_message(const workers::item& call, std::optional<std::int64_t> received_at = std::nullopt);
+  void start_request(std::int64_t id, const workers::item& call, std::optional<std::int64_t> received_at);
   void start_send(std::int64_t id, const workers::item& call);
   void start_search(std::int64_t id, const workers::item& call);
   void start_control(std::int64_t id, const workers::item& call);
@@ -95,7 +115,11 @@ private:
   request_map requests_;                                  // by their numbers
   std::set<std::pair<std::int64_t, std::uint64_t>> due_;  // the time and number of each request
   std::deque<open_send> sends_;
-  std::size_t requests_size_ = 0, search_count_ = 0;
+  std::list<deferred_call> deferred_;
+  std::string deferred_by_;  // This alarm blocks each of them.
+  std::size_t requests_size_ = 0, deferred_size_ = 0, search_count_ = 0;
+  std::int64_t may_serve_until_ = 0;  // `may_serve_` is valid before this time.
+  bool may_serve_ = false;
   bool is_timer_armed_ = false;
   std::uint64_t explained_send_ = 0;  // the number of the last one
   // When a receiver was last unavailable, and since when searches have been open without an answer.

@@ -141,6 +141,7 @@ void session::greet(const workers::item& hello) {
 void session::welcome(workers::worker_id id) {
   is_waiting_ = false;
   auto greeting = workers::welcome_item(client_.server().node.node_name(), id, silence_max_);
+  greeting.head["features"].as_array().emplace_back(deadlines_feature);
   if (is_debugging_) greeting.head["debug"] = true;
   add_expiry(greeting, "tokenExpiresIn");
   out_.add(greeting);

@@ -22,39 +22,48 @@ constexpr std::uint64_t suspects_max = 2048;
 
 }  // namespace
 
+std::shared_ptr<const mailbox_rules> mailbox::no_rules() {
+  static const auto none = std::make_shared<const mailbox_rules>();
+  return none;
+}
+
 void mailbox::change_rules(mailbox_rules rules, std::int64_t now) {
   if (!book_) {
     if (rules == mailbox_rules{}) return;
     book_ = std::make_unique<rule_book>();
   }
-  auto& known = book_->rules;
+  const auto& known = *book_->rules;
   rules.quorum = known.quorum;
   rules.priority_max = known.priority_max;
   rules.single_active = known.single_active;
   rules.deduplicates = known.deduplicates;
   const bool other_order = rules.dispatch != known.dispatch || rules.hash_header != known.hash_header;
-  known = std::move(rules);
-  if (other_order && !known.single_active) change_order();
+  book_->rules = std::make_shared<const mailbox_rules>(std::move(rules));
+  if (other_order && !book_->rules->single_active) change_order();
   for (auto& [id, h] : holders_) {
     if (h->consuming) set_timeout(*h, now);
   }
 }
 
 mailbox::mailbox(bool durable, mailbox_limits limits, const recovered_mailbox& recovered, mailbox_rules rules)
+    : mailbox{std::make_shared<const mailbox_rules>(std::move(rules)), durable, limits, recovered} {}
+
+mailbox::mailbox(std::shared_ptr<const mailbox_rules> rules, bool durable, mailbox_limits limits,
+                 const recovered_mailbox& recovered)
     : durable_{durable},
       limits_{limits},
       held_max_{limits.resident_max},
       fresh_{std::max(recovered.used, recovered.last).value + 1},
       next_{fresh_} {
-  if (rules != mailbox_rules{} || !recovered.binned.empty()) {
+  if (*rules != mailbox_rules{} || !recovered.binned.empty()) {
     book_ = std::make_unique<rule_book>();
     book_->rules = std::move(rules);
     book_->binned = recovered.binned;
   }
-  if (book_ && (book_->rules.quorum || book_->rules.priority_max)) levels_ = std::make_unique<level_book>();
-  if (book_ && (book_->rules.single_active || book_->rules.dispatch != balance_algorithm::round_robin))
+  if (book_ && (book_->rules->quorum || book_->rules->priority_max)) levels_ = std::make_unique<level_book>();
+  if (book_ && (book_->rules->single_active || book_->rules->dispatch != balance_algorithm::round_robin))
     make_order();
-  if (book_ && book_->rules.deduplicates) book_->kept = std::make_shared<kept_messages>();
+  if (book_ && book_->rules->deduplicates) book_->kept = std::make_shared<kept_messages>();
   // Nobody has noted which messages of the bin were delivered before.
   doubtful_up_to_ = recovered.binned.last();
   given_ = recovered.awaited;
@@ -76,8 +85,8 @@ mailbox::mailbox(bool durable, mailbox_limits limits, const recovered_mailbox& r
       count_up(counts.returns);
     }
     // It has ended the node; or it was a dead letter for which there was no way yet, and a durable actor is not to have it again.
-    if (!m.out && !(book_ && book_->rules.counts_anew)) continue;
-    if (!book_ || !book_->rules.delivery_limit || counts.attempts <= *book_->rules.delivery_limit) continue;
+    if (!m.out && !(book_ && book_->rules->counts_anew)) continue;
+    if (!book_ || !book_->rules->delivery_limit || counts.attempts <= *book_->rules->delivery_limit) continue;
     counts.over_limit = true;
     ++book_->over_limit_count;
   }
@@ -97,7 +106,7 @@ void mailbox::add_stored(const recovered_mailbox& recovered) {
   if (book_ && book_->kept && recovered.keys) {
     for (const auto& [at, key] : recovered.keys->all) book_->kept->add(key, at);
   }
-  may_expire_ = may_expire_ || recovered.expires || (book_ && book_->rules.message_ttl);
+  may_expire_ = may_expire_ || recovered.expires || (book_ && book_->rules->message_ttl);
   ready_size_ += size_of(recovered);
   if (levels_) return recover_levels(recovered);
   lane_.hole.join({recovered.count, size_of(recovered), recovered.first, recovered.last, may_expire_});
@@ -107,7 +116,7 @@ void mailbox::add_stored(const recovered_mailbox& recovered) {
 void mailbox::recover_levels(const recovered_mailbox& recovered) {
   stored_part rest{recovered.count, size_of(recovered), recovered.first, recovered.last, may_expire_};
   const auto join = [this](std::uint8_t level, const stored_part& more) { lane_of(level).hole.join(more); };
-  const auto most = book_->rules.quorum ? quorum_level_max : *book_->rules.priority_max;
+  const auto most = book_->rules->quorum ? quorum_level_max : *book_->rules->priority_max;
   for (const auto& [priority, its] : recovered.priorities) {
     const auto size = size_of(its);
     expects(its.count <= rest.count && size <= rest.size, "the priorities are part of the whole");
@@ -115,19 +124,19 @@ void mailbox::recover_levels(const recovered_mailbox& recovered) {
     rest.size -= size;
     join(std::min(priority, most), {its.count, size, its.first, its.last, may_expire_});
   }
-  if (rest.count != 0) join(book_->rules.quorum ? quorum_level_of_others : std::uint8_t{0}, rest);
+  if (rest.count != 0) join(book_->rules->quorum ? quorum_level_of_others : std::uint8_t{0}, rest);
 }
 
 // The size that counts for the limits, and in the figures. A quorum queue counts the properties, too, as in RabbitMQ.
 std::uint32_t mailbox::size_of(const envelope& message) const noexcept {
-  const auto more = book_ && book_->rules.quorum ? size_of_properties(message) : 0;
+  const auto more = book_ && book_->rules->quorum ? size_of_properties(message) : 0;
   return static_cast<std::uint32_t>(message.body().size() + more);
 }
 
 std::uint8_t mailbox::level_of(const envelope& message) const noexcept {
   const auto priority = priority_of(message.properties());
-  if (book_->rules.quorum) return std::min(priority.value_or(quorum_level_of_others), quorum_level_max);
-  return std::min(priority.value_or(0), *book_->rules.priority_max);
+  if (book_->rules->quorum) return std::min(priority.value_or(quorum_level_of_others), quorum_level_max);
+  return std::min(priority.value_or(0), *book_->rules->priority_max);
 }
 
 std::map<mailbox::return_position, mailbox::entry>::iterator mailbox::find_returned(sequence at) {
@@ -146,7 +155,7 @@ std::uint64_t mailbox::ready_count() const noexcept {
 
 bool mailbox::has_urgent() const noexcept {
   if (!levels_) return false;
-  const auto top = book_->rules.quorum ? quorum_level_max : *book_->rules.priority_max;
+  const auto top = book_->rules->quorum ? quorum_level_max : *book_->rules->priority_max;
   if (!returned_.empty() && returned_.begin()->second.level == top) return true;
   const auto first = levels_->lanes.begin();
   return first != levels_->lanes.end() && first->first == top && can_give(first->second);
@@ -179,7 +188,7 @@ void mailbox::publish(std::span<arrival> messages, effects& out, std::int64_t no
     if (levels_) [[unlikely]]
       e.level = level_of(*m.message);
     if (durable_ && (m.message->persistent() || is_replicated_)) e.where = kept::journaled;
-    e.expires_at = expiry_of(book_ ? &book_->rules : nullptr, *m.message, now);
+    e.expires_at = expiry_of(book_ ? book_->rules.get() : nullptr, *m.message, now);
     if (e.expires_at != 0) [[unlikely]]
       may_expire_ = true;
     ready_size_ += e.size;
@@ -246,12 +255,12 @@ void mailbox::tell_duplicates(effects& out) {
 
 // The lower of the two counts [amqp 57]. 0: never.
 bool mailbox::too_many(std::uint64_t count, std::uint64_t size) const noexcept {
-  const auto& rules = book_->rules;
+  const auto& rules = *book_->rules;
   return (rules.length_max && count > *rules.length_max) || (rules.size_max && size > *rules.size_max);
 }
 
 bool mailbox::has_too_many() const noexcept {
-  return book_ && book_->rules.on_overflow == mailbox_rules::overflow::drop_head &&
+  return book_ && book_->rules->on_overflow == mailbox_rules::overflow::drop_head &&
          too_many(ready_count() + delayed_count(), ready_size_ + book_->parked_size - book_->dead_size);
 }
 
@@ -264,14 +273,15 @@ bool mailbox::exceeds_limits(std::uint64_t count, std::uint64_t size, std::uint6
   size += book_->parked_size;
   // As in RabbitMQ, a quorum queue refuses once it holds too much, and a classic one what would be too much, even if
   // somebody waits for it.
-  if (!book_->rules.quorum) return too_many(count + delayed_count() + 1, size - book_->dead_size + next_size);
+  if (!book_->rules->quorum)
+    return too_many(count + delayed_count() + 1, size - book_->dead_size + next_size);
   // Messages that stand aside are still there; so are dead letters that no queue has taken.
   count += book_->parked.size();
   return was_full ? !well_below_limits(count, size) : too_many(count, size);
 }
 
 bool mailbox::refuses(const envelope& message, effects& out, std::int64_t now) {
-  if (book_->rules.on_overflow == mailbox_rules::overflow::drop_head) return false;
+  if (book_->rules->on_overflow == mailbox_rules::overflow::drop_head) return false;
   const auto is_too_much = [&](std::uint64_t promised) {
     return exceeds_limits(ready_count() + book_->reserved_count, ready_size_ + book_->reserved_size, promised,
                           message.body().size(), book_->refuses);
@@ -290,13 +300,13 @@ bool mailbox::well_below_limits(std::uint64_t count, std::uint64_t size) const n
   const auto is_well_below = [](std::optional<std::uint64_t> limit, std::uint64_t now) {
     return !limit || now <= *limit / 5 * 4 + *limit % 5 * 4 / 5;
   };
-  return is_well_below(book_->rules.length_max, count) && is_well_below(book_->rules.size_max, size);
+  return is_well_below(book_->rules->length_max, count) && is_well_below(book_->rules->size_max, size);
 }
 
 void mailbox::refuse(arrival& m, effects& out) {
   out.settle(m.from, m.number, true);
-  if (book_->rules.on_overflow != mailbox_rules::overflow::reject_publish_dlx ||
-      !book_->rules.dead_letter_exchange)
+  if (book_->rules->on_overflow != mailbox_rules::overflow::reject_publish_dlx ||
+      !book_->rules->dead_letter_exchange)
     return;
   book_->moves = true;
   out.dead_letters.push_back({{}, std::move(m.message), death_reason::maxlen});

@@ -94,6 +94,8 @@ public:
   // `durable`: persistent messages are journaled. A mailbox that is not durable writes only what memory cannot hold.
   mailbox(bool durable, mailbox_limits limits, const recovered_mailbox& recovered = {},
           mailbox_rules rules = {});
+  mailbox(std::shared_ptr<const mailbox_rules> rules, bool durable, mailbox_limits limits,
+          const recovered_mailbox& recovered);
 
   // A policy has set other rules. The mailbox keeps its type, its priorities, and whether one consumer gets all. Messages
   // that are there already expire when they would have; those that are too many now go with the next `dispatch`. Another
@@ -282,6 +284,14 @@ public:
   void store_ready();
   // So are those that stand aside.
   void store_parked();
+  // So are all, including the held ones.
+  void store_all();
+  // Returns what a mailbox that is made anew from the store needs in order to count on. `change.due` is set for the messages
+  // that wait for a retry. The new mailbox gets those times through `restore_retry`, not through its constructor.
+  [[nodiscard]] past_deliveries deliveries_so_far() const;
+  void restore_retry(sequence at, std::int64_t due, const store_reader& read);
+  // Returns true if the store says that a held message is out, so that the next start would count a failure for it.
+  [[nodiscard]] bool has_noted_deliveries() const;
   // No batch is under way, and no message up to this one waits for a batch.
   [[nodiscard]] bool is_written_up_to(sequence last) const noexcept;
 
@@ -499,7 +509,8 @@ private:
   };
   // Only a mailbox that has rules has one.
   struct rule_book {
-    mailbox_rules rules;
+    // All actors of a kind share them. It is never null.
+    std::shared_ptr<const mailbox_rules> rules = no_rules();
     bool moves = false;                // dead letters came out since the last batch was taken
     std::vector<moved_publish> moved;  // settled by the next batch
     std::vector<moved_publish> moved_under_way;
@@ -529,6 +540,8 @@ private:
     std::uint64_t reserved_count = 0, reserved_size = 0;
   };
 
+  [[nodiscard]] static std::shared_ptr<const mailbox_rules> no_rules();
+
   class selection;  // mailbox_selection.hpp
 
   void give_away(sequence end);
@@ -551,7 +564,7 @@ private:
   [[nodiscard]] std::uint32_t size_of(const envelope& message) const noexcept;
   // The same for messages in the store.
   [[nodiscard]] std::uint64_t size_of(const auto& recovered) const noexcept {
-    return recovered.size + (book_ && book_->rules.quorum ? recovered.properties_size : 0);
+    return recovered.size + (book_ && book_->rules->quorum ? recovered.properties_size : 0);
   }
   [[nodiscard]] bool well_below_limits(std::uint64_t count, std::uint64_t size) const noexcept;
   [[nodiscard]] lane& lane_of(std::uint8_t level) { return levels_ ? levels_->lanes[level] : lane_; }

@@ -34,7 +34,7 @@ std::chrono::milliseconds retry_delay(const mailbox_rules& rules, int failures, 
 bool mailbox::stands_aside(blame why) const noexcept {
   using delayed_retry = mailbox_rules::delayed_retry;
   if (!book_) return false;
-  switch (book_->rules.retry) {
+  switch (book_->rules->retry) {
     case delayed_retry::disabled: return false;
     case delayed_retry::all: return true;
     case delayed_retry::failed: return why == blame::yes;
@@ -50,7 +50,7 @@ void mailbox::stand_aside(entry e, std::int64_t now) {
   store_counts(e);
   // The consumer's own delivery time overrides the queue's retry delay.
   auto due = modification_of(e.at).due;
-  if (due == 0) due = now + retry_delay(book_->rules, counts_of(e).attempts, e.at).count();
+  if (due == 0) due = now + retry_delay(*book_->rules, counts_of(e).attempts, e.at).count();
   if (due <= now) return put_ready(std::move(e));
   park({.e = std::move(e), .due = due});
 }

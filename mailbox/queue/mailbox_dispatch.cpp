@@ -27,7 +27,7 @@ inline mailbox::lane* mailbox::first_lane() noexcept {
 // Whether the next message is one that was returned.
 inline bool mailbox::returned_first() const noexcept {
   if (returned_.empty()) return false;
-  if (!levels_ || book_->rules.quorum) return true;
+  if (!levels_ || book_->rules->quorum) return true;
   for (const auto& [level, its] : levels_->lanes) {
     if (can_give(its)) return level <= returned_.begin()->second.level;
   }
@@ -65,9 +65,9 @@ void mailbox::leave_turns(holder& h) {
 void mailbox::make_order() {
   consumer_order_settings settings;
   if (book_) {
-    settings.rule = book_->rules.dispatch;
-    settings.single_active = book_->rules.single_active;
-    settings.quorum = book_->rules.quorum;
+    settings.rule = book_->rules->dispatch;
+    settings.single_active = book_->rules->single_active;
+    settings.quorum = book_->rules->quorum;
   }
   order_ = std::make_unique<consumer_order>(settings);
   const auto enter = [this](const holder& h) {
@@ -88,7 +88,7 @@ void mailbox::change_order() {
   } else {
     const auto members = order_->members();
     order_ = std::make_unique<consumer_order>(
-        consumer_order_settings{book_->rules.dispatch, book_->rules.single_active, book_->rules.quorum});
+        consumer_order_settings{book_->rules->dispatch, book_->rules->single_active, book_->rules->quorum});
     for (const auto id : members) {
       const auto& h = *holders_.at(id);
       order_->add(id, h.spec.priority, h.spec.weight);
@@ -112,7 +112,7 @@ void mailbox::dispatch(effects& out, std::int64_t now) {
     wake_parked(now, out);
   if (book_ && book_->came_back) {
     // As RabbitMQ does: what comes back to a classic queue that is full makes room before it goes out again.
-    while (!book_->rules.quorum && has_too_many()) {
+    while (!book_->rules->quorum && has_too_many()) {
       const entry* first = front(out, true);
       if (first != nullptr ? waits_to_be_written(*first) : !hands_out_unwritten_ && !out.load) break;
       if (first == nullptr) {
@@ -130,7 +130,7 @@ void mailbox::dispatch(effects& out, std::int64_t now) {
   }
   // As in RabbitMQ, a consumer that can take no more loses its turn when it is the next to get a message, and in a quorum
   // queue at once.
-  const bool leaves_at_once = book_ && book_->rules.quorum;
+  const bool leaves_at_once = book_ && book_->rules->quorum;
   // Held bodies that the store does not have are memory that only an acknowledgement gives back.
   while (!turns_.empty() && held_resident_ < held_max_) {
     holder& h = *turns_.front();
@@ -202,7 +202,7 @@ void mailbox::hand_out_in_order(effects& out, std::int64_t now) {
 
 // As in RabbitMQ, who waits for a message of a classic queue does not hear that others had it before it came here.
 bool mailbox::goes_at_once(const envelope& message) {
-  return (!book_ || !book_->rules.quorum) && ready_count() == 0 && can_take_at_once(message);
+  return (!book_ || !book_->rules->quorum) && ready_count() == 0 && can_take_at_once(message);
 }
 
 // Whether a message that comes now, when none is ready, would not have to wait.
@@ -218,7 +218,7 @@ bool mailbox::can_take_at_once(const envelope& message) {
 
 // The key by which a hash chooses; empty: there is none.
 std::string mailbox::key_of(const envelope& message) const {
-  const auto& header = book_->rules.hash_header;
+  const auto& header = book_->rules->hash_header;
   if (!header) return std::string{message.routing_key()};
   const auto headers = decode_table(headers_of(message.properties()));
   const auto* value = headers ? headers->find(*header) : nullptr;
@@ -226,9 +226,9 @@ std::string mailbox::key_of(const envelope& message) const {
 }
 
 std::size_t mailbox::told_consumer_count() const noexcept {
-  if (!book_ || !book_->rules.quorum) return consumer_count_;
+  if (!book_ || !book_->rules->quorum) return consumer_count_;
   std::size_t count = consumer_count_;
-  if (book_->rules.single_active) count = active_consumer() ? 1 : 0;
+  if (book_->rules->single_active) count = active_consumer() ? 1 : 0;
   for (const auto& [id, h] : holders_) {
     if (!h->consuming) count += h->fetches ? h->held_count : 1;
   }
@@ -401,7 +401,7 @@ inline void mailbox::hand_out_next(holder& h, entry& next, effects& out, std::in
   const bool returned = returned_first();
   lane* its = returned ? nullptr : first_lane();
   if (!returned) its->passed = std::max(its->passed, next.at);
-  if (book_ && book_->rules.quorum) [[unlikely]]
+  if (book_ && book_->rules->quorum) [[unlikely]]
     note_taking(next, returned);
   hand_out(h, std::move(next), out, now);
   if (returned) {
@@ -425,7 +425,7 @@ void mailbox::note_taking(entry& e, bool returned) {
 
 // The failures that an earlier queue has counted go on counting [amqp 49].
 void mailbox::inherit_counts(entry& e) {
-  if (e.counted || e.message->failures() == 0 || (book_ && book_->rules.counts_anew)) return;
+  if (e.counted || e.message->failures() == 0 || (book_ && book_->rules->counts_anew)) return;
   counts_of(e).attempts = e.message->failures();
 }
 

@@ -40,12 +40,12 @@ void mailbox::add_consumer(const consumer_spec& spec) {
   holder& h = holder_of(spec);
   expects(!h.consuming, "a consumer is added once");
   h.spec = spec;
-  if (book_ && book_->rules.quorum && spec.acknowledges && !spec.is_answered_by_proxy && spec.prefetch == 0)
+  if (book_ && book_->rules->quorum && spec.acknowledges && !spec.is_answered_by_proxy && spec.prefetch == 0)
     h.spec.prefetch = quorum_prefetch;
   h.consuming = true;
   set_timeout(h, 0);
   // A durable actor has one consumer. If that runs in a worker, no message has caused the node's crash.
-  if (!spec.may_end_node && book_ && book_->rules.counts_anew) book_->suspects = 0;
+  if (!spec.may_end_node && book_ && book_->rules->counts_anew) book_->suspects = 0;
   if (spec.may_end_node && book_ && book_->suspects != 0) {
     book_->suspects = std::min(book_->suspects, suspects_one_by_one_max);
     book_->prefetch_later = std::exchange(h.spec.prefetch, 1);
@@ -57,7 +57,7 @@ void mailbox::add_consumer(const consumer_spec& spec) {
     if (!selection_) selection_ = std::make_shared<selection>();
     selection_->add(h);
     h.selects = true;
-    if (!book_->rules.single_active) return;  // The order only has to elect the active consumer.
+    if (!book_->rules->single_active) return;  // The order only has to elect the active consumer.
   }
   if (!order_ && spec.priority != 0) {
     h.consuming = false;
@@ -67,7 +67,7 @@ void mailbox::add_consumer(const consumer_spec& spec) {
   if (order_) {
     order_->add(spec.id, spec.priority, spec.weight);
     join_turns(h);
-  } else if (!h.in_turn && (able(h) || !book_ || !book_->rules.quorum)) {
+  } else if (!h.in_turn && (able(h) || !book_ || !book_->rules->quorum)) {
     // Able or not, a consumer takes turns in the order in which it came. But in a quorum queue, only one that is able has
     // turns.
     h.in_turn = true;
@@ -102,7 +102,7 @@ void mailbox::release_to(consumer_id id, Back back) {
   h.consuming = false;
   leave_turns(h);
   // A quorum queue takes them back in the order in which they were handed out [amqp 50].
-  const bool by_taking = book_ && book_->rules.quorum;
+  const bool by_taking = book_ && book_->rules->quorum;
   std::vector<std::tuple<sequence, std::uint64_t, entry>> taken;
   while (!h.held.empty()) {
     entry e = std::move(h.held.front());
@@ -511,12 +511,38 @@ void mailbox::retry_at(consumer_id id, std::span<const sequence_range> which, st
   after_taking(*found->second);
 }
 
+past_deliveries mailbox::deliveries_so_far() const {
+  past_deliveries out{doubtful_up_to_, {}, book_ && book_->suspects != 0};
+  for (const auto& [at, counts] : return_counts_) {
+    auto& one =
+        out.returned.emplace_back(past_deliveries::returned_message{at, counts.attempts, counts.returns});
+    if (book_ && book_->parked.contains(at)) one.change.due = book_->parked.at(at).due;
+  }
+  std::ranges::sort(out.returned, {}, &past_deliveries::returned_message::at);
+  return out;
+}
+
+void mailbox::restore_retry(sequence at, std::int64_t due, const store_reader& read) {
+  constexpr consumer_id nobody{};
+  const sequence_range which[] = {{at, at}};
+  claim(nobody, which, read, /*now=*/0);
+  const auto found = holders_.find(nobody);
+  if (found == holders_.end()) return;
+  take_held(*found->second, which, left::unanswered,
+            [&](entry& e) { park({.e = std::move(e), .due = due}); });
+  after_taking(*found->second);
+}
+
+bool mailbox::has_noted_deliveries() const {
+  return std::ranges::any_of(return_counts_, [](const auto& one) { return one.second.out; });
+}
+
 // The message goes from a holder to where it stood; or away, if it was delivered too often [amqp 49].
 void mailbox::come_back(entry e, effects& out, blame why, std::int64_t now) {
   if (why == blame::yes) {
     count_failure(e);
-    if (book_ && applies_delivery_limit_ && book_->rules.delivery_limit &&
-        counts_of(e).attempts > *book_->rules.delivery_limit) {
+    if (book_ && applies_delivery_limit_ && book_->rules->delivery_limit &&
+        counts_of(e).attempts > *book_->rules->delivery_limit) {
       count_return(e);
       if (e.message) {
         held_resident_ -= e.message->footprint();
@@ -556,7 +582,7 @@ void mailbox::put_ready(entry e) {
   return_position position{0, e.at.value};
   if (book_) {
     book_->came_back = true;
-    if (book_->rules.quorum) {
+    if (book_->rules->quorum) {
       position.order = ++book_->return_count;
     } else if (levels_) {
       position.below_top = std::numeric_limits<std::uint8_t>::max() - e.level;
@@ -569,9 +595,9 @@ void mailbox::put_ready(entry e) {
 // --- time limits of holders [amqp 54] ----------------------------------------------------------------------------
 
 std::int64_t mailbox::timeout_of(const consumer_spec& spec) const noexcept {
-  if (!book_ || !book_->rules.quorum || !spec.acknowledges || spec.is_answered_by_proxy) return 0;
+  if (!book_ || !book_->rules->quorum || !spec.acknowledges || spec.is_answered_by_proxy) return 0;
   if (spec.timeout) return spec.timeout->count();
-  return book_->rules.consumer_timeout.value_or(limits_.consumer_timeout).count();
+  return book_->rules->consumer_timeout.value_or(limits_.consumer_timeout).count();
 }
 
 // The messages that it holds keep the time at which they were handed out; without a limit, nobody has noted that.

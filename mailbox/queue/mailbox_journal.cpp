@@ -67,7 +67,7 @@ void mailbox::forget_unread_counts() {
 
 // Where nobody asks for them, they are not worth a write.
 bool mailbox::keeps_counts() const noexcept {
-  return durable_ && book_ && (book_->rules.delivery_limit || book_->rules.quorum || is_replicated_);
+  return durable_ && book_ && (book_->rules->delivery_limit || book_->rules->quorum || is_replicated_);
 }
 
 // The counts are written with the next batch.
@@ -152,11 +152,11 @@ void mailbox::erase_between(sequence_range part, std::span<const sequence> spare
 
 // A message goes, and not because somebody has dealt with it: with a dead-letter exchange, a copy of it goes on.
 void mailbox::end(const entry& e, death_reason why, effects& out) {
-  if (!book_ || !book_->rules.dead_letter_exchange) {
+  if (!book_ || !book_->rules->dead_letter_exchange) {
     if (why == death_reason::delivery_limit) ++out.over_limit_count;
     return forget(e, out);
   }
-  parked_entry dying{.e = e, .dead = book_->rules.at_least_once, .why = why};
+  parked_entry dying{.e = e, .dead = book_->rules->at_least_once, .why = why};
   tell_dead(dying, e.message, out);
   if (dying.dead) {
     if (e.message) resident_ += e.message->footprint();  // the caller has taken it off

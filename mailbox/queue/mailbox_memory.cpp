@@ -79,6 +79,19 @@ std::uint64_t mailbox::memory_only_count() const noexcept {
   return count;
 }
 
+void mailbox::store_all() {
+  for (auto& [id, h] : holders_) {
+    for (std::size_t i = 0; i < h->held.size(); ++i) {
+      entry& e = h->held[i];
+      if (e.where != kept::in_memory) continue;
+      e.where = kept::being_stored;
+      spills_.push_back({e.at, e.message, true, e.expires_at});
+    }
+  }
+  store_parked();
+  store_ready();
+}
+
 void mailbox::store_parked() {
   if (!book_) return;
   for (auto& [at, parked] : book_->parked) {

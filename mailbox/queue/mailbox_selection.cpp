@@ -93,7 +93,7 @@ private:
 
   [[nodiscard]] bool may_receive(const holder& consumer) const {
     if (!has_capacity(consumer) || box_.held_resident_ >= box_.held_max_) return false;
-    return !box_.book_->rules.single_active ||
+    return !box_.book_->rules->single_active ||
            (box_.order_->active() == consumer.spec.id && !box_.order_->gives_way());
   }
 
@@ -118,7 +118,7 @@ private:
   }
 
   match from_level(cursor& by, std::uint8_t level, lane& its) {
-    if (auto found = from_returned(by, box_.book_->rules.quorum ? std::uint8_t{0} : level)) return found;
+    if (auto found = from_returned(by, box_.book_->rules->quorum ? std::uint8_t{0} : level)) return found;
     auto& next = by.levels[level];
     const auto stops_in = [&next](const ring<entry>& part) {
       return !part.empty() && next <= part.back().at;
@@ -203,7 +203,7 @@ private:
       box_.resident_ -= e.message->footprint();
       return box_.end(e, *why, out_);
     }
-    if (box_.book_->rules.quorum) box_.note_taking(e, is_returned_);
+    if (box_.book_->rules->quorum) box_.note_taking(e, is_returned_);
     box_.hand_out(consumer, std::move(e), out_, now_);
     box_.join_turns(consumer);
   }

@@ -20,7 +20,7 @@ void mailbox::set_reserved(std::uint64_t count, std::uint64_t size) noexcept {
 }
 
 bool mailbox::admits(std::span<const message_size> messages) const {
-  if (!book_ || book_->rules.on_overflow == mailbox_rules::overflow::drop_head) return true;
+  if (!book_ || book_->rules->on_overflow == mailbox_rules::overflow::drop_head) return true;
   auto count = ready_count() + book_->reserved_count;
   auto size = ready_size_ + book_->reserved_size;
   // As with plain publishes, messages do not count if a waiting consumer will take them.
@@ -30,7 +30,7 @@ bool mailbox::admits(std::span<const message_size> messages) const {
     if (exceeds_limits(count, size, std::min(count, wanted), one.body, std::exchange(was_full, false)))
       return false;
     ++count;
-    size += std::uint64_t{one.body} + (book_->rules.quorum ? one.properties : 0);
+    size += std::uint64_t{one.body} + (book_->rules->quorum ? one.properties : 0);
   }
   return true;
 }

@@ -5,6 +5,7 @@
 #include "broker/interfaces/requests.hpp"
 #include "durable/actor_registry.hpp"
 #include "durable/kinds/kind_metrics.hpp"
+#include "durable/scheduler/shared_scheduler.hpp"
 
 #include <algorithm>
 #include <iterator>
@@ -122,17 +123,21 @@ std::vector<http::workflow_summary> led_actor_counts::of_workflows(const node_co
     if (kind.is_workflow) out.push_back({kind.name});
   });
   const auto stopped = node.problems.of(problem_kind::workflow_stopped);
+  const auto loads = node.actors->scheduler().loads();
   for (auto& workflow : out) {
     for (const auto* state :
          {"running", "compensating", "completed", "failed", "cancelled", "terminated", "compensation_failed"})
       workflow.runs[state] = count(node, workflow.name, state).all;
     auto& stopped_count = workflow.runs["stopped"];
-    stopped_count.is_exact = stopped.size() < problem_list::entries_max;
     const auto prefix = actor_registry::path_of(workflow.name) + '/';
     for (const auto& one : stopped) {
       if (one.path.starts_with(prefix) && ++stopped_count.count <= http::workflow_summary::stopped_max)
         workflow.stopped.push_back({std::string{actor_registry::name_of(one.path)}, one.reason, one.since});
     }
+    // The list of problems has a limit.
+    if (const auto load = std::ranges::find(loads, workflow.name, &kind_load::kind);
+        load != loads.end() && node.problems.has_overflowed())
+      stopped_count.count = std::max(stopped_count.count, load->stopped);
   }
   return out;
 }

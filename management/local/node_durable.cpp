@@ -14,6 +14,7 @@
 #include "durable/kinds/forgetting.hpp"
 #include "durable/kinds/retried_read.hpp"
 #include "durable/kinds/served_kind.hpp"
+#include "durable/scheduler/shared_scheduler.hpp"
 #include "durable/state/history.hpp"
 #include "durable/turns/failed_attempts.hpp"
 #include "durable/wait_reasons.hpp"
@@ -64,8 +65,12 @@ std::int64_t last_turn_of(const node_context& node, const queue_port& port) {
 
 http::durable_summary durable_summary_of(const node_context& node, std::string name) {
   const auto port = node.actors->find_awake(name);
-  if (!port) return {.name = std::move(name)};
-  return {std::move(name), true, waiting_in(*port), port->turns.failures, last_turn_of(node, *port)};
+  if (port)
+    return {std::move(name), true, waiting_in(*port), port->turns.failures, last_turn_of(node, *port)};
+  const auto asleep = node.actors->find_sleeper(name);
+  if (!asleep) return {.name = std::move(name)};
+  return {std::move(name), false, asleep->message_count, asleep->failure_count,
+          asleep->last_turn_at == 0 ? 0 : node.clock.date_of(asleep->last_turn_at)};
 }
 
 std::optional<http::run_summary> run_summary_of(const node_context& node, std::string_view name,
@@ -86,20 +91,53 @@ std::optional<http::run_summary> run_summary_of(const node_context& node, std::s
                            run.retries};
 }
 
-// Only actors that are awake have these figures.
+// Returns the sleepers that may have the most messages or failures. With a prefix of ids, it looks at a limited number.
+std::vector<sleeper> foremost_sleepers(const node_context& node, const http::durable_range& which) {
+  using figure = http::durable_range::figure;
+  constexpr std::size_t examined_max = 2000;
+  std::vector<sleeper> out;
+  node.actors->scheduler().change([&](actor_scheduler& core) {
+    for (const auto& load : core.loads()) {
+      if (load.asleep.actors == 0 ||
+          !(load.kind + '/').starts_with(which.prefix.substr(0, load.kind.size() + 1)))
+        continue;
+      std::size_t examined = 0, found = 0;
+      const auto visit = [&](const sleeper& one) {
+        if (one.name.starts_with(which.prefix)) {
+          out.push_back(one);
+          ++found;
+        }
+        return ++examined < examined_max && found < which.count_max;
+      };
+      if (which.first == figure::waiting) core.sleepers().each_by_depth(load.kind, visit);
+      if (which.first == figure::failures)
+        core.sleepers().each_waiting(load.kind, wait_cause::delayed, visit);
+    }
+  });
+  return out;
+}
+
+// Only actors that are awake or have messages have these figures.
 std::vector<std::string> foremost_actors(const node_context& node, const http::durable_range& which) {
   using figure = http::durable_range::figure;
   if (which.first == figure::none || !which.index.empty()) return {};
   std::multimap<std::uint64_t, std::string> most;
-  node.actors->each_awake([&which, &most](const std::string& name, const queue_port& port) {
-    const auto value = which.first == figure::waiting    ? waiting_in(port)
-                       : which.first == figure::failures ? port.turns.failures.load()
-                                                         : static_cast<std::uint64_t>(port.turns.last_at);
+  const auto offer = [&which, &most](const std::string& name, std::uint64_t value) {
     const auto least = most.size() < which.count_max ? 0 : most.begin()->first;
-    if (value <= least || !port.durable || !name.starts_with(which.prefix)) return;
-    if (!is_listed_actor(name, which.prefix)) return;
+    if (value <= least || !name.starts_with(which.prefix) || !is_listed_actor(name, which.prefix)) return;
     most.emplace(value, name);
     if (most.size() > which.count_max) most.erase(most.begin());
+  };
+  std::set<std::string> asleep;
+  for (auto& one : foremost_sleepers(node, which)) {
+    offer(one.name, which.first == figure::waiting ? one.message_count : one.failure_count);
+    asleep.insert(std::move(one.name));
+  }
+  node.actors->each_awake([&](const std::string& name, const queue_port& port) {
+    if (!port.durable || asleep.contains(name)) return;
+    offer(name, which.first == figure::waiting    ? waiting_in(port)
+                : which.first == figure::failures ? port.turns.failures.load()
+                                                  : static_cast<std::uint64_t>(port.turns.last_at));
   });
   std::vector<std::string> out;
   for (auto at = most.rbegin(); at != most.rend(); ++at) out.push_back(at->second);
@@ -196,6 +234,10 @@ std::vector<http::kind_summary> node_durable::list_kinds() const {
     found->memory += port.resident;
     found->last_turn_at = std::max(found->last_turn_at, last_turn_of(*node, port));
   });
+  for (const auto& load : node->actors->scheduler().loads()) {
+    const auto found = std::ranges::find(out, load.kind, &http::kind_summary::name);
+    if (found != out.end()) found->waiting += load.asleep.messages;
+  }
   return out;
 }
 

@@ -7,6 +7,7 @@
 #include "broker/queues/working_port.hpp"
 #include "broker/telemetry/client_flow.hpp"
 #include "durable/actor_registry.hpp"
+#include "durable/scheduler/shared_scheduler.hpp"
 #include "durable/workers/dispatcher/worker_hub.hpp"
 #include "gateway/core/client_report.hpp"
 #include "mailbox/kafka/feed.hpp"
@@ -249,6 +250,10 @@ std::size_t node_flow::add_kinds(broker& running, builder& to, std::int64_t pass
     const auto kind = waiting == 0 ? kinds.end() : kinds.find(name.substr(0, name.find('/')));
     if (kind != kinds.end()) kind->second.waiting += waiting;
   });
+  for (const auto& load : node.actors->scheduler().loads()) {
+    if (const auto kind = kinds.find(load.kind); kind != kinds.end())
+      kind->second.waiting += load.asleep.messages;
+  }
   const auto seconds = static_cast<double>(std::max<std::int64_t>(passed, 1)) / 1000;
   const auto weight = std::exp(-seconds / 4);
   const auto average = [seconds, weight](double rate, std::uint64_t from, std::uint64_t until) {

@@ -8,6 +8,7 @@
 #include "broker/telemetry/node_totals.hpp"
 #include "broker/telemetry/problems.hpp"
 #include "durable/actor_registry.hpp"
+#include "durable/scheduler/sleeper.hpp"
 #include "mailbox/routing/topics.hpp"
 #include "management/local/node_status.hpp"
 #include "net/http/query.hpp"
@@ -122,11 +123,40 @@ result<http::live_group> node_live::look(std::string_view path, std::size_t name
   return out;
 }
 
+namespace {
+
+std::optional<http::live_failure> with_problem(const node_context& node, http::live_failure out) {
+  const auto known = node.problems.find(unable_kinds, out.path);
+  if (!known) return std::nullopt;
+  out.reason = known->reason;
+  out.first_at = known->since;
+  out.last_at = known->last_at;
+  out.count = known->count;
+  out.reason_id = reason_id_of(out.reason);
+  return out;
+}
+
+std::optional<http::live_failure> find_sleeping_failure(const node_context& node, std::string path) {
+  const auto asleep = path.starts_with(actor_path_prefix)
+                          ? node.actors->find_sleeper(actor_registry::name_of(path))
+                          : nullptr;
+  if (!asleep) return std::nullopt;
+  http::live_failure out;
+  out.path = std::move(path);
+  out.kind = to_string(exit_kind::error);
+  out.state = "asleep";
+  if (asleep->cause == wait_cause::delayed)
+    out.next_try_at = node.clock.date_of(static_cast<std::int64_t>(asleep->until));
+  return with_problem(node, std::move(out));
+}
+
+}  // namespace
+
 std::optional<http::live_failure> node_live::find_failure(std::string_view path) const {
   broker* const running = broker_;
   if (running == nullptr) return std::nullopt;
   const auto found = running->tree().show(path);
-  if (!found) return std::nullopt;
+  if (!found) return find_sleeping_failure(running->context(), std::string{path});
   http::live_failure out;
   out.path = path;
   out.kind = to_string(found->last_failure ? found->last_failure->kind : exit_kind::error);
@@ -148,14 +178,7 @@ std::optional<http::live_failure> node_live::find_failure(std::string_view path)
     out.reason_id = reason_id_of(out.reason);
     return out;
   }
-  const auto known = running->context().problems.find(unable_kinds, out.path);
-  if (!known) return std::nullopt;
-  out.reason = known->reason;
-  out.first_at = known->since;
-  out.last_at = known->last_at;
-  out.count = known->count;
-  out.reason_id = reason_id_of(out.reason);
-  return out;
+  return with_problem(running->context(), std::move(out));
 }
 
 std::vector<std::string> node_live::list_unable() const {

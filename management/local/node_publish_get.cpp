@@ -5,6 +5,7 @@
 #include "broker/publishing/publish_path.hpp"
 #include "broker/queues/queue_port.hpp"
 #include "broker/queues/vhost.hpp"
+#include "durable/client/call_admission.hpp"
 #include "gateway/core/client_permissions.hpp"
 #include "gateway/core/requester.hpp"
 #include "mailbox/message/carbon_copies.hpp"
@@ -197,8 +198,14 @@ routed_publish route_now(broker* running, const http::publish_order& order, leas
   if (auto no = may.publish_topics(*exchange, *message)) return {std::move(*no)};
 
   auto& node = running->context();
-  if (const auto block = find_publish_block(*running, *vhost, nullptr))
+  if (const auto block = find_publish_block(*running, *vhost, nullptr);
+      block && !overtakes_alarm(*running, *vhost, *message))
     return {refusal{resource_error, "publishers are blocked: " + block->reason}};
+  if (order.deadline.count() != 0) {
+    auto limited = with_deadline(node, *now, message, node.clock.date() + order.deadline.count());
+    if (!limited) return {refusal{not_implemented, limited.error().text}};
+    message = std::move(*limited);
+  }
   const auto name = order.user + " over HTTP";
   publish_path path{{*running, *vhost, name, order.user, name}, publisher_kind::request};
   publish_route route;

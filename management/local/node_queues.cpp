@@ -7,6 +7,7 @@
 #include "broker/queues/queue.hpp"
 #include "broker/queues/working_port.hpp"
 #include "durable/actor_registry.hpp"
+#include "durable/scheduler/shared_scheduler.hpp"
 #include "mailbox/message/field_table.hpp"
 #include "management/local/queue_page.hpp"
 
@@ -182,6 +183,29 @@ http::queue_summary summary_of_actor(const std::string& name, const queue_port& 
   return out;
 }
 
+// Returns nullopt for an actor that sleeps without messages.
+std::optional<http::queue_summary> find_actor_counts(const node_context& node, const std::string& name,
+                                                     const std::string& node_name) {
+  if (is_internal_actor(name) || name.find('/') == std::string::npos) return std::nullopt;
+  if (const auto port = node.actors->find_awake(name))
+    return port->durable ? std::optional{summary_of_actor(name, *port, node_name)} : std::nullopt;
+  const auto asleep = node.actors->find_sleeper(name);
+  if (!asleep) return std::nullopt;
+  http::queue_summary out;
+  out.name = name;
+  out.vhost = actors_vhost_name;
+  out.type = actor_type;
+  out.node = node_name;
+  out.durable = true;
+  out.state = state_of(node.problems, actor_directory::path_of(name));
+  if (out.state == "running") out.state = "asleep";
+  out.messages_ready = asleep->message_count - asleep->delayed_count;
+  out.messages_delayed = asleep->delayed_count;
+  out.message_bytes = asleep->ready_size;
+  out.head_since = asleep->head_since;
+  return out;
+}
+
 void add_counts(http::queue_summary& out, const http::queue_summary& awake) {
   out.state = awake.state;
   out.messages_ready = awake.messages_ready;
@@ -324,15 +348,9 @@ std::optional<http::queue_summary> show_queue(broker& running, const std::string
     }
   }
   if (is_queue || vhost != actors_vhost_name) return out;
-  each_awake_actor(running, [&](const std::string& awake, const queue_port& port) {
-    if (awake != name) return;
-    const auto counts = summary_of_actor(awake, port, node_name);
-    if (out) {
-      add_counts(*out, counts);
-    } else {
-      out = counts;
-    }
-  });
+  const auto counts = find_actor_counts(running.context(), std::string{name}, node_name);
+  if (!counts || !out) return counts ? counts : out;
+  add_counts(*out, *counts);
   return out;
 }
 
@@ -343,6 +361,8 @@ void add_queue_totals(broker& running, const std::function<bool(std::string_view
     const auto snapshot = port->snapshot();
     out.queues += snapshot->declared_queue_count();
     out.exchanges += snapshot->exchange_count();
+    if (port->name() == actors_vhost_name)
+      out.messages_ready += running.context().durable->messages_asleep().ready;
     if (!is_seen) continue;
     const auto add = [&](const queue_port& numbers) {
       out.messages_ready += value_of(numbers.ready);

@@ -49,7 +49,7 @@ result<queue_handle> queue_handle::open(const vhost_handle& vhost, const std::st
     return queue_handle{vhost, name, (*found)->id, *found, working_port{**found} -> shared_from_this()};
   auto& node = vhost.node();
   if (node.actors_vhost.lock() == vhost.port && name.find('/') != std::string::npos) {
-    if (const auto awake = node.actors->find_awake(name))
+    if (const auto awake = node.actors->find_with_messages(name))
       return queue_handle{vhost, name, awake->id, nullptr, awake};
     const auto state = node.store.read_stored_state(actor_registry::path_of(name));
     if (state && *state) return queue_handle{vhost, name, (*state)->mailbox};
@@ -67,7 +67,7 @@ result<repair_outcome> queue_handle::ask(repair_command::command what) const {
       [&](const auto& answer) { post_repair(*port, std::move(what), answer); });
 }
 
-// The store has all messages of a stream, and of an actor that sleeps.
+// The store has all messages of a stream, and of an actor that this node does not run.
 result<message_page> queue_handle::page_from(sequence from, std::size_t count_max) const {
   if (is_partition()) {
     const auto records = read_partition(*definition, from.value == 0 ? 0 : from.value - 1, count_max);

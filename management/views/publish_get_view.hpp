@@ -8,6 +8,7 @@
 
 #include <boost/json/object.hpp>
 
+#include <chrono>
 #include <cstdint>
 #include <functional>
 #include <memory>
@@ -28,6 +29,8 @@ struct publish_order {
   bool is_authorized = false;                  // The caller has checked the user's permissions.
   std::shared_ptr<const identity> external{};  // null for a local user
   bool is_admitted = false;  // The user may write to the actor's name, and the key is already private.
+  std::chrono::milliseconds deadline{
+      0};  // An actor drops the call unless it begins within this time. 0: none.
 };
 
 struct fetch_order {

@@ -163,6 +163,7 @@ constexpr auto rare_settings = std::to_array<std::string_view>({"amqp.channel_ma
                                                                 "access.scram",
                                                                 "memory.messages_max",
                                                                 "memory.publishes_max",
+                                                                "memory.actors_max",
                                                                 "cluster.relay",
                                                                 "cluster.spread",
                                                                 "cluster.spread_after",

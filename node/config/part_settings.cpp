@@ -100,6 +100,7 @@ broker_settings broker_settings_of(const settings& chosen, node_log& log) {
   wanted.keys = key_sources_of(chosen);
   wanted.memory_messages_max = chosen.memory_messages_max.bytes;
   wanted.memory_publishes_max = chosen.memory_publishes_max.bytes;
+  wanted.memory_actors_max = chosen.memory_actors_max.value_or(byte_size{0}).bytes;
   wanted.consumer_timeout = chosen.amqp_consumer_timeout;
   wanted.dead_letter_retry = chosen.amqp_dead_letter_retry;
   wanted.memory_high_watermark = bytes_of(chosen.memory_high_watermark);

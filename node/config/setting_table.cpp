@@ -111,6 +111,8 @@ std::span<const setting> setting_table() {
        &settings::memory_messages_max, 1ULL << 20, 1ULL << 46},
       {"memory", "publishes_max", "--memory-publishes-max", "SIZE", "32 MiB",
        "memory for in-flight publishes", &settings::memory_publishes_max, 1ULL << 20, 1ULL << 46},
+      {"memory", "actors_max", "--memory-actors-max", "SIZE", "auto",
+       "memory for durable actors that are awake", &settings::memory_actors_max, 1ULL << 10, 1ULL << 46},
       {"memory", "high_watermark", "--memory-high-watermark", "LIMIT", "0.6",
        "memory use that blocks publishers", &settings::memory_high_watermark, 16ULL << 20, 1ULL << 46},
       {"access", "default_user", "--default-user", "NAME", "guest", "administrator of a new node",

@@ -265,6 +265,7 @@ struct settings {
 
   byte_size memory_messages_max;
   byte_size memory_publishes_max;
+  std::optional<byte_size> memory_actors_max;
   memory_limit memory_high_watermark;
 
   object_name access_default_user;

@@ -6,6 +6,7 @@
 #include "broker/interfaces/catalog_port.hpp"
 #include "broker/interfaces/requests.hpp"
 #include "durable/actor_registry.hpp"
+#include "durable/client/call_admission.hpp"
 #include "durable/controls/core/control_hub.hpp"
 #include "durable/workers/dispatcher/calls.hpp"
 #include "mailbox/message/properties.hpp"
@@ -54,6 +55,11 @@ public:
     const bool is_repeatable = type == requests::join_type || (kind && kind->is_query(type));
     may_poll_ = nodes.count() > 1 && (is_repeatable || given.has("key"));
     polls_by_key_ = !is_repeatable;
+    if (given.has("deadline")) {
+      begin_by_ = via.context.clock.date() + given.number("deadline");
+      if (const auto valid = limited(workers::envelope_of_call(call, {test_account})); !valid)
+        throw workers::invalid_item{valid.error().text};
+    }
     first_ = ask(limit, /*by_key=*/false);
   }
 
@@ -70,10 +76,16 @@ private:
 
   [[nodiscard]] std::int64_t id() const { return fields{call_}.number("id"); }
 
+  [[nodiscard]] result<envelope_ptr> limited(const envelope_ptr& request) const {
+    if (begin_by_ == 0) return request;
+    return with_deadline(via_.context, *via_.context.actors_vhost.lock()->snapshot(), request, begin_by_,
+                         fields{call_}.flag("defaultDeadline"));
+  }
+
   later_reply ask(std::chrono::milliseconds limit, bool by_key) {
     const auto make = [&](std::string_view reply_to, std::string_view correlation) {
       const auto request = workers::envelope_of_call(call_, {test_account, reply_to, correlation});
-      return by_key ? workers::poll_for_reply(*request) : request;
+      return by_key ? workers::poll_for_reply(*request) : limited(request).value();
     };
     return via_.calls.ask_envelope(fields{call_}.text("to"), make, limit).share();
   }
@@ -95,7 +107,7 @@ private:
   simulated_nodes& nodes_;
   running_node via_;
   item call_;
-  std::int64_t asked_at_, due_at_ = 0;
+  std::int64_t asked_at_, due_at_ = 0, begin_by_ = 0;
   bool may_poll_ = false, polls_by_key_ = false;
   later_reply first_, polled_;
 };
@@ -194,6 +206,8 @@ open_call start_call(simulated_nodes& nodes, const running_node& via, const item
   if (name == "take") return start_take(via.calls, id, name_field(given, "queue"));
   if (name == "declare") return reply_when_done(id, start_declaration(via.calls, given, nodes.count() > 1));
   const auto verb = workers::verb_of_call(call);
+  if (verb != workers::call_verb::request && given.has("deadline"))
+    throw workers::invalid_item{"only a request can have a 'deadline'"};
   if (verb == workers::call_verb::find) return start_search(nodes, via.context, id, call);
   if (verb == workers::call_verb::control) return start_control(via.context, id, call);
   // This also checks a request, before the client waits for its reply.

@@ -2,6 +2,7 @@
 
 #include "broker/broker.hpp"
 #include "durable/actor_registry.hpp"
+#include "durable/client/call_admission.hpp"
 #include "durable/workers/dispatcher/calls.hpp"
 #include "durable/workers/dispatcher/service_commands.hpp"
 
@@ -48,7 +49,11 @@ void test_connection::receive(workers::item next) {
 
 void test_connection::on_hello(const running_node& node, const workers::item& hello) {
   auto info = workers::read_hello(hello);
-  if (!info.manifest) return send_(workers::welcome_item(node.whole.node_name(), 0, {}));
+  if (!info.manifest) {
+    auto welcome = workers::welcome_item(node.whole.node_name(), 0, {});
+    welcome.head["features"].as_array().emplace_back(deadlines_feature);
+    return send_(std::move(welcome));
+  }
   registering_ =
       std::make_shared<registration>(registration{std::move(info), workers::fields{hello}.flag("use")});
   workers::register_release(node.context, registering_->info.manifest,

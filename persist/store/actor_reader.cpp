@@ -138,14 +138,16 @@ result<mailbox_id> actor_reader::last_mailbox(mailbox_id below) const {
 }
 
 result<std::vector<timer_record>> actor_reader::timers_due(std::int64_t until, std::size_t count_max,
-                                                           std::int64_t from) const {
+                                                           std::int64_t from,
+                                                           std::string_view from_path) const {
   const auto is_hidden = [this](const timer_record& one) {
     const auto* const actor = recent_->find(one.path);
     return actor != nullptr && actor->hides_timer(one.name);
   };
   return merged(
-      count_max, [&](std::size_t count) { return tables_.timers_due(txn_.get(), until, count, from); },
-      is_hidden, [&] { return recent_->timers_due(until, count_max, from); }, timer_order);
+      count_max,
+      [&](std::size_t count) { return tables_.timers_due(txn_.get(), until, count, from, from_path); },
+      is_hidden, [&] { return recent_->timers_due(until, count_max, from, from_path); }, timer_order);
 }
 
 result<std::optional<std::int64_t>> actor_reader::next_timer_due(std::int64_t after) const {

@@ -36,7 +36,8 @@ public:
   [[nodiscard]] result<run_scan_end> scan_runs(const run_scan& scan) const;
   [[nodiscard]] result<mailbox_id> last_mailbox(mailbox_id below) const;
   [[nodiscard]] result<std::vector<timer_record>> timers_due(std::int64_t until, std::size_t count_max,
-                                                             std::int64_t from) const;
+                                                             std::int64_t from,
+                                                             std::string_view from_path = {}) const;
   [[nodiscard]] result<std::optional<std::int64_t>> next_timer_due(std::int64_t after) const;
 
 private:

@@ -221,9 +221,9 @@ const recent_actor* recent_actors::find(mailbox_id mailbox) const {
 }
 
 std::vector<timer_record> recent_actors::timers_due(std::int64_t until, std::size_t count_max,
-                                                    std::int64_t from) const {
+                                                    std::int64_t from, std::string_view from_path) const {
   std::vector<timer_record> out;
-  const timer_record first{{}, {}, from, 0, nullptr};
+  const timer_record first{std::string{from_path}, {}, from, 0, nullptr};
   for (auto at = timers_.lower_bound(&first);
        at != timers_.end() && (*at)->due <= until && out.size() < count_max; ++at)
     out.push_back(**at);

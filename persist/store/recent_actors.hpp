@@ -80,7 +80,7 @@ public:
   [[nodiscard]] const string_map<recent_actor>& all() const noexcept { return actors_; }
 
   [[nodiscard]] std::vector<timer_record> timers_due(std::int64_t until, std::size_t count_max,
-                                                     std::int64_t from) const;
+                                                     std::int64_t from, std::string_view from_path) const;
   [[nodiscard]] std::vector<std::string> select(const actor_selection& which, bool with_forgotten) const;
 
 private:

@@ -39,8 +39,12 @@ struct recovered_store {
   // Durable queues, exchanges that have a state, and the actors that have messages.
   std::map<mailbox_id, recovered_mailbox> mailboxes;
   std::map<mailbox_id, recovered_exchange> stateful_exchanges;
-  // The paths of the actors that have messages. All others sleep in the store, and cost nothing here.
+  // The paths of the actors that have messages, up to `store_settings::actors_read_at_start_max`.
   std::map<mailbox_id, std::string> actors;
+  // Of the actors from this mailbox on, the start has only read the keys of messages. It is 0 if there are none.
+  mailbox_id first_unread_actor{};
+  // The messages of all actors, on a standalone node, lie in this range. Its end is 0 if there are none.
+  sequence_range actor_messages{sequence_end, {}};
   std::vector<trash_entry> bin;       // in the order of their mailboxes
   std::vector<access_record> access;  // users and virtual hosts, by name
   mailbox_id last_mailbox{};          // no new mailbox may have this id or a lower one
@@ -49,6 +53,9 @@ struct recovered_store {
   std::uint64_t last_event = 0;  // the number of the last event of the tree of actors; 0: there is none
   std::uint64_t message_count = 0;
 
+  [[nodiscard]] bool may_be_unread_actor(mailbox_id id) const {
+    return first_unread_actor != mailbox_id{} && first_unread_actor <= id && !mailboxes.contains(id);
+  }
   // The store has something under this id.
   void count_in(mailbox_id id) noexcept {
     if (source_of(id) == id_source::outbox) return;

@@ -22,6 +22,7 @@ result<recovered_store> store::recover() {
   if (auto r = empty_log(); !r) return r.error();
   recovered_store out;
   recovery_remains remains;
+  remains.actors_to_read = settings_.actors_read_at_start_max;
   std::unique_ptr<read_ahead> whole_file;
   {
     auto txn = read_transaction::begin(environment_.get());
@@ -62,13 +63,16 @@ result<void> store::read_all(const read_transaction& txn, recovered_store& out, 
   if (auto r = recover_seen(txn, tables_, out, remains); !r) return r;
   if (auto r = recover_bin(txn, tables_, out); !r) return r;
   if (auto r = recover_transactions(txn, tables_, erasures, remains); !r) return r;
-  auto deliveries = tables_.deliveries.read(txn.handle());
+  if (auto r = recover_messages(txn, tables_, erasures, keys(), settings_.on_progress, out, remains); !r)
+    return r;
+  auto deliveries =
+      tables_.deliveries.read(txn.handle(), [&out](auto id) { return out.may_be_unread_actor(id); });
   if (!deliveries) return deliveries.error();
   for (const auto& [mailbox, its] : *deliveries) {
     if (auto r = check_annotations(its.returned, keys()); !r) return r;
   }
   remains.deliveries = std::move(*deliveries);
-  return recover_messages(txn, tables_, erasures, keys(), settings_.on_progress, out, remains);
+  return {};
 }
 
 // --- clean-up ---------------------------------------------------------------------------------------------------
@@ -80,8 +84,11 @@ result<void> store::restore_deliveries(past_deliveries_table::content known, rec
   if (known.empty()) return {};
   const auto rewrite = [&](bool with_counts) {
     return write([&](write_transaction& txn) -> result<void> {
-      if (auto r = tables_.deliveries.clear(txn); !r) return r;
+      if (auto r = tables_.deliveries.erase(txn, known); !r) return r;
       for (auto& [mailbox, its] : known) {
+        if (with_counts && out.may_be_unread_actor(mailbox)) {
+          if (auto r = tables_.deliveries.note(txn, mailbox, its.returned); !r) return r;
+        }
         const auto owner = out.mailboxes.find(mailbox);
         if (owner == out.mailboxes.end()) continue;
         if (owner->second.is_unread) {

@@ -29,6 +29,7 @@ struct recovery_remains {
   std::vector<mailbox_record> trimmed_parts;  // see `recover_transactions`
   recovery_progress progress;
   bool leaves_queues_unread = false;  // decided before anything is read
+  std::size_t actors_to_read = SIZE_MAX;
 };
 
 // Exchanges, queues, bindings, and the records of users and virtual hosts. Each queue, and each exchange that has a state,

@@ -42,6 +42,8 @@ public:
     }
     auto c = cursor::open(txn_.handle(), tables_.messages);
     if (!c) return c.error();
+    auto actors = tables_.actors.mailboxes(txn_.handle());
+    if (!actors) return actors.error();
     auto item = c->first();
     while (item && *item) {
       if ((*item)->key.size() < sizeof(std::uint64_t)) return odd_key();
@@ -51,10 +53,17 @@ public:
         continue;
       }
       out_.count_in(mailbox);
+      const auto is_unread = is_unread_actor(*actors, mailbox);
+      if (!is_unread) return is_unread.error();
+      if (*is_unread) {
+        item = pass_actor(*c, (*item)->key, mailbox);
+        continue;
+      }
       const auto standing = replica_tables{txn_.handle(), tables_}.standing(mailbox);
       if (!standing) return standing.error();
       if (standing->group != group_id{}) {
         // The leader of its group reads it.
+        ++replica_count_;
         item = c->seek(part_key{mailbox, {UINT64_MAX}, UINT32_MAX});
         continue;
       }
@@ -109,6 +118,44 @@ private:
     for (; known != out_.mailboxes.end() && known->first == from && known->second.is_unread; ++known)
       ++from.value;
     return from;
+  }
+
+  // `actors` follows the mailboxes in their order. Most steps then need no search, which would take most of a start's time.
+  result<bool> is_unread_actor(cursor& actors, mailbox_id mailbox) {
+    if (out_.actors.size() + replica_count_ < remains_.actors_to_read ||
+        source_of(mailbox) == id_source::outbox || out_.mailboxes.contains(mailbox) ||
+        !bin_of(mailbox).empty())
+      return false;
+    const auto is_at = [mailbox](const found_item& one) {
+      return one && *one && (*one)->key.size() == sizeof mailbox &&
+             id_key::read((*one)->key) == mailbox.value;
+    };
+    auto found =
+        std::exchange(is_at_actor_, false) ? actors.next() : found_item{std::optional<cursor::item>{}};
+    if (found && !is_at(found)) found = actors.seek(id_key{mailbox.value});
+    if (!found) return found.error();
+    return is_at_actor_ = is_at(found);
+  }
+
+  // Notes the first and the last sequence of an actor's messages, and returns the first record of the next mailbox.
+  found_item pass_actor(cursor& c, std::span<const std::byte> key, mailbox_id mailbox) {
+    if (key.size() < message_key::size) return odd_key();
+    if (out_.first_unread_actor == mailbox_id{}) out_.first_unread_actor = mailbox;
+    note_actor_message(message_key::sequence_of(key));
+    count_records(1);
+    auto item = c.next();
+    if (!item || !*item || (*item)->key.size() < message_key::size ||
+        message_key::mailbox_of((*item)->key) != mailbox)
+      return item;
+    const auto last = replica_tables{txn_.handle(), tables_}.last_message(mailbox);
+    if (!last) return last.error();
+    note_actor_message(*last);
+    return c.seek(part_key{mailbox, {UINT64_MAX}, UINT32_MAX});
+  }
+
+  void note_actor_message(sequence at) {
+    auto& all = out_.actor_messages;
+    all = {std::min(all.first, at), std::max(all.last, at)};
   }
 
   // The mailbox of a queue, an exchange or an actor; null: the messages belong to nobody.
@@ -193,6 +240,8 @@ private:
     for (auto actor = out_.actors.begin(); actor != out_.actors.end();) {
       const auto found = out_.mailboxes.find(actor->first);
       if (found->second.count != 0) {
+        note_actor_message(found->second.first);
+        note_actor_message(found->second.last);
         ++actor;
         continue;
       }
@@ -213,6 +262,8 @@ private:
   recovery_remains& remains_;
   recovery_progress& progress_;
   std::uint64_t next_told_ = told_every;
+  std::size_t replica_count_ = 0;
+  bool is_at_actor_ = false;
 };
 
 }  // namespace

@@ -483,11 +483,12 @@ result<std::optional<actor_state>> actor_tables::actor_of(MDB_txn* txn, mailbox_
 }
 
 result<std::vector<timer_record>> actor_tables::timers_due(MDB_txn* txn, std::int64_t until,
-                                                           std::size_t count_max, std::int64_t from) const {
+                                                           std::size_t count_max, std::int64_t from,
+                                                           std::string_view from_path) const {
   std::vector<timer_record> out;
   auto c = cursor::open(txn, timers_);
   if (!c) return c.error();
-  auto item = c->seek(id_key{static_cast<std::uint64_t>(from)});
+  auto item = c->seek(as_key(actor_keys::timer(from, from_path, {})));
   for (; item && *item && out.size() < count_max; item = c->next()) {
     auto timer = read_timer_record((*item)->key, (*item)->value);
     if (!timer) return timer.error();

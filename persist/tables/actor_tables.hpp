@@ -75,6 +75,8 @@ public:
   // Returns true if no actor has the path, and none has the mailbox.
   [[nodiscard]] bool are_unused(MDB_txn* txn, std::string_view path, mailbox_id mailbox) const noexcept;
   [[nodiscard]] result<std::optional<std::string>> path_of(MDB_txn* txn, mailbox_id mailbox) const;
+  // Returns a cursor over the table whose keys are the mailboxes of all actors.
+  [[nodiscard]] result<cursor> mailboxes(MDB_txn* txn) const { return cursor::open(txn, actors_); }
   // The last mailbox below `end` that belongs to an actor; 0: none does.
   [[nodiscard]] result<mailbox_id> last_mailbox(MDB_txn* txn, mailbox_id end = {UINT64_MAX}) const;
   // `used` comes from the table `actors` if that knows a later one.
@@ -89,7 +91,8 @@ public:
   // The actor of a mailbox: nothing if it has none, `corrupted` if its state does not say the same.
   [[nodiscard]] result<std::optional<actor_state>> actor_of(MDB_txn* txn, mailbox_id mailbox) const;
   [[nodiscard]] result<std::vector<timer_record>> timers_due(MDB_txn* txn, std::int64_t until,
-                                                             std::size_t count_max, std::int64_t from) const;
+                                                             std::size_t count_max, std::int64_t from,
+                                                             std::string_view from_path = {}) const;
   [[nodiscard]] result<std::vector<timer_record>> timers_of(MDB_txn* txn, std::string_view path,
                                                             std::size_t count_max) const;
   [[nodiscard]] result<std::optional<std::int64_t>> next_timer_due(MDB_txn* txn, std::int64_t after) const;

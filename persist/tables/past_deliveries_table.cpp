@@ -154,7 +154,41 @@ result<void> past_deliveries_table::clear(write_transaction& txn) const {
   return check_lmdb(mdb_drop(txn.handle(), table_, 0), "clearing a table");
 }
 
-result<past_deliveries_table::content> past_deliveries_table::read(MDB_txn* txn) const {
+result<void> past_deliveries_table::erase(write_transaction& txn, const content& known) const {
+  for (const auto& [mailbox, its] : known) {
+    const auto noted = read_notes(txn.handle(), mailbox, {{0}, {UINT64_MAX}});
+    if (!noted) return noted.error();
+    for (const auto& m : *noted) {
+      if (auto r = txn.erase(table_, key_of(mailbox, m.at)); !r) return r;
+    }
+    if (auto r = write(txn, mailbox, {.interrupted = true}); !r) return r;
+  }
+  return {};
+}
+
+result<std::vector<past_deliveries::returned_message>> past_deliveries_table::read_notes(
+    MDB_txn* txn, mailbox_id mailbox, sequence_range where) const {
+  std::vector<past_deliveries::returned_message> out;
+  auto c = cursor::open(txn, table_);
+  if (!c) return c.error();
+  const auto first = id_key::read(key_of(mailbox, {0}));
+  auto item = c->seek(id_key{first});
+  for (; item && *item; item = c->next()) {
+    const auto known = read_past_deliveries((*item)->key, (*item)->value);
+    if (!known) return corrupted_by("in table deliveries: ", known.error());
+    if (id_key::read((*item)->key) >> 32 != first >> 32) break;
+    const auto one = as_noted(*known);
+    if (!one) return corrupted_by("in table deliveries: ", one.error());
+    if (one->mailbox == mailbox && where.first <= one->counts.at && one->counts.at <= where.last)
+      out.push_back(one->counts);
+  }
+  if (!item) return item.error();
+  std::ranges::sort(out, {}, &past_deliveries::returned_message::at);
+  return out;
+}
+
+result<past_deliveries_table::content> past_deliveries_table::read(MDB_txn* txn,
+                                                                   const mailbox_test& skips) const {
   content out, noted;
   auto c = cursor::open(txn, table_);
   if (!c) return c.error();
@@ -169,6 +203,7 @@ result<past_deliveries_table::content> past_deliveries_table::read(MDB_txn* txn)
     }
     const auto one = as_noted(*known);
     if (!one) return corrupted_by("in table deliveries: ", one.error());
+    if (skips && skips(one->mailbox) && !out.contains(one->mailbox)) continue;
     noted[one->mailbox].returned.push_back(one->counts);
   }
   if (!item) return item.error();

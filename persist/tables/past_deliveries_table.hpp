@@ -2,7 +2,7 @@
 // runs, there is a record for each message that came back; a stop in order leaves one of the whole mailbox, which counts
 // before them. docs/store.md has both.
 //
-// Threads   all but `read` belong to the committer, as all writing does.
+// Threads   all but the reads belong to the committer, as all writing does.
 #pragma once
 
 #include "base/result.hpp"
@@ -11,8 +11,10 @@
 #include "persist/lmdb/transaction.hpp"
 
 #include <cstddef>
+#include <functional>
 #include <map>
 #include <span>
+#include <vector>
 
 namespace posthorn {
 
@@ -31,7 +33,15 @@ public:
   // Erases up to `count_max` records of the messages of a mailbox that is gone.
   result<void> forget(write_transaction& txn, mailbox_id mailbox, std::size_t count_max) const;
   result<void> clear(write_transaction& txn) const;
-  [[nodiscard]] result<content> read(MDB_txn* txn) const;
+  // `read` leaves out the mailboxes for which `skips` returns true, unless they have the record of a whole mailbox.
+  using mailbox_test = std::function<bool(mailbox_id)>;
+  [[nodiscard]] result<content> read(MDB_txn* txn, const mailbox_test& skips = nullptr) const;
+  // Erases all records of these mailboxes.
+  result<void> erase(write_transaction& txn, const content& known) const;
+  // Returns the records of single messages, in order.
+  [[nodiscard]] result<std::vector<past_deliveries::returned_message>> read_notes(MDB_txn* txn,
+                                                                                  mailbox_id mailbox,
+                                                                                  sequence_range where) const;
 
 private:
   table_id table_ = 0;

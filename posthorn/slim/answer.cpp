@@ -1,5 +1,6 @@
 #include "posthorn/slim/answer.hpp"
 
+#include "broker/interfaces/requests.hpp"
 #include "mailbox/message/properties.hpp"
 
 namespace posthorn::detail {
@@ -9,6 +10,11 @@ std::optional<error> check_answer(std::string_view from, const result<envelope_p
   if (!answer) return answer.error();
   const auto found = text_property((*answer)->properties(), property::type);
   if (found == type) return std::nullopt;
+  if (found == requests::dropped_type)
+    return error{
+        errc::overloaded,
+        "the request to '" + std::string{from} + "' failed: " + std::string{requests::dropped_reason},
+        error_detail::dropped};
   if (found == error_reply_type)
     return refused("the request to '" + std::string{from} + "' failed: " + error_in(**answer));
   return refused("'" + std::string{from} + "' replied with a message of type '" +

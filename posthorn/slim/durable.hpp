@@ -322,8 +322,8 @@ public:
     kind_->supervision.handler_limit = time_limit;
     return std::move(*this);
   }
-  // An actor that has received no message for this long is removed from memory. 0 means never. Default: one
-  // minute.
+  // An actor that has received no message for this long is removed from memory. Default: one minute.
+  // With 0, it leaves only when other actors need the memory.
   durable&& idle_after(std::chrono::milliseconds time) {
     kind_->idle_after = time;
     return std::move(*this);

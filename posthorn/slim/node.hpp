@@ -144,6 +144,18 @@ public:
     return detail::with_message<Question>(
         fill, [&](const typed_message& m) { return client_->ask_raw(to, m, deadline); });
   }
+  // These two are like the last two, with options: `ask<Check, Seats>("seats/a", {.timeout = 2s, .deadline = 1s})`.
+  template <class Question, class Answer, class Fill = detail::no_fields>
+  [[nodiscard]] result<std::unique_ptr<answer_of<Answer>>> ask(std::string_view to,
+                                                               const ask_options& options, Fill&& fill = {}) {
+    return answer_as<Answer>(to, ask_later<Question>(to, options, fill).get());
+  }
+  template <class Question, class Fill = detail::no_fields>
+  [[nodiscard]] std::future<result<envelope_ptr>> ask_later(std::string_view to, const ask_options& options,
+                                                            Fill&& fill = {}) {
+    return detail::with_message<Question>(
+        fill, [&](const typed_message& m) { return client_->ask_raw(to, m, options); });
+  }
   // Reads the reply to `ask_later` as an `Answer`. Returns `refused` if it has another type.
   template <class Answer>
   [[nodiscard]] static result<std::unique_ptr<answer_of<Answer>>> answer_as(

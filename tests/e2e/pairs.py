@@ -21,7 +21,7 @@ LEFT_OUT = {
     "they move one broker to another": ["migration."],
     "cluster_protocols.py repeats them on several nodes": ["protocol_management."],
     "they are about the listeners of one process": ["protocol_listeners."],
-    "they are about the listeners, limits and metrics of one process": ["stomp_node.", "bench_protocols.", "worker_connections.", "worker_calls."],
+    "they are about the listeners, limits and metrics of one process": ["stomp_node.", "bench_protocols.", "worker_connections.", "worker_calls.", "overload."],
     "the cluster_amqp10 and cluster_zmtp modules run these protocols in clusters": ["amqp10_", "zmtp_"],
     "cluster_mqtt.py runs MQTT's scenarios on three nodes": ["mqtt_"],
     "Kafka's clients connect to each partition's leader, which the cluster_kafka modules test": ["kafka_"],

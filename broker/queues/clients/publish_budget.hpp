@@ -26,6 +26,8 @@ class publish_budget {
 public:
   // About what a publish takes beside its envelope while it is on its way: once, and in each of its queues.
   static constexpr std::size_t message_cost = 384, place_cost = 128;
+  // A publish keeps a durable actor in memory until it is stored.
+  static constexpr std::size_t actor_cost = 8192;
   // Whoever goes on may take so much before it is counted.
   static constexpr std::int64_t chunk = std::int64_t{256} << 10;
 

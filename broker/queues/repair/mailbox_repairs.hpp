@@ -37,6 +37,7 @@ public:
   mailbox_repairs& operator=(const mailbox_repairs&) = delete;
 
   void add(std::shared_ptr<repair_command> order);
+  [[nodiscard]] bool empty() const noexcept { return open_.empty() && !letters_lag_; }
   // Executes the commands that no longer have to wait.
   void go_on(effects& fx);
 

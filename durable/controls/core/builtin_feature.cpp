@@ -3,8 +3,10 @@
 #include "base/answer_field.hpp"
 #include "base/json_parse.hpp"
 #include "base/json_text.hpp"
+#include "broker/interfaces/actor_directory.hpp"
 #include "broker/interfaces/catalog_port.hpp"
-#include "durable/actor_registry.hpp"
+#include "broker/queues/queue_port.hpp"
+#include "durable/kinds/kind_table.hpp"
 #include "durable/kinds/served_kind.hpp"
 #include "mailbox/message/properties.hpp"
 
@@ -119,9 +121,9 @@ envelope_ptr envelope_of(const builtin_request& request, std::string_view reply_
 }
 
 void post_to_builtin(raw_turn& turn, const builtin_request& request, std::string_view correlation) {
-  auto& actors = *turn.context().node.actors;
-  const auto port = actors.find(request.to);
-  if (!port) throw turn_error{actors.why_nowhere(request.to).text};
+  const auto& node = turn.context().node;
+  const auto port = node.durable->find(request.to);
+  if (!port) throw turn_error{kinds_of(node).why_nowhere(request.to).text};
   turn.send_to({&port, 1}, envelope_of(request, turn.self(), correlation), /*must_exist=*/true, request.to);
 }
 

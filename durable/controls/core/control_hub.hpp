@@ -1,6 +1,6 @@
 // Runs the control calls of a node, and gives their operations a way to the catalog and to actors.
 //
-// Ownership   `node.actors->controls()`. It has no mailbox and no timer until it is used.
+// Ownership   `controls_of(node)`. It has no mailbox and no timer until it is used.
 // Threads     any. No function blocks, and a completion may be called before its function returns.
 #pragma once
 

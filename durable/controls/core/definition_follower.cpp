@@ -1,7 +1,9 @@
 #include "durable/controls/core/definition_follower.hpp"
 
 #include "broker/interfaces/catalog_port.hpp"
-#include "durable/actor_registry.hpp"
+#include "durable/kinds/kind_table.hpp"
+#include "durable/kinds/led_shards.hpp"
+#include "durable/kinds/stored_actors.hpp"
 
 #include <algorithm>
 
@@ -11,7 +13,8 @@ bool definition_follower::follow() {
   const auto access = node_.access->snapshot();
   if (access->builtins().empty()) return true;
   for (const auto& [name, definitions] : access->builtins()) {
-    if (const auto kind = node_.actors->find_kind(name); kind && kind->find_handler(refresh_type) != nullptr)
+    if (const auto kind = kinds_of(node_).find_kind(name);
+        kind && kind->find_handler(refresh_type) != nullptr)
       find_changes(*access, name, definitions);
   }
   std::unique_lock held{mutex_};
@@ -31,7 +34,7 @@ bool definition_follower::has_new_leads(const access_registry& access, std::stri
   const auto before = std::exchange(of.leads, {});
   bool has_new = false;
   for (const auto& shard : placed->groups) {
-    const auto lead = node_.actors->lead_of(shard.second);
+    const auto lead = shards_of(node_).lead_of(shard.second);
     if (!lead) continue;
     has_new =
         has_new || std::ranges::none_of(before, [&lead](const auto& one) { return one.lock() == lead; });
@@ -46,7 +49,7 @@ void definition_follower::find_changes(const access_registry& access, const std:
   if (has_new_leads(access, kind, followed)) followed.known = {};
   if (followed.known.revision == now.revision || (node_.others != nullptr && followed.leads.empty())) return;
   if (followed.known.revision == 0) {
-    const auto stored = node_.actors->names(kind + '/', "", 10 * builtin_definition::count_max);
+    const auto stored = stored_actors_of(node_).names(kind + '/', "", 10 * builtin_definition::count_max);
     if (!stored) node_.on_store_failure("cannot read the actors from the store: " + stored.error().text);
     due_.insert(stored->begin(), stored->end());
   }
@@ -63,7 +66,7 @@ void definition_follower::find_changes(const access_registry& access, const std:
 }
 
 void definition_follower::refresh(const std::string& actor) {
-  if (node_.others != nullptr && !node_.actors->lead_of(node_.actors->group_of(actor))) return;
+  if (node_.others != nullptr && !shards_of(node_).lead_of(shards_of(node_).group_of(actor))) return;
   {
     const std::lock_guard guard{mutex_};
     ++open_count_;

@@ -3,8 +3,10 @@
 #include "access/definitions/definitions_entry.hpp"
 #include "base/answer_field.hpp"
 #include "base/readable_text.hpp"
+#include "broker/interfaces/actor_directory.hpp"
+#include "broker/node_context.hpp"
 #include "broker/queues/queue_port.hpp"
-#include "durable/actor_registry.hpp"
+#include "durable/kinds/node_parts.hpp"
 #include "durable/turns/actor_port.hpp"
 #include "durable/turns/key_epochs.hpp"
 #include "durable/turns/message_handler.hpp"
@@ -47,13 +49,14 @@ void open_requests::open_mailbox() {
   caf::logger::set_current_actor_system(nullptr);  // See durable/client/client.cpp.
   actor_mailbox_spec spec;
   spec.name = address_;
-  spec.path = actor_registry::path_of(address_);
+  spec.path = actor_directory::path_of(address_);
   spec.supervision.restart = restart_kind::transient;
   spec.durable = false;
   const auto forward = [weak = weak_from_this()](const envelope_ptr& reply) {
     if (const auto alive = weak.lock()) alive->on_reply(*reply);
   };
-  node_.actors->keep(address_, add_actor(node_, *node_.actors->clients(), spec, {}, [forward](queue_port&) {
+  add_client_mailbox(node_, address_,
+                     add_actor(node_, *node_.durable->clients(), spec, {}, [forward](queue_port&) {
                        return std::make_unique<message_forwarder>(forward);
                      }));
 }
@@ -61,7 +64,7 @@ void open_requests::open_mailbox() {
 void open_requests::ask(const builtin_request& request, completion done, std::chrono::milliseconds within) {
   if (node_.stopping) return done(failed_request(failure_kind::unavailable, "the node is stopping"));
   if (std::max(request.to.size(), request.type.size()) > envelope::name_size_max ||
-      !node_.actors->knows(request.to))
+      !node_.durable->knows(request.to))
     return done(
         failed_request(failure_kind::not_found, "there is no actor " + in_quotes(shortened(request.to))));
   std::call_once(opened_, [this] { open_mailbox(); });
@@ -81,7 +84,7 @@ void open_requests::ask(const builtin_request& request, completion done, std::ch
 }
 
 void open_requests::send(const envelope_ptr& message) {
-  const auto port = node_.stopping ? nullptr : node_.actors->find(message->routing_key());
+  const auto port = node_.stopping ? nullptr : node_.durable->find(message->routing_key());
   if (!port) return;
   const std::lock_guard in_order{order_mutex_};
   publish_batch batch{confirms_, id_, {}};

@@ -4,8 +4,9 @@
 #include "base/json_text.hpp"
 #include "base/readable_text.hpp"
 #include "base/url.hpp"
+#include "broker/interfaces/actor_directory.hpp"
 #include "broker/node_context.hpp"
-#include "durable/actor_registry.hpp"
+#include "broker/queues/queue_port.hpp"
 #include "durable/controls/limits/limit_messages.hpp"
 #include "durable/controls/limits/limit_queue.hpp"
 #include "durable/controls/limits/permits.hpp"
@@ -49,7 +50,7 @@ public:
   // One call whose kind is missing must not fail the turn, because that would stop all others.
   bool send_offer(const waiting_call& call, std::int64_t number) override {
     const auto [actor, correlation, since] = call_at(call.address);
-    const auto port = turn_.context().node.actors->find(actor);
+    const auto port = turn_.context().node.durable->find(actor);
     if (!port) return false;
     const auto message = control::envelope_of(
         {actor,

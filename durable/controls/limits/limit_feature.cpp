@@ -4,13 +4,13 @@
 #include "base/readable_text.hpp"
 #include "broker/interfaces/catalog_port.hpp"
 #include "broker/node_context.hpp"
-#include "durable/actor_registry.hpp"
 #include "durable/controls/core/control_hub.hpp"
 #include "durable/controls/limits/limit_actor.hpp"
 #include "durable/controls/limits/limit_messages.hpp"
 #include "durable/controls/limits/limit_reports.hpp"
 #include "durable/controls/limits/limit_rule.hpp"
 #include "durable/controls/limits/limit_scope.hpp"
+#include "durable/kinds/node_parts.hpp"
 
 #include <atomic>
 
@@ -100,7 +100,7 @@ void edit_limit(node_context& node, const std::string& name, const control::call
            ": name it in the option 'limit' of the calls, or use another name");
     done({described_limit(*access, name, *stored, how.value)});
   };
-  node.actors->controls().edit(limit_kind, name, edit, reply);
+  controls_of(node).edit(limit_kind, name, edit, reply);
 }
 
 void put_limit(node_context& node, const control_call& call, const completion& done) {
@@ -144,7 +144,7 @@ void delete_limit(node_context& node, const control_call& call, const completion
     if (present == nullptr) throw missing_limit(name);
     return std::nullopt;
   };
-  node.actors->controls().edit(limit_kind, name, change, [done](const call_outcome& how) {
+  controls_of(node).edit(limit_kind, name, change, [done](const call_outcome& how) {
     done({{}, how.failure});
   });
 }
@@ -159,10 +159,10 @@ void get_limit(node_context& node, const control_call& call, const completion& d
   const auto access = node.access->snapshot();
   const auto found = access->find_definition(limit_kind, name);
   if (!found) throw missing_limit(name);
-  node.actors->controls().ask({actor_of_limit(name), std::string{status_type}, std::move(query)},
-                              [access, name, found, done](const call_outcome& how) {
-                                done({described_limit(*access, name, found->value, how.value), how.failure});
-                              });
+  controls_of(node).ask({actor_of_limit(name), std::string{status_type}, std::move(query)},
+                        [access, name, found, done](const call_outcome& how) {
+                          done({described_limit(*access, name, found->value, how.value), how.failure});
+                        });
 }
 
 void list_limits(node_context& node, const control_call& call, const completion& done) {
@@ -193,8 +193,7 @@ void list_limits(node_context& node, const control_call& call, const completion&
       if (how.failure) row->get_object()["error"] = how.failure->what();
       if (--*open == 0) done({*page});
     };
-    node.actors->controls().ask({actor_of_limit(name), std::string{status_type}}, fill,
-                                std::chrono::seconds{5});
+    controls_of(node).ask({actor_of_limit(name), std::string{status_type}}, fill, std::chrono::seconds{5});
   }
 }
 

@@ -1,11 +1,13 @@
 #include "durable/controls/limits/limit_reports.hpp"
 
 #include "base/readable_text.hpp"
+#include "broker/interfaces/actor_directory.hpp"
 #include "broker/interfaces/catalog_port.hpp"
 #include "broker/telemetry/metrics_text.hpp"
-#include "durable/actor_registry.hpp"
 #include "durable/controls/limits/limit_messages.hpp"
 #include "durable/controls/limits/limit_state.hpp"
+#include "durable/kinds/led_shards.hpp"
+#include "durable/kinds/stored_actors.hpp"
 
 namespace posthorn::permits {
 namespace {
@@ -17,15 +19,15 @@ struct limit_report {
 
 std::vector<limit_report> led_limits(const node_context& node, bool only_paused) {
   std::vector<limit_report> out;
-  if (const auto group = node.actors->group_of(limit_kind);
-      group != group_id{} && !node.actors->lead_of(group))
+  if (const auto group = shards_of(node).group_of(limit_kind);
+      group != group_id{} && !shards_of(node).lead_of(group))
     return out;
   const auto access = node.access->snapshot();
   for (const auto& name : access->definition_names(limit_kind)) {
     const auto definition = access->find_definition(limit_kind, name);
     const bool is_paused = rule_in(definition->value).is_paused;
     if (only_paused && !is_paused) continue;
-    const auto stored = node.actors->state_of(actor_of_limit(name));
+    const auto stored = stored_actors_of(node).state_of(actor_of_limit(name));
     if (!stored || !*stored) continue;
     const auto state = state_in(control::object_in((*stored)->state));
     out.push_back({name, definition->revision, is_paused ? 1 : 0, state.total.running,
@@ -58,7 +60,7 @@ void add_limit_metrics(const node_context& node, metrics_text& out) {
 void find_limit_problems(const node_context& node, std::vector<problem>& out) {
   for (const auto& one : led_limits(node, /*only_paused=*/true)) {
     if (one.waiting == 0) continue;
-    out.push_back({problem_kind::limit_paused, actor_registry::path_of(actor_of_limit(one.name)),
+    out.push_back({problem_kind::limit_paused, actor_directory::path_of(actor_of_limit(one.name)),
                    "calls wait, because the limit " + in_quotes(one.name) + " is paused", one.changed_at,
                    static_cast<std::uint64_t>(one.waiting)});
   }

@@ -3,10 +3,10 @@
 #include "base/exception_text.hpp"
 #include "broker/node_context.hpp"
 #include "broker/telemetry/connection_failures.hpp"
-#include "durable/actor_registry.hpp"
 #include "durable/controls/core/control_hub.hpp"
 #include "durable/controls/limits/held_leases.hpp"
 #include "durable/controls/limits/limit_messages.hpp"
+#include "durable/kinds/node_parts.hpp"
 #include "durable/turns/key_epochs.hpp"
 
 #include <caf/action.hpp>
@@ -119,7 +119,7 @@ private:
       if (const auto alive = weak.lock())
         alive->change(limit, [&](held_leases& leases) { leases.on_reply(reply, alive->node_.now()); });
     };
-    node_.actors->controls().ask(
+    controls_of(node_).ask(
         {.to = actor_of_limit(limit), .type = std::string{renew_type}, .body = body, .is_urgent = true},
         take_reply, std::chrono::seconds{20});
   }

@@ -4,7 +4,7 @@
 // A lease counts from the sending of its request here, and from the handling of that request in the limit's actor. So it
 // ends here first.
 //
-// Ownership   `node.actors->held_permits()`. It has no timer while it has no permit.
+// Ownership   `permits_of(node)`. It has no timer while it has no permit.
 // Threads     any. Only its timer sends requests and reports changes, so a permit may be destroyed under a lock.
 #pragma once
 

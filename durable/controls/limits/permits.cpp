@@ -2,11 +2,13 @@
 
 #include "base/answer_field.hpp"
 #include "base/url.hpp"
+#include "broker/interfaces/actor_directory.hpp"
 #include "broker/interfaces/catalog_port.hpp"
-#include "durable/actor_registry.hpp"
+#include "broker/node_context.hpp"
 #include "durable/controls/core/builtin_feature.hpp"
 #include "durable/controls/limits/limit_messages.hpp"
 #include "durable/controls/limits/permit_keeper.hpp"
+#include "durable/kinds/node_parts.hpp"
 #include "durable/turns/wait_checks.hpp"
 #include "mailbox/message/properties.hpp"
 
@@ -15,7 +17,7 @@ namespace posthorn::permits {
 bool is_limited(const node_context& node, std::string_view limit) {
   // The registry adds the kind a moment after the catalog has its first definition.
   return node.access->snapshot()->find_definition(limit_kind, name_of_limit(limit)) &&
-         node.actors->has_kind(limit_kind);
+         node.durable->has_kind(limit_kind);
 }
 
 void wait(raw_turn& turn, std::string_view limit, std::string_view key, std::string_view correlation,
@@ -31,7 +33,7 @@ void wait(raw_turn& turn, std::string_view limit, std::string_view key, std::str
 
 void leave(raw_turn& turn, std::string_view limit, std::string_view correlation) {
   // A client can send an offer with any name.
-  if (const auto actor = actor_of_limit(limit); turn.context().node.actors->knows(actor))
+  if (const auto actor = actor_of_limit(limit); turn.context().node.durable->knows(actor))
     control::post_to_builtin(turn, {actor, std::string{leave_type}}, correlation);
 }
 
@@ -45,7 +47,7 @@ std::optional<offer> offer_in(const envelope& message) {
 
 std::shared_ptr<permit> claim(node_context& node, const offer& offered, std::int64_t stop_time,
                               std::function<void()> on_change) {
-  return node.actors->held_permits().claim(offered, stop_time, std::move(on_change));
+  return permits_of(node).claim(offered, stop_time, std::move(on_change));
 }
 
 }  // namespace posthorn::permits

@@ -3,13 +3,18 @@
 #include "access/definitions/definitions_entry.hpp"
 #include "base/json_text.hpp"
 #include "base/readable_text.hpp"
+#include "broker/interfaces/actor_directory.hpp"
 #include "broker/interfaces/catalog_port.hpp"
 #include "broker/interfaces/internal_actors.hpp"
+#include "broker/node_context.hpp"
 #include "broker/telemetry/metrics_text.hpp"
-#include "durable/actor_registry.hpp"
 #include "durable/controls/core/control_hub.hpp"
 #include "durable/controls/schedules/schedule_actor.hpp"
 #include "durable/controls/schedules/schedule_state.hpp"
+#include "durable/kinds/kind_table.hpp"
+#include "durable/kinds/led_shards.hpp"
+#include "durable/kinds/node_parts.hpp"
+#include "durable/kinds/stored_actors.hpp"
 #include "durable/turns/key_epochs.hpp"
 
 #include <mutex>
@@ -77,18 +82,18 @@ void describe(node_context& node, const control::caller& by, const std::string& 
               std::size_t recent_count, const completion& done) {
   const bool shows_data = may_read(by, name, value);
   if (!shows_data) value.erase("input");
-  node.actors->controls().ask({actor_of(name), std::string{status_type}, {{"recent", recent_count}}},
-                              [name, known = std::move(value), shows_data, done](call_outcome status) {
-                                if (status.failure) return done(std::move(status));
-                                if (auto* const recent = status.value["recent"].if_array();
-                                    recent != nullptr && !shows_data) {
-                                  for (auto& entry : *recent) entry.as_object().erase("reason");
-                                }
-                                boost::json::object out{{"name", name}};
-                                for (const auto& field : known) out[field.key()] = field.value();
-                                for (const auto& field : status.value) out[field.key()] = field.value();
-                                done({std::move(out)});
-                              });
+  controls_of(node).ask({actor_of(name), std::string{status_type}, {{"recent", recent_count}}},
+                        [name, known = std::move(value), shows_data, done](call_outcome status) {
+                          if (status.failure) return done(std::move(status));
+                          if (auto* const recent = status.value["recent"].if_array();
+                              recent != nullptr && !shows_data) {
+                            for (auto& entry : *recent) entry.as_object().erase("reason");
+                          }
+                          boost::json::object out{{"name", name}};
+                          for (const auto& field : known) out[field.key()] = field.value();
+                          for (const auto& field : status.value) out[field.key()] = field.value();
+                          done({std::move(out)});
+                        });
 }
 
 void get_schedule(node_context& node, const control_call& call, const completion& done) {
@@ -145,14 +150,14 @@ void list_schedules(node_context& node, const control_call& call, const completi
 void check_receiver(const node_context& node, const std::string& name, const schedule_spec& spec) {
   const auto target = spec.target_at(name, 0);
   const auto called = in_quotes(kind_in_name(target));
-  if (!node.actors->knows(target))
+  if (!node.durable->knows(target))
     control::throw_invalid("there is no kind " + called + ": start its program or worker first");
-  const auto kind = node.actors->find_kind(kind_in_name(target));
+  const auto kind = kinds_of(node).find_kind(kind_in_name(target));
   if (!kind) return;  // It runs on other nodes.
   if (!spec.workflow.empty() && !kind->is_workflow)
     control::throw_invalid("the kind " + called + " is not a workflow: use 'to' and 'type' for an actor");
   const auto& type = spec.workflow.empty() ? spec.type : kind->workflow_input;
-  if (const auto known = node.actors->check_type(target, type); !known) throw call_failure{known.error()};
+  if (const auto known = kinds_of(node).check_type(target, type); !known) throw call_failure{known.error()};
   if (kind->is_query(type)) control::throw_invalid(in_quotes(type) + " is a query, which has no effect");
   const auto form = kind->forms.find(type);
   if (form == kind->forms.end() || !form->second.check) return;
@@ -167,17 +172,17 @@ void check_receiver(const node_context& node, const std::string& name, const sch
 
 void edit_and_describe(node_context& node, const control::caller& by, const std::string& name,
                        control::control_hub::editor change, const completion& done) {
-  node.actors->controls().edit(
-      schedule_kind, name, std::move(change), [&node, by, name, done](const call_outcome& edited) {
-        if (edited.failure) return done(edited);
-        const auto stored = node.access->snapshot()->find_definition(schedule_kind, name);
-        if (!stored) return done({{}, no_schedule(name)});
-        describe(node, by, name, stored->value, schedule_state::recent_max,
-                 [done, is_new = edited.value.at("created") == true](call_outcome shown) {
-                   if (is_new) shown.value["created"] = true;
-                   done(std::move(shown));
-                 });
-      });
+  controls_of(node).edit(schedule_kind, name, std::move(change),
+                         [&node, by, name, done](const call_outcome& edited) {
+                           if (edited.failure) return done(edited);
+                           const auto stored = node.access->snapshot()->find_definition(schedule_kind, name);
+                           if (!stored) return done({{}, no_schedule(name)});
+                           describe(node, by, name, stored->value, schedule_state::recent_max,
+                                    [done, is_new = edited.value.at("created") == true](call_outcome shown) {
+                                      if (is_new) shown.value["created"] = true;
+                                      done(std::move(shown));
+                                    });
+                         });
 }
 
 void put_schedule(node_context& node, const control_call& call, const completion& done) {
@@ -215,7 +220,7 @@ void delete_schedule(node_context& node, const control_call& call, const complet
     require_change(node, by, name, *present);
     return std::nullopt;
   };
-  node.actors->controls().edit(schedule_kind, name, erase, [done](const call_outcome& how) {
+  controls_of(node).edit(schedule_kind, name, erase, [done](const call_outcome& how) {
     done({{}, how.failure});
   });
 }
@@ -236,10 +241,10 @@ void run_schedule_now(node_context& node, const control_call& call, const comple
       {},
       std::to_string(stored->created) + '.' + requests::scoped_digest(call.by.account, key)};
   // An import does not wait until the actor has its definition.
-  node.actors->controls().ask({run.to, std::string{control::refresh_type}, {{"revision", stored->revision}}},
-                              [&node, run, done](const call_outcome& how) {
-                                how.failure ? done(how) : node.actors->controls().ask(run, done);
-                              });
+  controls_of(node).ask({run.to, std::string{control::refresh_type}, {{"revision", stored->revision}}},
+                        [&node, run, done](const call_outcome& how) {
+                          how.failure ? done(how) : controls_of(node).ask(run, done);
+                        });
 }
 
 // --- monitoring ---
@@ -258,15 +263,15 @@ void add_schedule_metrics(const node_context& node, metrics_text& out) {
 
 void find_failing_schedules(const node_context& node, std::vector<problem>& out) {
   std::vector<group_id> led;
-  for (const auto& [group, lead] : node.actors->leads_with_kinds()) led.push_back(group);
-  const auto paths = node.store.select_actors({.prefix = actor_registry::path_of(actor_of("")),
+  for (const auto& [group, lead] : shards_of(node).leads_with_kinds()) led.push_back(group);
+  const auto paths = node.store.select_actors({.prefix = actor_directory::path_of(actor_of("")),
                                                .count_max = 100,
                                                .index = std::string{failing_index},
                                                .value = std::string{failing_index},
-                                               .accepts = node.actors->is_in(led)});
+                                               .accepts = shards_of(node).is_in(led)});
   if (!paths) return;
   for (const auto& path : *paths) {
-    const auto stored = node.actors->state_of(actor_registry::name_of(path));
+    const auto stored = stored_actors_of(node).state_of(actor_directory::name_of(path));
     if (!stored || !*stored) continue;
     const auto state = schedule_state::of(control::object_in((*stored)->state));
     if (state.problem().empty()) continue;

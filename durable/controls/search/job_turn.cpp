@@ -3,11 +3,12 @@
 #include "base/answer_field.hpp"
 #include "base/json_text.hpp"
 #include "base/readable_text.hpp"
+#include "broker/interfaces/actor_directory.hpp"
 #include "broker/interfaces/catalog_port.hpp"
 #include "broker/node_context.hpp"
-#include "durable/actor_registry.hpp"
 #include "durable/controls/core/control_hub.hpp"
 #include "durable/controls/search/run_search.hpp"
+#include "durable/kinds/node_parts.hpp"
 #include "mailbox/message/properties.hpp"
 
 #include <caf/telemetry/metric_registry.hpp>
@@ -87,7 +88,7 @@ void job_turn::start_search() const {
   search_runs(node_, std::move(query), [&node = node_, request](const result<found_runs>& found) mutable {
     add_search_result(request.body, found);
     // If this request fails, the next tick searches again.
-    node.actors->controls().ask(
+    controls_of(node).ask(
         request, [](const control::call_outcome&) {}, job_tick_period);
   });
 }
@@ -138,7 +139,7 @@ bool job_turn::check_workflow() {
     job_.state = job_state::failed;
     return false;
   }
-  const bool is_known = node_.actors->knows(kind + "/0");
+  const bool is_known = node_.durable->knows(kind + "/0");
   if (job_.state == job_state::running) job_.problem.clear();
   if (!is_known) job_.problem = "no program runs the kind " + in_quotes(kind) + " now";
   return is_known;

@@ -2,10 +2,14 @@
 
 #include "base/exception_text.hpp"
 #include "base/readable_text.hpp"
+#include "broker/interfaces/actor_directory.hpp"
 #include "broker/interfaces/catalog_port.hpp"
 #include "broker/node_context.hpp"
-#include "durable/actor_registry.hpp"
 #include "durable/kinds/kind_sweeps.hpp"
+#include "durable/kinds/kind_table.hpp"
+#include "durable/kinds/led_shards.hpp"
+#include "durable/kinds/node_parts.hpp"
+#include "durable/kinds/stored_actors.hpp"
 #include "persist/tables/actor_encryption.hpp"
 
 #include <caf/telemetry/metric_registry.hpp>
@@ -36,7 +40,7 @@ result<void> check_signal(const actor_kind& kind, const run_query& query) {
 
 result<void> check_searchable(const node_context& node, const run_query& query) {
   const auto name = in_quotes(query.filter.workflow);
-  const auto kind = node.actors->find_kind(query.filter.workflow);
+  const auto kind = kinds_of(node).find_kind(query.filter.workflow);
   if (!kind)
     return error{errc::unreachable, "no program runs the kind " + name + " now: start one, or try again"};
   if (!kind->is_workflow) return error{errc::refused, "the kind " + name + " is not a workflow"};
@@ -46,10 +50,9 @@ result<void> check_searchable(const node_context& node, const run_query& query) 
     const bool is_current =
         placed != nullptr &&
         std::ranges::any_of(placed->groups, [shard](const auto& one) { return one.second == shard; });
-    if (node.others != nullptr && (!is_current || !node.actors->lead_of(shard)))
+    if (node.others != nullptr && (!is_current || !shards_of(node).lead_of(shard)))
       return error{errc::unreachable, "a shard of " + name + " is changing its leader: try again"};
-    if (auto complete = node.actors->sweeps().check_complete(*kind, shard, std::string{run_index_name});
-        !complete)
+    if (auto complete = sweeps_of(node).check_complete(*kind, shard, std::string{run_index_name}); !complete)
       return complete;
   }
   return check_signal(*kind, query);
@@ -57,7 +60,7 @@ result<void> check_searchable(const node_context& node, const run_query& query) 
 
 run_scan scan_for(const node_context& node, const run_query& query) {
   const auto& filter = query.filter;
-  run_scan out{.prefix = actor_registry::path_of(filter.workflow) + '/',
+  run_scan out{.prefix = actor_directory::path_of(filter.workflow) + '/',
                .order = filter.order(),
                .started = filter.started,
                .ended = filter.ended.value_or(time_range{}),
@@ -100,7 +103,7 @@ result<void> add_records(const node_context& node, const run_conditions& filter,
     }
     const auto row = run_position::read(filter.order(), position).value();
     const auto name = filter.workflow + '/' + std::string{row.id};
-    const auto stored = node.actors->state_of(name);
+    const auto stored = stored_actors_of(node).state_of(name);
     if (!stored) return stored.error();
     if (!*stored) continue;
     records_size += (*stored)->state.size();
@@ -129,11 +132,11 @@ result<found_runs> search_led_runs(node_context& node, const run_query& query) {
   if (const auto checked = check_searchable(node, query); !checked) return checked.error();
   found_runs out;
   std::vector<std::string> positions;
-  const auto is_led = node.actors->is_in(query.shards);
+  const auto is_led = shards_of(node).is_in(query.shards);
   auto scan = scan_for(node, query);
   scan.take = [&](std::string_view position, std::string_view id) {
     const auto path = scan.prefix + std::string{id};
-    if ((is_led && !is_led(path)) || !query.readable.contains(actor_registry::name_of(path))) return true;
+    if ((is_led && !is_led(path)) || !query.readable.contains(actor_directory::name_of(path))) return true;
     if (query.page_size != 0 && positions.size() == query.page_size) return false;
     if (query.page_size != 0) positions.emplace_back(position);
     ++out.count;

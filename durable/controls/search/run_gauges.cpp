@@ -1,11 +1,14 @@
 #include "durable/controls/search/run_gauges.hpp"
 
+#include "broker/interfaces/actor_directory.hpp"
 #include "broker/kafka/reader_threads.hpp"
 #include "broker/node_context.hpp"
 #include "broker/telemetry/metrics_text.hpp"
-#include "durable/actor_registry.hpp"
 #include "durable/kinds/kind_metrics.hpp"
 #include "durable/kinds/kind_sweeps.hpp"
+#include "durable/kinds/kind_table.hpp"
+#include "durable/kinds/led_shards.hpp"
+#include "durable/kinds/node_parts.hpp"
 #include "durable/turns/run_indexing.hpp"
 #include "persist/tables/run_index.hpp"
 
@@ -31,7 +34,7 @@ constexpr std::chrono::minutes recount_delay_max{6};
 
 void run_gauges::add_metrics(metrics_text& out) {
   std::map<std::string, std::uint64_t, std::less<>> stopped;
-  node_.actors->each_kind([&stopped](const actor_kind& kind, const kind_stats&) {
+  kinds_of(node_).each_kind([&stopped](const actor_kind& kind, const kind_stats&) {
     if (kind.is_workflow) stopped.try_emplace(kind.name);
   });
   if (stopped.empty()) return;
@@ -46,7 +49,7 @@ void run_gauges::add_metrics(metrics_text& out) {
     }
   }
   for (const auto& one : node_.problems.of(problem_kind::workflow_stopped))
-    ++stopped[std::string{kind_in_name(actor_registry::name_of(one.path))}];
+    ++stopped[std::string{kind_in_name(actor_directory::name_of(one.path))}];
   out.begin("posthorn_workflow_runs_stopped", "gauge",
             "Runs whose code has thrown, or does not match their history.");
   for (const auto& [kind, runs] : stopped) out.add(runs, {{"kind", kind}});
@@ -73,18 +76,17 @@ std::optional<std::uint64_t> run_gauges::count(tally runs) {
 }
 
 bool run_gauges::count_page(tally& runs, std::size_t rows_max) const {
-  const auto kind = node_.actors->find_kind(runs.kind);
+  const auto kind = kinds_of(node_).find_kind(runs.kind);
   const auto is_indexed = [&](group_id shard) {
-    return static_cast<bool>(
-        node_.actors->sweeps().check_complete(*kind, shard, std::string{run_index_name}));
+    return static_cast<bool>(sweeps_of(node_).check_complete(*kind, shard, std::string{run_index_name}));
   };
   if (!kind || !std::ranges::all_of(runs.shards, is_indexed)) return false;
-  run_scan scan{.prefix = actor_registry::path_of(runs.kind) + '/',
+  run_scan scan{.prefix = actor_directory::path_of(runs.kind) + '/',
                 .states = {runs.state},
                 .from = runs.next.value(),
                 .examined_max = rows_max};
   scan.term_sets.emplace_back();
-  scan.take = [&, is_led = node_.actors->is_in(runs.shards)](std::string_view, std::string_view id) {
+  scan.take = [&, is_led = shards_of(node_).is_in(runs.shards)](std::string_view, std::string_view id) {
     if (!is_led || is_led(scan.prefix + std::string{id})) ++runs.count;
     return true;
   };

@@ -3,13 +3,14 @@
 #include "base/json_parse.hpp"
 #include "base/json_text.hpp"
 #include "base/readable_text.hpp"
+#include "broker/interfaces/actor_directory.hpp"
 #include "broker/interfaces/catalog_port.hpp"
 #include "broker/interfaces/internal_actors.hpp"
 #include "broker/node_context.hpp"
-#include "durable/actor_registry.hpp"
 #include "durable/controls/core/control_hub.hpp"
 #include "durable/controls/search/job_actor.hpp"
 #include "durable/controls/search/run_search.hpp"
+#include "durable/kinds/node_parts.hpp"
 #include "durable/turns/key_epochs.hpp"
 
 #include <algorithm>
@@ -35,7 +36,7 @@ run_query query_of(const node_context& node, const argument_reader& given, const
   if (!sees_everything(by)) out.readable = permitted_names{*by.permissions, permission::read};
   if (out.readable.is_nothing()) by.require(permission::read, kind + '/');
   if (!node.members_support_controls()) throw_invalid(node_context::needs_upgrade("a search for runs").text);
-  if (is_internal_actor(kind) || !node.actors->knows(kind + "/0"))
+  if (is_internal_actor(kind) || !node.durable->knows(kind + "/0"))
     throw call_failure{failure_kind::not_found, "there is no workflow " + in_quotes(kind)};
   return out;
 }
@@ -158,9 +159,9 @@ permitted_names writable_runs(const node_context& node, const caller& by, const 
 }
 
 void send_new_job(node_context& node, const control::builtin_request& request, const completion& done) {
-  node.actors->controls().use_kind(job_kind, [&node, request, done](control::call_outcome used) {
+  controls_of(node).use_kind(job_kind, [&node, request, done](control::call_outcome used) {
     if (used.failure) return done(std::move(used));
-    node.actors->controls().ask(request, done);
+    controls_of(node).ask(request, done);
   });
 }
 
@@ -192,7 +193,7 @@ void call_create_job(node_context& node, const control_call& call, const complet
 void ask_about_job(const char* type, node_context& node, const control_call& call, const completion& done) {
   const auto id = read_job_id(argument_reader{call.arguments, {"id", "key"}});
   if (!has_had_jobs(node)) throw no_such_job(id);
-  node.actors->controls().ask(job_request(type, {{"id", id}}, call.by), done);
+  controls_of(node).ask(job_request(type, {{"id", id}}, call.by), done);
 }
 
 void call_get_job(node_context& node, const control_call& call, const completion& done) {
@@ -211,7 +212,7 @@ void call_list_jobs(node_context& node, const control_call& call, const completi
     throw_invalid("'after' must be the 'next' of the previous page");
   if (!has_had_jobs(node))
     return done({boost::json::object{{"jobs", boost::json::array{}}, {"next", nullptr}}});
-  node.actors->controls().ask(job_request("list", {{"count", count}, {"after", after}}, call.by), done);
+  controls_of(node).ask(job_request("list", {{"count", count}, {"after", after}}, call.by), done);
 }
 
 }  // namespace

@@ -33,7 +33,8 @@ void dispatcher::submit(grant_id grant, task_spec spec, item content, std::share
   ++in.task_count;
   if (among.count++ == 0) among.since = out_.date;
   added.submitted_at = out_.now;
-  added.rank = ++last_rank_;
+  added.number = ++last_rank_;
+  added.rank = added.owner->rank_of_task(added.number, out_.now);
   enter(added, task::phase::queued);
   const auto& wish = added.spec;
   if (wish.needs_worker_now && !any_suits(in, releases_.choose(wish.service, wish.release), wish.version_min))
@@ -115,7 +116,8 @@ void dispatcher::on_permit(task& which, claim& about) {
   if (!suits(*about.on, releases_.choose(which.spec.service, which.spec.release), which.spec.version_min))
     return release_claim(which, about.ticket);
   if (!check_lease(which)) return;
-  if (which.spec.may_start && !which.spec.may_start()) return conclude(which, task_event::type::unstarted);
+  if (!which.owner->may_start(which.grant, out_.now) || (which.spec.may_start && !which.spec.may_start()))
+    return conclude(which, task_event::type::unstarted);
   set_phase(which, about, running);
   enter(which, task::phase::started);
   release_claims(which, about.ticket);
@@ -155,9 +157,9 @@ dispatcher::task* dispatcher::find(grant_id grant) {
 
 void dispatcher::enter(task& which, task::phase next) {
   if (std::exchange(which.is, next) == task::phase::queued)
-    which.among->queued.erase({which.rank, which.grant});
+    which.among->queued.erase({which.rank, which.number});
   if (next == task::phase::queued) {
-    which.among->queued.emplace(std::pair{which.rank, which.grant}, &which);
+    which.among->queued.emplace(std::pair{which.rank, which.number}, &which);
     mark_dirty(*which.in);
   }
   if (next >= task::phase::started && which.among != nullptr) --std::exchange(which.among, nullptr)->count;

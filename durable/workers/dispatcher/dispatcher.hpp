@@ -49,6 +49,8 @@ public:
 
   [[nodiscard]] bool has_workers(std::string_view service, std::string_view release) const;
   [[nodiscard]] std::vector<waiting_report> waiting() const;
+  // Unless it is null, it reports the actors that sleep until a worker has credit. It sets neither `release` nor `waits_for`.
+  std::function<std::vector<waiting_report>()> sleeping;
 
 private:
   struct task;
@@ -76,7 +78,7 @@ private:
   struct backlog {
     std::size_t count = 0;
     std::int64_t since = 0;
-    std::map<std::pair<std::uint64_t, grant_id>, task*> queued{};  // by rank
+    std::map<std::pair<std::uint64_t, std::uint64_t>, task*> queued{};  // by rank and number
   };
   // The tasks of one kind with the same lane and isolation.
   struct channel {
@@ -95,7 +97,7 @@ private:
     channel* in = nullptr;
     backlog* among = nullptr;  // null once it has started
     phase is = phase::asking;
-    std::uint64_t rank = 0;
+    std::uint64_t rank = 0, number = 0;
     std::int64_t submitted_at = 0, slow_at = never_due;
     std::vector<claim> claims{};
   };
@@ -133,7 +135,8 @@ private:
   std::map<std::tuple<std::string, std::string, lane, isolation>, channel, std::less<>> channels_;
   std::vector<channel*> dirty_;
   std::set<std::pair<std::int64_t, grant_id>> impatient_;
-  std::uint64_t last_rank_ = 0, last_ticket_ = 0;
+  // An owner may choose a rank before all others.
+  std::uint64_t last_rank_ = std::uint64_t{1} << 32U, last_ticket_ = 0;
 };
 
 }  // namespace posthorn::workers

@@ -149,7 +149,7 @@ bool dispatcher::has_workers(std::string_view service, std::string_view release)
   });
 }
 
-// The ranks follow the order of submission, except that a busy worker moves a task back by a limited step.
+// The ranks follow the order of submission, except that a busy worker or an owner moves a task by a limited step.
 std::int64_t dispatcher::oldest_submission(const backlog& of) {
   constexpr std::size_t examined_max = 2048;
   auto out = never_due;
@@ -175,6 +175,16 @@ std::vector<waiting_report> dispatcher::waiting() const {
       out.push_back({std::get<0>(key), std::get<1>(key), std::string{release}, version, one.count, one.since,
                      why, oldest_submission(one)});
     }
+  }
+  for (auto& one : sleeping ? sleeping() : std::vector<waiting_report>{}) {
+    one.release = releases_.choose(one.service, {});
+    const bool has_worker = std::ranges::any_of(workers_, [&one](const auto& entry) {
+      const auto& offer = entry.second.offer;
+      return !offer.is_draining && offer.service == one.service && offer.release == one.release &&
+             std::ranges::any_of(offer.kinds, [&one](const auto& kind) { return kind.name == one.kind; });
+    });
+    one.waits_for = has_worker ? cause::credit : cause::no_worker;
+    out.push_back(std::move(one));
   }
   return out;
 }

@@ -3,7 +3,8 @@
 #include "base/readable_text.hpp"
 #include "broker/interfaces/catalog_port.hpp"
 #include "broker/queues/vhost.hpp"
-#include "durable/actor_registry.hpp"
+#include "durable/kinds/kind_table.hpp"
+#include "durable/kinds/node_parts.hpp"
 #include "durable/kinds/served_kind.hpp"
 #include "durable/workers/dispatcher/worker_hub.hpp"
 #include "mailbox/routing/queue_arguments.hpp"
@@ -35,7 +36,7 @@ void warn_of_kept_shards(const node_context& node, const access_registry& access
 // The catalog cannot see the kinds of this node's program, or its queues.
 result<void> check_fits_node(const node_context& node, const kind_manifest& kind) {
   if (!kind.is_capnp) return {};
-  if (const auto own = node.actors->find_kind(kind.name); own && !own->served)
+  if (const auto own = kinds_of(node).find_kind(kind.name); own && !own->served)
     return check_same_type(*own, kind);
   const auto vhost = kind.has_worker_queue ? node.actors_vhost.lock() : nullptr;
   if (!vhost) return {};
@@ -62,7 +63,8 @@ void declare_worker_queues(const node_context& node, const service_manifest& rel
     vhost->post(topology_request{{}, 0, std::move(command)});
   };
   for (const auto& described : release.kinds) {
-    const auto kind = vhost && described.has_worker_queue ? node.actors->find_kind(described.name) : nullptr;
+    const auto kind =
+        vhost && described.has_worker_queue ? kinds_of(node).find_kind(described.name) : nullptr;
     if (!kind || !kind->worker_queue) continue;
     declare(kind->name, *kind->worker_queue);
     declare(kind->dead_letter_queue(), {});
@@ -83,9 +85,9 @@ void register_release(node_context& node, std::shared_ptr<const service_manifest
   const auto access = node.access->snapshot();
   if (const auto* const service = access->find_service(manifest->service)) {
     warn_of_kept_shards(node, *access, *service, *manifest);
-    const bool sees_all = node.actors->workers()->sees_all_workers();
+    const bool sees_all = worker_hub_of(node)->sees_all_workers();
     for (const auto& one : service->releases) {
-      if (!sees_all || node.actors->workers()->has_workers(service->name, one.manifest->release))
+      if (!sees_all || worker_hub_of(node)->has_workers(service->name, one.manifest->release))
         command.in_use.insert(one.manifest->release);
     }
   }
@@ -104,9 +106,9 @@ void use_release(node_context& node, std::string service, std::string release, c
 }
 
 void delete_service(node_context& node, std::string service, command_outcome done) {
-  if (node.actors->workers()->has_workers(service, ""))
+  if (worker_hub_of(node)->has_workers(service, ""))
     return done(refused("the service " + in_quotes(service) + " has workers: stop them first"));
-  if (!node.actors->workers()->sees_all_workers()) {
+  if (!worker_hub_of(node)->sees_all_workers()) {
     return done(overloaded(
         "the service " + in_quotes(service) +
         " may have workers on a member that this node cannot reach: try again, or use another node"));

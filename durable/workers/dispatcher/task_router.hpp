@@ -69,6 +69,10 @@ public:
   virtual ~task_owner() = default;
   // Is called under the router's lock, in order. Returns true if `wake` has to follow.
   [[nodiscard]] virtual bool push(task_event event) = 0;
+  // Is called under that lock just before a task starts. False makes the task `unstarted`.
+  [[nodiscard]] virtual bool may_start(grant_id, std::int64_t /*now*/) { return true; }
+  // Is called within `submit`. Tasks of a kind start in the order of their ranks, and `next` is behind all others.
+  [[nodiscard]] virtual std::uint64_t rank_of_task(std::uint64_t next, std::int64_t /*now*/) { return next; }
   // Is called without that lock.
   virtual void wake() = 0;
 };

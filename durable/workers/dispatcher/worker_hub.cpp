@@ -14,6 +14,8 @@
 #include "broker/interfaces/gateway_links.hpp"
 #include "broker/interfaces/metadata_log.hpp"
 #include "broker/telemetry/connection_failures.hpp"
+#include "durable/kinds/node_parts.hpp"
+#include "durable/scheduler/shared_scheduler.hpp"
 #include "durable/turns/key_epochs.hpp"
 #include "durable/workers/dispatcher/hub_reports.hpp"
 #include "durable/workers/dispatcher/service_commands.hpp"
@@ -22,10 +24,30 @@ namespace posthorn::workers {
 
 namespace {
 
+// Each sleeper stands for one task.
+std::vector<waiting_report> sleeping_tasks(const node_context& node) {
+  std::vector<waiting_report> out;
+  if (!node.actors) return out;
+  for (auto& one : scheduler_of(node).loads()) {
+    const auto count =
+        one.asleep.actors - one.asleep.of(wait_cause::delayed) - one.asleep.of(wait_cause::stopped);
+    if (one.service.empty() || count == 0) continue;
+    const auto since = one.head_since != 0 ? one.head_since : one.stands_since;
+    out.push_back({.service = std::move(one.service),
+                   .kind = std::move(one.kind),
+                   .tasks = count,
+                   .since = node.clock.date_of(since),
+                   .oldest_at = since});
+  }
+  return out;
+}
+
 class locked_hub final : public worker_hub, public std::enable_shared_from_this<locked_hub> {
 public:
   explicit locked_hub(node_context& node)
-      : node_{node}, access_{node.access}, state_{std::make_unique<hub_state>(node.number)} {}
+      : node_{node}, access_{node.access}, state_{std::make_unique<hub_state>(node.number)} {
+    state_->tasks.sleeping = [&node] { return sleeping_tasks(node); };
+  }
 
   grant_id submit(task_spec spec, item task, std::shared_ptr<task_owner> owner) override {
     grant_id grant = grant_after_stop;

@@ -1,4 +1,4 @@
-// Connects the tasks of this node's actors with the workers of the whole cluster. `actor_registry::workers` returns it.
+// Connects the tasks of this node's actors with the workers of the whole cluster. `worker_hub_of` returns it.
 //
 // Threads   any.
 #pragma once

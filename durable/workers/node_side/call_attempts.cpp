@@ -1,8 +1,8 @@
 #include "durable/workers/node_side/call_attempts.hpp"
 
 #include "broker/node_context.hpp"
-#include "durable/actor_registry.hpp"
 #include "durable/calls/call_heartbeat.hpp"
+#include "durable/kinds/kind_table.hpp"
 #include "durable/turns/json_bodies.hpp"
 #include "durable/workers/node_side/actor_items.hpp"
 #include "durable/workers/node_side/task_attempts.hpp"
@@ -81,7 +81,9 @@ public:
       return call->finish({calls::attempt_end::type::rejected, std::move(why)},
                           calls::attempt::code_state::ended);
     auto spec = channel_.new_spec(lane::steps);
-    spec.may_start = [&node = node_, kinds_version] { return node.actors->kinds_version() == kinds_version; };
+    spec.may_start = [&node = node_, kinds_version] {
+      return kinds_of(node).kinds_version() == kinds_version;
+    };
     tasks_.start(call, std::move(terms), std::move(spec), call_task_of(channel_, *call));
     check_at_ = std::min(check_at_, overdue_at(*call));
   }

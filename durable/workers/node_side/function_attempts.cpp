@@ -3,10 +3,10 @@
 #include "broker/node_context.hpp"
 #include "durable/activities/running_call.hpp"
 #include "durable/kinds/kind_metrics.hpp"
+#include "durable/scheduler/shared_scheduler.hpp"
 #include "durable/turns/key_epochs.hpp"
 #include "durable/turns/stop_times.hpp"
 #include "durable/workflows/step_heartbeats.hpp"
-#include "durable/workflows/step_states.hpp"
 #include "mailbox/message/outbox_ids.hpp"
 
 #include <algorithm>
@@ -24,6 +24,19 @@ std::string key_of_function(const std::string& run, const workflows::step_spec& 
 // The time that a worker gives for the end of a step may be this many milliseconds old.
 constexpr std::int64_t advance_age_max = 10'000;
 
+// With fewer parallel steps or compensations, each gets a history of its own.
+constexpr std::size_t sharing_min = 8;
+
+// The code runs on until it waits, and must get the values that it has recorded until then.
+std::size_t length_for_step(const std::vector<workflows::history_entry>& entries, std::uint32_t step) {
+  const auto start = std::ranges::find(entries, step, &workflows::history_entry::step);
+  const auto end = std::find_if(start, entries.end(), [](const auto& entry) {
+    return entry.is_delivery() || entry.outcome.reason == workflows::run_ended_reason ||
+           entry.spec.kind == workflows::step_kind::compensate;
+  });
+  return static_cast<std::size_t>(end - entries.begin());
+}
+
 void add_undone_step(const std::string& run, const workflows::step_state& step, item& task) {
   if (step.start->spec.is_function()) task.head["stepKey"] = key_of_function(run, step.start->spec);
   const auto* const last = step.is_late_success() ? step.late : step.end;
@@ -36,7 +49,7 @@ void add_undone_step(const std::string& run, const workflows::step_state& step, 
 function_attempts::function_attempts(task_channel& channel, std::vector<sequence_range>& unparked)
     : channel_{channel},
       unparked_{unparked},
-      inherited_{std::max(channel.actor.epochs->used(), sequence{channel.actor.port.last_sequence})},
+      inherited_{std::max(channel.actor.epochs->used(), channel.actor.port.scheduled->inherited)},
       inherited_stop_{latest_stop(channel.actor.node, channel.actor.epochs)} {}
 
 workflows::function_call& function_attempts::call_of(const std::string& id, sequence at, std::uint32_t step,
@@ -69,23 +82,73 @@ void function_attempts::poll() {
   }
 }
 
-history_pages function_attempts::pages_for(const request& what) {
-  const auto& run = what.history.record;
-  auto entries = shared_history_.lock();
-  if (!entries || shared_nonce_ != run.nonce || shared_steps_ < what.spec.function_step ||
-      what.spec.undoes != 0) {
-    shared_history_ = entries =
-        std::make_shared<const std::vector<workflows::history_entry>>(what.history.read());
-    shared_nonce_ = run.nonce;
-    shared_steps_ = run.step_count;
+void function_attempts::begin_turn(const workflows::run_history& history) {
+  const auto& run = history.record;
+  const bool compensates =
+      run.state == workflows::run_state::compensating && history.closing.empty() && run.undo_count != 0;
+  if (shared_ && (shared_->nonce != run.nonce || shared_->is_for_compensations != compensates))
+    shared_.reset();
+  // No compensation of C++ code needs the history.
+  if (!shared_ && compensates && run.undo_count >= sharing_min && !channel_.kind().manifest.is_capnp)
+    share(history, /*is_for_compensations=*/true);
+}
+
+const workflows::step_state* function_attempts::settled_step(const workflows::run_history& history,
+                                                             std::uint32_t step) const {
+  if (!shared_ || !shared_->is_for_compensations || shared_->nonce != history.record.nonce) return nullptr;
+  const auto& found = shared_->steps.at(step - 1);
+  // The reply to a request may still come.
+  return found.is_unknown() && !found.start->spec.is_function() ? nullptr : &found;
+}
+
+void function_attempts::share(const workflows::run_history& history, bool is_for_compensations) {
+  const auto entries = std::make_shared<const std::vector<workflows::history_entry>>(history.read());
+  // The id depends only on what a worker can read, so it stays the same after the actor has slept.
+  auto id = history.record.nonce + (is_for_compensations ? 1 : 0);
+  for (const auto& entry : *entries) {
+    if (is_for_compensations && entry.spec.kind == workflows::step_kind::compensate) break;
+    id = fingerprint_of(id, entry);
   }
-  // The code runs on until it waits, and must get the values that it has recorded until then.
-  const auto start = std::ranges::find(*entries, what.spec.function_step, &workflows::history_entry::step);
-  const auto end = std::find_if(start, entries->end(), [](const auto& entry) {
-    return entry.is_delivery() || entry.outcome.reason == workflows::run_ended_reason ||
-           entry.spec.kind == workflows::step_kind::compensate;
+  shared_ = std::make_unique<const shared_history>(shared_history{
+      entries, workflows::states_of(*entries), history.record.nonce, id, is_for_compensations});
+}
+
+void function_attempts::add_history(const request& what, attempt& next, item& task) {
+  const auto step = what.spec.function_step, undoes = what.spec.undoes;
+  next.is_compensation = what.spec.kind == workflows::step_kind::compensate;
+  const auto is_shared = [&] {
+    return shared_ && shared_->is_for_compensations == next.is_compensation &&
+           step <= shared_->steps.size() && (undoes == 0 || settled_step(what.history, undoes) != nullptr);
+  };
+  if (!is_shared() && !next.is_compensation && functions_.size() >= sharing_min)
+    share(what.history, /*is_for_compensations=*/false);
+  if (is_shared()) {
+    // Most of these tasks read nothing, so their first page is empty.
+    next.pages.entries = shared_->entries;
+    next.unread_step = step;
+    task.head["historyId"] = grant_text(shared_->id);
+    task.head["history"].emplace_array();
+    task.head["more"] = true;
+    if (undoes != 0) add_undone_step(channel_.actor.name, *settled_step(what.history, undoes), task);
+    return;
+  }
+  const auto entries = std::make_shared<const std::vector<workflows::history_entry>>(what.history.read());
+  next.pages = {entries, 0, length_for_step(*entries, step)};
+  next.pages.add_page(task);
+  if (undoes != 0) add_undone_step(channel_.actor.name, workflows::states_of(*entries).at(undoes - 1), task);
+}
+
+// Compensations start with the last one, so its part of the history contains all the others.
+void function_attempts::on_read(attempt& current, const task_event& read) {
+  channel_.answer(read, [&current, &read](item& value) {
+    auto& pages = current.pages;
+    if (current.unread_step != 0) {
+      const bool is_whole = fields{read.content}.flag("shared") && !current.is_compensation;
+      pages.end = is_whole ? pages.entries->size() : length_for_step(*pages.entries, current.unread_step);
+      current.unread_step = 0;
+    }
+    pages.add_page(value);
   });
-  return {entries, 0, static_cast<std::size_t>(end - entries->begin())};
 }
 
 // A task without the field "heartbeatTimeout" sends no progress, which an older member would take for its result.
@@ -133,12 +196,7 @@ void function_attempts::start(const std::string& id, const request& what, calls:
   next.function = id;
   next.previous = what.place.grant;
   add_heartbeats(so_far, what, next, task);
-  if (std::exchange(own.needs_history, false) || what.place.grant == 0) {
-    next.pages = pages_for(what);
-    next.pages.add_page(task);
-    if (what.spec.undoes != 0)
-      add_undone_step(run, workflows::states_of(*next.pages.entries).at(what.spec.undoes - 1), task);
-  }
+  if (std::exchange(own.needs_history, false) || what.place.grant == 0) add_history(what, next, task);
   if (next.previous != 0) task.head["previous"] = grant_text(next.previous);
   // Workflow code that ends its worker takes the function's result with it. So later attempts report that first.
   // The time of that code must not count against a time limit of the function.
@@ -156,8 +214,7 @@ void function_attempts::start(const std::string& id, const request& what, calls:
 }
 
 bool function_attempts::misses_execution(const task_event& event, grant_id previous) const {
-  constexpr std::size_t parallel_min = 8;
-  const auto found = functions_.size() >= parallel_min ? tasks_.find(event.grant) : nullptr;
+  const auto found = functions_.size() >= sharing_min ? tasks_.find(event.grant) : nullptr;
   return found && static_cast<attempt&>(*found).previous == previous && is_item(event, "miss");
 }
 
@@ -165,7 +222,7 @@ bool function_attempts::on_event(task_event& event) {
   const auto found = std::static_pointer_cast<attempt>(tasks_.find(event.grant));
   if (!found) return false;
   if (is_item(event, "read")) {
-    channel_.answer(event, [&found](item& value) { found->pages.add_page(value); });
+    on_read(*found, event);
     return true;
   }
   auto& own = functions_.at(found->function);
@@ -236,6 +293,7 @@ bool function_attempts::drop_stopped() {
 
 void function_attempts::forget(const std::string& id) {
   if (const auto found = functions_.extract(id)) unpark(found.mapped());
+  if (functions_.empty() && shared_ && !shared_->is_for_compensations) shared_.reset();
 }
 
 void function_attempts::clear() {
@@ -244,6 +302,12 @@ void function_attempts::clear() {
 
 bool function_attempts::at_rest() const {
   return std::ranges::none_of(functions_, [](const auto& one) { return one.second.had_overdue; });
+}
+
+bool function_attempts::is_all_stored() const {
+  return std::ranges::all_of(functions_, [](const auto& one) {
+    return !one.second.had_overdue && !one.second.has_hung && one.second.attempts.is_all_stored();
+  });
 }
 
 void function_attempts::close() {

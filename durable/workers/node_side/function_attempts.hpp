@@ -1,6 +1,9 @@
 // The calls of one run's functions, and their `step` tasks. durable/workflows/run_attempts.cpp applies the decisions about
 // them. A function is known by its step's correlation id.
 //
+// Many parallel steps, or many compensations, share one copy of the history. Their tasks name it, so that a worker
+// replays it only once.
+//
 // Threads   the actor's.
 #pragma once
 
@@ -8,6 +11,7 @@
 #include "durable/workers/node_side/task_attempts.hpp"
 #include "durable/workflows/run_history.hpp"
 #include "durable/workflows/run_host.hpp"
+#include "durable/workflows/step_states.hpp"
 
 #include <atomic>
 #include <utility>
@@ -33,6 +37,11 @@ public:
   // The messages whose calls have news go into `unparked`.
   function_attempts(task_channel& channel, std::vector<sequence_range>& unparked);
 
+  // Call it before the turn changes the history, because that turn may fail.
+  void begin_turn(const workflows::run_history& history);
+  // See `run_host`.
+  [[nodiscard]] const workflows::step_state* settled_step(const workflows::run_history& history,
+                                                          std::uint32_t step) const;
   // See `run_host`. `at` is the message that asks.
   [[nodiscard]] workflows::function_call& call_of(const std::string& id, sequence at, std::uint32_t step,
                                                   const workflows::run_history& history);
@@ -47,6 +56,8 @@ public:
   void clear();
   // Returns false while the store does not know what became of an attempt that has timed out.
   [[nodiscard]] bool at_rest() const;
+  // Returns true if the history has all that is known of the calls, apart from their current attempts.
+  [[nodiscard]] bool is_all_stored() const;
   [[nodiscard]] std::size_t count() const noexcept { return functions_.size(); }
   // The actor ends.
   void close();
@@ -70,9 +81,19 @@ private:
     history_pages pages{};
     call_heartbeat last{};
     std::uint32_t advanced_step = 0;  // is set if the task has "mayAdvance"
+    std::uint32_t unread_step = 0;    // is set until the worker first reads a shared history
+    bool is_compensation = false;
+  };
+  struct shared_history {
+    history_ptr entries;
+    std::vector<workflows::step_state> steps;
+    std::uint64_t nonce = 0, id = 0;
+    bool is_for_compensations = false;  // All steps of the code had ended when it was read.
   };
 
-  [[nodiscard]] history_pages pages_for(const request& what);
+  void share(const workflows::run_history& history, bool is_for_compensations);
+  void add_history(const request& what, attempt& next, item& task);
+  void on_read(attempt& current, const task_event& read);
   void add_heartbeats(const calls::record& so_far, const request& what, attempt& next, item& task) const;
   void on_progress(function& own, attempt& current, const fields& given);
   void on_item(function& own, attempt& ended, const task_event& event);
@@ -87,11 +108,8 @@ private:
   task_attempts tasks_{channel_, "attempt"};
   std::map<std::string, function> functions_;
   std::optional<advance> advance_;
-  std::shared_ptr<std::atomic<bool>> is_woken_;  // null before the first `waker`
-  // Parallel steps share one copy of the history.
-  history_ptr::weak_type shared_history_;
-  std::uint64_t shared_nonce_ = 0;
-  std::uint32_t shared_steps_ = 0;
+  std::shared_ptr<std::atomic<bool>> is_woken_;   // null before the first `waker`
+  std::unique_ptr<const shared_history> shared_;  // may be null
 };
 
 }  // namespace posthorn::workers

@@ -31,6 +31,8 @@ public:
   [[nodiscard]] bool is_slow() const noexcept { return is_slow_; }
   // Returns true if the code has crashed its workers, or has not yielded.
   [[nodiscard]] bool is_poison() const noexcept { return is_poison_; }
+  // Returns true while it counts the tasks that have not succeeded.
+  [[nodiscard]] bool is_retrying() const noexcept { return losses_ + empty_tasks_ != 0; }
   // Returns true if this turn has got an answer.
   [[nodiscard]] bool was_answered() const noexcept { return was_answered_; }
 

@@ -2,6 +2,8 @@
 
 #include "broker/interfaces/requests.hpp"
 #include "broker/node_context.hpp"
+#include "durable/handler/call_deadlines.hpp"
+#include "durable/scheduler/shared_scheduler.hpp"
 #include "durable/turns/key_epochs.hpp"
 #include "durable/workers/node_side/actor_items.hpp"
 #include "durable/workers/node_side/served_queries.hpp"
@@ -10,6 +12,7 @@
 #include "mailbox/message/properties.hpp"
 
 #include <algorithm>
+#include <atomic>
 
 namespace posthorn::workers {
 
@@ -46,11 +49,15 @@ public:
       if (!failure.empty()) return {state::failed, std::move(failure)};
     }
     if (task_.grant != 0) return answer_reads(message, when);
+    deadlines_.prune(when.box);
+    const auto deadline = deadlines_.of(message);
+    if (is_deadline_over(deadline, actor_.node.clock))
+      return {state::dead, std::string{requests::dropped_reason}};
     if (auto why = why_too_large(*message.message); !why.empty()) return {state::dead, std::move(why)};
     if (losses_of(message) >= losses_max) return {state::poison, channel_.report_poison()};
     if (misses_ >= empty_tasks_max)
       return {state::failed, "the worker does not accept the state that it has loaded"};
-    loader_.prepare() ? start_task(describe(), when) : loader_.report_failure();
+    loader_.prepare() ? start_task(describe(), when, deadline) : loader_.report_failure();
     return {state::pending};
   }
 
@@ -70,11 +77,13 @@ public:
     const bool is_as_predicted = told == state::ready
                                      ? counts && !how.unstash && !how.is_forgotten
                                      : told == state::rejected && how.what != verdict::failed;
+    if (how.what == verdict::stashed && deadlines_.of(message) != 0) deadlines_.on_begun(message.at);
     if (!is_as_predicted || ++task_.next == task_.messages.size()) end_task();
     // The turn has written the index values of a newer state.
     if (how.is_forgotten || (counts && fields{result_}.has("indexes"))) indexing_.clear();
     if (how.is_forgotten && has_maps()) queries_.restart();
     losses_.erase(message.at);
+    if (how.what != verdict::stashed) deadlines_.on_ended(message.at);
     result_ = {};
     new_type_.reset();
     misses_ = 0;
@@ -94,6 +103,14 @@ public:
     has_news_ = has_news_ || key_batch_ != 0;
   }
   [[nodiscard]] bool at_rest() const override { return channel_.empty() || !loader_.failure().empty(); }
+  [[nodiscard]] wait waits() const override {
+    auto out = channel_.waits(actor_.port.scheduled->has_caller ? wait_cause::called : wait_cause::queued);
+    if (!loader_.failure().empty()) out.cause = wait_cause::stopped;
+    out.must_stay = out.must_stay || has_news_ || task_.is_over || !task_.results.empty() ||
+                    !losses_.empty() || !deadlines_.empty() || empty_tasks_ + misses_ != 0 ||
+                    loader_.is_retrying();
+    return out;
+  }
 
   void expect_events(std::uint64_t last) override { loader_.expect_events(last); }
   [[nodiscard]] bool lacks_events() const override { return loader_.lacks_events(); }
@@ -160,6 +177,8 @@ private:
     std::vector<task_event> reads{};
     bool is_over = false;   // no further result counts
     std::string failure{};  // of the first message without a result
+    // The router sets this when a worker gets the task. It is null unless the first message has a deadline.
+    std::shared_ptr<std::atomic<bool>> has_begun{};
   };
 
   [[nodiscard]] bool is_capnp() const { return channel_.kind().manifest.is_capnp; }
@@ -209,8 +228,15 @@ private:
     return true;
   }
 
-  void start_task(turn_request first, const occasion& when) {
+  // A worker does not know deadlines. So only the first message may have one, which is checked when the task starts.
+  void start_task(turn_request first, const occasion& when, std::int64_t deadline) {
     auto spec = channel_.new_spec(lane::turns);
+    if (deadline != 0) {
+      task_.has_begun = std::make_shared<std::atomic<bool>>(false);
+      spec.may_start = [&clock = actor_.node.clock, deadline, has_begun = task_.has_begun] {
+        return *has_begun = !is_deadline_over(deadline, clock);
+      };
+    }
     spec.isolated = isolation_after(losses_of(first.message));
     const auto size_of = [this](const delivery& one) {
       return one.message->bytes().size() + channel_.state().state.size();
@@ -224,7 +250,7 @@ private:
       const auto& next = (*when.behind)[at];
       size += size_of(next);
       if (size > task_size_max || isolation_after(losses_of(next)) != isolation::none ||
-          (timer != nullptr && timer->behind < next.at))
+          (timer != nullptr && timer->behind < next.at) || deadlines_.of(next) != 0)
         break;
       auto request = actor_.predict(next);
       if (!request) break;
@@ -241,6 +267,8 @@ private:
     } else {
       channel_.finish(task_.grant);
     }
+    if (task_.has_begun && *task_.has_begun && task_.next == 0)
+      deadlines_.on_begun(task_.messages.front().at);
     task_ = {};
     has_ended_ = false;
     key_batch_ = 0;
@@ -336,6 +364,7 @@ private:
   item result_;                    // of the turn that runs
   std::optional<state> taken_as_;  // its verdict, if the task can go on after it
   std::map<sequence, unsigned> losses_;
+  call_deadlines deadlines_;
   std::optional<std::uint64_t> new_type_;  // of the actor's first state
   unsigned empty_tasks_ = 0, misses_ = 0;
   std::uint64_t batches_taken_ = 0, batches_written_ = 0;

@@ -57,7 +57,7 @@ public:
   news poll() override {
     attempts_.poll();
     for (auto& event : channel_.take_events()) {
-      // One replay then serves all parallel steps. Each would otherwise replay the history for itself.
+      // One replay then serves all parallel steps. A worker of 0.4 would otherwise replay the history for each.
       if (attempts_.misses_execution(event, last_grant_) && !questions_.is_open()) actor_.memory.reset();
       if (attempts_.on_event(event)) {
         if (auto ahead = attempts_.take_advance()) take_advance(std::move(*ahead), event);
@@ -132,6 +132,12 @@ public:
     if (watch_ != 0 || is_poison_) retry_stopped();
   }
   [[nodiscard]] bool at_rest() const override { return channel_.empty() && attempts_.at_rest(); }
+  [[nodiscard]] wait waits() const override {
+    auto out = channel_.waits(actor_.state.state.empty() ? wait_cause::queued : wait_cause::begun);
+    out.must_stay = out.must_stay || is_poison_ || advance_ || news_.retries_stopped ||
+                    !news_.unparked.empty() || questions_.is_retrying() || !attempts_.is_all_stored();
+    return out;
+  }
   [[nodiscard]] bool delays_queries() const override { return actor_.state.state.empty() && is_pending_; }
 
 private:
@@ -150,7 +156,13 @@ private:
 
   // --- the code ---
 
-  void begin_turn(workflows::run_history& history) override { now_.history = &history; }
+  void begin_turn(workflows::run_history& history) override {
+    now_.history = &history;
+    attempts_.begin_turn(history);
+  }
+  [[nodiscard]] const workflows::step_state* settled_step(std::uint32_t step) const override {
+    return attempts_.settled_step(*now_.history, step);
+  }
   std::unique_ptr<workflows::run_code> make_code(bool is_probe) override {
     return std::make_unique<remote_execution>(
         actor_.name, [this](const run_question& question) { return ask(question); }, is_probe);

@@ -34,6 +34,8 @@ public:
   [[nodiscard]] const std::string& failure() const noexcept { return failure_; }
   // Returns true if no worker has answered within the kind's timeout.
   [[nodiscard]] bool is_slow() const noexcept { return is_slow_; }
+  // Returns true while it counts the tasks that have not succeeded.
+  [[nodiscard]] bool is_retrying() const noexcept { return failure_.empty() && losses_ + empty_tasks_ != 0; }
   // Lists the failure as a problem, if there is one.
   void report_failure();
 

@@ -1,10 +1,11 @@
 #include "durable/workers/node_side/task_attempts.hpp"
 
 #include "base/readable_text.hpp"
+#include "broker/interfaces/actor_directory.hpp"
 #include "broker/node_context.hpp"
-#include "durable/actor_registry.hpp"
 #include "durable/calls/call_heartbeat.hpp"
 #include "durable/kinds/crash_log.hpp"
+#include "durable/kinds/node_parts.hpp"
 #include "mailbox/message/outbox_ids.hpp"
 
 namespace posthorn::workers {
@@ -106,7 +107,7 @@ void task_attempts::report_poison(std::string_view actor, std::string_view step)
   record.receiver.assign("actor " + in_quotes(actor));
   record.type.assign(std::string{crashed_step_prefix} + in_quotes(step));
   record.path.assign(path);
-  node.actors->crashes()->note_lost_workers(record);
+  crash_log_of(node)->note_lost_workers(record);
 }
 
 }  // namespace posthorn::workers

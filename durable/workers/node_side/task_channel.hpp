@@ -52,6 +52,8 @@ public:
   // They may include events of grants that are finished by now.
   [[nodiscard]] std::vector<task_event> take_events();
   [[nodiscard]] bool empty() const noexcept { return grants_.empty(); }
+  // The cause is `with_tasks` if it has any, and `stopped` if it only watches.
+  [[nodiscard]] remote_turns::wait waits(wait_cause with_tasks) const;
   // Counts a poison message, and returns the reason to give.
   [[nodiscard]] std::string report_poison();
 
@@ -64,6 +66,7 @@ private:
 
   const std::shared_ptr<inbox> inbox_;
   std::set<grant_id> grants_;
+  std::vector<grant_id> watches_;  // among `grants_`
 };
 
 }  // namespace posthorn::workers

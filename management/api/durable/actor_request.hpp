@@ -43,6 +43,7 @@ public:
   // Sets `sending_user_header`, which a run records as the sender.
   void name_user();
   void set_header(std::string_view name, field_value value);
+  void set_deadline(std::chrono::milliseconds within) { order_.deadline = within; }
   void set_body(std::string json) { order_.body = std::move(json); }
 
   // Responds with `accepted` when the message is durable.

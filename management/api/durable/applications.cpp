@@ -1,6 +1,7 @@
 // The routes by which applications call durable actors and workflows (docs/applications.md).
 //
 //   POST /actors/KIND/ID/MESSAGE?wait=SECONDS   the body has the fields; the response is the reply
+//        …&deadline=SECONDS                     the actor drops the call unless it begins within this time
 //   POST /actors/KIND/ID/posthorn.start         starts a run, optionally with a signal or an update
 //   GET  /actors/KIND/ID/replies/KEY            the reply to an earlier request of this user
 //   GET  /actors/openapi.json
@@ -27,6 +28,7 @@
 
 #include <algorithm>
 #include <array>
+#include <cmath>
 
 namespace posthorn::http {
 namespace {
@@ -49,7 +51,17 @@ response no_such_message(const kind_description& kind, const std::string& type) 
                                  in_quotes(type) + (names.empty() ? "" : ": it handles " + names));
 }
 
+// Returns nullopt unless the text is a number of seconds, from a millisecond to a day.
+std::optional<std::chrono::milliseconds> deadline_in(const std::string& text) {
+  constexpr double seconds_min = 0.001, seconds_max = 86'400;
+  const auto value = json_value(text);
+  const auto seconds = value && value->is_number() ? value->to_number<double>() : 0;
+  if (seconds < seconds_min || seconds > seconds_max) return std::nullopt;
+  return std::chrono::milliseconds{std::llround(seconds * 1000)};
+}
+
 response refusal_for_application(const refusal& why) {
+  if (why.why == refusal::kind::not_implemented) return error_response(400, why.text);
   if (why.why != refusal::kind::precondition_failed) return refusal_response(why);
   return error_response(429, "the actor's mailbox is full or cannot store messages now: try again later");
 }
@@ -98,6 +110,7 @@ response response_of_reply(const std::optional<typed_json>& reply, const std::st
   if (reply->type == requests::done_type) return done();
   if (reply->type == requests::pending_type) return reply_is_pending(url);
   if (reply->type == requests::conflict_type) return key_conflict();
+  if (reply->type == requests::dropped_type) return error_response(503, requests::dropped_reason, "dropped");
   if (reply->type == requests::unknown_type)
     return error_response(404, "the actor has no request of this user with this key, or the key has expired");
   if (reply->type == "posthorn.error") return error_response(422, text_of_error(*reply), "failed");
@@ -158,7 +171,14 @@ void call_actor(const call& asked, const responder& answer) {
   auto given = given_values::in_query(asked.request);
   const auto seconds = given.number("wait", 0, actor_request::wait_max.count());
   const auto reuse = asked["message"] == kind.input ? given.text("reuse") : std::nullopt;
+  const auto deadline_text = given.text("deadline");
   if (const auto wrong = given.fault()) return answer(error_response(*wrong));
+  const auto deadline = deadline_text ? deadline_in(*deadline_text) : std::nullopt;
+  if (deadline_text && !deadline)
+    return answer(error_response(400, "'deadline' must be a number of seconds from 0.001 to 86400"));
+  if (deadline && seconds == 0U)
+    return answer(
+        error_response(400, "wait=0 is not possible with a deadline: a dropped call leaves no reply"));
   if (const auto valid = reuse ? check_reuse(*reuse) : result<void>{}; !valid)
     return answer(error_response(valid.error()));
   const auto wait = seconds ? std::chrono::seconds{static_cast<int>(*seconds)} : actor_request::wait_max;
@@ -167,6 +187,7 @@ void call_actor(const call& asked, const responder& answer) {
   if (!message) return answer(error_response(message.error()));
   actor_request request{asked, actor_in_path(asked), std::move(*message), refusal_for_application};
   if (kind.is_workflow) request.name_user();
+  if (deadline) request.set_deadline(*deadline);
   if (reuse) request.set_header(requests::reuse_header, field_value::of_string(*reuse));
 
   if (is_query || !asked.node.durable->supports_keys()) {

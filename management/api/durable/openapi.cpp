@@ -36,6 +36,8 @@ constexpr std::string_view openapi_frame = R"({
             "description": "The idempotency key of the request."},
     "wait": {"name": "wait", "in": "query", "schema": {"type": "integer", "minimum": 0, "maximum": 20, "default": 20},
              "description": "Seconds to wait for the reply. With 0, the response is 202 once the message is durable."},
+    "deadline": {"name": "deadline", "in": "query", "schema": {"type": "number", "minimum": 0.001, "maximum": 86400},
+                 "description": "The actor drops the call unless it begins within this many seconds. The response is then 503, with the error `dropped`."},
     "reuse": {"name": "reuse", "in": "query", "schema": {"$ref": "#/components/schemas/IdReuse"}},
     "idempotencyKey": {"name": "Idempotency-Key", "in": "header",
                        "schema": {"type": "string", "minLength": 1, "maxLength": 200},
@@ -287,6 +289,7 @@ void add_openapi_kind(json::object& document, const kind_description& kind) {
       reply = add_json_schema(components, name + ".reply", message.json_reply_schema);
     std::vector<std::string> parameters{"id", "wait"};
     if (!message.is_query) parameters.emplace_back("idempotencyKey");
+    if (!message.is_query && !kind.is_workflow) parameters.emplace_back("deadline");
     if (message.name == kind.input) parameters.emplace_back("reuse");
     if (kind.is_workflow && !message.is_query) start.add(message.name, body, reply);
     auto post = openapi_operation(kind, message.name, std::move(reply), parameters);

@@ -1,0 +1,71 @@
+// The part of a turn runner that lets its actor sleep with messages.
+#include "durable/turns/turn_runner.hpp"
+
+#include "durable/turns/remote_turns.hpp"
+
+#include <algorithm>
+#include <vector>
+
+namespace posthorn {
+
+bool turn_runner::describe_wait(sleeper_facts& into, std::int64_t now) const {
+  if (handler_->prepares() || !handler_->at_rest() || !timers_.empty() || stashed_ != 0 || offered_ ||
+      failed_ || batch_is_full_ || (offers_ && offers_->next_due()))
+    return false;
+  const auto in_workers = remote_ != nullptr ? remote_->waits() : remote_turns::wait{};
+  if (in_workers.must_stay) return false;
+  into.trouble = trouble();
+  into.is_failing = is_failing_;
+  into.failures_in_row = failures_in_row_;
+  into.pause_end = from_ > now ? from_ : 0;
+  auto due = box_.next_expiry();
+  if (from_ > now) due = std::min(due.value_or(from_), from_);
+  if (is_held_back_ || in_workers.cause.value_or(wait_cause::stopped) != wait_cause::stopped) {
+    into.cause = in_workers.cause.value_or(wait_cause::queued);
+  } else if (due) {
+    into.cause = wait_cause::delayed;
+    into.until = static_cast<std::uint64_t>(*due);
+    return *due > now;
+  } else if (unable_ || has_unknown_ || in_workers.cause) {
+    into.cause = wait_cause::stopped;
+    into.until = in_workers.generation;
+  } else {
+    return false;
+  }
+  return true;
+}
+
+void turn_runner::resume(const sleeper_facts& slept, bool is_same_release) {
+  last_failed_ = is_failing_ = slept.is_failing;
+  failures_in_row_ = slept.failures_in_row;
+  if (is_same_release) from_ = slept.pause_end;
+  const bool is_unlisted_stop = slept.cause == wait_cause::stopped && slept.trouble == actor_trouble::none;
+  slept_trouble_ = is_unlisted_stop ? actor_trouble::failing : slept.trouble;
+}
+
+actor_trouble turn_runner::trouble() const noexcept {
+  if (has_unknown_) return has_stopped_ ? actor_trouble::stopped : actor_trouble::failing;
+  if (is_failing_ || unable_) return actor_trouble::failing;
+  // Only a turn shows whether a run is still stopped. `is_failing_` covers an actor that waits for a retry.
+  return slept_trouble_ == actor_trouble::stopped ? slept_trouble_ : actor_trouble::none;
+}
+
+// The first turn after the sleep has listed the problem again, if it is still there.
+void turn_runner::end_slept_problems() {
+  slept_trouble_ = actor_trouble::none;
+  node_.problems.end(problem_kind::unable, port_.path);
+  if (has_unknown_) return;
+  node_.problems.end(problem_kind::unknown_type, port_.path);
+  node_.problems.end(problem_kind::workflow_stopped, port_.path);
+}
+
+// The next `take` restores the credit.
+void turn_runner::return_paused(std::int64_t now) {
+  std::vector<sequence_range> all;
+  for (std::size_t i = 0; i < to_take_.size(); ++i) all.push_back({to_take_[i].at, to_take_[i].at});
+  to_take_.clear();
+  box_.set_credit(own_, 0);
+  box_.return_unsent(own_, all, now);
+}
+
+}  // namespace posthorn
