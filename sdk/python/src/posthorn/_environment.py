@@ -1,8 +1,9 @@
 """The time, random values and threads of workers and clients. A test node replaces them, so that a seed repeats."""
 
+import asyncio
 import decimal
 import time
-from collections.abc import Callable
+from collections.abc import Awaitable, Callable
 from concurrent.futures import Executor, Future
 from dataclasses import dataclass
 from random import SystemRandom
@@ -21,6 +22,8 @@ class Environment:
     """Runs `def` handlers in place of the worker's own threads."""
     wait: Callable[[Future[Any]], Any] = Future.result
     """Blocks the thread of a handler until the event loop has ended the future."""
+    wait_for: Callable[[Future[None]], Awaitable[None]] = asyncio.wrap_future
+    """Lets other tasks run and time pass while a task on the event loop waits for the future."""
     decimal_context: Callable[[], decimal.Context] = decimal.getcontext
     """Returns the program's context. Each handler gets a copy, so that its changes do not reach the others."""
 

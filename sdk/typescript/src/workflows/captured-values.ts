@@ -29,6 +29,7 @@ export class CapturedValues {
     const named = namedPaths(code);
     if (named.length === 0) return;
     const variables = variablesOf(code, workflow);
+    if (!variables) return;
     const paths = named.filter(({ variable }) => variables.has(variable));
     for (const path of paths) {
       this.#partsLeft = partsMax / paths.length;

@@ -14,11 +14,15 @@ interface Scope {
 const slot = '__posthornClosure';
 const outerScopes = new WeakMap<UserFunction, string[]>();
 
-/** Returns the variables of `code`, without those of a module and those that `workflow` has captured itself. */
-export function variablesOf(code: UserFunction, workflow: UserFunction): Map<string, unknown> {
-  const outer = outerScopes.get(workflow) ?? scopesOf(workflow).map(signatureOf);
+/**
+ * Returns the variables of `code`, without those of a module and those that `workflow` has captured itself.
+ * Returns `undefined` if the inspector does not show them.
+ */
+export function variablesOf(code: UserFunction, workflow: UserFunction): Map<string, unknown> | undefined {
+  const outer = outerScopes.get(workflow) ?? scopesOf(workflow)?.map(signatureOf) ?? [];
   outerScopes.set(workflow, outer);
   const scopes = scopesOf(code);
+  if (!scopes) return undefined;
   const firstOwn = scopes.findIndex((scope, depth) => signatureOf(scope) !== outer[depth]);
   return new Map(firstOwn < 0 ? [] : scopes.slice(firstOwn).flatMap(({ object }) => Object.entries(object)));
 }
@@ -28,11 +32,11 @@ function signatureOf({ description, object }: Scope): string {
   return `${description} ${Object.keys(object)}`;
 }
 
-/** Returns the scopes of functions and blocks, the outermost first. Returns none if Node has no inspector. */
-function scopesOf(code: UserFunction): Scope[] {
+/** Returns the scopes of functions and blocks, the outermost first. Returns `undefined` without an inspector. */
+function scopesOf(code: UserFunction): Scope[] | undefined {
   // The inspector evaluates in the main realm, and a test framework may run the SDK in another.
   const main: object = runInThisContext('globalThis');
-  const exchange = { code, scopes: [] as ArrayLike<Scope> };
+  const exchange = { code, scopes: undefined as ArrayLike<Scope> | undefined };
   let session: Session | undefined;
   try {
     Reflect.set(main, slot, exchange);
@@ -40,11 +44,12 @@ function scopesOf(code: UserFunction): Scope[] {
     session.connect();
     fetchScopes(session);
   } catch {
-    return [];
+    return undefined;
   } finally {
     session?.disconnect();
     Reflect.deleteProperty(main, slot);
   }
+  if (!exchange.scopes) return undefined;
   return Array.from(exchange.scopes)
     .filter(({ description }) => /^(Closure|Block|Catch)/.test(description))
     .reverse();

@@ -18,8 +18,10 @@ interface Cached {
   head: string | undefined;
 }
 
-/** Keeps the most recently used executions, at most one for each run. */
+/** Keeps the most recently used executions, at most one for each run, and one for its shared history. */
 export class ExecutionCache {
+  /** The end of each replay of a shared history that is in progress, by its run. */
+  readonly sharedReplays = new Map<string, Promise<void>>();
   readonly #runs = new Map<string, Cached>();
   readonly #countMax: number;
   readonly #sizeMax: number;
@@ -33,6 +35,10 @@ export class ExecutionCache {
 
   get usage(): { runs: number; bytes: number } {
     return { runs: this.#runs.size, bytes: this.#size };
+  }
+
+  get isEnabled(): boolean {
+    return this.#countMax > 0 && this.#sizeMax > 0;
   }
 
   /** Returns the execution as the grant `previous` left it, to one caller only. Its functions can still be found. */
@@ -53,17 +59,24 @@ export class ExecutionCache {
   /** `successor` is a replay of the execution, which takes its place. */
   keep(execution: Execution, grant: string, successor = execution): void {
     const before = this.#runs.get(execution.name);
-    this.drop(execution.name);
-    if (execution.size > this.#sizeMax) return;
     const passed = before?.execution === execution ? before.passed : new Set();
-    this.#runs.set(execution.name, {
-      execution: successor,
-      passed: passed.add(grant),
-      size: execution.size,
-      head: grant,
-    });
-    this.#size += execution.size;
-    while (this.#runs.size > this.#countMax || this.#size > this.#sizeMax) this.drop(this.#runs.keys().next().value!);
+    this.#add(execution.name, { execution: successor, passed: passed.add(grant), size: execution.size, head: grant });
+  }
+
+  findShared(run: string, historyId: unknown): Execution | undefined {
+    const cached = this.#runs.get(sharedKeyOf(run));
+    if (!cached?.passed.has(historyId)) return undefined;
+    this.#add(sharedKeyOf(run), cached);
+    return cached.execution;
+  }
+
+  keepShared(execution: Execution, historyId: string): void {
+    const { name, size } = execution;
+    this.#add(sharedKeyOf(name), { execution, passed: new Set([historyId]), size, head: undefined });
+  }
+
+  dropShared(run: string): void {
+    this.drop(sharedKeyOf(run));
   }
 
   /** Drops the execution only if it has passed this grant. */
@@ -75,4 +88,17 @@ export class ExecutionCache {
     this.#size -= this.#runs.get(run)?.size ?? 0;
     this.#runs.delete(run);
   }
+
+  #add(key: string, cached: Cached): void {
+    this.drop(key);
+    if (cached.size > this.#sizeMax) return;
+    this.#runs.set(key, cached);
+    this.#size += cached.size;
+    while (this.#runs.size > this.#countMax || this.#size > this.#sizeMax) this.drop(this.#runs.keys().next().value!);
+  }
+}
+
+/** The name of a run never begins with a slash. */
+function sharedKeyOf(run: string): string {
+  return `/${run}`;
 }

@@ -44,9 +44,9 @@ export function entryOf(item: Item, fields: unknown): Entry {
 }
 
 /** Returns the history of a task with all its pages. */
-export async function readHistory(task: Task): Promise<Entry[]> {
+export async function readHistory(task: Task, options?: { shared: true }): Promise<Entry[]> {
   const entries: Entry[] = [];
-  for (let page: Item = task.item; ; page = await task.read({ what: 'history' })) {
+  for (let page: Item = task.item; ; page = await task.read({ what: 'history', ...options })) {
     for (const fields of page.history as unknown[]) entries.push(entryOf(page, fields));
     if (!page.more) return entries;
   }

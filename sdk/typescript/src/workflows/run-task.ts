@@ -114,6 +114,10 @@ function retain(task: Task, execution: Execution, cache: ExecutionCache, success
   const { ending } = execution;
   for (const line of execution.logLines.splice(0)) task.log(line);
   if (ending?.verdict === 'stopped') task.log(`the run has stopped: ${ending.reason}`);
-  if (!ending) cache.keep(execution, task.item.grant, successor);
-  else cache.drop(execution.name);
+  if (ending) {
+    cache.drop(execution.name);
+    cache.dropShared(execution.name);
+  } else {
+    cache.keep(execution, task.item.grant, successor);
+  }
 }

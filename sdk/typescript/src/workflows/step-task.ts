@@ -5,8 +5,9 @@ import { FreshReplay } from './closure-check.js';
 import type { AttemptOptions, UndoContext } from './context.js';
 import { Execution, type Program } from './execution.js';
 import type { ExecutionCache } from './execution-cache.js';
-import { readHistory } from './history.js';
+import { type Entry, readHistory } from './history.js';
 import { advanceAfterStep } from './run-task.js';
+import { SharedReplay } from './shared-replay.js';
 
 /** After a longer function, this clock may have drifted from the node's. */
 const advanceTimeMax = 1000;
@@ -22,7 +23,8 @@ export async function attemptStep(
   const { environment } = task.host;
   const step = item.step as number;
   const startedAt = environment.now();
-  const found = cache.findFunction(item.actor, item.previous, step) ?? (await replayFunction(program, task));
+  const found =
+    cache.findFunction(item.actor, item.previous, step) ?? (await functionOfHistory(program, task, cache, checkReplay));
   if (!found) return;
   const fresh = checkReplay ? await FreshReplay.of(task, ...found) : undefined;
   const [execution, code] = fresh?.beginAttempt() ?? found;
@@ -66,10 +68,32 @@ function onRefusalOf(execution: Execution, step: number): Origin['onRefusal'] {
 }
 
 /** Ends the task if it finds no function. */
-async function replayFunction(program: Program, task: Task): Promise<[Execution, UserFunction] | undefined> {
-  const { actor, history, step } = task.item;
+async function functionOfHistory(
+  program: Program,
+  task: Task,
+  cache: ExecutionCache,
+  checkReplay: boolean,
+): Promise<[Execution, UserFunction] | undefined> {
+  const { actor, history, historyId } = task.item;
+  const step = task.item.step as number;
   if (!history) return void task.miss();
-  const entries = await readHistory(task);
+  if (!historyId || checkReplay || !cache.isEnabled) {
+    cache.dropShared(actor);
+    return replayFunction(program, task, await readHistory(task));
+  }
+  const shared = await SharedReplay.of(program, task, cache);
+  if (!shared || task.isAborted) return undefined;
+  const code = shared.functionFor(step);
+  return code ? [shared, code] : replayFunction(program, task, shared.historyFor(step));
+}
+
+/** Ends the task if it finds no function. */
+async function replayFunction(
+  program: Program,
+  task: Task,
+  entries: Entry[],
+): Promise<[Execution, UserFunction] | undefined> {
+  const { actor, step } = task.item;
   const isRecorded = entries.some(entry => entry.step === step);
   const execution = new Execution(program, actor, entries, task.host);
   await execution.replay(task);

@@ -102,7 +102,7 @@ def entry_in(item: Item, received: Item) -> Entry:
     return Entry.of(received, body_at(item, received.get("body")), body_at(item, received.get("note")))
 
 
-async def read_history(task: Task) -> list[Entry]:
+async def read_history(task: Task, shared: bool = False) -> list[Entry]:
     """Returns the history of a task with all its pages."""
     entries: list[Entry] = []
     page = task.item
@@ -110,4 +110,4 @@ async def read_history(task: Task) -> list[Entry]:
         entries += (entry_in(page, received) for received in page["history"])
         if not page.get("more"):
             return entries
-        page = await task.read({"what": "history"})
+        page = await task.read({"what": "history", "shared": True} if shared else {"what": "history"})

@@ -161,6 +161,10 @@ def _is_immutable(cls: type) -> bool:
     return cls in _IMMUTABLE or any(name in _IMMUTABLE_NAMES.get(package, ()) for package, name in names)
 
 
+def is_immutable_value(value: object) -> bool:
+    return type(value) in _SIMPLE or _is_immutable(type(value))  # type: ignore[arg-type]
+
+
 _Part = tuple[Any, str | None]
 """A copy with its canonical form, or an object that is not plain data with `None`."""
 

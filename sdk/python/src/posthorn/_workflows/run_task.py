@@ -17,8 +17,8 @@ if TYPE_CHECKING:
     from .workflow import Workflow
 
 
-async def new_execution(workflow: Workflow[..., Any], task: Task) -> Execution:
-    history, host = await read_history(task), task.host
+def new_execution(workflow: Workflow[..., Any], task: Task, history: list[Entry]) -> Execution:
+    host = task.host
     execution = Execution(workflow, task.item["actor"], history, task.body_max, host.environment, host.hang_policy)
     execution.task_at = task.item["now"]
     return execution
@@ -27,7 +27,9 @@ async def new_execution(workflow: Workflow[..., Any], task: Task) -> Execution:
 async def advance_run(workflow: Workflow[..., Any], task: Task) -> None:
     item, cache = task.item, task.host.shared(ExecutionCache)
     execution = (
-        await new_execution(workflow, task) if "history" in item else cache.claim(item["actor"], item.get("previous"))
+        new_execution(workflow, task, await read_history(task))
+        if "history" in item
+        else cache.claim(item["actor"], item.get("previous"))
     )
     if execution is None:
         task.miss()
@@ -144,6 +146,7 @@ def _retain(task: Task, execution: Execution, cache: ExecutionCache) -> None:
         task.log(f"the run has stopped: {execution.stop_reason}")
     if execution.ending:
         cache.drop(execution.name)
+        cache.drop_shared(execution.name)
         # An execution may have reference cycles, so its values would stay until the next full garbage collection.
         execution.history.clear()
     else:

@@ -11,9 +11,10 @@ from .attempt import result_of_attempt, run_attempt
 from .cache import ExecutionCache
 from .closures import Closure
 from .execution import Execution
-from .history import Entry
+from .history import Entry, read_history
 from .replay_check import Replica, length_for_step, may_replay_for_step
 from .run_task import advance_after_step, new_execution
+from .shared_replay import shared_replay_for
 
 if TYPE_CHECKING:
     from .workflow import Workflow
@@ -24,8 +25,8 @@ _ADVANCE_MILLISECONDS_MAX = 1000
 
 async def attempt_step(workflow: Workflow[..., Any], task: Task) -> None:
     # The attempt holds its execution, whose `finally` blocks could otherwise change the function's variables.
-    step = task.item["step"]
-    cached = task.host.shared(ExecutionCache).find(task.item["actor"], task.item.get("previous"))
+    step, cache = task.item["step"], task.host.shared(ExecutionCache)
+    cached = cache.find(task.item["actor"], task.item.get("previous"))
     call = cached.functions.get(step) if cached else None
     if cached and call and task.host.settings.check_replay and may_replay_for_step(cached):
         with cached:
@@ -33,8 +34,11 @@ async def attempt_step(workflow: Workflow[..., Any], task: Task) -> None:
     elif cached and call and not (call.captures and call.captures.have_changed(cached)):
         with cached:
             await _attempt_and_advance(task, cached, step)
+    elif "historyId" in task.item and cache.is_enabled and not task.host.settings.check_replay:
+        await _attempt_in_shared_replay(workflow, task, step)
     elif "history" in task.item:
-        await _attempt_after_replay(workflow, task, step)
+        cache.drop_shared(task.item["actor"])
+        await _attempt_after_replay(workflow, task, step, await read_history(task))
     else:
         task.miss()
 
@@ -55,8 +59,19 @@ async def _attempt_and_advance(task: Task, execution: Execution, step: int) -> N
         task.result(result)
 
 
-async def _attempt_after_replay(workflow: Workflow[..., Any], task: Task, step: int) -> None:
-    with await new_execution(workflow, task) as execution:
+async def _attempt_in_shared_replay(workflow: Workflow[..., Any], task: Task, step: int) -> None:
+    if shared := await shared_replay_for(workflow, task):
+        try:
+            if call := shared.call_for(step):
+                await run_attempt(task, call, f"step {step}")
+            else:
+                await _attempt_after_replay(workflow, task, step, shared.history_for(step))
+        finally:
+            shared.release()
+
+
+async def _attempt_after_replay(workflow: Workflow[..., Any], task: Task, step: int, history: list[Entry]) -> None:
+    with new_execution(workflow, task, history) as execution:
         is_recorded = any(entry.step == step for entry in execution.history)
         await execution.replay(lambda: task.is_aborted)
         if task.is_aborted:

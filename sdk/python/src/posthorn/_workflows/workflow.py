@@ -8,7 +8,7 @@ from collections.abc import Callable, Coroutine, Iterator, Mapping, Sequence
 from contextlib import suppress
 from dataclasses import is_dataclass
 from functools import cached_property
-from types import CodeType
+from types import CellType, CodeType
 from typing import Any, Concatenate, Generic, ParamSpec, TypeAlias, TypeVar, Unpack
 
 from .._arguments import check_integer, check_string
@@ -98,9 +98,12 @@ class Workflow(FunctionKind, Generic[P, R]):
             w._execution.revisions = self.revisions | w._execution.revisions
         return self._function(w, *args, **kwargs)
 
+    def outer_cells(self) -> tuple[CellType, ...]:
+        return getattr(inspect.unwrap(self._function), "__closure__", None) or ()
+
     def outer_values(self) -> Iterator[object]:
         """Yields the variables that the code takes from the functions in which it is defined."""
-        for cell in getattr(inspect.unwrap(self._function), "__closure__", None) or ():
+        for cell in self.outer_cells():
             with suppress(ValueError):
                 yield cell.cell_contents
 

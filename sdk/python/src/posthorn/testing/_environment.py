@@ -33,5 +33,6 @@ def simulated_environment(simulation: Simulation, seed: int) -> Environment:
         uuid=lambda: UUID(int=random.getrandbits(128), version=4),
         executor=_LockstepExecutor(simulation),
         wait=lambda future: lockstep.block(future) if lockstep.is_in_thread() else future.result(),
+        wait_for=simulation.wait,
         decimal_context=lambda: decimal_context,
     )
