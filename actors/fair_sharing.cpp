@@ -1,5 +1,7 @@
 #include "actors/fair_sharing.hpp"
 
+#include "actors/program_actor.hpp"
+
 #include <boost/container/small_vector.hpp>
 
 #include <semaphore.h>
@@ -11,6 +13,11 @@ namespace {
 // Written once, before any scheduler thread exists.
 const std::type_info* built_in_mailbox_class = &typeid(void);
 const std::type_info* program_mailbox_class = &typeid(void);
+
+std::size_t line_of(const caf::resumable& job) noexcept {
+  if (is_program_mailbox_actor(job)) return static_cast<const lined_actor&>(job).line;
+  return is_built_in_mailbox_actor(job) ? 1 : 0;
+}
 
 }  // namespace
 
@@ -39,17 +46,17 @@ struct fair_sharing::side::sleeper {
   sleeper* next;
 };
 
-void fair_sharing::side::add(caf::resumable* job, bool is_of_many) {
+void fair_sharing::side::add(caf::resumable* job) {
+  const auto line = line_of(*job);
   std::unique_lock held{mutex_};
-  waiting_.push(job, is_of_many);
+  waiting_.push(job, line);
   wake_and_unlock(held);
 }
 
 void fair_sharing::side::add_all(std::span<caf::resumable* const> jobs) {
   if (jobs.empty()) return;
   std::unique_lock held{mutex_};
-  for (auto* job : jobs)
-    waiting_.push(job, is_built_in_mailbox_actor(*job) || is_program_mailbox_actor(*job));
+  for (auto* job : jobs) waiting_.push(job, line_of(*job));
   wake_and_unlock(held);
 }
 

@@ -1,11 +1,11 @@
 // Which actor runs next, and on which threads. Half of the threads are the node's own, the others run the program's code: durable
 // actors, and plain ones. So handlers that wait can stop each other, but neither the broker nor the supervisors that watch them.
 //
-// On each side, the actors of mailboxes, of which there may be thousands with work at a time, and all others (virtual hosts,
-// supervisors, users) take turns. A declaration needs its virtual host's actor twice. In one line with 1,500 busy queues it waited
-// for each of them each time: 25 s were seen.
+// Each side has lines, which take turns: one for queues, one for each kind of durable actor, and one for all others (virtual hosts,
+// supervisors, users). A declaration needs its virtual host's actor twice. In one line with 1,500 busy queues it waited for each of
+// them each time: 25 s were seen.
 //
-// Owns      the line of each kind. It lives in CAF's scheduler, one for each node.
+// Owns      the lines. It lives in CAF's scheduler, one for each node.
 // Threads   any; each side has a lock of its own.
 #pragma once
 
@@ -18,7 +18,9 @@
 #include <caf/resumable.hpp>
 #include <caf/scheduler/abstract_coordinator.hpp>
 
+#include <algorithm>
 #include <cstddef>
+#include <list>
 #include <mutex>
 #include <span>
 #include <typeinfo>
@@ -26,28 +28,49 @@
 
 namespace posthorn {
 
-// Two lines that are served in turn; who stands alone is served at once.
+// Lines of jobs that are served in turn.
 template <class Job>
-class two_lines {
+class fair_lines {
 public:
-  void push(Job job, bool is_of_many) { (is_of_many ? many_ : few_).push_back(std::move(job)); }
-  [[nodiscard]] bool empty() const noexcept { return many_.empty() && few_.empty(); }
-  [[nodiscard]] std::size_t size() const noexcept { return many_.size() + few_.size(); }
+  void push(Job job, std::size_t key) {
+    auto own = std::find_if(busy_.begin(), busy_.end(), [key](const line& one) { return one.key == key; });
+    if (own == busy_.end()) {
+      if (spare_.empty()) spare_.emplace_back();
+      own = spare_.begin();
+      own->key = key;
+      busy_.splice(busy_.end(), spare_, own);
+    }
+    own->jobs.push_back(std::move(job));
+    ++size_;
+  }
+  [[nodiscard]] bool empty() const noexcept { return size_ == 0; }
+  [[nodiscard]] std::size_t size() const noexcept { return size_; }
   Job pop() {
-    auto& from = many_.empty() || (!few_.empty() && !few_last_) ? few_ : many_;
-    few_last_ = &from == &few_;
-    Job out = std::move(from.front());
-    from.pop_front();
+    auto& jobs = busy_.front().jobs;
+    Job out = std::move(jobs.front());
+    jobs.pop_front();
+    --size_;
+    if (jobs.empty()) {
+      spare_.splice(spare_.begin(), busy_, busy_.begin());
+    } else {
+      busy_.splice(busy_.end(), busy_, busy_.begin());
+    }
     return out;
   }
 
 private:
-  ring<Job> many_, few_;
-  bool few_last_ = false;
+  struct line {
+    std::size_t key = 0;
+    ring<Job> jobs;
+  };
+
+  std::list<line> busy_;   // The first is served next.
+  std::list<line> spare_;  // Empty lines keep their memory.
+  std::size_t size_ = 0;
 };
 
 // Names the two classes of actor of which a node may have very many: mailboxes that run none of the program's code, and mailboxes
-// that do. Call it once, before the first actor system is made.
+// that do, which are `lined_actor`s. Call it once, before the first actor system is made.
 void set_mailbox_actor_classes(const std::type_info& built_in, const std::type_info& of_program) noexcept;
 [[nodiscard]] bool is_built_in_mailbox_actor(const caf::resumable& actor) noexcept;
 [[nodiscard]] bool is_program_mailbox_actor(const caf::resumable& actor) noexcept;
@@ -57,7 +80,7 @@ public:
   // The jobs and the sleeping threads of one side. No job waits while a thread sleeps.
   class side {
   public:
-    void add(caf::resumable* job, bool is_of_many);
+    void add(caf::resumable* job);
     void add_all(std::span<caf::resumable* const> jobs);
     // Blocks until there is a job.
     [[nodiscard]] caf::resumable* take();
@@ -69,7 +92,7 @@ public:
     void wake_and_unlock(std::unique_lock<std::mutex>& held);
 
     std::mutex mutex_;
-    two_lines<caf::resumable*> waiting_;
+    fair_lines<caf::resumable*> waiting_;
     sleeper* last_asleep_ = nullptr;  // the top of a stack, since this thread has the warmest caches
     std::size_t waking_count_ = 0;    // threads that were woken, and have not looked for a job yet
   };
@@ -89,20 +112,20 @@ public:
     // A single thread serves all.
     auto& of_program = self->num_workers() > 1 ? shared.of_program : shared.of_node;
     if (is_built_in_mailbox_actor(*job)) {
-      if (!run_here::take(job) && !woken_together::take(shared, job)) shared.of_node.add(job, true);
+      if (!run_here::take(job) && !woken_together::take(shared, job)) shared.of_node.add(job);
     } else if (is_program_mailbox_actor(*job)) {
-      if (&of_program == &shared.of_node || !woken_together::take(shared, job)) of_program.add(job, true);
+      if (&of_program == &shared.of_node || !woken_together::take(shared, job)) of_program.add(job);
     } else if (!is_own(typeid(*job))) {
-      of_program.add(job, false);
+      of_program.add(job);
     } else if (!woken_together::take(shared, job)) {
-      shared.of_node.add(job, false);
+      shared.of_node.add(job);
     }
   }
   // For this very worker: it is to end.
   template <class Worker>
   void external_enqueue(Worker* self, caf::resumable* job) {
     auto& shared = d(self->parent());
-    side_of(shared, self).add(job, false);
+    side_of(shared, self).add(job);
   }
   template <class Worker>
   void internal_enqueue(Worker* self, caf::resumable* job) {

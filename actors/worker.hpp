@@ -133,13 +133,6 @@ private:
   std::weak_ptr<Port> port_;
 };
 
-// The same for an actor that runs the program's code.
-template <class Port>
-class program_shell : public worker_shell<Port> {
-public:
-  using worker_shell<Port>::worker_shell;
-};
-
 // The figures of a port's actor.
 template <class Port>
 actor_figures figures_of(const Port& port) {
@@ -154,10 +147,10 @@ actor_figures figures_of(const Port& port) {
 }
 
 // Starts an actor that works on the port, and is woken for what already waits there.
-template <class Port, caf::spawn_options Options = caf::no_spawn_options, class Shell = worker_shell<Port>>
+template <class Port, caf::spawn_options Options = caf::no_spawn_options>
 caf::actor start_worker(caf::actor_system& system, const std::shared_ptr<Port>& port) {
-  using worker_class = worker_actor::stateful_impl<Shell>;
-  if constexpr (std::is_same_v<Shell, worker_shell<Port>>) count_as_own(typeid(worker_class));
+  using worker_class = worker_actor::stateful_impl<worker_shell<Port>>;
+  count_as_own(typeid(worker_class));
   const auto worker = system.spawn<worker_class, Options>(std::weak_ptr<Port>{port});
   port->in.attach(worker);
   return caf::actor_cast<caf::actor>(worker);

@@ -1,6 +1,7 @@
 #include "broker/messages.hpp"
 
 #include "actors/fair_sharing.hpp"
+#include "actors/program_actor.hpp"
 #include "broker/queues/queue.hpp"
 
 #include <caf/init_global_meta_objects.hpp>
@@ -22,7 +23,7 @@ result<void> make_own_types_known() {
   caf::init_global_meta_objects<caf::id_block::posthorn_node>();
   caf::core::init_global_meta_objects();
   set_mailbox_actor_classes(typeid(worker_actor::stateful_impl<worker_shell<queue_port>>),
-                            typeid(worker_actor::stateful_impl<program_shell<queue_port>>));
+                            typeid(program_actor<worker_shell<queue_port>>));
   known = true;
   return {};
 }

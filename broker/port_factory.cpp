@@ -1,7 +1,9 @@
 #include "broker/queues/port_factory.hpp"
 
 #include "access/definitions/unlimited_queues.hpp"
+#include "actors/program_actor.hpp"
 #include "actors/supervisor.hpp"
+#include "broker/interfaces/actor_names.hpp"
 #include "broker/interfaces/catalog_port.hpp"
 #include "broker/interfaces/replication.hpp"
 #include "broker/kafka/coordinator.hpp"
@@ -69,17 +71,27 @@ std::unique_ptr<mailbox_logic> make_led_logic(queue_port& port) {
   });
 }
 
+// The actors of a kind share a line, so that its backlog delays no other kind.
+template <caf::spawn_options Options>
+caf::actor start_program_actor(node_context& node, const std::shared_ptr<queue_port>& port) {
+  const auto line = std::hash<std::string_view>{}(kind_in_name(port->origin->name));
+  const worker_actor worker = node.system.spawn<program_actor<worker_shell<queue_port>>, Options>(
+      std::weak_ptr<queue_port>{port}, line);
+  port->in.attach(worker);
+  return caf::actor_cast<caf::actor>(worker);
+}
+
 caf::actor start(node_context& node, const std::shared_ptr<queue_port>& port, runs what) {
   switch (what) {
     case runs::own_code: return start_worker(node.system, port);
     case runs::handlers:
       // It starts with its first wake-up, which follows at once.
-      return start_worker<queue_port, caf::lazy_init, program_shell<queue_port>>(node.system, port);
+      return start_program_actor<caf::lazy_init>(node, port);
     case runs::waiting_handlers: break;
   }
   // In a simulation, there is one thread.
   if (node.simulated != nullptr) return start(node, port, runs::handlers);
-  return start_worker<queue_port, caf::detached, program_shell<queue_port>>(node.system, port);
+  return start_program_actor<caf::detached>(node, port);
 }
 
 // The rules that the queue's arguments and the policies that apply to it give it [amqp 20].

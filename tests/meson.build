@@ -38,7 +38,8 @@ recorded_tests = ['[#turn_recorder_test]', '[#durable_test]', '[#lifecycle_test]
 worker_tests = ['[#limited_calls_test]', '[#lifecycle_test]', '[#key_epochs_test]', '[#lease_test]', '[#failing_test]~"a service that is away*"',
   '[#conversation_test]~[threads]~"activities wait on threads*"~"of an answer and its deadline*"',
   '[workflow]~"a crash at any fault point*"~"cancelled calls are not made*"~"thousands of*"']
-two_actors_tests = {'actors': '[model]', 'simulator': '[scenarios]'}
+two_actors_tests = {'actors': '[generated]',
+  'simulator': '[scenarios],[saga-node],[saga-cluster],[saga-worker-node],[saga-worker-cluster],[workers-node],[workers-cluster],[splits],[#workflow_storm_test]'}
 
 unit_tests = []
 concurrency_tests = []

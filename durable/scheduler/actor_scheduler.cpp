@@ -12,30 +12,32 @@ namespace posthorn {
 
 namespace {
 
-constexpr std::array waiting_activities{activity::called, activity::begun, activity::queued};
+constexpr std::array waiting_activities{awake_state::called, awake_state::begun, awake_state::queued};
 
-constexpr bool is_waiting(activity is) noexcept { return is <= activity::queued; }
+constexpr bool is_waiting(awake_state is) noexcept { return is <= awake_state::queued; }
 
-constexpr bool is_working(activity is) noexcept { return is >= activity::starting && is <= activity::busy; }
+constexpr bool is_working(awake_state is) noexcept {
+  return is >= awake_state::starting && is <= awake_state::busy;
+}
 
 constexpr std::int64_t expecting_time(std::int64_t idle_after) noexcept {
   return idle_after == 0 ? actor_scheduler::patience : std::min(idle_after, actor_scheduler::patience);
 }
 
-// Sleepers of this cause wait behind the awake actors of the returned activity, and those before it.
-constexpr activity place_of(wait_cause cause) noexcept {
-  return static_cast<activity>(std::min(cause, wait_cause::queued));
+// Sleepers of this cause wait behind the awake actors of the returned state, and those before it.
+constexpr awake_state place_of(wait_cause cause) noexcept {
+  return static_cast<awake_state>(std::min(cause, wait_cause::queued));
 }
 
 }  // namespace
 
-std::size_t actor_scheduler::kind_state::waiting_count(activity last) const {
+std::size_t actor_scheduler::kind_state::waiting_count(awake_state last) const {
   std::size_t out = 0;
   for (const auto is : waiting_activities) out += is <= last ? actors[is].size() : 0;
   return out;
 }
 
-std::uint64_t actor_scheduler::kind_state::waiting_size(activity last) const {
+std::uint64_t actor_scheduler::kind_state::waiting_size(awake_state last) const {
   std::uint64_t out = 0;
   for (const auto is : waiting_activities) out += is <= last ? sizes[is] : 0;
   return out;
@@ -68,18 +70,18 @@ void actor_scheduler::set_memory_low(bool is_low) {
 actor_scheduler::handle actor_scheduler::add(std::string_view kind, std::weak_ptr<void> owner,
                                              std::uint64_t size, bool is_admitted) {
   auto& of = kind_named(kind);
-  auto& starting = of.actors[activity::starting];
+  auto& starting = of.actors[awake_state::starting];
   const auto added = starting.insert(
       starting.end(),
       {.kind = &of, .owner = std::move(owner), .is_admitted = is_admitted, .is_opening = is_admitted});
   of.opening += is_admitted ? 1 : 0;
   of.admitted_count += is_admitted ? 1 : 0;
-  move(added, activity::starting, size);
+  move(added, awake_state::starting, size);
   evict_for_budget();
   return added;
 }
 
-void actor_scheduler::move(handle which, activity next, std::uint64_t size) {
+void actor_scheduler::move(handle which, awake_state next, std::uint64_t size) {
   auto& of = *which->kind;
   const bool has_waited = of.waiting_count() != 0;
   for (auto* const sizes : {&of.sizes, &sizes_}) {
@@ -90,7 +92,7 @@ void actor_scheduler::move(handle which, activity next, std::uint64_t size) {
     --of.admitted_count;
     of.admitted_size -= which->size;
   }
-  if (next == activity::resting) which->is_admitted = false;
+  if (next == awake_state::resting) which->is_admitted = false;
   if (which->is_admitted && is_working(next)) {
     ++of.admitted_count;
     of.admitted_size += size;
@@ -98,7 +100,8 @@ void actor_scheduler::move(handle which, activity next, std::uint64_t size) {
   of.actors[next].splice(of.actors[next].end(), of.actors[which->is], which);
   which->is = next;
   which->size = size;
-  if (next != activity::starting && next != activity::expecting && std::exchange(which->is_opening, false))
+  if (next != awake_state::starting && next != awake_state::expecting &&
+      std::exchange(which->is_opening, false))
     --of.opening;
   if (has_waited != (of.waiting_count() != 0)) has_waited ? --waiting_kinds_ : ++waiting_kinds_;
   note_places(of);
@@ -114,30 +117,31 @@ void actor_scheduler::set_trouble(actor& of, actor_trouble next) {
 }
 
 bool actor_scheduler::report(handle which, const activity_report& news, std::int64_t now) {
-  expects(news.is != activity::starting && news.is != activity::leaving, "only the scheduler sets these");
+  expects(news.is != awake_state::starting && news.is != awake_state::leaving,
+          "only the scheduler sets these");
   auto& of = *which->kind;
   now_ = now;
   set_trouble(*which, news.trouble);
-  const bool may_leave = is_waiting(news.is) || news.is == activity::resting;
-  const auto next = may_leave && which->started_tasks != 0 ? activity::pinned : news.is;
+  const bool may_leave = is_waiting(news.is) || news.is == awake_state::resting;
+  const auto next = may_leave && which->started_tasks != 0 ? awake_state::pinned : news.is;
   // An actor that waits keeps its place.
-  const bool stays =
-      which->is == next ? is_waiting(next) : which->is == activity::leaving && next == news.is && may_leave;
+  const bool stays = which->is == next ? is_waiting(next)
+                                       : which->is == awake_state::leaving && next == news.is && may_leave;
   if (!stays) {
     which->is_frozen = false;
     which->since = now;
     move(which, next, news.size);
-    if (next == activity::expecting) note_due(now + expecting_time(of.idle_after));
+    if (next == awake_state::expecting) note_due(now + expecting_time(of.idle_after));
     if (next == news.is && may_leave) note_expiry(of, now);
-    if (next == activity::queued && !which->is_admitted) {
+    if (next == awake_state::queued && !which->is_admitted) {
       // It must not overtake the sleepers.
       const auto asleep = sleepers_.totals(of.name);
       if (asleep.of(wait_cause::queued) + asleep.of(wait_cause::untried) != 0) evict(which);
     }
-    while (evict_beyond_window(of, activity::queued)) continue;
+    while (evict_beyond_window(of, awake_state::queued)) continue;
     evict_for_budget();
   }
-  if (which->is != activity::leaving) return false;
+  if (which->is != awake_state::leaving) return false;
   std::erase_if(evicted_, [&](const auto& one) {
     return !one.owner_before(which->owner) && !which->owner.owner_before(one);
   });
@@ -149,8 +153,8 @@ bool actor_scheduler::freeze(handle which) { return which->is_frozen = which->st
 bool actor_scheduler::begin_task(handle which) {
   if (which->is_frozen) return false;
   ++which->started_tasks;
-  if (is_waiting(which->is) || which->is == activity::resting || which->is == activity::leaving)
-    move(which, activity::pinned, which->size);
+  if (is_waiting(which->is) || which->is == awake_state::resting || which->is == awake_state::leaving)
+    move(which, awake_state::pinned, which->size);
   return true;
 }
 
@@ -161,14 +165,14 @@ void actor_scheduler::end_task(handle which) {
 
 void actor_scheduler::remove(handle which) {
   set_trouble(*which, actor_trouble::none);
-  move(which, activity::leaving, 0);
-  which->kind->actors[activity::leaving].erase(which);
+  move(which, awake_state::leaving, 0);
+  which->kind->actors[awake_state::leaving].erase(which);
 }
 
 bool actor_scheduler::is_crowded(handle which) const {
   const auto& of = *which->kind;
   const auto working =
-      of.sizes[activity::starting] + of.sizes[activity::expecting] + of.sizes[activity::busy];
+      of.sizes[awake_state::starting] + of.sizes[awake_state::expecting] + of.sizes[awake_state::busy];
   return !which->is_admitted && of.is_runnable && working > budget();
 }
 
@@ -176,7 +180,7 @@ bool actor_scheduler::is_crowded(handle which) const {
 
 void actor_scheduler::evict(handle which) {
   expects(which->started_tasks == 0, "S1: an actor with an open task stays");
-  move(which, activity::leaving, which->size);
+  move(which, awake_state::leaving, which->size);
   evicted_.push_back(which->owner);
   ++eviction_count_;
 }
@@ -191,7 +195,7 @@ std::size_t actor_scheduler::window() const noexcept {
 }
 
 // Evicts the newest, because the oldest get the next credit. Returns false if none has to leave.
-bool actor_scheduler::evict_beyond_window(kind_state& of, activity is) {
+bool actor_scheduler::evict_beyond_window(kind_state& of, awake_state is) {
   auto& all = of.actors[is];
   if (all.size() <= window_max && (all.size() <= 1 || of.sizes[is] <= share())) return false;
   // An actor that was admitted beyond the window needs the time to ask a worker of another node.
@@ -204,22 +208,23 @@ bool actor_scheduler::evict_beyond_window(kind_state& of, activity is) {
 
 void actor_scheduler::evict_for_budget() {
   const auto evict_waiting = [this] {
-    for (const auto is : {activity::queued, activity::begun, activity::called}) {
+    for (const auto is : {awake_state::queued, awake_state::begun, awake_state::called}) {
       for (auto one = kinds_.begin(); sizes_[is] != 0 && one != kinds_.end(); ++one) {
         if (evict_beyond_window(one->second, is)) return true;
       }
     }
     return false;
   };
-  while (used() - sizes_[activity::leaving] > budget()) {
+  while (used() - sizes_[awake_state::leaving] > budget()) {
     // Pinned actors must not leave all others without a cache.
-    const bool has_resting = sizes_[activity::resting] > budget() / 8;
-    const auto waiting = sizes_[activity::called] + sizes_[activity::begun] + sizes_[activity::queued];
+    const bool has_resting = sizes_[awake_state::resting] > budget() / 8;
+    const auto waiting =
+        sizes_[awake_state::called] + sizes_[awake_state::begun] + sizes_[awake_state::queued];
     if ((!has_resting || waiting > budget() / 2) && evict_waiting()) continue;
     if (!has_resting) return;
     std::optional<handle> least_recent;
     for (auto& [name, one] : kinds_) {
-      auto& own = one.actors[activity::resting];
+      auto& own = one.actors[awake_state::resting];
       if (!own.empty() && (!least_recent || own.front().since < (*least_recent)->since))
         least_recent = own.begin();
     }
@@ -234,7 +239,7 @@ void actor_scheduler::note_expiry(const kind_state& of, std::int64_t since) {
   note_due((since + of.idle_after + step - 1) / step * step);
 }
 
-void actor_scheduler::expire(kind_state& of, activity is, std::int64_t now) {
+void actor_scheduler::expire(kind_state& of, awake_state is, std::int64_t now) {
   auto& all = of.actors[is];
   while (!all.empty() && of.idle_after != 0 && all.front().since + of.idle_after <= now) evict(all.begin());
   if (!all.empty()) note_expiry(of, all.front().since);
@@ -246,16 +251,16 @@ std::vector<std::pair<std::string, std::string>> actor_scheduler::on_time(std::i
   std::vector<std::pair<std::string, std::string>> out;
   for (auto& [name, of] : kinds_) {
     // The message has not come, as after a turn that failed.
-    auto& expecting = of.actors[activity::expecting];
+    auto& expecting = of.actors[awake_state::expecting];
     while (!expecting.empty() && expecting.front().since + expecting_time(of.idle_after) <= now) {
       const auto first = expecting.begin();
       first->since = now;
-      move(first, first->started_tasks == 0 ? activity::resting : activity::pinned, first->size);
+      move(first, first->started_tasks == 0 ? awake_state::resting : awake_state::pinned, first->size);
     }
     if (!expecting.empty()) note_due(expecting.front().since + expecting_time(of.idle_after));
-    expire(of, activity::resting, now);
-    while (evict_beyond_window(of, activity::queued)) continue;
-    of.wants_place = activity::starting;
+    expire(of, awake_state::resting, now);
+    while (evict_beyond_window(of, awake_state::queued)) continue;
+    of.wants_place = awake_state::starting;
     if (of.waiting_count() != 0 || (of.is_runnable && sleepers_.totals(name).actors != 0))
       out.emplace_back(name, of.service);
   }
@@ -273,7 +278,7 @@ bool actor_scheduler::has_memory(std::string_view kind) const {
   return found != kinds_.end() && has_memory(found->second);
 }
 
-std::size_t actor_scheduler::free_places(const kind_state& of, activity behind) const {
+std::size_t actor_scheduler::free_places(const kind_state& of, awake_state behind) const {
   const auto taken = of.waiting_count(behind) + of.opening;
   if (!has_memory(of) || taken >= window() || of.opening >= opening_max ||
       (taken != 0 && of.waiting_size(behind) >= share()))
@@ -283,7 +288,7 @@ std::size_t actor_scheduler::free_places(const kind_state& of, activity behind) 
 
 // Actors wake in groups, which share the reads of the list and a commit.
 void actor_scheduler::note_places(const kind_state& of) {
-  if (of.wants_place == activity::starting || due_ == 0) return;
+  if (of.wants_place == awake_state::starting || due_ == 0) return;
   if (free_places(of, of.wants_place) >= std::min(opening_max, window() + 1) / 2) note_due(0);
 }
 
@@ -364,12 +369,12 @@ std::vector<sleeper> actor_scheduler::choose_sleepers(std::string_view kind, kin
 bool actor_scheduler::admit(std::string_view kind, std::int64_t now) {
   auto& of = kind_named(kind);
   auto& refused_since = of.refused_since.back();
-  if (free_places(of, activity::queued) != 0) {
+  if (free_places(of, awake_state::queued) != 0) {
     refused_since = 0;
     of.extra_admissions = 0;
     return true;
   }
-  of.wants_place = std::min(of.wants_place, activity::queued);
+  of.wants_place = std::min(of.wants_place, awake_state::queued);
   of.extra_admissions = std::max(of.extra_admissions, extra_places(of, refused_since, now));
   if (of.extra_admissions == 0) return false;
   --of.extra_admissions;
@@ -387,7 +392,7 @@ std::vector<kind_load> actor_scheduler::loads() const {
     one.kind = name;
     one.service = of.service;
     for (const auto& all : of.actors) one.awake += all.size();
-    one.pinned = of.actors[activity::pinned].size();
+    one.pinned = of.actors[awake_state::pinned].size();
     one.size = std::reduce(of.sizes.begin(), of.sizes.end());
     one.asleep = sleepers_.totals(name);
     one.failing = of.failing + one.asleep.failing;

@@ -30,7 +30,7 @@
 namespace posthorn {
 
 // What an awake actor does. The first three have the values of their `wait_cause`.
-enum class activity : std::uint8_t {
+enum class awake_state : std::uint8_t {
   called,
   begun,
   queued,
@@ -44,7 +44,7 @@ enum class activity : std::uint8_t {
 inline constexpr std::size_t activity_count = 9;
 
 struct activity_report {
-  activity is = activity::resting;
+  awake_state is = awake_state::resting;
   std::uint64_t size = 0;
   actor_trouble trouble = actor_trouble::none;
 };
@@ -72,7 +72,7 @@ class actor_scheduler {
     std::int64_t since = 0;  // its last report
     std::uint64_t size = 0;
     std::uint32_t started_tasks = 0;
-    activity is = activity::starting;
+    awake_state is = awake_state::starting;
     actor_trouble trouble = actor_trouble::none;
     bool is_admitted = false;  // It woke for a place in the window, and has not rested since.
     bool is_opening = false;   // It is admitted, and has not got to its messages yet.
@@ -153,8 +153,8 @@ public:
 private:
   template <class Value>
   struct by_activity : std::array<Value, activity_count> {
-    Value& operator[](activity is) noexcept { return this->at(static_cast<std::size_t>(is)); }
-    const Value& operator[](activity is) const noexcept { return this->at(static_cast<std::size_t>(is)); }
+    Value& operator[](awake_state is) noexcept { return this->at(static_cast<std::size_t>(is)); }
+    const Value& operator[](awake_state is) const noexcept { return this->at(static_cast<std::size_t>(is)); }
   };
   struct kind_state {
     std::string name, service;
@@ -167,30 +167,30 @@ private:
     std::size_t opening = 0;
     std::uint64_t admitted_count = 0, admitted_size = 0;  // of those that work
     std::uint64_t failing = 0, stopped = 0;
-    // Sleepers or reminders wait for a place behind this activity. It is `starting` if none do.
-    activity wants_place = activity::starting;
+    // Sleepers or reminders wait for a place behind this state. It is `starting` if none do.
+    awake_state wants_place = awake_state::starting;
     // Those of each cause have found no place since then, or 0. The last is for `admit`.
     std::array<std::int64_t, wait_cause_count + 1> refused_since{};
     std::size_t extra_admissions = 0;
     unsigned rotation = 0;
 
-    [[nodiscard]] std::size_t waiting_count(activity last = activity::queued) const;
-    [[nodiscard]] std::uint64_t waiting_size(activity last = activity::queued) const;
+    [[nodiscard]] std::size_t waiting_count(awake_state last = awake_state::queued) const;
+    [[nodiscard]] std::uint64_t waiting_size(awake_state last = awake_state::queued) const;
   };
 
   kind_state& kind_named(std::string_view name);
-  void move(handle which, activity next, std::uint64_t size);
+  void move(handle which, awake_state next, std::uint64_t size);
   void set_trouble(actor& of, actor_trouble next);
   void evict(handle which);
-  bool evict_beyond_window(kind_state& of, activity is);
+  bool evict_beyond_window(kind_state& of, awake_state is);
   void evict_for_budget();
   [[nodiscard]] std::uint64_t share() const noexcept;
   [[nodiscard]] std::size_t window() const noexcept;
   [[nodiscard]] bool has_memory(const kind_state& of) const;
-  [[nodiscard]] std::size_t free_places(const kind_state& of, activity behind) const;
+  [[nodiscard]] std::size_t free_places(const kind_state& of, awake_state behind) const;
   [[nodiscard]] std::size_t extra_places(const kind_state& of, std::int64_t& refused_since, std::int64_t now);
   [[nodiscard]] bool can_run(const kind_state& of, const sleeper_facts& one, std::int64_t now);
-  void expire(kind_state& of, activity is, std::int64_t now);
+  void expire(kind_state& of, awake_state is, std::int64_t now);
   void note_expiry(const kind_state& of, std::int64_t since);
   void note_places(const kind_state& of);
   void note_due(std::int64_t time) noexcept { due_ = std::min(due_, time); }

@@ -261,22 +261,22 @@ private:
     const auto now = node_.now();
     sleeper rest;
     const auto is = current_activity(rest, now);
-    const bool is_done = is == activity::resting && rest.message_count == 0 && has_served_ &&
+    const bool is_done = is == awake_state::resting && rest.message_count == 0 && has_served_ &&
                          turns_.handler().may_sleep_at_once();
-    const bool was_held_back = turns_.is_held_back() && is != activity::busy;
+    const bool was_held_back = turns_.is_held_back() && is != awake_state::busy;
     activity_report news{is, actor_scheduler::size_with_state(turns_.handler().state_size()),
                          turns_.trouble()};
-    const bool leaves = is_done || (was_held_back && is == activity::queued) ? scheduled_->freeze()
-                                                                             : scheduled_->report(news);
+    const bool leaves = is_done || (was_held_back && is == awake_state::queued) ? scheduled_->freeze()
+                                                                                : scheduled_->report(news);
     if (leaves && (store_rest(now) || sleep(rest, now))) {
       if (removed_) return;
-      news.is = activity::busy;
+      news.is = awake_state::busy;
     } else if (was_held_back) {
       turns_.hold_back(false);
       self_->send(self_, tick{turn_runner::next_turn_tick});
-      news.is = activity::busy;
+      news.is = awake_state::busy;
     } else if (leaves) {
-      news.is = activity::expecting;
+      news.is = awake_state::expecting;
     } else {
       return;
     }
@@ -284,22 +284,23 @@ private:
   }
 
   // Fills in the part of `rest` that says what its messages wait for.
-  [[nodiscard]] activity current_activity(sleeper_facts& rest, std::int64_t now) const {
+  [[nodiscard]] awake_state current_activity(sleeper_facts& rest, std::int64_t now) const {
     if (writer_.is_writing() || box_.has_unsent() || !next_.empty() ||
         (records_ && records_->wants_batch()) || is_outdated_ || turns_.wants_turn(now))
-      return activity::busy;
+      return awake_state::busy;
     if (!replies_.empty() || !pending_orders_.empty() || box_.waiting_dead_count() != 0)
-      return activity::pinned;
+      return awake_state::pinned;
     rest.message_count = box_.whole_count();
     if (rest.message_count == 0) {
-      if (!turns_.at_rest()) return activity::pinned;
-      return has_served_ || port_.status.handled.load(std::memory_order_relaxed) != 0 ? activity::resting
-                                                                                      : activity::expecting;
+      if (!turns_.at_rest()) return awake_state::pinned;
+      return has_served_ || port_.status.handled.load(std::memory_order_relaxed) != 0
+                 ? awake_state::resting
+                 : awake_state::expecting;
     }
     if (rest.message_count > sleeping_depth_max || !noted_.empty() || (repairs_ && !repairs_->empty()) ||
         !turns_.describe_wait(rest, now))
-      return activity::pinned;
-    return rest.cause <= wait_cause::queued ? static_cast<activity>(rest.cause) : activity::resting;
+      return awake_state::pinned;
+    return rest.cause <= wait_cause::queued ? static_cast<awake_state>(rest.cause) : awake_state::resting;
   }
 
   // Returns true if the store lacks something of the messages, and gets it now.

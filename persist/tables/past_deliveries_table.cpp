@@ -150,10 +150,6 @@ result<void> past_deliveries_table::forget(write_transaction& txn, mailbox_id ma
   return {};
 }
 
-result<void> past_deliveries_table::clear(write_transaction& txn) const {
-  return check_lmdb(mdb_drop(txn.handle(), table_, 0), "clearing a table");
-}
-
 result<void> past_deliveries_table::erase(write_transaction& txn, const content& known) const {
   for (const auto& [mailbox, its] : known) {
     const auto noted = read_notes(txn.handle(), mailbox, {{0}, {UINT64_MAX}});

@@ -32,7 +32,6 @@ public:
                       std::span<const past_deliveries::returned_message> counts) const;
   // Erases up to `count_max` records of the messages of a mailbox that is gone.
   result<void> forget(write_transaction& txn, mailbox_id mailbox, std::size_t count_max) const;
-  result<void> clear(write_transaction& txn) const;
   // `read` leaves out the mailboxes for which `skips` returns true, unless they have the record of a whole mailbox.
   using mailbox_test = std::function<bool(mailbox_id)>;
   [[nodiscard]] result<content> read(MDB_txn* txn, const mailbox_test& skips = nullptr) const;

@@ -10,16 +10,28 @@
 
 namespace fair_sharing_test {
 
-TEST_CASE("the actors of thousands of mailboxes and all others take turns", "[scheduler]") {
-  posthorn::two_lines<char> waiting;
-  for (const char c : {'1', '2', '3', '4', '5'}) waiting.push(c, true);
-  waiting.push('a', false);
-  waiting.push('b', false);
+TEST_CASE("a long line and short ones take turns", "[scheduler]") {
+  posthorn::fair_lines<char> waiting;
+  for (const char c : {'1', '2', '3', '4', '5'}) waiting.push(c, 7);
+  waiting.push('a', 0);
+  waiting.push('b', 0);
+  waiting.push('x', 1);
+  CHECK(waiting.size() == 8);
   std::string order;
   while (!waiting.empty()) order += waiting.pop();
-  CHECK(order == "a1b2345");
-  waiting.push('c', false);
-  CHECK(waiting.pop() == 'c');
+  CHECK(order == "1ax2b345");
+}
+
+TEST_CASE("lines that refill at once do not starve a long one", "[scheduler]") {
+  posthorn::fair_lines<char> waiting;
+  for (const char c : {'1', '2', '3'}) waiting.push(c, 0);
+  for (const char c : {'a', 'b'}) waiting.push(c, static_cast<std::size_t>(c));
+  std::string order;
+  while (order.size() < 9) {
+    order += waiting.pop();
+    if (order.back() >= 'a') waiting.push(order.back(), static_cast<std::size_t>(order.back()));
+  }
+  CHECK(order == "1ab2ab3ab");
 }
 
 TEST_CASE("each job finds a thread while the other threads block", "[scheduler]") {
@@ -39,7 +51,7 @@ TEST_CASE("each job finds a thread while the other threads block", "[scheduler]"
     }};
   }
   for (int n = 0; n < round_count; ++n) {
-    side.add(&job, true);
+    side.add(&job);
     side.add_all(std::vector<caf::resumable*>(thread_count - 1, &job));
     pthread_barrier_wait(&all_taken);
     CHECK(side.try_take() == nullptr);

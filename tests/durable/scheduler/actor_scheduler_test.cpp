@@ -24,7 +24,7 @@ struct model {
     std::string kind, name;
     mailbox_id id{};
     std::uint64_t messages = 0;
-    activity waits_as = activity::queued;
+    awake_state waits_as = awake_state::queued;
     std::optional<actor_scheduler::handle> awake{};
     bool has_task = false;
   };
@@ -45,7 +45,7 @@ struct model {
     one.awake = core.add(one.kind, actors.at(one.name), size, is_admitted);
     awake.push_back(&one);
   }
-  void send(actor& to, activity as = activity::queued) {
+  void send(actor& to, awake_state as = awake_state::queued) {
     wake(to, false);
     ++to.messages;
     to.waits_as = as;
@@ -53,7 +53,7 @@ struct model {
   }
   void report(actor& one) {
     if (one.awake &&
-        core.report(*one.awake, {one.messages != 0 ? one.waits_as : activity::resting, size}, now))
+        core.report(*one.awake, {one.messages != 0 ? one.waits_as : awake_state::resting, size}, now))
       sleep(one);
     for (const auto& owner : core.take_evicted()) report(*std::static_pointer_cast<actor>(owner.lock()));
   }
@@ -129,7 +129,7 @@ TEST_CASE("random traffic stays within the budget, is counted exactly, and drain
     if (random() % 100 == 0) all.set_credit(kind, random() % 4);
     all.start_tasks();
     for (auto count = random() % 6; count != 0; --count, ++sent)
-      all.send(all.at(kind, random() % 400), static_cast<activity>(random() % 3));
+      all.send(all.at(kind, random() % 400), static_cast<awake_state>(random() % 3));
     all.pass(static_cast<std::int64_t>(random() % 50));
     all.end_tasks();
     // S2. Each kind may keep one actor of each cause, and as many that were just admitted.
@@ -165,7 +165,7 @@ TEST_CASE("S3: neither a backlog nor pinned actors keep another kind from waking
   }
   for (int pinned = 0; pinned < 40; ++pinned) {
     const auto own = all.core.add("b", {}, size, false);
-    CHECK_FALSE(all.core.report(own, {activity::pinned, size}, all.now));
+    CHECK_FALSE(all.core.report(own, {awake_state::pinned, size}, all.now));
   }
   all.set_credit("b", 4);
   for (int step = 0; step < 300; ++step) all.step();
@@ -176,27 +176,27 @@ TEST_CASE("S3: neither a backlog nor pinned actors keep another kind from waking
 TEST_CASE("callers wake first, then runs that have begun, and the others do not starve", "[scheduler]") {
   model all{16};
   std::uint64_t number = 0;
-  for (const auto as : {activity::queued, activity::begun, activity::called}) {
+  for (const auto as : {awake_state::queued, awake_state::begun, awake_state::called}) {
     for (int count = 0; count < 100; ++count) all.send(all.at("a", number++), as);
   }
   all.pass(61'000);
   REQUIRE(all.awake.empty());
   all.set_credit("a", 4);
-  const auto handled_as = [&all](activity as) {
+  const auto handled_as = [&all](awake_state as) {
     return std::ranges::count_if(all.handled,
                                  [&](const auto& name) { return all.actors.at(name)->waits_as == as; });
   };
   while (all.handled.size() < 100) all.step();
-  CHECK(handled_as(activity::called) == 100);
+  CHECK(handled_as(awake_state::called) == 100);
   while (all.handled.size() < 200) all.step();
-  CHECK(handled_as(activity::begun) == 100);
+  CHECK(handled_as(awake_state::begun) == 100);
   // S4: now callers come faster than the workers serve them.
   for (int step = 0; step < 500; ++step) {
-    for (int count = 0; count < 5; ++count) all.send(all.at("a", number++), activity::called);
+    for (int count = 0; count < 5; ++count) all.send(all.at("a", number++), awake_state::called);
     all.now += 20;
     all.step();
   }
-  CHECK(handled_as(activity::queued) >= 8);
+  CHECK(handled_as(awake_state::queued) >= 8);
 }
 
 TEST_CASE("a delayed sleeper wakes at its time, a stopped one with other workers, and both with a release",
