@@ -1,6 +1,7 @@
 #include "durable/backlog_waker.hpp"
 
 #include "broker/interfaces/actor_directory.hpp"
+#include "broker/journal/committer.hpp"
 #include "durable/kinds/actor_host.hpp"
 #include "durable/kinds/node_parts.hpp"
 #include "durable/workers/dispatcher/worker_hub.hpp"
@@ -17,6 +18,8 @@ namespace {
 constexpr std::size_t scanned_at_once = 256;
 // A sleeper whose kind or shard is changing is tried again after this many milliseconds.
 constexpr std::int64_t unreachable_delay = 1000;
+// Moving this much takes about 20 ms. The log's own limit took 100 ms, which was then the p99 of other kinds' calls.
+constexpr std::uint64_t draining_log_size_max = 384 << 10U;
 
 class workers_listener final : public workers::task_owner {
 public:
@@ -101,6 +104,18 @@ void backlog_waker::wake_sleepers() {
       if (!scheduler.change([&](auto& core) { return core.has_memory(kind); })) break;
     }
   }
+}
+
+void backlog_waker::keep_log_short() {
+  const auto is_long = [&node = node_] {
+    return node.store.figures_of_log().waiting > draining_log_size_max;
+  };
+  if (!is_long() || !scheduler_of(node_).change([](auto& core) { return core.is_draining(); })) return;
+  node_.committer->post(write_replicas{[&node = node_, is_long] {
+    const auto emptied = is_long() ? node.store.empty_log() : result<void>{};
+    if (!emptied && emptied.error().code != errc::overloaded)
+      node.on_store_failure("cannot write to the store: " + emptied.error().text);
+  }});
 }
 
 void backlog_waker::wake(const sleeper& chosen) {

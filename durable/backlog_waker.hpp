@@ -26,6 +26,8 @@ public:
   // Evicts the actors whose time is over. Call it once before each `wake_sleepers`.
   void on_time();
   void wake_sleepers();
+  // While a backlog drains, the store's log moves to the tables in small steps. All commits wait for such a step.
+  void keep_log_short();
 
 private:
   struct service_watch {

@@ -385,6 +385,11 @@ bool actor_scheduler::admit(std::string_view kind, std::int64_t now) {
 
 std::uint64_t actor_scheduler::used() const noexcept { return std::reduce(sizes_.begin(), sizes_.end()); }
 
+bool actor_scheduler::is_draining() const {
+  return std::ranges::any_of(kinds_,
+                             [](const auto& one) { return one.second.wants_place != awake_state::starting; });
+}
+
 std::vector<kind_load> actor_scheduler::loads() const {
   std::vector<kind_load> out;
   for (const auto& [name, of] : kinds_) {

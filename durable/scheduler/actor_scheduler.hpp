@@ -145,6 +145,8 @@ public:
   // Returns when `on_time` has to be called.
   [[nodiscard]] std::int64_t next_due() const noexcept { return due_; }
 
+  // Returns true if some sleepers or reminders wait only for a place in their window.
+  [[nodiscard]] bool is_draining() const;
   [[nodiscard]] std::vector<kind_load> loads() const;
   [[nodiscard]] std::uint64_t budget() const noexcept { return is_memory_low_ ? budget_ / 4 : budget_; }
   [[nodiscard]] std::uint64_t used() const noexcept;

@@ -44,6 +44,8 @@ public:
   std::uint64_t release = 0;  // see `sleeper_facts`
   // A caller waits for one of its messages.
   bool has_caller = false;
+  // It has slept as a run that the workers of this generation stopped, and has had no turn since.
+  std::optional<std::uint64_t> stopped_by;
 
 private:
   friend class shared_scheduler;

@@ -66,7 +66,8 @@ due_reminders::step due_reminders::visit_any(timer_record& timer, std::int64_t n
 }
 
 bool due_reminders::send_due(std::int64_t now, reminder_sink& sink) {
-  rewind(now);
+  // A reminder may have been stored for this instant since, or the clock was set back.
+  if (next_.due > now) rewind(now);
   bool has_more = false;
   for (auto one = waiting_.begin(); one != waiting_.end();) {
     const auto& kind = one->first;

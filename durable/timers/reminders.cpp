@@ -31,6 +31,13 @@ constexpr std::chrono::milliseconds announced_delay{10};
 
 constexpr std::chrono::milliseconds background_retry{500};
 
+// Turns see a forward jump of the wall clock a moment later. Until then, they would set a due reminder again and again.
+std::int64_t date_of_turns(const node_clock& clock) {
+  constexpr std::int64_t jump_min = 1000;
+  const auto date = clock.date(), seen = clock.date_of(clock.now());
+  return date - seen >= jump_min ? seen : date;
+}
+
 // One look at the reminders gathers the batches that send them.
 class reminder_round final : public reminder_sink {
 public:
@@ -184,6 +191,7 @@ private:
     if ((are_sleepers_first_ = !are_sleepers_first_)) waker_->wake_sleepers();
     if (moving_.empty()) send_reminders();
     waker_->wake_sleepers();
+    waker_->keep_log_short();
     if (!host_of(node_).do_background_work()) look_after(background_retry.count());
     const auto due = scheduler.end_round();
     if (has_more) look_after(0);
@@ -229,7 +237,7 @@ private:
       found.leads = shards_of(node_).leads_with_kinds();
       if (found.leads.empty()) return report_waiting({});
     }
-    const std::array times{node_.now(), by_date + node_.clock.date()};
+    const std::array times{node_.now(), by_date + date_of_turns(node_.clock)};
     const std::size_t part_count = node_.clock.is_date_confirmed() ? 2 : 1;
     is_reading_ = false;
     actor_scheduler::kind_times waiting;

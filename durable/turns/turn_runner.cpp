@@ -425,6 +425,7 @@ turn_runner::turn_end turn_runner::take_message(effects& fx, outgoing& to, turn_
       box_.set_aside(own_, unknown_, which);
       if (std::exchange(has_unknown_, true)) return turn_end::taken;
       has_stopped_ = answer.problem == problem_kind::workflow_stopped;
+      if (is_listed_since_sleep(answer)) return turn_end::taken;
       node_.log(node_context::severity::warning, port_.described + " keeps a message: " + answer.why);
       node_.problems.begin(answer.problem, port_.path, answer.why, node_.clock.date());
       return turn_end::taken;

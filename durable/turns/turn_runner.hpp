@@ -158,6 +158,8 @@ private:
   [[nodiscard]] std::chrono::milliseconds pause_after(std::uint32_t failures,
                                                       std::chrono::milliseconds most) const;
   void tell_of_failures();
+  // Returns true if a turn has found the problem that the actor had before its sleep.
+  [[nodiscard]] bool is_listed_since_sleep(const message_handler::answer& kept) const;
   void end_slept_problems();
   void arm_timers(std::int64_t now);
 

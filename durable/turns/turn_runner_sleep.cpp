@@ -1,6 +1,7 @@
 // The part of a turn runner that lets its actor sleep with messages.
 #include "durable/turns/turn_runner.hpp"
 
+#include "durable/scheduler/shared_scheduler.hpp"
 #include "durable/turns/remote_turns.hpp"
 
 #include <algorithm>
@@ -41,6 +42,8 @@ void turn_runner::resume(const sleeper_facts& slept, bool is_same_release) {
   if (is_same_release) from_ = slept.pause_end;
   const bool is_unlisted_stop = slept.cause == wait_cause::stopped && slept.trouble == actor_trouble::none;
   slept_trouble_ = is_unlisted_stop ? actor_trouble::failing : slept.trouble;
+  if (is_same_release && slept.cause == wait_cause::stopped && slept.trouble == actor_trouble::stopped)
+    port_.scheduled->stopped_by = slept.until;
 }
 
 actor_trouble turn_runner::trouble() const noexcept {
@@ -48,6 +51,12 @@ actor_trouble turn_runner::trouble() const noexcept {
   if (is_failing_ || unable_) return actor_trouble::failing;
   // Only a turn shows whether a run is still stopped. `is_failing_` covers an actor that waits for a retry.
   return slept_trouble_ == actor_trouble::stopped ? slept_trouble_ : actor_trouble::none;
+}
+
+bool turn_runner::is_listed_since_sleep(const message_handler::answer& kept) const {
+  if (slept_trouble_ == actor_trouble::none) return false;
+  const auto listed = node_.problems.find({&kept.problem, 1}, port_.path);
+  return listed && (kept.why == listed->reason || kept.why == listed->reason + listed->stack);
 }
 
 // The first turn after the sleep has listed the problem again, if it is still there.

@@ -34,6 +34,10 @@ std::string run_turn::stop_reason(const raw_turn& turn) {
   return turn.memory() ? static_cast<const kept_execution*>(turn.memory().get())->stop_reason : std::string{};
 }
 
+void run_turn::set_stop_reason(raw_turn& turn, const std::string& reason) {
+  turn.memory() = std::make_shared<kept_execution>(kept_execution{nullptr, 0, 0, reason});
+}
+
 bool run_turn::has_defect(std::string_view name) const {
   return turn_.context().node.faults.in_workflows == name;
 }
@@ -53,7 +57,7 @@ void run_turn::check_size(const value& message) const {
 
 void run_turn::stop_without_code(const std::string& why) {
   const auto reason = "the run " + in_quotes(turn_.self()) + " has stopped: " + why;
-  turn_.memory() = std::make_shared<kept_execution>(kept_execution{nullptr, 0, 0, reason});
+  set_stop_reason(turn_, reason);
   throw run_stopped{reason};
 }
 

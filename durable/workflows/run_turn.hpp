@@ -68,6 +68,8 @@ public:
 
   // Returns why the run has stopped, or an empty text.
   [[nodiscard]] static std::string stop_reason(const raw_turn& turn);
+  // Makes the run count as stopped, without a replay.
+  static void set_stop_reason(raw_turn& turn, const std::string& reason);
 
 private:
   struct kept_execution;

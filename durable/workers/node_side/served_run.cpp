@@ -1,8 +1,10 @@
 #include "durable/workers/node_side/served_run.hpp"
 
+#include "base/readable_text.hpp"
 #include "broker/interfaces/requests.hpp"
 #include "durable/encoding/known_types.hpp"
 #include "durable/kinds/served_kind.hpp"
+#include "durable/scheduler/shared_scheduler.hpp"
 #include "durable/workers/node_side/actor_items.hpp"
 #include "durable/workers/node_side/function_attempts.hpp"
 #include "durable/workers/node_side/run_questions.hpp"
@@ -11,6 +13,7 @@
 #include "mailbox/message/properties.hpp"
 
 #include <algorithm>
+#include <array>
 #include <charconv>
 
 namespace posthorn::workers {
@@ -76,6 +79,7 @@ public:
   }
 
   void run(raw_turn& turn) override {
+    restore_stop(turn);
     const auto& message = turn.message();
     const auto type = requests::is_step(actor_.name, turn.correlation_id().value_or(""))
                           ? requests::step_reply_type
@@ -216,6 +220,17 @@ private:
     // Each restart of the worker would kill it again.
     if (!is_poison_)
       watch_ = channel_.watch(generation_.value_or(channel_.router->generation(channel_.kind().service)));
+  }
+
+  // A run that has slept is still stopped, unless its workers have changed. So its reports and repairs need no worker.
+  void restore_stop(raw_turn& turn) {
+    const auto stopped_by = std::exchange(actor_.port.scheduled->stopped_by, std::nullopt);
+    if (!stopped_by || *stopped_by != channel_.router->generation(channel_.kind().service)) return;
+    generation_ = stopped_by;
+    const auto listed =
+        actor_.node.problems.find(std::array{problem_kind::workflow_stopped}, actor_.port.path);
+    workflows::run_turn::set_stop_reason(
+        turn, listed ? listed->reason : "the run " + in_quotes(actor_.name) + " has stopped");
   }
 
   void retry_stopped() {
