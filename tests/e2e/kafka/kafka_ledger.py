@@ -30,10 +30,12 @@ class topic_ledger:
             self._check(earlier == number, "two values at one offset", partition, offset, earlier, number)
 
     def acknowledge(self, partition, offset, number):
+        """The offset is None if the client has only concluded from a later answer that the record is stored."""
         with self.lock:
-            self.see(partition, offset, number)
             self.acknowledged[number] = partition, offset
-            self.ends[partition] = max(self.ends[partition], offset + 1)
+            if offset is not None:
+                self.see(partition, offset, number)
+                self.ends[partition] = max(self.ends[partition], offset + 1)
 
     def see_end(self, partition, end, acknowledged_before):
         with self.lock:
@@ -73,7 +75,7 @@ class topic_ledger:
         for number in range(len(self.sent)):
             self._check(number in self.acknowledged, "never acknowledged", number)
         for number, place in self.acknowledged.items():
-            self._check(place in stored.get(number, ()), "lost", number, place)
+            self._check(any(place in (found, (found[0], None)) for found in stored.get(number, ())), "lost", number, place)
             self._check(number in self.consumed, "skipped by the group", number)
         return {rule: cases[:5] for rule, cases in self.broken.items()}
 
@@ -92,6 +94,8 @@ def test_each_rule_can_be_broken(_):
         return sorted(book.problems([final or log]))
 
     equal(broken_rules(then=[("commit", 0, 1), ("assign", "b", 0), ("consume", "b", 0, 1, 1), ("see_end", 0, 2, 2)]), [])
+    equal(broken_rules(then=[("acknowledge", 0, None, 1)]), [])
+    equal(broken_rules(then=[("acknowledge", 0, None, 1)], final=[(0, 0)]), ["lost"])
     for rule, history in {
         "lost": {"final": [(0, 0)]},
         "doubled": {"final": [(0, 0), (1, 1), (2, 1)]},
