@@ -69,6 +69,7 @@ public:
       : settings_{with_address_of_pod(std::move(cluster))},
         name_{settings.node_name},
         directory_{settings.data_directory},
+        memory_max_{settings.memory_high_watermark},
         on_removed_{std::move(on_removed)},
         around_{std::move(around)} {}
 
@@ -263,6 +264,9 @@ private:
     replicas_ = make_replica_store(node, *links_, around_->store_limits());
     auto limits = around_->limits();
     limits.defect = node.faults.in_cluster;
+    // While a member is down, these entries alone must not raise the memory alarm of a small node.
+    if (memory_max_ != 0)
+      limits.trailing_size_max = std::min<std::size_t>(limits.trailing_size_max, memory_max_ / 8);
     if (settings_.spreads) limits.spread_after = settings_.spread_after;
     groups_ = make_journal_groups(
         {.network = *links_,
@@ -448,6 +452,7 @@ private:
   const cluster_settings settings_;
   const std::string name_;
   const std::filesystem::path directory_;
+  const std::uint64_t memory_max_;  // 0 if there is no limit
   const std::function<void()> on_removed_;
   const std::shared_ptr<node_environment> around_;
   logger log_;
