@@ -106,11 +106,13 @@ void backlog_waker::wake_sleepers() {
   }
 }
 
-void backlog_waker::keep_log_short() {
+void backlog_waker::keep_log_short(bool has_due_reminders) {
   const auto is_long = [&node = node_] {
     return node.store.figures_of_log().waiting > draining_log_size_max;
   };
-  if (!is_long() || !scheduler_of(node_).change([](auto& core) { return core.is_draining(); })) return;
+  if (!is_long()) return;
+  if (!has_due_reminders && !scheduler_of(node_).change([](auto& core) { return core.is_draining(); }))
+    return;
   node_.committer->post(write_replicas{[&node = node_, is_long] {
     const auto emptied = is_long() ? node.store.empty_log() : result<void>{};
     if (!emptied && emptied.error().code != errc::overloaded)

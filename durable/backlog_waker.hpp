@@ -27,7 +27,7 @@ public:
   void on_time();
   void wake_sleepers();
   // While a backlog drains, the store's log moves to the tables in small steps. All commits wait for such a step.
-  void keep_log_short();
+  void keep_log_short(bool has_due_reminders);
 
 private:
   struct service_watch {

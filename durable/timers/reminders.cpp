@@ -191,7 +191,8 @@ private:
     if ((are_sleepers_first_ = !are_sleepers_first_)) waker_->wake_sleepers();
     if (moving_.empty()) send_reminders();
     waker_->wake_sleepers();
-    waker_->keep_log_short();
+    waker_->keep_log_short(is_reading_ || !parts_[0].waiting_since().empty() ||
+                           !parts_[1].waiting_since().empty());
     if (!host_of(node_).do_background_work()) look_after(background_retry.count());
     const auto due = scheduler.end_round();
     if (has_more) look_after(0);
