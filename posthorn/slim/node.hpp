@@ -144,12 +144,13 @@ public:
     return detail::with_message<Question>(
         fill, [&](const typed_message& m) { return client_->ask_raw(to, m, deadline); });
   }
-  // These two are like the last two, with options: `ask<Check, Seats>("seats/a", {.timeout = 2s, .deadline = 1s})`.
+  // Like `ask`, with options: `ask<Check, Seats>("seats/a", {.timeout = 2s, .deadline = 1s})`.
   template <class Question, class Answer, class Fill = detail::no_fields>
   [[nodiscard]] result<std::unique_ptr<answer_of<Answer>>> ask(std::string_view to,
                                                                const ask_options& options, Fill&& fill = {}) {
     return answer_as<Answer>(to, ask_later<Question>(to, options, fill).get());
   }
+  // Like `ask_later`, with options.
   template <class Question, class Fill = detail::no_fields>
   [[nodiscard]] std::future<result<envelope_ptr>> ask_later(std::string_view to, const ask_options& options,
                                                             Fill&& fill = {}) {

@@ -75,7 +75,8 @@ struct shop : test_node {
   bool is_dropped(reply of) {
     return text_property(done(std::move(of))->properties(), property::type) == requests::dropped_type;
   }
-  std::int64_t balance_in(reply of) {
+  std::int64_t balance_in(reply&& of) { return balance_in(of); }
+  std::int64_t balance_in(reply& of) {
     return answer_as<Balance>("till/1", done(std::move(of))).value()->get().getAmount();
   }
   void set_alarm(resource what, bool is_raised) { broker().alarms().raised_by_hand(what, is_raised); }
@@ -96,8 +97,8 @@ TEST_CASE_METHOD(shop, "a call that misses its deadline gets no turn, and one wi
   REQUIRE_FALSE(failure.has_value());
   CHECK(failure.error().code == errc::overloaded);
   CHECK(failure.error().detail == error_detail::dropped);
-  CHECK(balance_in(std::move(patient)) == 20);
-  CHECK(balance_in(std::move(timely)) == 320);
+  CHECK(balance_in(patient) == 20);
+  CHECK(balance_in(timely) == 320);
   CHECK(turns == 2);
 }
 
@@ -119,7 +120,7 @@ TEST_CASE_METHOD(shop, "a stashed call is handled after its deadline", "[overloa
   auto stashed = deposit(waits_for_open, {.timeout = 1h, .deadline = 1s});
   advance(5s);
   send<Announce>("till/1");
-  CHECK(balance_in(std::move(stashed)) == waits_for_open);
+  CHECK(balance_in(stashed) == waits_for_open);
 }
 
 TEST_CASE_METHOD(shop, "a deadline is refused for a receiver that would ignore it", "[overload]") {
@@ -148,7 +149,7 @@ TEST_CASE_METHOD(shop, "queries pass each alarm, and repairs pass only the memor
   CHECK_FALSE(is_ready(blocked));
   for (const auto what : all_resources) set_alarm(what, false);
   done(std::move(repair));
-  CHECK(balance_in(std::move(blocked)) == 1);
+  CHECK(balance_in(blocked) == 1);
 }
 
 TEST_CASE_METHOD(shop, "the calls of an activity pass the memory alarm", "[overload]") {

@@ -56,7 +56,8 @@ struct accounts {
         .idle_after(1h);
   }
   auto retrying(std::uint32_t limit, std::chrono::milliseconds delay) {
-    return kind().delivery_limit(limit).supervision({.name = {}, .back_off = {.minimum = delay, .maximum = delay}});
+    return kind().delivery_limit(limit).supervision(
+        {.name = {}, .back_off = {.minimum = delay, .maximum = delay}});
   }
   static std::string name(int id) { return "account/" + std::to_string(id); }
   void deposit(int count, std::int64_t digit) {
