@@ -19,7 +19,7 @@ import raw_load
 import amqp_raw  # type: ignore[import]  # raw_load.py puts it on the import path.
 
 ID_SIZE = 32
-PROBE_RATE, PROBE_ACTORS, PROBE_THREADS = 50, 1000, 16
+PROBE_RATE, PROBE_ACTORS, PROBE_THREADS = 50, 1000, 128
 CALLERS, BATCH, CONFIRM_WINDOW = 64, 100, 2000
 LOGIN = {"Authorization": "Basic " + base64.b64encode(b"guest:guest").decode()}
 REPLY_TO = "amq.rabbitmq.reply-to"

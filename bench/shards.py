@@ -90,7 +90,7 @@ def longest_call(node: Any, actor: str, done: threading.Event) -> float:
     longest = 0.0
     while not done.wait(0.05):
         began = time.monotonic()
-        node.api("POST", "actors/ask", {"name": actor, "type": "Ask", "body": {}, "timeout_ms": 25_000})
+        node.api("POST", "actors/ask", {"name": actor, "type": "Ask", "body": {}, "timeout_ms": 20_000})
         longest = max(longest, time.monotonic() - began)
     return longest
 
@@ -111,7 +111,7 @@ def measure_split(program: str, count: int, pieces: int) -> None:
         calls = [callers.submit(longest_call, nodes[number % 3], idle_actor(number), done) for number in range(CALLER_COUNT)]
         try:
             began = time.monotonic()
-            nodes[0].api("POST", "actors/reshard", {"name": "idle", "shards": pieces})
+            nodes[0].api("POST", "actors/reshard", {"name": "idle", "shards": pieces}, 202)
             harness.poll("the shard is split", lambda: is_split(nodes), 300, 0.5)
             time.sleep(1)  # A node updates the next metric twice a second.
             harness.poll("the actors are relabeled", lambda: not any(metric(each, "store_shards_relabeling") for each in nodes), 600, 0.5)
