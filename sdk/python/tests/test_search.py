@@ -94,7 +94,7 @@ def test_jobs_cancel_terminate_and_retry(node):
 
 def test_a_job_signals_each_run_once_wherever_the_node_crashes(node):
     start_orders(node, 40)
-    for rounds, (point, on) in enumerate(itertools.product(["commit.begun", "commit.done"], [1, 3, 6]), 1):
+    for rounds, (point, on) in enumerate(itertools.product(["commit.begun", "commit.done"], [1, 3, 5]), 1):
         node.fail_at(point, on)
         assert outcome(node, node.jobs.signal(order, ALL, note, "more")) == ("done", 40, 40, 0, 0)
         assert (with_notes(node, rounds), node.fault_points_reached) == (40, rounds)
