@@ -2,7 +2,7 @@
 """Measures turns per second and CPU time per turn of a sharded kind on 1, 3 and 5 nodes of this machine.
 
     bench/shards.py --node build/bench/actors/shard_node [--rounds 3] [--seconds 8] [--nodes 1 3 5]
-    bench/shards.py --node build/bench/actors/shard_node --split 300000 [--pieces 4]
+    bench/shards.py --node build/bench/actors/shard_node --split 300000 [--pieces 4] [--actors-max 38MB]
 
 1000 actors in 15 shards pass 2000 messages on for ever, to an actor with the same shard key or to any actor. No client runs
 meanwhile. The clusters take turns, and figures are medians of the rounds. CPU time is that of all nodes together.
@@ -85,23 +85,34 @@ def create_idle_actors(nodes: Any, count: int) -> None:
     harness.poll("all turns have run", lambda: sum(turn_count(each, "idle") for each in nodes) >= count, 600, 0.5)
 
 
+def is_answered(node: Any, actor: str) -> bool:
+    """A node that knows no leader of the actor's shard answers 503, and the caller tries again."""
+    try:
+        return bool(node.api("POST", "actors/ask", {"name": actor, "type": "Ask", "body": {}, "timeout_ms": 20_000})["answered"])
+    except AssertionError as failure:
+        if not str(failure).endswith("got 503"):
+            raise
+        return False
+
+
 def longest_call(node: Any, actor: str, done: threading.Event) -> float:
-    """Calls the actor until `done` is set. A call that fails ends the benchmark."""
+    """Calls the actor until `done` is set. The time of a call includes its repetitions."""
     longest = 0.0
     while not done.wait(0.05):
         began = time.monotonic()
-        node.api("POST", "actors/ask", {"name": actor, "type": "Ask", "body": {}, "timeout_ms": 20_000})
+        harness.poll("a call is answered", lambda: is_answered(node, actor), 60, 0.02)
         longest = max(longest, time.monotonic() - began)
     return longest
 
 
-def is_split(nodes: Any) -> bool:
-    return all(metric(each, "cluster_shards_replaced_total") for each in nodes)
+def is_split(nodes: Any, pieces: int) -> bool:
+    shards = nodes[0].api("GET", "actors/shards")
+    return len(shards) == pieces and all(each["leader"] for each in shards)
 
 
-def measure_split(program: str, count: int, pieces: int) -> None:
+def measure_split(program: str, count: int, pieces: int, actors_max: str) -> None:
     with launcher.scenario(program) as context, concurrent.futures.ThreadPoolExecutor(CALLER_COUNT) as callers:
-        nodes = cluster_harness.cluster(context, 3, launcher.QUIET, start=False)
+        nodes = cluster_harness.cluster(context, 3, [*launcher.QUIET, "--memory-actors-max", actors_max], start=False)
         for each in nodes:
             each.environment = {"SHARD_NODE_IDLE": "1"}
         nodes.start()
@@ -112,7 +123,7 @@ def measure_split(program: str, count: int, pieces: int) -> None:
         try:
             began = time.monotonic()
             nodes[0].api("POST", "actors/reshard", {"name": "idle", "shards": pieces}, 202)
-            harness.poll("the shard is split", lambda: is_split(nodes), 300, 0.5)
+            harness.poll("the shard is split", lambda: is_split(nodes, pieces), 300, 0.5)
             time.sleep(1)  # A node updates the next metric twice a second.
             harness.poll("the actors are relabeled", lambda: not any(metric(each, "store_shards_relabeling") for each in nodes), 600, 0.5)
             took = time.monotonic() - began
@@ -130,6 +141,7 @@ def verdict(what: str, ratio: float, target: float) -> str:
 def main() -> None:
     parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
     parser.add_argument("--node", required=True, help="the program bench/actors/shard_node")
+    parser.add_argument("--actors-max", default="auto", metavar="SIZE", help="memory.actors_max of the nodes in a split")
     parser.add_argument("--rounds", type=int, default=3)
     parser.add_argument("--seconds", type=float, default=8)
     parser.add_argument("--nodes", type=int, nargs="+", default=NODE_COUNTS, help="the sizes of the clusters")
@@ -137,7 +149,7 @@ def main() -> None:
     parser.add_argument("--pieces", type=int, default=4, help="the number of shards after that split")
     chosen = parser.parse_args()
     if chosen.split:
-        measure_split(chosen.node, chosen.split, chosen.pieces)
+        measure_split(chosen.node, chosen.split, chosen.pieces, chosen.actors_max)
         return
     names = {False: "within a shard", True: "across shards"}
     cases = [(count, crosses) for count in chosen.nodes for crosses in names]
