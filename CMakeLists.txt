@@ -10,7 +10,7 @@
 cmake_minimum_required(VERSION 3.24)
 project(posthorn LANGUAGES CXX)
 
-set(POSTHORN_PACKAGE_CACHE "" CACHE PATH "A folder with the archives of CAF and raft, where there is no network: docs/building.md")
+set(POSTHORN_PACKAGE_CACHE "" CACHE PATH "A folder with the archives of CAF and raft, where there is no network: docs/internals/building.md")
 set(POSTHORN_MESON_OPTIONS "" CACHE STRING "Options for meson setup, such as -Doptimization=0")
 find_program(POSTHORN_MESON meson REQUIRED)
 mark_as_advanced(POSTHORN_MESON)

@@ -1,5 +1,5 @@
 #!/usr/bin/env bash
-# From a bare Debian 12 or 13 to a running node, or to tested code. See usage() below and docs/building.md.
+# From a bare Debian 12 or 13 to a running node, or to tested code. See usage() below and docs/internals/building.md.
 #
 # It installs only what is missing, asks for root only when it has to install something, and leaves the system's apt
 # settings as they are: what comes from another suite is fetched with list files of its own. It starts no service.
@@ -26,7 +26,7 @@ usage: ./bootstrap.sh run [OPTION...]   install what is missing, build, and run 
                                         --short runs their short forms, as CI does; --install-only installs what they need
        ./bootstrap.sh package [SUITE]   Debian packages, RPMs, a portable archive, npm packages, wheels and Compose files, in
                                         packages/. SUITE is bookworm or trixie (this system's), for a build in a chroot; or
-                                        `here`, for a build on this system. See docs/installing.md
+                                        `here`, for a build on this system. See docs/start/installing.md
        ./bootstrap.sh docs              the manual as a site with search, in build-docs/; this compiles nothing
        ./bootstrap.sh --help            this text
 
@@ -172,7 +172,7 @@ check_foreign_system() {
   local list
   list=$(printf ', %s' "${missing[@]}")
   fail "this is $system_name; packages are installed on Debian 12 and 13 only. Missing here: ${list:2}." \
-    "Install them and call again; docs/building.md says which versions are needed."
+    "Install them and call again; docs/internals/building.md says which versions are needed."
 }
 
 # --- installing --------------------------------------------------------------------------------------------------

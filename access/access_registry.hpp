@@ -219,7 +219,7 @@ struct put_shard_rules {
 struct forget_kinds {
   node_number home{};
 };
-// Counts the promotions, restores and recoveries of a cluster. Actors check their waits after each (docs/recovery.md).
+// Counts the promotions, restores and recoveries of a cluster. Actors check their waits after each (docs/operating/recovery.md).
 struct data_losses {
   std::uint64_t count = 0;
   // The number of the last loss that was *torn*: it may have lost messages between actors. 0 if there was none.

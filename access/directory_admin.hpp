@@ -1,5 +1,5 @@
-// The built-in administrator for programs that can read the node's data directory (docs/access.md). It is not
-// stored, is not listed, and has no password, so no login accepts its name. It has all permissions
+// The built-in administrator for programs that can read the node's data directory (docs/operating/access.md).
+// It is not stored, is not listed, and has no password, so no login accepts its name. It has all permissions
 // everywhere.
 //
 // Threads   any.

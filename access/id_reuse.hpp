@@ -1,4 +1,4 @@
-// The policies for a start whose id already names a run. See docs/workflows.md.
+// The policies for a start whose id already names a run. See docs/services/workflows.md.
 #pragma once
 
 #include <cstdint>

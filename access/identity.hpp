@@ -1,5 +1,5 @@
 // A user whom an external back end (OAuth 2, LDAP) has logged in. Its tags and permissions are resolved at login, so no
-// later check does I/O. See docs/logins.md.
+// later check does I/O. See docs/operating/logins.md.
 //
 // A local user has no identity: wherever an `identity_ptr` is null, the access registry decides by name.
 //

@@ -1,6 +1,6 @@
 // How many connections, channels and queues there may be: of a virtual host, of a user, of the node. Who
 // counts them is the caller; here is what the numbers mean, and RabbitMQ's texts. Numbers in brackets are
-// those of docs/amqp.md.
+// those of docs/reference/amqp.md.
 //
 // A limit of 0 allows none at all. A negative one is none, and stays in the definitions as it was given. What
 // is there already when a limit is set stays.

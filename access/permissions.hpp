@@ -1,5 +1,5 @@
 // The permissions of a user in a virtual host, and which operation asks for which of them. A number such as [amqp 70] is a
-// behaviour in docs/amqp.md.
+// behaviour in docs/reference/amqp.md.
 //
 // A user has a pattern each for what it may configure, write and read, and may have, for a topic exchange,
 // patterns for the routing keys. A pattern matches anywhere in a name, unless it is anchored; an empty one

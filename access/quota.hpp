@@ -1,5 +1,5 @@
-// The arithmetic of quotas (docs/access.md). A quota is both a limit for one virtual host and a reservation
-// that the others cannot use.
+// The arithmetic of quotas (docs/operating/access.md). A quota is both a limit for one virtual host and a
+// reservation that the others cannot use.
 //
 //   quota-bytes        the maximum size of its messages; disk space is reserved for the unused part
 //   quota-rate         the number of messages per second that its clients may publish

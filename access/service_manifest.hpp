@@ -1,4 +1,4 @@
-// Describes one release of a service whose handlers run in workers: docs/worker-protocol.md.
+// Describes one release of a service whose handlers run in workers: docs/internals/worker-protocol.md.
 //
 // Threads   plain values. Times are in milliseconds.
 #pragma once

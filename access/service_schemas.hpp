@@ -1,4 +1,4 @@
-// The Cap'n Proto structs of one release of a service: docs/worker-protocol.md#schemas.
+// The Cap'n Proto structs of one release of a service: docs/internals/worker-protocol.md#schemas.
 //
 // A worker is not trusted, and Cap'n Proto's loader checks too little. So a manifest describes only names and layouts, and
 // the node builds the schemas itself. Each release has its own loader.

@@ -1,5 +1,5 @@
 // The rules that assign durable actors to shards. They are data in the cluster metadata, so that a node can
-// route to a kind that its program does not have (docs/adr/0027-shards.md).
+// route to a kind that its program does not have (docs/internals/adr/0027-shards.md).
 //
 // An actor's shard key hashes to a *position*, and each shard owns a range of positions.
 //

@@ -1,4 +1,4 @@
-// The time of a node. docs/clocks.md has the rules, and what follows from them for whom.
+// The time of a node. docs/reference/clocks.md has the rules, and what follows from them for whom.
 //
 //   now    what durations are counted by: it goes on while the machine sleeps, and does not jump when somebody sets the
 //          wall clock. In milliseconds since 1970, as the wall clock had them when the store was made.

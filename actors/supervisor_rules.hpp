@@ -1,5 +1,6 @@
 // The rules of a supervisor and of its children, as a program gives them. They have the meaning that they have in
-// Erlang/OTP's `supervisor`; docs/supervision.md explains them, and actors/supervisor_state.hpp follows them.
+// Erlang/OTP's `supervisor`; docs/services/supervision.md explains them, and actors/supervisor_state.hpp
+// follows them.
 //
 // Threads   everything here is a plain value.
 #pragma once

@@ -1,4 +1,4 @@
-// Encrypts what a node stores, with libsodium's XChaCha20-Poly1305. docs/store.md has the format.
+// Encrypts what a node stores, with libsodium's XChaCha20-Poly1305. docs/internals/store.md has the format.
 //
 // Threads   a data_key is immutable. An encryptor belongs to one thread at a time.
 #pragma once

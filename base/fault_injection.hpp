@@ -1,4 +1,4 @@
-// Places in the middle of handlers at which tests throw an exception, to see what a bug there would do (docs/testing.md).
+// Places in the middle of handlers at which tests throw an exception, to see what a bug there would do (docs/services/testing.md).
 //
 // Only test programs set the injector. posthornd contains no code that sets it, so there a site costs one load and one
 // predicted branch. A site belongs in code that runs once for a batch, not once for each message of it.

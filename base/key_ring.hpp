@@ -1,5 +1,5 @@
 // The keys of one node: its master keys, and the unwrapped keys of its virtual hosts
-// (docs/adr/0038-encryption-at-rest.md).
+// (docs/internals/adr/0038-encryption-at-rest.md).
 //
 // Every data key is derived from its virtual host's root key and a master key. So a node that knows a virtual
 // host can decrypt all of its records, even if it has not heard of the latest rotation.

@@ -1,4 +1,4 @@
-// Where a node finds its master keys: docs/encryption.md.
+// Where a node finds its master keys: docs/operating/encryption.md.
 #pragma once
 
 #include "base/result.hpp"

@@ -1,4 +1,4 @@
-// The key of a virtual host as its record stores it: encrypted with a master key (docs/store.md).
+// The key of a virtual host as its record stores it: encrypted with a master key (docs/internals/store.md).
 //
 // Threads   a plain value.
 #pragma once

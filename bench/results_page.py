@@ -1,4 +1,4 @@
-"""Formats the results of bench/run.py, and writes them into docs/performance.md and README.md."""
+"""Formats the results of bench/run.py, and writes them into docs/reference/performance.md and README.md."""
 import dataclasses
 import datetime
 import os
@@ -190,7 +190,7 @@ def manual_block(results: Results) -> str:
 
 def readme_block(results: Results) -> str:
     return (f"{table(results, 'Benchmark', HEADLINES, with_runs=False)}\n\n{origin(results)} A timed run lasts {results.seconds:g} s.\n"
-            "The load generator shares these cores. [docs/performance.md](docs/performance.md) has the method and all results.")
+            "The load generator shares these cores. [docs/reference/performance.md](docs/reference/performance.md) has the method and all results.")
 
 
 def replace_block(page: pathlib.Path, content: str) -> None:

@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-"""Measures Kafka topics with librdkafka, and prints the tables of docs/performance.md.
+"""Measures Kafka topics with librdkafka, and prints the tables of docs/reference/performance.md.
 
     ninja -C build bench/kafka_load
     bench/run.py topics --posthornd build/node/posthornd --load build/bench/kafka_load

@@ -104,7 +104,7 @@ public:
     std::string reason{};                        // why the login failed; for the log, not for the client
     bool is_provider_down = false;               // an external back end could not be asked
   };
-  // Logs a user in through the chain of back ends (docs/logins.md). Without a password, a client certificate names the user.
+  // Logs a user in through the chain of back ends (docs/operating/logins.md). Without a password, a client certificate names the user.
   // The answer comes at once or on a back end's thread, and never after `stop`.
   void log_in(std::string user, std::optional<secret> password, bool from_loopback,
               std::function<void(login_result)> answer, login_origin from = {}) const;

@@ -33,7 +33,8 @@ struct first_user {
   std::string vhost = "/";                // created if it is not "/"
 };
 
-// How a node exports its spans to an OpenTelemetry collector, by OTLP over HTTP. See docs/tracing.md.
+// How a node exports its spans to an OpenTelemetry collector, by OTLP over HTTP. See
+// docs/operating/tracing.md.
 struct otlp_settings {
   // The collector's URL, such as "http://localhost:4318". Without a path, /v1/traces is added. If empty, nothing is exported.
   std::string endpoint{};
@@ -82,9 +83,9 @@ struct broker_settings {
   otlp_settings otlp{};  // export of spans; off by default
   // Logins by OAuth 2 and LDAP (broker/auth/auth_settings.hpp). If null, only local users exist.
   std::shared_ptr<const auth_settings> auth{};
-  key_sources keys{};  // With a master key, the node encrypts what it stores: docs/encryption.md.
+  key_sources keys{};  // With a master key, the node encrypts what it stores: docs/operating/encryption.md.
   // If set, a client needs write permission on the name of an actor or topic to send to it by the default
-  // exchange: docs/access.md.
+  // exchange: docs/operating/access.md.
   bool strict_sends = false;
   transaction_settings transactions{};  // their timeouts
   silence_limits silence{};             // of workers, and of other members

@@ -19,7 +19,7 @@ struct fault_plan {
   bool split_turn = false;     // state and acknowledgement in one transaction, what was sent in the next
   std::string crash_at{};      // one of `fault_points`: the process ends there
   unsigned crash_on = 1;       // crash when the point is reached for the nth time, counted from 1
-  std::string in_cluster{};    // the name of a defect of replication: docs/testing.md
+  std::string in_cluster{};    // the name of a defect of replication: docs/services/testing.md
   std::string in_workflows{};  // the same for workflows
 
   void delay_count() const {

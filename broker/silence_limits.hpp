@@ -1,4 +1,4 @@
-// The settings that bound how long an attempt in a worker can run unnoticed (docs/long-calls.md).
+// The settings that bound how long an attempt in a worker can run unnoticed (docs/services/long-calls.md).
 #pragma once
 
 #include <chrono>

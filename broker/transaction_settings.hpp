@@ -1,4 +1,4 @@
-// The time limits of transactions: docs/transactions.md.
+// The time limits of transactions: docs/broker/transactions.md.
 #pragma once
 
 #include <chrono>

@@ -1,4 +1,4 @@
-// The addresses, credentials and timeouts of a cluster client: see docs/actors-reference.md.
+// The addresses, credentials and timeouts of a cluster client: see docs/services/actors-reference.md.
 #pragma once
 
 #include <chrono>

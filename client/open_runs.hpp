@@ -1,4 +1,4 @@
-// Exports the open runs of a cluster through its HTTP API, in the format of docs/deploy-check.md.
+// Exports the open runs of a cluster through its HTTP API, in the format of docs/services/deploy-check.md.
 //
 // Threads   blocks the caller.
 #pragma once

@@ -1,4 +1,4 @@
-// The WebSocket of a C++ worker. It carries the frames of docs/worker-protocol.md.
+// The WebSocket of a C++ worker. It carries the frames of docs/internals/worker-protocol.md.
 //
 // Threads   belongs to one thread. Only `open` and `close` block.
 // Errors    `refused` if the node has said that the same `hello` would fail again; otherwise `unreachable`.

@@ -1,4 +1,4 @@
-// How a node takes part in a cluster: docs/cluster.md.
+// How a node takes part in a cluster: docs/operating/cluster.md.
 #pragma once
 
 #include <chrono>
@@ -10,7 +10,7 @@
 
 namespace posthorn {
 
-// Where a node looks for the others if it has no list of them: docs/discovery.md.
+// Where a node looks for the others if it has no list of them: docs/operating/discovery.md.
 struct discovery_settings {
   std::string source{};  // "dns:NAME", "srv:NAME", "etcd:URL/PREFIX" or "kubernetes:SERVICE"; empty: nowhere
   unsigned expected_nodes = 3;  // founding a cluster needs more than half of this number

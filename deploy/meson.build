@@ -34,7 +34,7 @@ if is_product
   if lowdown.found()
     programs = meson.is_cross_build() ? {} : {'posthorn.1': posthorn_program, 'posthornd.8': posthornd_program}
     foreach page, source : {'posthorn.1': 'cli.md', 'posthornd.8': 'cli.md', 'posthorn.toml.5': 'configuration.md'}
-      custom_target(page, input: ['manual_page.py', '../docs' / source], output: page, build_by_default: true,
+      custom_target(page, input: ['manual_page.py', '../docs/reference' / source], output: page, build_by_default: true,
         command: [find_program('python3'), '@INPUT0@', lowdown, page, '@INPUT1@', '@OUTPUT@', programs.get(page, [])],
         install: true, install_tag: 'node', install_dir: get_option('mandir') / 'man' + page.split('.')[-1])
     endforeach

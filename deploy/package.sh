@@ -1,5 +1,5 @@
 # shellcheck shell=bash
-# `./bootstrap.sh package`: Debian packages of this tree, and the other packages of docs/installing.md, which are made from them.
+# `./bootstrap.sh package`: Debian packages of this tree, and the other packages of docs/start/installing.md, which are made from them.
 # Read by bootstrap.sh, which brings prepare, configure, build, as_root, mirror, os_release, say and fail.
 
 : "${build_dir:?}"  # from bootstrap.sh
@@ -29,7 +29,7 @@ package_portable() {
   if wants_portable && [[ -z $(sdk_compiler --missing)$(dashboard/bundle.py --missing) ]]; then
     quietly /usr/bin/python3 -B -m deploy.portable debian/posthorn "$@"
   else
-    say 'The archives, npm packages and wheels are left out; docs/building.md says what they need'
+    say 'The archives, npm packages and wheels are left out; docs/internals/building.md says what they need'
   fi
 }
 

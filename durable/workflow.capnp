@@ -3,7 +3,7 @@
 using Cxx = import "/capnp/c++.capnp";
 $Cxx.namespace("posthorn::stored_workflow");
 
-# The stored records of workflow runs, and of calls to external workers. See docs/store.md.
+# The stored records of workflow runs, and of calls to external workers. See docs/internals/store.md.
 # Times are in milliseconds since 1970.
 
 struct Run {  # The state of a run's actor.

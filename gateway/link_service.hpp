@@ -1,4 +1,4 @@
-// Runs the shovels and federation links of a node (docs/links.md, ADR 34), as its parameters and policies say.
+// Runs the shovels and federation links of a node (docs/broker/links.md, ADR 34), as its parameters and policies say.
 //
 // Threads   one of its own, the link thread.
 #pragma once

@@ -1,5 +1,5 @@
 // The file `admin-token` in the data directory of a running node. A program that can read it is an
-// administrator of the node without a broker user (docs/access.md).
+// administrator of the node without a broker user (docs/operating/access.md).
 //
 // The file names a Unix socket in Linux's abstract namespace, and a token that the client sends there before
 // its HTTP request. No TCP port accepts the token, and it is valid only until the node stops. The socket has

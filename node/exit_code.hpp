@@ -1,4 +1,4 @@
-// With what posthornd and posthorn end. The numbers from 64 on are those of sysexits.h; docs/cli.md lists them all.
+// With what posthornd and posthorn end. The numbers from 64 on are those of sysexits.h; docs/reference/cli.md lists them all.
 #pragma once
 
 namespace posthorn {

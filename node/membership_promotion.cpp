@@ -1,4 +1,4 @@
-// The part of a node's membership that concerns a standby and its promotion: docs/standby.md.
+// The part of a node's membership that concerns a standby and its promotion: docs/operating/standby.md.
 #include "node/membership.hpp"
 
 #include "cluster/standby/promotion.hpp"

@@ -4,7 +4,7 @@ using Cxx = import "/capnp/c++.capnp";
 $Cxx.namespace("posthorn::wire");
 
 # What the store knows of virtual hosts and of actors. Only what is durable stands here. An ordinal is never reused or
-# given another type; a field is added at the end. docs/store.md has the tables and their keys.
+# given another type; a field is added at the end. docs/internals/store.md has the tables and their keys.
 
 struct ExchangeRecord {
   vhost @0 :Text;
@@ -43,7 +43,7 @@ struct StateRecord {  # a durable actor after its last turn; stands under its pa
   state @4 :Data;  # a flat message of the actor's own schema; empty while it has none
   lastEvent @5 :UInt64;  # the last event of its history that the state contains; 0: none
   type @6 :UInt64;  # the id of the state's schema; 0: a release before 2027 wrote it
-  questions @7 :List(Text);  # the correlation ids of those that wait for an answer, and lines about senders: docs/store.md
+  questions @7 :List(Text);  # the correlation ids of those that wait for an answer, and lines about senders: docs/internals/store.md
   life @8 :UInt8;  # `actor_life` in persist/tables/actor_records.hpp
 }
 

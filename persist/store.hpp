@@ -1,4 +1,4 @@
-// The node's store: one LMDB environment, its tables, and what can be done with them. docs/store.md has the format.
+// The node's store: one LMDB environment, its tables, and what can be done with them. docs/internals/store.md has the format.
 //
 // Durability   `commit` returns when everything in it is on disk: in the log (commit_log.hpp), if it is small, or in the
 //              tables. A crash at any moment leaves the state before or after a commit, never between.

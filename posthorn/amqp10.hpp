@@ -12,7 +12,7 @@
 
 namespace posthorn {
 
-// The options of the table [amqp] in docs/configuration.md that apply to AMQP 1.0.
+// The options of the table [amqp] in docs/reference/configuration.md that apply to AMQP 1.0.
 using amqp10_settings = amqp10::settings;
 
 // The ports for WebSocket clients, at the path /ws; 0 picks a free one. Without `web_port`, only localhost is served.

@@ -12,7 +12,7 @@
 
 namespace posthorn {
 
-// The options of the table [kafka] in docs/configuration.md.
+// The options of the table [kafka] in docs/reference/configuration.md.
 using kafka_settings = kafka::settings;
 
 // The ports for Kafka clients; 0 picks a free one. The AMQP port never serves them.

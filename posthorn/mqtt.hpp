@@ -12,7 +12,7 @@
 
 namespace posthorn {
 
-// The options of the table [mqtt] in docs/configuration.md.
+// The options of the table [mqtt] in docs/reference/configuration.md.
 using mqtt_settings = mqtt::settings;
 
 // Returns an entry for the `protocols` of one server.

@@ -12,7 +12,7 @@
 
 namespace posthorn {
 
-// The options of the table [stomp] in docs/configuration.md.
+// The options of the table [stomp] in docs/reference/configuration.md.
 using stomp_settings = stomp::settings;
 
 // Returns an entry for the `protocols` of one server.

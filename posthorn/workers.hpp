@@ -11,7 +11,7 @@
 
 namespace posthorn {
 
-// The options of the table [workers] in docs/configuration.md.
+// The options of the table [workers] in docs/reference/configuration.md.
 using worker_protocol_settings = worker_gateway::settings;
 
 // WebSocket ports for workers alone; 0 picks a free one. Without `port`, the AMQP ports accept workers at the path /ws.

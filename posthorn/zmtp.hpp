@@ -14,7 +14,7 @@
 
 namespace posthorn {
 
-// The options of the table [zmtp] in docs/configuration.md.
+// The options of the table [zmtp] in docs/reference/configuration.md.
 using zmtp_settings = zmtp::settings;
 
 // One listener. The server's `listeners()` has them in the given order, under the name "zmtp".

@@ -1,4 +1,4 @@
-// The shovels and federation upstreams of a virtual host, parsed from its parameters (docs/links.md).
+// The shovels and federation upstreams of a virtual host, parsed from its parameters (docs/broker/links.md).
 //
 // Threads   plain values.
 #pragma once

@@ -43,7 +43,7 @@ struct vhost_links {
                                          const user_accounts& users);
 void deactivate_link(vhost_entry& vhost, std::string_view component, std::string_view name);
 
-// The part of the virtual host's record that is not exported (docs/store.md).
+// The part of the virtual host's record that is not exported (docs/internals/store.md).
 [[nodiscard]] boost::json::object links_record(const vhost_links& links);
 [[nodiscard]] result<void> restore_links(vhost_entry& vhost, const boost::json::object& record);
 

@@ -1,4 +1,5 @@
-// Decides whether a JWT is a valid access token for this broker, and whom it logs in (docs/oauth.md).
+// Decides whether a JWT is a valid access token for this broker, and whom it logs in
+// (docs/operating/oauth.md).
 //
 // The claims are parsed only after the signature is verified. The header only selects among the given keys: its members
 // jwk, jku, x5c and x5u are never read. No error contains the token.

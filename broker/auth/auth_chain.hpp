@@ -1,4 +1,4 @@
-// Tries the back ends of a node in their configured order, until one accepts a login (docs/logins.md). A back end that
+// Tries the back ends of a node in their configured order, until one accepts a login (docs/operating/logins.md). A back end that
 // refuses or is unavailable passes the login on to the next.
 //
 // Owns      the back ends, and their counters.

@@ -1,4 +1,5 @@
-// Where a node looks for users (docs/logins.md). A program that embeds a node sets `broker_settings::auth`.
+// Where a node looks for users (docs/operating/logins.md). A program that embeds a node sets
+// `broker_settings::auth`.
 #pragma once
 
 #include "broker/auth/ldap_settings.hpp"

@@ -1,4 +1,4 @@
-// The back end that logs users in against an LDAP directory (docs/ldap.md).
+// The back end that logs users in against an LDAP directory (docs/operating/ldap.md).
 //
 // Owns      `threads` workers with their queue, a thread that probes the servers, a watchdog, and the cache.
 // Limits    An attempt at one server takes up to `timeout`. None begins later than 1.25 times `timeout` after the request.

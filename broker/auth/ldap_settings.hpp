@@ -1,4 +1,4 @@
-// The settings of logins against an LDAP directory (docs/ldap.md).
+// The settings of logins against an LDAP directory (docs/operating/ldap.md).
 //
 // Threads   plain values.
 #pragma once

@@ -1,4 +1,4 @@
-// The back end that logs clients in with OAuth 2 access tokens (docs/oauth.md).
+// The back end that logs clients in with OAuth 2 access tokens (docs/operating/oauth.md).
 //
 // Threads   one thread checks tokens, and another fetches the provider's keys. A slow provider therefore delays only the
 //           tokens whose key is not cached.

@@ -1,4 +1,4 @@
-// The settings of logins with OAuth 2 tokens. Names and meanings follow RabbitMQ's auth_oauth2 (docs/oauth.md).
+// The settings of logins with OAuth 2 tokens. Names and meanings follow RabbitMQ's auth_oauth2 (docs/operating/oauth.md).
 //
 // Threads   a plain value.
 #pragma once

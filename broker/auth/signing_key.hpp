@@ -1,4 +1,4 @@
-// A public key that verifies the signatures of tokens, on cjose (docs/oauth.md).
+// A public key that verifies the signatures of tokens, on cjose (docs/operating/oauth.md).
 //
 // Only RSA and EC keys exist here, so neither HMAC nor the algorithm "none" can ever verify.
 //

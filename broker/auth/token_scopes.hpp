@@ -1,4 +1,4 @@
-// Translates the scopes of a token into tags and permissions, by RabbitMQ's rules (docs/oauth.md).
+// Translates the scopes of a token into tags and permissions, by RabbitMQ's rules (docs/operating/oauth.md).
 //
 // Threads   pure functions.
 #pragma once

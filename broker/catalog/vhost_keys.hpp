@@ -1,5 +1,5 @@
 // Decides when virtual hosts get their keys, and keeps the node's key ring in step with the access registry
-// (docs/adr/0038-encryption-at-rest.md).
+// (docs/internals/adr/0038-encryption-at-rest.md).
 //
 // Invariant  either no virtual host has a key, or all have one that is wrapped by the same master key.
 // Threads    any.

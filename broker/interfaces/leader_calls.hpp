@@ -1,5 +1,5 @@
 // Requests to the node that writes a journal: the leader of a Raft group, or the owner of a node's own journal.
-// The transactions of all protocols send their steps this way (docs/transactions.md).
+// The transactions of all protocols send their steps this way (docs/broker/transactions.md).
 //
 // A request is delivered at most once, in no particular order, and possibly after its call has failed. The receiver
 // first applies all cluster metadata that the caller knew. This class serves a standalone node, and

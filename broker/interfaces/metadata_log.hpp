@@ -1,6 +1,6 @@
 // In a cluster, the actors of virtual hosts and of the access registry decide nothing themselves. They
 // propose changes to the cluster metadata here, and receive `follow_topology` and `follow_access` for every
-// decided change, whichever node proposed it (docs/adr/0015-one-schema-that-nodes-follow.md).
+// decided change, whichever node proposed it (docs/internals/adr/0015-one-schema-that-nodes-follow.md).
 //
 // Proposals are decided and answered in the order of the calls. The reply arrives when this node's snapshots
 // include the decision, and each other node's snapshots do too or its lease has expired. After an error, the

@@ -1,4 +1,5 @@
-// The format of the file in which a node saves the history of its charts (docs/store.md#the-history-file).
+// The format of the file in which a node saves the history of its charts
+// (docs/internals/store.md#the-history-file).
 //
 // Threads   plain values.
 #pragma once

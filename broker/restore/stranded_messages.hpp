@@ -1,6 +1,6 @@
 // In a store restored from a cluster's backup, no relay delivers the messages in the outboxes. Their
 // receivers are now in the same store, so the node delivers them at startup, except for those that a receipt
-// shows to have arrived (docs/backup.md).
+// shows to have arrived (docs/operating/backup.md).
 //
 // Threads   the one that starts the broker, before any actor runs.
 #pragma once

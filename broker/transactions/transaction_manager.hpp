@@ -1,5 +1,5 @@
 // Commits the transactions of this node's clients, and serves those of all nodes in the journals that this node
-// writes. docs/transactions.md describes the protocol.
+// writes. docs/broker/transactions.md describes the protocol.
 //
 // Threads   any.
 // Limits    4,096 commits of this node's clients run at a time, and further ones wait.

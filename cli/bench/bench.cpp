@@ -56,7 +56,7 @@ private:
 // CLI11 gives each option a line of its own; these would not fit a screen.
 constexpr const char* bench_help =
     R"(Benchmark a broker at an amqp://, amqp10://, mqtt://, stomp:// or zmtp:// URI
-Usage: posthorn bench [OPTIONS]           see docs/cli.md for examples
+Usage: posthorn bench [OPTIONS]           see docs/reference/cli.md for examples
        posthorn bench declare [OPTIONS]   times queue declares; see its --help
   --uri URI --ca FILE           amqp[s]://USER:PASSWORD@HOST:PORT/VHOST; its CA
   --timeout SECONDS             Time limit for a response from the broker (30)

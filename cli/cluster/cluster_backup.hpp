@@ -1,5 +1,5 @@
-// Backs up a whole cluster into one store, through the management API of one node. docs/backup.md describes
-// what the backup contains.
+// Backs up a whole cluster into one store, through the management API of one node. docs/operating/backup.md
+// describes what the backup contains.
 //
 // Threads   the caller's, and briefly one more for each node.
 // Errors    `overloaded`: the target's disk is full. Any other error names what failed or is unreachable.

@@ -93,7 +93,7 @@ exit_code tell_brought_in(const command_context& context, const boost::json::arr
                           const former_node& from) {
   if (from.has_more_than_queues())
     context.err << "posthorn: keep the directory: its durable actors, delayed messages and in-flight dead "
-                   "letters are not imported (docs/recovery.md)\n";
+                   "letters are not imported (docs/operating/recovery.md)\n";
   if (context.is_json) return show_json(context, kept);
   if (context.is_quiet) return exit_code::ok;
   if (!kept.empty())

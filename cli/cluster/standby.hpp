@@ -1,4 +1,4 @@
-// posthorn cluster promote, and the standby section of `posthorn cluster status` (docs/standby.md).
+// posthorn cluster promote, and the standby section of `posthorn cluster status` (docs/operating/standby.md).
 #pragma once
 
 #include "cli/command.hpp"

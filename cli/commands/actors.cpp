@@ -1,4 +1,4 @@
-// posthorn actors: the supervision tree of a node, seen and steered. docs/supervision.md says what it all means.
+// posthorn actors: the supervision tree of a node, seen and steered. docs/services/supervision.md says what it all means.
 #include "base/answer_field.hpp"
 #include "cli/command.hpp"
 #include "cli/commands/activity_names.hpp"

@@ -1,5 +1,5 @@
 // posthorn users, vhosts, permissions, policies, limits, connections and definitions: who may do what on a node, and what
-// the rules for its queues. docs/access.md explains them.
+// the rules for its queues. docs/operating/access.md explains them.
 #include "base/answer_field.hpp"
 #include "base/json_parse.hpp"
 #include "base/quantity.hpp"

@@ -1,4 +1,4 @@
-// posthorn keys: the keys of encryption at rest (docs/encryption.md).
+// posthorn keys: the keys of encryption at rest (docs/operating/encryption.md).
 #include "base/answer_field.hpp"
 #include "base/master_keys.hpp"
 #include "cli/api_request.hpp"

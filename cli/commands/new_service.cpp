@@ -56,11 +56,11 @@ std::string fill_template(std::string_view pattern, const placeholder_values& va
 std::string first_steps(const std::string& language) {
   if (language == "ts") {
     return "  npm install /path/to/packages/posthorn-*.tgz\n  npm run dev\n\n"
-           "Posthorn's docs/installing.md describes these packages.\n";
+           "Posthorn's docs/start/installing.md describes these packages.\n";
   }
   if (language == "python") {
     return "  pip install /path/to/packages/posthorn_*.whl\n  python -m posthorn dev app.py\n\n"
-           "Use a virtual environment. Posthorn's docs/installing.md describes these packages.\n";
+           "Use a virtual environment. Posthorn's docs/start/installing.md describes these packages.\n";
   }
   std::string steps = "  @MESON_SETUP@ && ninja -C build all test\n  ./build/@NAME@\n\n";
   if (!has_clang())

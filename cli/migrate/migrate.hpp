@@ -1,4 +1,4 @@
-// posthorn migrate: moves a running RabbitMQ to Posthorn (docs/migrating.md).
+// posthorn migrate: moves a running RabbitMQ to Posthorn (docs/broker/migrating.md).
 #pragma once
 
 #include "cli/command.hpp"

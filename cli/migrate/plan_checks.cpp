@@ -67,8 +67,8 @@ void note_clients(const vhost_names& vhosts, const snapshot& source, plan& out) 
     if (const object_name user{"", text_at(each, "user")}; !users.contains(user)) external.insert(user);
   }
   for (const auto& user : external)
-    out.notes["These users log in through a plugin such as LDAP or OAuth 2; see docs/logins.md"].push_back(
-        user);
+    out.notes["These users log in through a plugin such as LDAP or OAuth 2; see docs/operating/logins.md"]
+        .push_back(user);
 }
 
 void note_affected_queues(const snapshot& source, const snapshot& target, plan& out) {

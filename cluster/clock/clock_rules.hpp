@@ -1,6 +1,6 @@
 // Decides how a member corrects its cluster time after comparing it with that of another member.
 //
-// Every correction keeps messages longer, never shorter: docs/clocks.md.
+// Every correction keeps messages longer, never shorter: docs/reference/clocks.md.
 //
 // Threads   plain functions.
 #pragma once

@@ -1,4 +1,4 @@
-// Decides which date a member uses, given the wall clocks of the voters: docs/clocks.md.
+// Decides which date a member uses, given the wall clocks of the voters: docs/reference/clocks.md.
 //
 // Time      milliseconds. Each clock is given as its offset from this member's steady clock. A measurement
 //           therefore stays valid while time passes, and when this member's wall clock jumps.

@@ -1,5 +1,5 @@
 // The folder `cluster` of a data directory: the store's identity, and the Raft log of its groups
-// (docs/store.md).
+// (docs/internals/store.md).
 //
 // Threads   `as_opened`, `is_short`, `is_waiting`, `announce`, `reload` and `take_reloaded` on any thread.
 //           All other functions on one thread at a time; they block on the disk.

@@ -1,4 +1,4 @@
-# Raft groups send and keep these. The C++ types that are named here explain the fields; docs/store.md has the files.
+# Raft groups send and keep these. The C++ types that are named here explain the fields; docs/internals/store.md has the files.
 @0xee9e4cf3a41f5d2a;
 
 using Cxx = import "/capnp/c++.capnp";

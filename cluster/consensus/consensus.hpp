@@ -26,7 +26,8 @@ struct consensus_settings {
   unsigned unwritten_max = 512;                      // entries that wait for the local disk
   unsigned trailing_max = 64;                        // entries kept in memory although a snapshot covers them
   std::size_t piece_size = 128 * 1024;               // chunk size for sending a snapshot
-  // Guard 1 of docs/adr/0013-consensus.md. It is turned off only by the test that shows what it prevents.
+  // Guard 1 of docs/internals/adr/0013-consensus.md. It is turned off only by the test that shows what it
+  // prevents.
   bool changes_replicas_in_own_term = true;
   // The group's state is kept in a store, so snapshots have no data. The owner then sends entries with
   // `feed`, discards them with `trim`, and copies the store itself. A new commit index is sent only with the

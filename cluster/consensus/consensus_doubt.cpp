@@ -1,6 +1,6 @@
 // This part of `consensus` serves a replica whose last write was damaged or torn. It cannot tell whether it had acknowledged
 // that write, so a committed entry may now be on less than a majority. Its term and vote are certain, because they are never
-// in the last write (cluster_directory.cpp). docs/adr/0013-consensus.md has the rule.
+// in the last write (cluster_directory.cpp). docs/internals/adr/0013-consensus.md has the rule.
 #include "cluster/consensus/consensus.hpp"
 
 #include <algorithm>

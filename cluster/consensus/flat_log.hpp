@@ -1,5 +1,5 @@
 // The log that all Raft groups of a node share. Its files are pre-filled with zeros and recycled
-// (docs/store.md).
+// (docs/internals/store.md).
 //
 // Threads   one at a time; every call waits for the disk.
 #pragma once

@@ -1,5 +1,5 @@
 // The file format of one write: a header with checksums, the content, and zeros up to the end of a sector
-// (docs/store.md).
+// (docs/internals/store.md).
 #pragma once
 
 #include <cstdint>

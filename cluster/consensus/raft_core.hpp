@@ -1,6 +1,6 @@
 // The only wrapper around the raft library: it owns the library's memory, and guards against its bugs. The
-// guards are numbered as in docs/adr/0013-consensus.md. The library knows the terms of entries, but not their
-// content.
+// guards are numbered as in docs/internals/adr/0013-consensus.md. The library knows the terms of entries, but
+// not their content.
 #pragma once
 
 #include "cluster/consensus/group_log.hpp"

@@ -1,6 +1,6 @@
 // Polls the source named by cluster.discovery for the other nodes, for as long as the node runs. With
-// cluster.forget_after, it also removes members that are permanently gone (docs/discovery.md). A dedicated
-// thread queries the source, and the cluster thread handles the results.
+// cluster.forget_after, it also removes members that are permanently gone (docs/operating/discovery.md). A
+// dedicated thread queries the source, and the cluster thread handles the results.
 //
 // Threads   the one that starts and stops the broker; `figures` any.
 #pragma once

@@ -1,4 +1,4 @@
-// The parsed form of the setting cluster.discovery (docs/discovery.md).
+// The parsed form of the setting cluster.discovery (docs/operating/discovery.md).
 //
 // Threads   pure functions.
 #pragma once

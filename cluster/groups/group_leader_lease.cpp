@@ -1,4 +1,4 @@
-// The lease of a `group_leader`: docs/adr/0017-journal-groups.md.
+// The lease of a `group_leader`: docs/internals/adr/0017-journal-groups.md.
 //
 // Invariant: a lease is no longer than the last committed entry and all later entries allow. The log of every
 // successor ends with one of these entries, or with an entry that has inherited its extension.

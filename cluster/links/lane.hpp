@@ -1,6 +1,6 @@
 // One of the two ordered, bidirectional streams of a session. It counts frames, keeps each until the other
 // side acknowledges it, and resumes after a disconnect at the first missing byte.
-// docs/adr/0014-links-and-sessions.md describes the format.
+// docs/internals/adr/0014-links-and-sessions.md describes the format.
 //
 //   cut --connect--> waiting --the other side's first piece--> flowing --connect--> waiting
 //

@@ -1,4 +1,4 @@
-# Two nodes begin, resume and end their link with these messages: docs/adr/0014-links-and-sessions.md.
+# Two nodes begin, resume and end their link with these messages: docs/internals/adr/0014-links-and-sessions.md.
 @0xc57a9a35d56bbcde;
 
 using Cxx = import "/capnp/c++.capnp";

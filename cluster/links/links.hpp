@@ -73,7 +73,7 @@ struct link_figures {
   std::string relayed_by{};  // the name of a third node, while there is no direct connection
 };
 
-// A quiet node sends all its heartbeats at this interval (docs/adr/0017-journal-groups.md).
+// A quiet node sends all its heartbeats at this interval (docs/internals/adr/0017-journal-groups.md).
 inline constexpr std::chrono::milliseconds quiet_tick{250};
 
 class links {
@@ -145,7 +145,7 @@ public:
 
   [[nodiscard]] virtual std::vector<link_figures> figures() const = 0;
 
-  // --- exceptions (docs/supervision.md) ---
+  // --- exceptions (docs/services/supervision.md) ---
 
   // A part that recovers by itself calls this first in its catch block. It logs and counts the exception,
   // with `consequence` as the start of the line. Simulated links rethrow it instead, so that a test sees

@@ -1,4 +1,4 @@
-// The operator commands for recovering queues (docs/recovery.md).
+// The operator commands for recovering queues (docs/operating/recovery.md).
 //
 // Threads   the cluster thread, which also runs the callbacks.
 #pragma once

@@ -1,5 +1,5 @@
 // The leases on the cluster's metadata, as one node knows them:
-// docs/adr/0015-one-schema-that-nodes-follow.md.
+// docs/internals/adr/0015-one-schema-that-nodes-follow.md.
 //
 // A node asks the voters several times a second. Each grant names the index that the voter has applied. The
 // node holds a lease for `lease_time` from its request, once it has *followed* the grants of a majority, that

@@ -1,5 +1,5 @@
 // Measures how far the standbys of a cluster lag, and judges whether this node may be promoted
-// (docs/standby.md).
+// (docs/operating/standby.md).
 //
 // Ten times a second, a standby asks every other member for its commit indices, and reports its own indices
 // in the same frame. A response is newer than its request, so the time of the request is a mark

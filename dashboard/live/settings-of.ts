@@ -1,4 +1,4 @@
-// A queue's settings are its declaration, its policy and its operator policy, merged as docs/policies.md says.
+// A queue's settings are its declaration, its policy and its operator policy, merged as docs/broker/policies.md says.
 
 export interface Setting {
   name: string;

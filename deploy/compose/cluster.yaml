@@ -1,4 +1,4 @@
-# This file runs three nodes on one machine: see docs/compose.md. Build their image in a checkout of Posthorn:
+# This file runs three nodes on one machine: see docs/start/compose.md. Build their image in a checkout of Posthorn:
 #
 #   docker build -t posthorn -f deploy/Containerfile .
 #

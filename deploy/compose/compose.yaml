@@ -1,4 +1,4 @@
-# This file runs one node and a Python worker: see docs/compose.md. Build the node's image in a checkout of Posthorn:
+# This file runs one node and a Python worker: see docs/start/compose.md. Build the node's image in a checkout of Posthorn:
 #
 #   docker build -t posthorn -f deploy/Containerfile .
 #

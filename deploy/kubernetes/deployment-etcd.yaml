@@ -1,4 +1,4 @@
-# Three nodes without volumes or lasting names, which find each other through etcd: docs/kubernetes.md. What is not replicated
+# Three nodes without volumes or lasting names, which find each other through etcd: docs/operating/kubernetes.md. What is not replicated
 # goes with its pod, and so does everything if two pods are lost at once. They need a secret first:
 #
 #   kubectl create secret generic posthorn --from-literal=cluster="$(openssl rand -hex 32)" --from-literal=password=...

@@ -1,4 +1,4 @@
-# Three nodes with volumes, which find each other through the API of Kubernetes: docs/kubernetes.md. They need a secret first:
+# Three nodes with volumes, which find each other through the API of Kubernetes: docs/operating/kubernetes.md. They need a secret first:
 #
 #   kubectl create secret generic posthorn --from-literal=cluster="$(openssl rand -hex 32)" --from-literal=password=...
 #   kubectl apply -f statefulset.yaml

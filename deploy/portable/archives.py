@@ -13,7 +13,7 @@ Posthorn runs from this folder, on Linux for {MACHINE} with glibc {GLIBC} or new
 AMQP is then at 127.0.0.1:5672, and the dashboard at http://127.0.0.1:15672. The user and its password are guest.
 bin/posthorn is the command line. Keep bin/ beside lib/. Symlinks to the programs work.
 CA certificates and time zones come from the system: install its packages ca-certificates and tzdata.
-licenses/README.txt lists the libraries. docs/installing.md in Posthorn's repository says more.
+licenses/README.txt lists the libraries. docs/start/installing.md in Posthorn's repository says more.
 """
 
 

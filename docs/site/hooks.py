@@ -11,8 +11,15 @@ from mkdocs.structure.files import File
 ROOT = Path(__file__).resolve().parents[2]
 CONTENTS = "docs/README.md"
 # The site has the layout of the source tree, so relative links stay valid.
-SOURCES = ("README.md", "CHANGELOG.md", "CONTRIBUTING.md", "SECURITY.md", "dashboard/icon.svg", "docs/*.md", "docs/adr/*.md",
-           "docs/*/*.png", "docs/*/*.svg", "examples/README.md", "examples/*/README.md")
+SOURCES = ("README.md", "CHANGELOG.md", "CONTRIBUTING.md", "SECURITY.md", "dashboard/icon.svg", "docs/**/*.md",
+           "docs/**/*.png", "docs/**/*.svg", "examples/README.md", "examples/*/README.md")
+MOVED = "docs/site/moved.txt"
+# The script keeps the anchor, which a refresh would drop.
+REDIRECT = """<!doctype html><meta charset="utf-8"><title>Moved</title>
+<script>location.replace("{url}" + location.hash)</script>
+<noscript><meta http-equiv="refresh" content="0; url={url}"></noscript>
+<a href="{url}">This page has moved.</a>
+"""
 LANGUAGES = ["C++", "TypeScript", "Python"]
 
 CODE_OR_LINK = re.compile(r"^ *```.*?^ *```$|`[^`]+`|\[(?P<text>(?:[^][]|\[[^]]*\])*)\]\((?P<target>[^()\s]+)\)", re.M | re.S)
@@ -37,18 +44,21 @@ def navigation():
         for link in filter(lambda found: found["target"], CODE_OR_LINK.finditer(section)):
             target = resolve(CONTENTS, urlsplit(link["target"]).path)
             if (ROOT / target).is_dir():
-                entries.append({link["text"]: matching(f"{target}/*.md")})
+                pages = matching(f"{target}/*.md")
+                entries.append({link["text"]: pages})
+                listed.update(pages)
             elif target not in listed:
                 entries.append(target)
             listed.add(target)
         sections.append({section.partition("\n")[0]: entries})
-    for page in sorted(set(matching("docs/*.md")) - listed):
+    for page in sorted(set(matching("docs/**/*.md")) - listed):
         log.warning("%s is not listed in %s", page, CONTENTS)
     return sections
 
 
 def matching(pattern):
-    return sorted(str(path.relative_to(ROOT)) for path in ROOT.glob(pattern))
+    """The files of this folder make the site, and are not a part of it."""
+    return sorted(str(path.relative_to(ROOT)) for path in ROOT.glob(pattern) if not path.is_relative_to(ROOT / "docs/site"))
 
 
 def github_anchor(heading, separator):
@@ -74,6 +84,19 @@ def site_tabs(group, page):
     if labels != LANGUAGES:
         log.warning("%s has the tabs %s instead of %s", page, labels, LANGUAGES)
     return before + "".join(f'\n=== "{label}"{textwrap.indent(body, "    ")}' for label, body in zip(labels, bodies))
+
+
+def write_redirects(manual):
+    """Writes a page at each former address, which leads to the present one."""
+    for line in re.findall(r"(?m)^[^#\n].*", (ROOT / MOVED).read_text("utf-8")):
+        old, new = (manual / Path(name).with_suffix(".html") for name in line.split())
+        if not new.exists():
+            log.warning("%s redirects to %s, which is not a page", MOVED, line.split()[1])
+        elif old.exists():
+            log.warning("%s redirects from %s, which is in use", MOVED, line.split()[0])
+        else:
+            old.parent.mkdir(parents=True, exist_ok=True)
+            old.write_text(REDIRECT.format(url=os.path.relpath(new, old.parent)), "utf-8")
 
 
 def on_config(config):
@@ -105,7 +128,7 @@ def on_page_content(html, **_):
 
 
 def on_post_build(config):
-    """Checks the anchors, which MkDocs 1.4 does not, and that no page loads from another host."""
+    """Checks the anchors, which MkDocs 1.4 does not, and that no page loads from another host. Then adds the redirects."""
     site = Path(config["site_dir"]).resolve()
     pages = {path: path.read_text("utf-8") for path in site.rglob("*.html")}
     for path, html in pages.items():
@@ -114,3 +137,4 @@ def on_post_build(config):
         for target, anchor in set(re.findall(r'<a [^>]*href="([^":#]*)#([^"]+)"', html)):
             if f'id="{unquote(anchor)}"' not in pages.get((path.parent / (target or path.name)).resolve(), ""):
                 log.warning("%s links to %s#%s, but there is no such heading", path.relative_to(site), target, anchor)
+    write_redirects(site / "docs")

@@ -1,4 +1,5 @@
-// The last heartbeat of a call or a function, and the message that tells its run (docs/long-calls.md).
+// The last heartbeat of a call or a function, and the message that tells its run
+// (docs/services/long-calls.md).
 //
 // Threads   a plain value. Times are in milliseconds.
 #pragma once

@@ -1,4 +1,4 @@
-// Decides which calls of clients pass an alarm, and gives a call its deadline (docs/overload.md). The SDK gateway, the
+// Decides which calls of clients pass an alarm, and gives a call its deadline (docs/services/overload.md). The SDK gateway, the
 // HTTP API and the program's client share these rules.
 //
 // Threads   any.

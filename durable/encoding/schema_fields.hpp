@@ -1,4 +1,5 @@
-// Describes the fields of a Cap'n Proto struct, so that a form can ask for them. docs/http.md has the format.
+// Describes the fields of a Cap'n Proto struct, so that a form can ask for them. docs/reference/http.md has
+// the format.
 #pragma once
 
 #include <capnp/schema.h>

@@ -177,7 +177,7 @@ struct actor_kind {
   std::set<std::string, std::less<>> signals{}, updates{};
   std::shared_ptr<const workflows::workflow_definition> workflow{};  // null unless `is_workflow`
   std::shared_ptr<const wait_checker> waits{};  // null if the node keeps no waits for its actors
-  bool is_strict = false;                       // see docs/strict.md
+  bool is_strict = false;                       // see docs/services/strict.md
 
   [[nodiscard]] bool is_activity() const noexcept { return activity.run || worker_queue; }
   // Returns true for a kind of the TypeScript or Python SDK, whose handlers cannot read Cap'n Proto.

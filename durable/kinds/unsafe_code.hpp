@@ -1,4 +1,4 @@
-// Reports a mistake in the node's own program that a strict service would refuse (docs/strict.md).
+// Reports a mistake in the node's own program that a strict service would refuse (docs/services/strict.md).
 //
 // Threads   any.
 #pragma once

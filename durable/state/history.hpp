@@ -1,4 +1,4 @@
-// The events of a durable actor, which `turn.record` wrote, in order. docs/store.md has how an event stands on disk.
+// The events of a durable actor, which `turn.record` wrote, in order. docs/internals/store.md has how an event stands on disk.
 //
 // Threads   any; what is read is what was durable at that moment.
 #pragma once

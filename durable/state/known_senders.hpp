@@ -1,6 +1,6 @@
 // Records which numbered messages from external senders one actor has handled, so that a resent message is
-// not handled twice. docs/actors-reference.md describes the headers and the limits, and docs/store.md the
-// format on disk.
+// not handled twice. docs/services/actors-reference.md describes the headers and the limits, and
+// docs/internals/store.md the format on disk.
 //
 // A number is recorded only with a successful turn, and numbers may arrive in any order. Forgetting a number
 // can therefore let a duplicate through, but never loses a message.

@@ -1,5 +1,6 @@
 // Small replies that an actor stores with its state, until their caller says that it has got them. Such a turn writes no
-// entries, and so goes through the store's log with one sync (ADR 41). docs/store.md has the format.
+// entries, and so goes through the store's log with one sync (ADR 41). docs/internals/store.md has the
+// format.
 //
 // Threads   a plain value. Times are by the node's clock for durations, in milliseconds.
 #pragma once

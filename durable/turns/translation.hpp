@@ -1,4 +1,4 @@
-// Adapts a message to a kind in another language, in the sender's turn: see docs/languages.md.
+// Adapts a message to a kind in another language, in the sender's turn: see docs/services/languages.md.
 //
 // Threads   pure functions.
 // Errors    `turn_error` if the message cannot be written as JSON.

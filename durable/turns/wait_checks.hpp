@@ -1,5 +1,5 @@
 // A promotion, restore or recovery can lose a request or its reply. A sweep then makes each actor check its waits
-// (docs/recovery.md).
+// (docs/operating/recovery.md).
 //
 //   the waiting actor   start --probe-->         ... on_answer
 //   the receiver                 find --answer-->

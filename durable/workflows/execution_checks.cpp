@@ -1,5 +1,5 @@
 // The part of an execution that finds code which may give a wrong result. A strict run stops there, and any other
-// collects a warning. See docs/strict.md.
+// collects a warning. See docs/services/strict.md.
 #include <algorithm>
 #include <unordered_map>
 #include "base/readable_text.hpp"

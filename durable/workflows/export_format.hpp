@@ -1,5 +1,5 @@
-// The format of exported histories: docs/deploy-check.md. Each line is a page of a history, names a run that
-// could not be read, or ends the export.
+// The format of exported histories: docs/services/deploy-check.md. Each line is a page of a history, names a
+// run that could not be read, or ends the export.
 //
 // Threads   plain values.
 #pragma once

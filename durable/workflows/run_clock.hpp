@@ -1,5 +1,5 @@
 // The clock by which a run orders its messages and deadlines. Changes of the date do not affect it, and all replicas of
-// a run share it (docs/clocks.md). Times are in milliseconds.
+// a run share it (docs/reference/clocks.md). Times are in milliseconds.
 //
 // Ownership   lives as long as its turn.
 // Threads     the handler's.

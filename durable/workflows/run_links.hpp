@@ -1,4 +1,5 @@
-// Finds the actors, runs, queues and clients that a run has touched. docs/http.md describes the JSON.
+// Finds the actors, runs, queues and clients that a run has touched. docs/reference/http.md describes the
+// JSON.
 //
 // Threads   the handler's.
 #pragma once

@@ -1,4 +1,4 @@
-// Describes a run and its steps in JSON, for operators. docs/http.md lists the fields.
+// Describes a run and its steps in JSON, for operators. docs/reference/http.md lists the fields.
 //
 // Threads   the handler's.
 #pragma once

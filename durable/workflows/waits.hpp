@@ -33,7 +33,7 @@ namespace workflows {
 
 class execution;
 
-// The place of a wait's end in the order of events (docs/worker-protocol.md).
+// The place of a wait's end in the order of events (docs/internals/worker-protocol.md).
 struct wait_end {
   std::int64_t time = 0;
   std::uint64_t order = 0;       // It counts the ends of an execution, from 1.

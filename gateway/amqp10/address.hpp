@@ -1,4 +1,4 @@
-// Translates between AMQP 1.0 addresses and exchanges with routing keys. docs/amqp10.md has the table.
+// Translates between AMQP 1.0 addresses and exchanges with routing keys. docs/broker/amqp10.md has the table.
 //
 // Threads   pure functions.
 #pragma once

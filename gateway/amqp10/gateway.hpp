@@ -1,4 +1,4 @@
-// AMQP 1.0 as a protocol of the shared server (docs/amqp10.md).
+// AMQP 1.0 as a protocol of the shared server (docs/broker/amqp10.md).
 #pragma once
 
 #include "gateway/amqp10/settings.hpp"

@@ -23,7 +23,7 @@ std::chrono::milliseconds write_delay_for(std::size_t queue_count, std::uint64_t
   return std::chrono::milliseconds{std::max<std::uint64_t>(1, microseconds / 1000)};
 }
 
-// Returns, for each holder, the deliveries that may have caused the channel's end: docs/queues.md#failed-deliveries.
+// Returns, for each holder, the deliveries that may have caused the channel's end: docs/broker/queues.md#failed-deliveries.
 std::vector<std::vector<sequence_range>> failed_deliveries(const channel_traffic& c) {
   std::vector<std::vector<sequence_range>> out(c.holders.size());
   if (c.delivered.is_excused()) return out;

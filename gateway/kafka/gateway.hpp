@@ -1,4 +1,4 @@
-// Kafka's protocol on the shared server (docs/kafka.md). Without a listener, the gateway only serves the requests that
+// Kafka's protocol on the shared server (docs/broker/kafka.md). Without a listener, the gateway only serves the requests that
 // other nodes forward.
 #pragma once
 

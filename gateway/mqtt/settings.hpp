@@ -1,4 +1,4 @@
-// The settings of the MQTT gateway, without its listeners. docs/mqtt.md explains them.
+// The settings of the MQTT gateway, without its listeners. docs/broker/mqtt.md explains them.
 #pragma once
 
 #include "net/tls.hpp"

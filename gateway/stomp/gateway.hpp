@@ -1,4 +1,4 @@
-// STOMP 1.0 to 1.2 as a protocol of the shared server (docs/stomp.md).
+// STOMP 1.0 to 1.2 as a protocol of the shared server (docs/broker/stomp.md).
 #pragma once
 
 #include "gateway/stomp/settings.hpp"

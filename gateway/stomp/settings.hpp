@@ -6,7 +6,7 @@
 
 namespace posthorn::stomp {
 
-// Decides the cases in which RabbitMQ and ActiveMQ conflict (docs/stomp.md).
+// Decides the cases in which RabbitMQ and ActiveMQ conflict (docs/broker/stomp.md).
 enum class dialect_kind : std::uint8_t { rabbitmq, activemq };
 
 struct settings {

@@ -1,4 +1,5 @@
-// Checks that a worker's user may write to the targets of a result's effects and entries (docs/access.md).
+// Checks that a worker's user may write to the targets of a result's effects and entries
+// (docs/operating/access.md).
 //
 // Threads   its connection's. It is valid for one event.
 #pragma once

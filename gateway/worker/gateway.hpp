@@ -1,4 +1,4 @@
-// The worker protocol as a protocol of the shared server (docs/worker-protocol.md).
+// The worker protocol as a protocol of the shared server (docs/internals/worker-protocol.md).
 #pragma once
 
 #include "gateway/worker/settings.hpp"

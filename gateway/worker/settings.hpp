@@ -1,4 +1,4 @@
-// The options of the table [workers] in docs/configuration.md, except its listeners.
+// The options of the table [workers] in docs/reference/configuration.md, except its listeners.
 #pragma once
 
 #include <chrono>

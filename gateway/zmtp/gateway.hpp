@@ -1,4 +1,4 @@
-// ZMTP, the wire protocol of ZeroMQ, as a protocol of the shared server (docs/zeromq.md).
+// ZMTP, the wire protocol of ZeroMQ, as a protocol of the shared server (docs/broker/zeromq.md).
 #pragma once
 
 #include "gateway/zmtp/settings.hpp"

@@ -17,7 +17,7 @@ namespace posthorn::zmtp {
 enum class version : std::uint8_t { v2_0, v3_0, v3_1 };
 [[nodiscard]] std::string_view name_of(version spoken) noexcept;
 
-// The rows of the table in docs/zeromq.md.
+// The rows of the table in docs/broker/zeromq.md.
 enum class role : std::uint8_t { producer, consumer, publisher, subscriber, requester, worker };
 
 struct socket_type {

@@ -1,4 +1,4 @@
-// Converts between ZeroMQ's multipart messages and envelopes (docs/zeromq.md).
+// Converts between ZeroMQ's multipart messages and envelopes (docs/broker/zeromq.md).
 //
 // Threads   pure functions. A `frame_list` has at least one frame.
 #pragma once

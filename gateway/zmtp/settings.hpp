@@ -1,4 +1,4 @@
-// The settings of the ZeroMQ gateway (docs/zeromq.md). Listeners are configured elsewhere.
+// The settings of the ZeroMQ gateway (docs/broker/zeromq.md). Listeners are configured elsewhere.
 #pragma once
 
 #include <cstdint>

@@ -1,4 +1,4 @@
-// Converts between Kafka's records and the broker's messages, as docs/kafka.md describes.
+// Converts between Kafka's records and the broker's messages, as docs/broker/kafka.md describes.
 #pragma once
 
 #include "mailbox/kafka/record_batch.hpp"

@@ -1,4 +1,5 @@
-// The encrypted forms of record batches and of the records of consumer groups (docs/store.md#partitions).
+// The encrypted forms of record batches and of the records of consumer groups
+// (docs/internals/store.md#partitions).
 //
 // The leader encrypts before it assigns a position, so journals and replicas only see bytes. The readers in
 // persist/segments/segment_reader.hpp decrypt.

@@ -1,5 +1,5 @@
 // The properties of a message as its receiver sees them: without the header BCC [amqp 31], and with what a quorum queue has
-// counted of earlier deliveries [amqp 48]. A mark such as [amqp 5] points to docs/amqp.md.
+// counted of earlier deliveries [amqp 48]. A mark such as [amqp 5] points to docs/reference/amqp.md.
 //
 //   x-acquired-count   l   how often it was handed out and came back; absent on the first delivery
 //   x-delivery-count   l   how often of these a delivery had failed; absent while none has

@@ -1,4 +1,4 @@
-// The form in which an encrypted virtual host stores a message. docs/store.md has the format.
+// The form in which an encrypted virtual host stores a message. docs/internals/store.md has the format.
 //
 // An encrypted envelope exists only between a journal and the disk. It has `bytes()`, `persistent()` and a fan-out
 // number; its other fields are empty. `sizes_of` reads what a store needs to count it without a key.

@@ -1,4 +1,5 @@
-// A message selector: a condition on a message's properties and headers, in JMS syntax (docs/selectors.md).
+// A message selector: a condition on a message's properties and headers, in JMS syntax
+// (docs/broker/selectors.md).
 //
 // Time      only the function UTC() reads a clock.
 // Threads   immutable; any number of threads may share one.

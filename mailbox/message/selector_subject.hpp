@@ -1,4 +1,4 @@
-// The values that a selector's identifiers have for one message (docs/selectors.md). They come from the original
+// The values that a selector's identifiers have for one message (docs/broker/selectors.md). They come from the original
 // sections of an AMQP 1.0 message, and otherwise from the AMQP 0-9-1 properties.
 //
 // Ownership   strings in the values are views into the message or into this object.

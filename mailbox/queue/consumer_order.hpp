@@ -1,6 +1,6 @@
 // Decides whose turn it is among the consumers of a queue that asks for more than one after the other: consumer priorities,
 // a single active consumer, and the rules of x-dispatch. A mailbox makes one only when it is asked for; without it, its
-// consumers take plain turns. A mark such as [amqp 5] points to docs/amqp.md.
+// consumers take plain turns. A mark such as [amqp 5] points to docs/reference/amqp.md.
 //
 //   priorities            those of the highest priority get all messages as long as one of them is able [amqp 53]. Within a
 //                         priority, the rule decides.

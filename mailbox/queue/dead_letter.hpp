@@ -1,5 +1,5 @@
 // A message that a queue gives up goes to the queue's dead-letter exchange, and carries its history in its headers.
-// A mark such as [amqp 5] points to docs/amqp.md.
+// A mark such as [amqp 5] points to docs/reference/amqp.md.
 //
 //   x-death                              array of tables, newest first, one for each queue and reason [amqp 61]:
 //     original-expiration  S             only if the message had an expiration when this happened first

@@ -13,7 +13,8 @@ namespace posthorn {
 
 namespace {
 
-// docs/store.md specifies the format. Each function lists the fields once, for the writer and the reader.
+// docs/internals/store.md specifies the format. Each function lists the fields once, for the writer and the
+// reader.
 void stored_fields(auto& io, transaction_id& id) { io(id.node.value, id.slot, id.incarnation, id.number); }
 void stored_fields(auto& io, journal_key& key) { io(key.group.value, key.node.value); }
 void stored_fields(auto& io, slot_record& one) {

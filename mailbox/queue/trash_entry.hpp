@@ -1,6 +1,6 @@
 // A trash entry lists the messages that one operator action removed from a queue. They stay in the store,
 // under their mailbox and sequences, until the action is undone or the entry is erased
-// (docs/adr/0012-the-bin.md).
+// (docs/internals/adr/0012-the-bin.md).
 //
 // Threads   plain values.
 #pragma once

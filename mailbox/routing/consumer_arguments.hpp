@@ -1,5 +1,5 @@
 // The arguments of a consumer: which ones there are, and what they may hold. Texts as RabbitMQ has them; a mark such as
-// [amqp 5] points to docs/amqp.md.
+// [amqp 5] points to docs/reference/amqp.md.
 #pragma once
 
 #include "mailbox/message/field_table.hpp"

@@ -1,5 +1,5 @@
 // A binding whose only argument is `x-zmtp-prefix` routes only the keys that begin with those bytes. This is a
-// subscription of ZeroMQ (docs/zeromq.md). The value is percent-encoded, so that it survives an export as JSON.
+// subscription of ZeroMQ (docs/broker/zeromq.md). The value is percent-encoded, so that it survives an export as JSON.
 #pragma once
 
 #include <string>

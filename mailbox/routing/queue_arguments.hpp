@@ -1,5 +1,5 @@
 // The arguments of a queue: which ones there are, what they may hold, and when two declarations mean the same.
-// Texts as RabbitMQ has them; a mark such as [amqp 5] points to docs/amqp.md.
+// Texts as RabbitMQ has them; a mark such as [amqp 5] points to docs/reference/amqp.md.
 #pragma once
 
 #include "mailbox/message/field_table.hpp"

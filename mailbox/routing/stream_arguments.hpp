@@ -1,5 +1,5 @@
 // The arguments of a stream, and of those who read it. Texts as RabbitMQ has them; a mark such as [amqp 5] points to
-// docs/amqp.md.
+// docs/reference/amqp.md.
 //
 // Everything here is a function of its arguments.
 #pragma once

@@ -4,7 +4,8 @@
 // copy, makes the changes durable, and publishes the copy as the new routing snapshot; if the changes cannot be made
 // durable, it drops the copy, and nothing has happened. Connections route with the snapshot, on their own threads.
 //
-// Error texts and the order of the checks are RabbitMQ's; a mark such as [amqp 5] points to docs/amqp.md.
+// Error texts and the order of the checks are RabbitMQ's; a mark such as [amqp 5] points to
+// docs/reference/amqp.md.
 //
 // Threads   a copy may be read by any number of threads.
 #pragma once

@@ -1,5 +1,5 @@
 // The state of a queue of the type `stream`: a log of messages that many read, each at its own offset, and that nobody
-// empties by reading [amqp 55]. A mark such as [amqp 5] points to docs/amqp.md.
+// empties by reading [amqp 55]. A mark such as [amqp 5] points to docs/reference/amqp.md.
 //
 // A plain value, as `mailbox` is: commands go in, with the time; effects come out, and the actor around it runs them. What
 // comes out has the same shape, so that the same actor can hold either.

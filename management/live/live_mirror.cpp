@@ -9,7 +9,7 @@
 namespace posthorn::http {
 namespace {
 
-// docs/http.md describes the head of a binary frame.
+// docs/internals/dashboard-socket.md describes the head of a binary frame.
 constexpr std::size_t word_size = 4, cell_head_size = 16;
 constexpr char cells_whole = 1, cells_changed = 2;
 

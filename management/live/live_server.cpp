@@ -314,7 +314,8 @@ void live_server::stop() {
 response live_server::admit(const call& asked) {
   const auto& request = asked.request;
   if (request.web_socket_key.empty()) {
-    auto out = error_response(426, "this endpoint requires a WebSocket: see docs/http.md");
+    auto out =
+        error_response(426, "this endpoint requires a WebSocket: see docs/internals/dashboard-socket.md");
     out.headers.emplace_back("Upgrade", "websocket");
     return out;
   }

@@ -1,4 +1,5 @@
-// One step that a cluster backup requests from one node. docs/backup.md explains the order of the steps.
+// One step that a cluster backup requests from one node. docs/operating/backup.md explains the order of the
+// steps.
 //
 // Threads   a plain value.
 #pragma once

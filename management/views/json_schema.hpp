@@ -11,7 +11,7 @@
 namespace posthorn::http {
 
 // Returns the properties in the format of durable/encoding/schema_fields.hpp, or "null" if the schema lists none.
-// docs/http.md has the further keys of such a field.
+// docs/reference/http.md has the further keys of such a field.
 [[nodiscard]] std::string fields_of_json_schema(std::string_view schema);
 
 // Returns the schema for use at `place` in another document, such as "#/components/schemas/stock.add".

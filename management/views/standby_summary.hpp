@@ -1,4 +1,4 @@
-// A standby and its promotion, as the management API shows them: docs/standby.md.
+// A standby and its promotion, as the management API shows them: docs/operating/standby.md.
 //
 // Threads   plain values.
 #pragma once

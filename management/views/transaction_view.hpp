@@ -1,4 +1,4 @@
-// Lists and aborts unfinished transactions: docs/transactions.md.
+// Lists and aborts unfinished transactions: docs/broker/transactions.md.
 //
 // Threads   any. Each callback runs once, on any thread.
 #pragma once

@@ -244,7 +244,7 @@ std::string daemon_help(bool is_whole, const program_description& program) {
     out += daemon_help_line(std::string{row.flag} + ' ' + std::string{row.placeholder}, row.help,
                             default_in_program(program, row.name(), row.default_text));
   }
-  return out + "Environment variables: POSTHORN_<TABLE>_<KEY>. See docs/configuration.md\n";
+  return out + "Environment variables: POSTHORN_<TABLE>_<KEY> (docs/reference/configuration.md)\n";
 }
 
 }  // namespace posthorn

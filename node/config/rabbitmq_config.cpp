@@ -138,7 +138,7 @@ constexpr auto rows = std::to_array<known_key>({
      {},
      "encrypted keys are not supported: remove the passphrase with `openssl pkey -in KEY -out NEW`"},
     {"ssl_options.versions.*", "", {}, "the node supports TLS 1.2 and 1.3"},
-    {"ssl_options.*", "", {}, "it is not configurable; docs/transport.md lists the cipher suites"},
+    {"ssl_options.*", "", {}, "it is not configurable; docs/internals/transport.md lists the cipher suites"},
     {"ssl_cert_login_from", "tls.login_from", how::login},
     {"ssl_cert_login_san_type", "tls.login_from", how::san_type},
     {"ssl_cert_login_san_index", "", {}, "the first name of the chosen type is used"},
@@ -190,7 +190,7 @@ constexpr auto rows = std::to_array<known_key>({
     {"auth_cache.*", "auth.ldap.cache_ttl", how::logins},
     {"auth_ldap.*", "[auth.ldap]", how::logins},
     {"auth_oauth2.*", "[auth.oauth2]", how::logins},
-    {"auth_*", "", {}, "only local users, LDAP and OAuth 2 are supported: see docs/logins.md"},
+    {"auth_*", "", {}, "only local users, LDAP and OAuth 2 are supported: see docs/operating/logins.md"},
     {"password_hashing_module", "access.password_hash", how::hashing,
      "new passwords are hashed with Argon2id, or with SHA-256 if access.password_hash says so"},
     {"queue_master_locator", "", {}, locator_advice},
@@ -277,8 +277,8 @@ constexpr auto rows = std::to_array<known_key>({
     {"amqp1_0.default_user", "", {}, anonymous_advice},
     {"amqp1_0.default_vhost", "", {}, "a client chooses its virtual host with the hostname vhost:NAME"},
     {"amqp1_0.*", "", {}, "AMQP 1.0 is built in, and has no such setting"},
-    {"shovel.*", "", {}, "shovels are configured by their parameters: see docs/links.md"},
-    {"federation.*", "", {}, "federation is configured by parameters and policies: see docs/links.md"},
+    {"shovel.*", "", {}, "shovels are configured by their parameters: see docs/broker/links.md"},
+    {"federation.*", "", {}, "federation is configured by parameters and policies: see docs/broker/links.md"},
     {"deprecated_features.permit.queue_master_locator", "", how::is_default,
      "classic queues always accept x-queue-master-locator"},
     {"collect_statistics*", "", {}, "statistics are always collected"},
@@ -612,7 +612,7 @@ result<imported_config> import_rabbitmq_config(std::string_view bytes,
   if (is_erlang_terms(*text)) {
     return refused(
         "the Erlang term format (rabbitmq.config, advanced.config) is not supported: write the settings as "
-        "KEY = VALUE, as in rabbitmq.conf, or see docs/configuration.md");
+        "KEY = VALUE, as in rabbitmq.conf, or see docs/reference/configuration.md");
   }
   std::optional<config_term> terms;
   if (advanced) {

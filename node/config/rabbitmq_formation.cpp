@@ -28,8 +28,9 @@ public:
       const bool is_cleanup = one.key.find(".node_cleanup.") != std::string::npos;
       out_.rest.push_back(
           {one.line, one.key,
-           is_cleanup ? "cluster.forget_after sets when a lost node is removed"
-                      : "not needed with cluster.nodes or cluster.discovery: see docs/discovery.md"});
+           is_cleanup
+               ? "cluster.forget_after sets when a lost node is removed"
+               : "not needed with cluster.nodes or cluster.discovery: see docs/operating/discovery.md"});
     }
     return std::move(out_);
   }
@@ -73,7 +74,8 @@ private:
       return "kubernetes:" + value_of("k8s.service_name", "rabbitmq");
     if (kind == "etcd") return etcd_source();
     if (kind != "dns")
-      return refused("only discovery by a list, DNS, etcd or Kubernetes is supported: see docs/discovery.md");
+      return refused(
+          "only discovery by a list, DNS, etcd or Kubernetes is supported: see docs/operating/discovery.md");
     const auto name = take("dns.hostname");
     if (!name) return refused("it needs cluster_formation.dns.hostname");
     return "dns:" + name->value;

@@ -55,7 +55,7 @@ private:
 
   query_clauses unsupported(const config_term& term) {
     return lose("{" + std::string{term.tag(term.items.size())} +
-                ", ...} cannot be converted, and allows nothing: see docs/ldap.md");
+                ", ...} cannot be converted, and allows nothing: see docs/operating/ldap.md");
   }
 
   void add_tags() {

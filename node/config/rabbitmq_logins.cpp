@@ -45,8 +45,8 @@ constexpr auto unused_login_keys = std::to_array<renamed_key>({
     {"oauth_providers.", "a node trusts one provider: set auth.oauth2.issuer"},
     {"auth_cache.", "only successful LDAP logins are cached: see auth.ldap.cache_ttl"},
     {"_bind", "all searches use auth.ldap.bind_dn if it is set, and otherwise the user's own bind"},
-    {"auth_ldap.", "it has no counterpart, or is not needed: see docs/ldap.md"},
-    {"", "it has no counterpart, or is not needed: see docs/logins.md"},
+    {"auth_ldap.", "it has no counterpart, or is not needed: see docs/operating/ldap.md"},
+    {"", "it has no counterpart, or is not needed: see docs/operating/logins.md"},
 });
 
 // Each key is removed when it is used, so that those which mean nothing here remain.
@@ -158,7 +158,8 @@ private:
       if (authz == "cache") authz = cached.second;
       const auto entry = authn == authz ? authn : authn + '+' + authz;
       if (!parse_auth_backends({entry})) {
-        report(from, "'" + entry + "' is not supported, so its users cannot log in: see docs/logins.md");
+        report(from,
+               "'" + entry + "' is not supported, so its users cannot log in: see docs/operating/logins.md");
         continue;
       }
       chain.push_back(entry);

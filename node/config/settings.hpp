@@ -1,7 +1,7 @@
 // The settings of a node: their defaults, their values, and where each value came from.
 //
 // Only the table behind `setting_table()` knows the settings. The configuration file, the environment, the command line,
-// --help, --print-config and docs/configuration.md are all read from it.
+// --help, --print-config and docs/reference/configuration.md are all read from it.
 //
 // A setting is taken from, in rising order: its default, the file, the environment, the command line. What is
 // unknown or malformed in any of them is an error: a node never starts with a setting that it did not understand.
@@ -508,7 +508,7 @@ using settings_reader = std::function<result<effective_settings>()>;
 // A configuration file that says the same, with each value's origin as a comment.
 [[nodiscard]] std::string print_config(const effective_settings& effective);
 
-// The table of all settings as docs/configuration.md carries it; a test compares the two.
+// The table of all settings as docs/reference/configuration.md carries it; a test compares the two.
 [[nodiscard]] std::string setting_reference();
 
 }  // namespace posthorn

@@ -1,5 +1,6 @@
 // Runs the programs of the configuration file and of `posthorn workers run` below /processes in the node's
-// tree (docs/worker-processes.md). The management API is in a lower layer, and cannot reach this class.
+// tree (docs/operating/worker-processes.md). The management API is in a lower layer, and cannot reach this
+// class.
 //
 // Owns      one thread, which starts with the first program.
 // Threads   `open` and `stop` are called by one thread, the others by any. It must outlive the broker's actors.

@@ -1,4 +1,5 @@
-// Applies the items of a test to its nodes and connections: docs/worker-protocol.md, "The test server".
+// Applies the items of a test to its nodes and connections: docs/internals/worker-protocol.md, "The test
+// server".
 //
 // Threads   the test server's.
 // Errors    an exception ends the test.

@@ -1,7 +1,7 @@
 // A record says which message a handler was working on when a fatal signal ended the process.
 //
 // The signal handler writes it, so it has a fixed size and needs no allocation. The same bytes are stored in the data
-// directory (docs/store.md) and sent to other nodes.
+// directory (docs/internals/store.md) and sent to other nodes.
 //
 // Threads   a plain value.
 #pragma once

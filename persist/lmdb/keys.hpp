@@ -1,4 +1,5 @@
-// Keys are big-endian, so that the order of the keys is the order of arrival. docs/store.md lists them.
+// Keys are big-endian, so that the order of the keys is the order of arrival. docs/internals/store.md lists
+// them.
 #pragma once
 
 #include "mailbox/message/field_table.hpp"

@@ -1,4 +1,4 @@
-// How a value stands in the store: 16 octets, then the bytes. docs/store.md has the format.
+// How a value stands in the store: 16 octets, then the bytes. docs/internals/store.md has the format.
 //
 //   checksum  8 octets, XXH3 over all that follows, seeded with the record's key, so that a record that is found
 //             under another key is as wrong as a damaged one

@@ -1,4 +1,5 @@
-// Knows which replicas of a store are damaged, and looks for damage in the background (docs/store.md#damage).
+// Knows which replicas of a store are damaged, and looks for damage in the background
+// (docs/internals/store.md#damage).
 //
 // A pass checks all pages of the file, and then reads every group with its segments. It works in steps of
 // about 1 MiB, each in its own read transaction, so it does not prevent the reuse of free pages.

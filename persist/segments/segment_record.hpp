@@ -1,4 +1,4 @@
-// The format of a batch in a segment file, and the state of a segment after each batch (docs/store.md#partitions).
+// The format of a batch in a segment file, and the state of a segment after each batch (docs/internals/store.md#partitions).
 //
 // Threads   plain values.
 #pragma once

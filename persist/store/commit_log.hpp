@@ -1,6 +1,6 @@
 // The store's write-ahead log: a flat file, filled with zeros when it is created, in which a small commit
 // costs one write and one sync. Its content reaches the tables later, in batches, or never if it is erased
-// first (recent_changes.hpp). docs/store.md describes the format.
+// first (recent_changes.hpp). docs/internals/store.md describes the format.
 //
 // An entry is valid while its epoch equals the one in the store's `meta` table. The epoch changes with every
 // transaction that moves the log's content into the tables. Each entry fills whole pages, and is written

@@ -1,6 +1,6 @@
 // Encrypts and decrypts the records of durable actors, and the reasons of supervision events, with the key of
-// `default_key_vhost`. An encrypted value starts with a prefix that no clear value has (docs/store.md), so
-// logs, replicas and backups copy both alike.
+// `default_key_vhost`. An encrypted value starts with a prefix that no clear value has
+// (docs/internals/store.md), so logs, replicas and backups copy both alike.
 //
 // Threads   any.
 // Errors    those of `key_ring::decrypt`.

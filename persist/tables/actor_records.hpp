@@ -1,7 +1,7 @@
 // The records of a durable actor in the store: its state, its timers, the events of its history, and the messages that its
 // turns send.
 //
-// Plain values. docs/store.md has how they stand on disk, persist/tables/actor_tables.hpp reads and writes them.
+// Plain values. docs/internals/store.md has how they stand on disk, persist/tables/actor_tables.hpp reads and writes them.
 #pragma once
 
 #include "base/result.hpp"

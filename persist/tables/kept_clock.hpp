@@ -1,4 +1,4 @@
-// A record that says how to read the times in the store by the wall clock of the next start. docs/clocks.md says why.
+// A record that says how to read the times in the store by the wall clock of the next start. docs/reference/clocks.md says why.
 #pragma once
 
 #include "base/result.hpp"

@@ -1,5 +1,5 @@
 // How a message stands in the table `messages`: a record whose content is the envelope, with the time at which it
-// expires in front of it, if it does. docs/store.md has the format.
+// expires in front of it, if it does. docs/internals/store.md has the format.
 //
 // A message that does not fit into a page goes on in parts, each a record of one page, which stand right behind the
 // message's own. Without that, LMDB would have to find free pages that lie side by side. In a store of which much was

@@ -1,6 +1,6 @@
 // The table `deliveries`: which messages of a mailbox were delivered before, and how often that failed. While the node
 // runs, there is a record for each message that came back; a stop in order leaves one of the whole mailbox, which counts
-// before them. docs/store.md has both.
+// before them. docs/internals/store.md has both.
 //
 // Threads   all but the reads belong to the committer, as all writing does.
 #pragma once

@@ -1,6 +1,6 @@
 // Messages that are gone, but whose records still stand in the store. A purge, or the end of a long queue, would keep every
 // commit waiting if it erased them all at once; so a range of them is recorded as gone in one step, and erased in slices.
-// The ranges stand in the table `graves`: docs/store.md.
+// The ranges stand in the table `graves`: docs/internals/store.md.
 //
 // What a deleted exchange had seen (table `seen`) is erased in the same way. That is noted in memory only, because the next
 // start finds by itself whatever belongs to no exchange.

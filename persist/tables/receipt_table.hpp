@@ -1,5 +1,5 @@
 // The table `receipts` records which messages this node last accepted from each outbox of another node.
-// docs/store.md describes its records.
+// docs/internals/store.md describes its records.
 //
 // Threads   all functions except `read` run on the committer, like all writes.
 #pragma once

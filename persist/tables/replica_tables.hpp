@@ -1,5 +1,6 @@
 // The tables `groups`, `group_members`, `replicas` and `replica_notes` record what belongs to which Raft
-// group, and store the data that only replicated mailboxes have. docs/store.md describes their records.
+// group, and store the data that only replicated mailboxes have. docs/internals/store.md describes their
+// records.
 //
 // Threads   an object belongs to the thread of its transaction.
 #pragma once

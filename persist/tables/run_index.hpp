@@ -1,4 +1,4 @@
-// The index by which runs of workflows are searched (docs/store.md).
+// The index by which runs of workflows are searched (docs/internals/store.md).
 //
 // A run has one entry, from which the store derives its rows in the table `indexes`. Each row belongs to a
 // list: the runs of one kind that have one term and one state, with the newest start or end first. A term is

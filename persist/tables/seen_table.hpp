@@ -1,4 +1,4 @@
-// The table `seen`: messages that have passed an exchange, which lets none pass twice. docs/store.md has its records.
+// The table `seen`: messages that have passed an exchange, which lets none pass twice. docs/internals/store.md has its records.
 //
 // Threads   all but `read` belong to the committer, as all writing does.
 #pragma once

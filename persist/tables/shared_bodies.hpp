@@ -1,6 +1,6 @@
 // A message that is routed to several mailboxes is stored once in the table `messages`, under an id that no
 // mailbox has. Each of its mailboxes stores a reference to that place, and a record counts the references.
-// docs/store.md describes the format.
+// docs/internals/store.md describes the format.
 //
 // The count changes in the transaction that writes or erases a reference. So it is correct after any crash,
 // and in every replica, whether the messages arrived through the log or through a copy.

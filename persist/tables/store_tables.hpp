@@ -1,4 +1,4 @@
-// The tables of a store, and the version of their format. docs/store.md describes both.
+// The tables of a store, and the version of their format. docs/internals/store.md describes both.
 //
 // Threads   the handles are fixed after `open`; a transaction belongs to its thread.
 #pragma once

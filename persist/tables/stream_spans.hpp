@@ -1,5 +1,6 @@
 // The table `stream_spans` sums up the messages of streams, so that a start, a new leader and a copy need not
-// read them. A span covers consecutive sequences with about 1 MiB of messages. docs/store.md has the format.
+// read them. A span covers consecutive sequences with about 1 MiB of messages. docs/internals/store.md has
+// the format.
 //
 // Invariants
 //   1. Every sequence of a span has a stored message whose erasure is not pending.

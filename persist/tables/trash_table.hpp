@@ -1,5 +1,5 @@
 // The table `bin` (the trash) lists the stored messages that an operator has removed from their queues.
-// docs/store.md describes its records.
+// docs/internals/store.md describes its records.
 //
 // Threads   all functions except `read` run on the committer, like all writes.
 #pragma once

@@ -1,4 +1,5 @@
-// Call limits bound the attempts of an activity or a step in the whole cluster. See docs/call-limits.md.
+// Call limits bound the attempts of an activity or a step in the whole cluster. See
+// docs/services/call-limits.md.
 //
 //   posthorn::call_limits limits{node};
 //   auto declared = limits.set_if_missing("card", {.at_once = 5, .per_key = {.rate = 2}});

@@ -29,7 +29,7 @@ namespace posthorn {
 struct continuation {};
 
 // The result of a step, or the reason why there is none. Reading a missing result throws `workflow_failure`, which
-// fails the run. A failed call, ask or child whose result the code never tests or reads is a mistake: docs/strict.md.
+// fails the run. A failed call, ask or child whose result the code never tests or reads is a mistake: docs/services/strict.md.
 template <class Message>
 class step_result {
 public:

@@ -1,6 +1,6 @@
 // The HTTP listener of a node in your own program. It serves health checks, metrics and the management API,
 // which `posthorn status`, `posthorn list queues` and `posthorn actors` use. It also serves the calls of
-// applications below /actors (docs/applications.md).
+// applications below /actors (docs/services/applications.md).
 //
 //   auto door = posthorn::listen_for_http(*node, {.host = "127.0.0.1", .port = 15672});
 //

@@ -1,4 +1,4 @@
-// The requests to the runs of workflows that `node`, `test_node` and `test_cluster` share. See docs/applications.md.
+// The requests to the runs of workflows that `node`, `test_node` and `test_cluster` share. See docs/services/applications.md.
 //
 //   auto started = node.signal_with_start<Open, Item>("cart/7", fill_open, fill_item);
 //   auto total = node.update_run<Checkout, Total>("cart/7", fill, {.key = request_id});

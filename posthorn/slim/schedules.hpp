@@ -1,4 +1,5 @@
-// Schedules that start workflows or send messages at the times of a cron expression. See docs/schedules.md.
+// Schedules that start workflows or send messages at the times of a cron expression. See
+// docs/services/schedules.md.
 //
 //   posthorn::schedules all{node};
 //   auto made = all.set("invoices", posthorn::schedule{"0 9 L * *", "Europe/Berlin"}.start<shop::Bill>("bill"));

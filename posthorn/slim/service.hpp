@@ -4,7 +4,7 @@
 //                .with(bookings().shard_by(posthorn::before_first('.')), shows(), charge_card()));
 //
 // Actors with equal shard keys are in the same shard, so a message between them is part of the turn's
-// transaction. See docs/shards.md.
+// transaction. See docs/services/shards.md.
 //
 // Ownership   a value, until it is added.
 #pragma once
@@ -50,7 +50,7 @@ public:
     release_ = number;
     return std::move(*this);
   }
-  // A strict service stops a run whose code may give a wrong result. Any other logs a warning. See docs/strict.md.
+  // A strict service stops a run whose code may give a wrong result. Any other logs a warning. See docs/services/strict.md.
   // Default: true if POSTHORN_STRICT is 1.
   service&& strict(bool is_strict = true) {
     is_strict_ = is_strict;

@@ -1,6 +1,6 @@
 // A cluster for testing your services. Whole nodes run on the test's own thread with virtual time, simulated
 // links and simulated disks. A seed determines every step and fault, so a failure can be replayed. See
-// docs/testing.md.
+// docs/services/testing.md.
 //
 //   posthorn::test_cluster c{{.nodes = 3, .seed = seed}};
 //   c.add(accounts());

@@ -1,5 +1,5 @@
 // A node for testing your actors. It runs on the test's own thread, with virtual time, and a seed determines
-// the order of events. See docs/testing.md.
+// the order of events. See docs/services/testing.md.
 //
 //   posthorn::test_node node{{.seed = 7}};
 //   node.add(accounts());

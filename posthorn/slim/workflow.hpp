@@ -1,4 +1,4 @@
-// The steps of a workflow. See docs/workflows.md.
+// The steps of a workflow. See docs/services/workflows.md.
 //
 //   posthorn::flow<Ticket> book(posthorn::workflow& w, Book::Reader wish) {
 //     auto held = co_await w.ask<Hold, Held>("show/s7", 3s, fill);

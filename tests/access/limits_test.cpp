@@ -1,4 +1,4 @@
-// The texts are those of RabbitMQ 4.3.6. Numbers in brackets are those of docs/amqp.md.
+// The texts are those of RabbitMQ 4.3.6. Numbers in brackets are those of docs/reference/amqp.md.
 #include "access/limits.hpp"
 
 #include "access/json_term.hpp"

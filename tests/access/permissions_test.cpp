@@ -1,5 +1,5 @@
 // The texts and the order of the checks are those of RabbitMQ 4.3.6. Numbers in brackets are those of
-// docs/amqp.md.
+// docs/reference/amqp.md.
 #include "access/permissions.hpp"
 
 #include "tests/mailbox/printed_result.hpp"

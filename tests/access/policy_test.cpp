@@ -1,5 +1,5 @@
 // The texts and rules are those of RabbitMQ 4.3.6, where it is not said otherwise. Numbers in brackets are
-// those of docs/amqp.md.
+// those of docs/reference/amqp.md.
 #include "access/policy.hpp"
 
 #include "mailbox/routing/queue_arguments.hpp"

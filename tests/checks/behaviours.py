@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-"""Checks that every numbered behaviour has its line in docs/amqp.md, and a test that is named by it.
+"""Checks that every numbered behaviour has its line in docs/reference/amqp.md, and a test that is named by it.
 
 A line of the table says `same`, or `different:` and why, or `not here:` and why. A test names its numbers at the end of its
 name: test_queue_limit_19. A behaviour without a test needs a line that gives the reason after `no test:`.
@@ -14,7 +14,7 @@ import sys
 import tempfile
 
 NUMBERS = range(1, 80)
-PAGE, TESTS = os.path.join("docs", "amqp.md"), os.path.join("tests", "e2e")
+PAGE, TESTS = os.path.join("docs", "reference", "amqp.md"), os.path.join("tests", "e2e")
 
 ROW = re.compile(r"^\|\s*(\d+)\s*\|(.*)\|([^|]*)\|\s*$")
 VERDICT = re.compile(r"same\b|different: \S|not here: \S")

@@ -16,8 +16,8 @@ from behaviours import only_skips
 
 ROOT = Path(__file__).resolve().parents[2]
 COUNTS = {"mqtt": 24, "stomp": 13, "kafka": 30, "link": 11, "amqp10": 15, "zmtp": 6}
-PAGES = {"mqtt": "docs/mqtt.md", "stomp": "docs/stomp.md", "kafka": "docs/kafka.md", "link": "docs/links.md",
-         "amqp10": "docs/amqp10.md", "zmtp": "docs/zeromq.md"}
+PAGES = {"mqtt": "docs/broker/mqtt.md", "stomp": "docs/broker/stomp.md", "kafka": "docs/broker/kafka.md", "link": "docs/broker/links.md",
+         "amqp10": "docs/broker/amqp10.md", "zmtp": "docs/broker/zeromq.md"}
 TESTS = ("tests/e2e/**/*.py", "tests/**/*_test.cpp", "dashboard/tests/browser/*.test.ts")
 
 

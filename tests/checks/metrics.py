@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-"""Checks that docs/metrics.md has a row for each metric in the sources, and for no other.
+"""Checks that docs/reference/metrics.md has a row for each metric in the sources, and for no other.
 
 The sources build some names from parts, so tests/e2e/interop/exported_metrics.py also compares the page with running nodes.
 
@@ -11,7 +11,7 @@ import sys
 from history import Repository, report
 from includes import LAYERS
 
-PAGE = "docs/metrics.md"
+PAGE = "docs/reference/metrics.md"
 EXPORTS = re.compile(r"metrics_text|(counter|gauge|histogram)_(family|singleton)")
 # Labels, bounds or a type may come between a name and its help text.
 DEFINITION = re.compile(r'"([a-z][a-z0-9_-]*)",\s*(?:(?:\{[^{}]*\}|bounds|"(?:counter|gauge|histogram)"),\s*)*"[A-Z0-9][^"]*(?:"\s*"[^"]*)*\."')

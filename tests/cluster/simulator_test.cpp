@@ -1,5 +1,5 @@
 // Histories by chance: a cluster forms and works while everything fails around it, and then has to come to rest.
-// docs/building.md says how to run more of them, or one again.
+// docs/internals/building.md says how to run more of them, or one again.
 #include "tests/cluster/simulated_cluster.hpp"
 
 #include <catch2/catch_get_random_seed.hpp>

@@ -1,4 +1,4 @@
-"""A worker and a caller on bare sockets, by docs/worker-protocol.md.
+"""A worker and a caller on bare sockets, by docs/internals/worker-protocol.md.
 
 An item is a dict. A `bytes` value anywhere in it is sent as a body, and received bodies are `bytes` in their fields:
 

@@ -1,4 +1,4 @@
-// Opens the folder `cluster` of a data directory (docs/store.md). The input is a series of pieces that make up
+// Opens the folder `cluster` of a data directory (docs/internals/store.md). The input is a series of pieces that make up
 // its files: a letter, a length of two bytes, and the content. The fuzzer computes the checksums, because a
 // mutated input would otherwise never reach the code behind them.
 //

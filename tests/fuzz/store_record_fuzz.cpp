@@ -1,5 +1,6 @@
-// Reads what a node has stored (docs/store.md). The first byte of the input selects the kind of record. The
-// fuzzer computes the checksums, because a mutated input would otherwise never reach the code behind them.
+// Reads what a node has stored (docs/internals/store.md). The first byte of the input selects the kind of
+// record. The fuzzer computes the checksums, because a mutated input would otherwise never reach the code
+// behind them.
 //
 // Invariants:
 //   1. A record with one flipped bit, or under another key, is rejected.

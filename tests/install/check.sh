@@ -28,7 +28,7 @@ if command -v systemd-analyze >/dev/null; then
   # And with the manual's example beside it, of which a mistake is only a line of text.
   mkdir -p "$prefix/posthorn.service.d"
   # shellcheck disable=SC2016  # these are Markdown's, not the shell's
-  sed -n '/^```ini$/,/^```$/{/^```/!p}' "$here/../../docs/transport.md" >"$prefix/posthorn.service.d/tls.conf"
+  sed -n '/^```ini$/,/^```$/{/^```/!p}' "$here/../../docs/internals/transport.md" >"$prefix/posthorn.service.d/tls.conf"
   grep -q '^LoadCredential=' "$prefix/posthorn.service.d/tls.conf" || { echo 'the manual has no example of LoadCredential='; status=1; }
   complaints=$(systemd-analyze verify --man=no "$prefix/posthorn.service" 2>&1) || status=1
   if [[ -n $complaints ]]; then
@@ -64,7 +64,7 @@ mkdir -p "$prefix/readme"
 sed "s|^prefix=.*|prefix=$prefix|" "$pc" >"$prefix/readme/posthorn.pc"
 PKG_CONFIG_PATH=$prefix/readme LD_LIBRARY_PATH=$library python3 "$here/follow.py" "$here/../../README.md" "$prefix/readme" \
   'A durable actor' || status=1
-PKG_CONFIG_PATH=$prefix/readme LD_LIBRARY_PATH=$library python3 "$here/follow.py" "$here/../../docs/cpp-testing.md" "$prefix/readme" \
+PKG_CONFIG_PATH=$prefix/readme LD_LIBRARY_PATH=$library python3 "$here/follow.py" "$here/../../docs/services/cpp-testing.md" "$prefix/readme" \
   'Testing a cluster' || status=1
 rm -r "$prefix/readme"
 for release in 113004a 45b50b7f 33774bc7; do

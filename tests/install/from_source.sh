@@ -1,6 +1,6 @@
 #!/usr/bin/env bash
 # Checks that a project outside of this tree can have it as a part: as a subproject of Meson, and by CMake's FetchContent. It follows
-# docs/building.md word for word, with a clone of the last commit, and with the system's default compiler.
+# docs/internals/building.md word for word, with a clone of the last commit, and with the system's default compiler.
 #
 # usage: from_source.sh meson|cmake...     each compiles the whole library
 set -euo pipefail
@@ -21,7 +21,7 @@ cp -r "$tree/subprojects/packagecache" "$POSTHORN/subprojects/"
 follow() {
   mkdir "$work/$1"
   cp "$tree"/tests/install/outside/tally.* "$work/$1/"
-  FOLLOW_SECONDS=3600 python3 "$tree/tests/install/follow.py" "$tree/docs/building.md" "$work/$1" "${headings[$1]}" || return
+  FOLLOW_SECONDS=3600 python3 "$tree/tests/install/follow.py" "$tree/docs/internals/building.md" "$work/$1" "${headings[$1]}" || return
   [[ $1 == meson ]] || return 0
   DESTDIR=$work/installed meson install -C "$work/meson/build" --no-rebuild --quiet || return
   if find "$work/installed" \( -name posthornd -o -name 'posthorn.service' -o -name posthorn.toml \) | grep .; then

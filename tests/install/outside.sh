@@ -1,6 +1,6 @@
 #!/usr/bin/env bash
 # Checks that a project outside of the tree, with a schema of its own, can use an installed tree: built with CMake and with
-# Meson, as docs/building.md says, and run.
+# Meson, as docs/internals/building.md says, and run.
 #
 # usage: outside.sh PREFIX    (may be moved from where it was installed to)
 set -euo pipefail
@@ -40,7 +40,7 @@ with_meson() {
 # Follows the tutorial, from `posthorn new` on. Its node takes free ports, and the command line finds it by its data directory.
 the_guide() {
   mkdir "$work/guide" && PATH=$prefix/bin:$PATH PKG_CONFIG_PATH=$work POSTHORN_NODE_DATA_DIR=data POSTHORN_AMQP_LISTEN=127.0.0.1:0 \
-    POSTHORN_HTTP_LISTEN=127.0.0.1:0 POSTHORN_HTTP_METRICS_LISTEN=none python3 "$here/follow.py" "$here/../../docs/cpp.md" "$work/guide"
+    POSTHORN_HTTP_LISTEN=127.0.0.1:0 POSTHORN_HTTP_METRICS_LISTEN=none python3 "$here/follow.py" "$here/../../docs/services/cpp.md" "$work/guide"
 }
 
 # Wants an error that says which schema is not there.
@@ -90,7 +90,7 @@ with_meson >"$work/meson.log" 2>&1 </dev/null &
 meson_pid=$!
 wait "$cmake_pid" || { cat "$work/cmake.log"; echo 'the project that is built with CMake fails'; status=1; }
 wait "$meson_pid" || { cat "$work/meson.log"; echo 'the project that is built with Meson fails'; status=1; }
-the_guide >"$work/guide.log" 2>&1 || { cat "$work/guide.log"; echo 'docs/cpp.md cannot be followed'; status=1; }
+the_guide >"$work/guide.log" 2>&1 || { cat "$work/guide.log"; echo 'docs/services/cpp.md cannot be followed'; status=1; }
 a_missing_schema || { echo 'a schema that is not there is no clear error'; status=1; }
 the_version || { echo 'the version file for CMake is wrong'; status=1; }
 exit "$status"

@@ -61,7 +61,7 @@ KINDS = {"archive": (test_the_archive, "installing.md", "*.tar.gz"),
 def main(path, packages, kind):
     root = enter(path)
     test, page, pattern = KINDS[kind]
-    with home_with(root, [TREE / "tests/install/follow.py", TREE / "docs" / page, *pathlib.Path(packages).glob(pattern)]) as home:
+    with home_with(root, [TREE / "tests/install/follow.py", TREE / "docs/start" / page, *pathlib.Path(packages).glob(pattern)]) as home:
         test(root, home)
 
 

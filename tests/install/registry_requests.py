@@ -54,7 +54,7 @@ class User:
 
     def follow_quick_start(self, setup: str, has_pytest: bool = False) -> None:
         """`setup` replaces the page's commands that install the wheels and create the project."""
-        page = (TREE / "docs/quickstart-python.md").read_text("utf-8").split("\ncd shop\n")[1]
+        page = (TREE / "docs/start/quickstart-python.md").read_text("utf-8").split("\ncd shop\n")[1]
         if has_pytest:
             page = page.replace("pip install pytest\n", "")
         (self.home / "page.md").write_text(f"```sh\n{page}", "utf-8")
@@ -93,8 +93,8 @@ def prepare_python(user: User) -> None:
 
 
 def commands_under(heading: str) -> str:
-    """Returns the first block of commands in a section of docs/installing.md."""
-    section = (TREE / "docs/installing.md").read_text("utf-8").split(f"# {heading}\n")[1]
+    """Returns the first block of commands in a section of docs/start/installing.md."""
+    section = (TREE / "docs/start/installing.md").read_text("utf-8").split(f"# {heading}\n")[1]
     commands = section.split("```bash\n")[1].partition("\n```")[0]
     return commands.replace("/path/to/packages", "$HOME").replace("/path/to/posthorn", "$HOME/repository")
 
@@ -144,7 +144,7 @@ def test_npm(user: User) -> None:
         {fresh}; npm install ~/posthorn-[0-9]*.tgz; npm ci; npm update; node -e 'import("posthorn")'""")
     user.run("# Installs globally.\nnpm install --global --prefix . ~/posthorn-*.tgz; bin/posthorn --version")
     user.run(f"""# The quick start, and the deployment of its project.
-        {sys.executable} "$TREE/tests/install/follow.py" "$TREE/docs/quickstart-typescript.md" .
+        {sys.executable} "$TREE/tests/install/follow.py" "$TREE/docs/start/quickstart-typescript.md" .
         mkdir -p opt/shop/vendor; cp shop/package*.json opt/shop; cd opt/shop; cp ~/posthorn-*.tgz vendor
         npm install --omit=dev ./vendor/posthorn-*.tgz""")
 

@@ -1,4 +1,5 @@
-// Faults that last, within the limits under which docs/cluster.md promises progress. The seed chooses them.
+// Faults that last, within the limits under which docs/operating/cluster.md promises progress. The seed
+// chooses them.
 #pragma once
 
 #include "cluster/simulator/world.hpp"

@@ -1,4 +1,4 @@
-// Hears all that the clients do and see, and checks it against the promises of docs/cluster.md.
+// Hears all that the clients do and see, and checks it against the promises of docs/operating/cluster.md.
 #pragma once
 
 #include "broker/queues/queue_port.hpp"

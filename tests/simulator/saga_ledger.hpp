@@ -1,5 +1,5 @@
 // The outside system in the model test of sagas. It deduplicates by key, as a payment provider does, and checks the
-// promises of docs/workflows.md.
+// promises of docs/services/workflows.md.
 #pragma once
 
 #include "tests/simulator/saga_program.hpp"

@@ -66,11 +66,11 @@ stage_tidy() {
   fi
 }
 
-# Sets up build-dev with the command in docs/building.md.
+# Sets up build-dev with the command in docs/internals/building.md.
 stage_separate() {
   local command
   local -a objects
-  command=$(grep -m 1 'meson setup build-dev' docs/building.md)
+  command=$(grep -m 1 'meson setup build-dev' docs/internals/building.md)
   [[ -f build-dev/build.ninja ]] || quietly bash -c "$command"
   build build-dev build.ninja
   # The target `all` leaves out the benchmarks.

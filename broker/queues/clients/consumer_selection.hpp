@@ -1,4 +1,4 @@
-// The consumer arguments `x-selector` and `x-browse` (docs/selectors.md).
+// The consumer arguments `x-selector` and `x-browse` (docs/broker/selectors.md).
 //
 // Threads   a plain function.
 #pragma once

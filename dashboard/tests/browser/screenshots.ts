@@ -1,4 +1,4 @@
-// Makes the pictures of docs/dashboard.md and the README: `npm run screenshots`, with POSTHORN_PREFIX and POSTHORN_DEMO as for the browser tests.
+// Makes the pictures of docs/operating/dashboard.md and the README: `npm run screenshots`, with POSTHORN_PREFIX and POSTHORN_DEMO as for the browser tests.
 
 import { mkdir } from 'node:fs/promises';
 import { closeBrowser, demoProgram, look, startDemoTraffic, startDemoWorker, TestNode, until } from './node';

@@ -1,5 +1,5 @@
 // The control operations "limits.put", "pause", "resume", "delete", "get" and "list". Their arguments and results are those
-// of the HTTP API (docs/call-limits.md).
+// of the HTTP API (docs/services/call-limits.md).
 #pragma once
 
 #include "durable/controls/core/builtin_feature.hpp"

@@ -1,4 +1,4 @@
-// The definition of a call limit (docs/call-limits.md).
+// The definition of a call limit (docs/services/call-limits.md).
 //
 // Threads   plain values. Times are in milliseconds.
 #pragma once

@@ -1,4 +1,4 @@
-// Decides which calls a call limit covers (docs/call-limits.md).
+// Decides which calls a call limit covers (docs/services/call-limits.md).
 //
 // A limit that a non-administrator has created stores that user as its owner, with the user's configure patterns. It then
 // covers the first of these that includes a kind of any service, and otherwise all kinds:

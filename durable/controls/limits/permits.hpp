@@ -1,4 +1,4 @@
-// The attempts of calls get their permits through these functions (docs/call-limits.md).
+// The attempts of calls get their permits through these functions (docs/services/call-limits.md).
 //
 //   the call's actor   wait ------->         claim, renew ... release
 //   the limit's actor      (on disk) offer ->

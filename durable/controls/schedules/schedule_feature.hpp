@@ -1,4 +1,4 @@
-// The control calls, metrics and problems of schedules (docs/schedules.md).
+// The control calls, metrics and problems of schedules (docs/services/schedules.md).
 #pragma once
 
 #include "durable/controls/core/builtin_feature.hpp"

@@ -1,4 +1,4 @@
-// The policies of a schedule: see docs/schedules.md.
+// The policies of a schedule: see docs/services/schedules.md.
 #pragma once
 
 #include <array>

@@ -1,4 +1,5 @@
-// The control calls for searches and jobs. They check arguments and permissions (docs/workflow-search.md).
+// The control calls for searches and jobs. They check arguments and permissions
+// (docs/services/workflow-search.md).
 //
 //   runs.search   {filter, count?, after?}
 //   runs.count    {filter}

@@ -1,4 +1,4 @@
-// Converts the items with which a client opens a connection and makes calls (docs/worker-protocol.md). The gateway
+// Converts the items with which a client opens a connection and makes calls (docs/internals/worker-protocol.md). The gateway
 // and the test server share these functions. They check no permissions.
 //
 // Threads   pure functions.

@@ -1,4 +1,4 @@
-// Builds the tasks of actors, and the answers to their reads of maps: docs/worker-protocol.md.
+// Builds the tasks of actors, and the answers to their reads of maps: docs/internals/worker-protocol.md.
 //
 // Threads   the actor's.
 #pragma once

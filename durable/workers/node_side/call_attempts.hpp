@@ -1,4 +1,4 @@
-// Carries the attempts of one queue of an activity as `call` tasks (docs/worker-protocol.md).
+// Carries the attempts of one queue of an activity as `call` tasks (docs/internals/worker-protocol.md).
 //
 // Threads   the actor's.
 #pragma once

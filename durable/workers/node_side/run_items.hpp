@@ -1,4 +1,4 @@
-// Converts between the history of a run and the items of docs/worker-protocol.md.
+// Converts between the history of a run and the items of docs/internals/worker-protocol.md.
 //
 // Threads   plain values.
 #pragma once

@@ -1,4 +1,5 @@
-// Carries attempts to workers as `step` and `call` tasks, and reports how they end (docs/worker-protocol.md).
+// Carries attempts to workers as `step` and `call` tasks, and reports how they end
+// (docs/internals/worker-protocol.md).
 //
 // Threads   the actor's.
 #pragma once

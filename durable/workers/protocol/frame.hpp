@@ -1,4 +1,5 @@
-// The frames of the worker protocol (docs/worker-protocol.md): a length, the items as JSON, and their bodies.
+// The frames of the worker protocol (docs/internals/worker-protocol.md): a length, the items as JSON, and
+// their bodies.
 //
 // Threads   plain values.
 // Errors    `refused` for a frame that is malformed, too large or too deep.

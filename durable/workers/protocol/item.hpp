@@ -1,4 +1,4 @@
-// An item of the worker protocol (docs/worker-protocol.md), and checked access to its fields.
+// An item of the worker protocol (docs/internals/worker-protocol.md), and checked access to its fields.
 //
 // Threads   plain values.
 // Errors    `invalid_item` if a field is missing or has another type.

@@ -11,7 +11,7 @@
 
 namespace posthorn::http {
 
-// The settings http.oauth_* (docs/dashboard.md).
+// The settings http.oauth_* (docs/operating/dashboard.md).
 struct oauth_client_settings {
   std::string client_id{};
   std::string client_secret{};  // empty for a public client

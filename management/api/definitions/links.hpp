@@ -1,4 +1,5 @@
-// The status of the shovels and federation links of the whole cluster, and their restart (docs/http.md).
+// The status of the shovels and federation links of the whole cluster, and their restart
+// (docs/reference/http.md).
 //
 // Threads   called on the HTTP server's threads; the response may come on any thread.
 // Errors    a node that does not respond is left out and named in a Warning header.

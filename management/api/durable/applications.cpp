@@ -1,4 +1,4 @@
-// The routes by which applications call durable actors and workflows (docs/applications.md).
+// The routes by which applications call durable actors and workflows (docs/services/applications.md).
 //
 //   POST /actors/KIND/ID/MESSAGE?wait=SECONDS   the body has the fields; the response is the reply
 //        …&deadline=SECONDS                     the actor drops the call unless it begins within this time

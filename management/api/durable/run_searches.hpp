@@ -1,4 +1,4 @@
-// Searches for runs, and jobs on the runs that match (docs/workflow-search.md).
+// Searches for runs, and jobs on the runs that match (docs/services/workflow-search.md).
 //
 //   GET  /api/runs?workflow=order&state=failed,running&attribute.customer=7&started_from=TIME&count=100&after=NEXT
 //   GET  /api/runs/count?workflow=order

@@ -1,4 +1,5 @@
-// The JSON form of an actor, for /api/actors/show and `/live`. docs/supervision.md describes the fields.
+// The JSON form of an actor, for /api/actors/show and `/live`. docs/services/supervision.md describes the
+// fields.
 //
 // Threads   pure functions.
 #pragma once

@@ -20,9 +20,13 @@ def source_of(*pages: str) -> str:
 
 MODULES = {
     "manual": source_of(
-        "docs/actors.md", "docs/workflows.md", "docs/testing.md", "docs/python.md", "docs/python-workflows.md"
+        "docs/services/actors.md",
+        "docs/services/workflows.md",
+        "docs/services/testing.md",
+        "docs/services/python.md",
+        "docs/services/python-workflows.md",
     ),
-    "quickstart": source_of("docs/quickstart-python.md"),
+    "quickstart": source_of("docs/start/quickstart-python.md"),
     "readme": source_of("sdk/python/README.md"),
 }
 

@@ -54,7 +54,7 @@ function notFound(name: Binary, { failure }: PlatformBuild): Error {
   const advice = process.platform === 'linux' ? onLinux : 'it runs only on Linux, so';
   return new Error(
     `cannot find the native program ${name}: ${advice} start a node in a container or on another host, ` +
-      "and run your program with POSTHORN_URL=ws://HOST:5672. See Posthorn's docs/installing.md",
+      "and run your program with POSTHORN_URL=ws://HOST:5672. See Posthorn's docs/start/installing.md",
   );
 }
 

@@ -1,4 +1,4 @@
-// The deadlines of calls, and the calls that pass an alarm (docs/overload.md).
+// The deadlines of calls, and the calls that pass an alarm (docs/services/overload.md).
 #include "durable/client/call_admission.hpp"
 #include "durable/client/client.hpp"
 #include "posthorn/answer.hpp"

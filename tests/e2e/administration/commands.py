@@ -150,7 +150,7 @@ def commands_in(page):
 
 def test_another_administrator_as_the_manual_says(t):
     node = t.node()
-    commands = commands_in("access.md")[:3]
+    commands = commands_in("operating/access.md")[:3]
     require(any("users delete guest" in command for command in commands), f"{commands}")
     with open(os.path.join(t.directory, "password.txt"), "w", encoding="ascii") as file:
         file.write("s3cret\n")

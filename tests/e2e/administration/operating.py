@@ -250,5 +250,5 @@ def test_manual_pages_have_the_help_of_every_command(t):
     for program, name, expected in ((t.suite.posthorn, "posthorn.1", "Usage: posthorn bindings delete"),
                                     (t.suite.posthornd, "posthornd.8", "--http-allow-origins")):
         page = pathlib.Path(t.directory, name)
-        subprocess.run([sys.executable, ROOT / "deploy/manual_page.py", "lowdown", name, ROOT / "docs/cli.md", page, program], check=True)
+        subprocess.run([sys.executable, ROOT / "deploy/manual_page.py", "lowdown", name, ROOT / "docs/reference/cli.md", page, program], check=True)
         require(expected in page.read_text(encoding="utf-8").replace("\\-", "-"), f"{name} lacks {expected}")

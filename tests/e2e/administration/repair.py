@@ -1,4 +1,4 @@
-"""An operator looks into queues, moves their messages, empties and deletes them, and undoes it: docs/repair.md."""
+"""An operator looks into queues, moves their messages, empties and deletes them, and undoes it: docs/operating/repair.md."""
 import json
 import re
 import urllib.parse

@@ -1,4 +1,4 @@
-"""`posthorn support-bundle`: docs/support-bundle.md."""
+"""`posthorn support-bundle`: docs/operating/support-bundle.md."""
 import http.server
 import json
 import os

@@ -1,4 +1,4 @@
-"""Durable and shared subscriptions, with the frames that Qpid JMS sends, and the recipes of docs/activemq.md."""
+"""Durable and shared subscriptions, with the frames that Qpid JMS sends, and the recipes of docs/broker/activemq.md."""
 from concurrent.futures import ThreadPoolExecutor
 
 from amqp10_addresses import add_ann, consumed, queues_of, selector, send_all, session_of

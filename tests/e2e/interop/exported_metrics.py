@@ -1,4 +1,4 @@
-"""The metrics of services on a standalone node: docs/metrics.md."""
+"""The metrics of services on a standalone node: docs/reference/metrics.md."""
 import pathlib
 import re
 import urllib.request
@@ -81,7 +81,7 @@ def test_a_turn_lasts_until_the_result_of_its_worker(t):
 
 
 def test_each_exported_metric_is_in_the_manual(t):
-    node, page = t.node(listeners=["kafka", "mqtt"]), text_of("docs/metrics.md")
+    node, page = t.node(listeners=["kafka", "mqtt"]), text_of("docs/reference/metrics.md")
     worker(t, node, SHOP)
     equal(undocumented(node, page), set())
     equal(undocumented(node, page.replace("| `posthorn_up`", "")), {"posthorn_up"})

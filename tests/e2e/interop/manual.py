@@ -62,13 +62,13 @@ def test_the_readme(t):
 
 
 def test_the_quick_start_for_cpp_developers(t):
-    follow(t, "docs/quickstart-cpp.md", **library_variables(t))
+    follow(t, "docs/start/quickstart-cpp.md", **library_variables(t))
 
 
 def test_the_shop_of_the_guides(t):
     """Each page uses the files of those before it. The tests of the SDKs run the other languages."""
     guides = pathlib.Path(t.directory, "guides.md")
-    pages = [(ROOT / f"docs/{name}.md").read_text(encoding="utf-8") for name in ("actors", "workflows", "testing")]
+    pages = [(ROOT / f"docs/services/{name}.md").read_text(encoding="utf-8") for name in ("actors", "workflows", "testing")]
     guides.write_text("".join(pages), encoding="utf-8")
     follow(t, guides, **library_variables(t))
 
@@ -83,19 +83,19 @@ def test_gcc_12_gets_a_note_and_a_new_service_gets_clang(t):
 
 
 def test_the_quick_start_for_operators(t):
-    follow(t, "docs/quickstart-operator.md")
+    follow(t, "docs/start/quickstart-operator.md")
 
 
 def test_the_quick_start_for_dashboard_users(t):
-    follow(t, "docs/quickstart-dashboard.md")
+    follow(t, "docs/start/quickstart-dashboard.md")
 
 
 def test_the_configuration_of_the_production_checklist(t):
-    follow(t, "docs/production.md")
+    follow(t, "docs/operating/production.md")
 
 
 def test_the_python_sample(t):
-    follow(t, "docs/clients.md", "Python", with_node=True)
+    follow(t, "docs/broker/clients.md", "Python", with_node=True)
 
 
 def test_the_javascript_sample(t):
@@ -103,17 +103,17 @@ def test_the_javascript_sample(t):
     if not t.suite.options.node_modules:
         raise skip("no --node-modules given")
     for heading in ("JavaScript", "AMQP 1.0"):
-        follow(t, "docs/clients.md", heading, with_node=True, NODE_PATH=os.path.abspath(t.suite.options.node_modules))
+        follow(t, "docs/broker/clients.md", heading, with_node=True, NODE_PATH=os.path.abspath(t.suite.options.node_modules))
 
 
 def test_the_go_sample(t):
     needed("go", f"{GO_PATH}/src/github.com/rabbitmq/amqp091-go")
-    follow(t, "docs/clients.md", "Go", with_node=True, GO111MODULE="off", GOPATH=GO_PATH)
+    follow(t, "docs/broker/clients.md", "Go", with_node=True, GO111MODULE="off", GOPATH=GO_PATH)
 
 
 def test_the_java_sample(t):
     needed("javac", *JARS)
-    follow(t, "docs/clients.md", "Java", with_node=True, CLASSPATH=":".join(JARS), JDK_JAVA_OPTIONS=" ".join(SMALL_JVM))
+    follow(t, "docs/broker/clients.md", "Java", with_node=True, CLASSPATH=":".join(JARS), JDK_JAVA_OPTIONS=" ".join(SMALL_JVM))
 
 
 def test_a_wrong_page_fails(t):

@@ -1,4 +1,4 @@
-"""`posthorn migrate` moves a real RabbitMQ, with the commands of docs/migrating.md.
+"""`posthorn migrate` moves a real RabbitMQ, with the commands of docs/broker/migrating.md.
 
 `--rounds N` is the number of queues. With it, the test migrates a whole RabbitMQ of its own, with a backlog of 2,000 messages for
 each queue, and kills Posthorn on the way.
@@ -161,7 +161,7 @@ def definitions_of(where, vhost):
 
 
 def commands_of_the_manual(source):
-    page = (ROOT / "docs/migrating.md").read_text(encoding="utf-8").replace("http://admin@rabbit:15672", source)
+    page = (ROOT / "docs/broker/migrating.md").read_text(encoding="utf-8").replace("http://admin@rabbit:15672", source)
     return [shlex.split(block) for block in re.findall(r"(?m)^```sh\nposthorn (.*)\n```$", page)]
 
 

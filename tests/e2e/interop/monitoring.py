@@ -48,7 +48,7 @@ def test_each_alert_has_two_tests_and_a_remedy(_t):
     require(alerts, "there are alerts")
     for outcome in ("fires", "is quiet"):
         equal(set(re.findall(rf"- name: (\w+) {outcome}", text_of("deploy/monitoring/alerts_test.yaml"))), alerts, outcome)
-    with_remedy = re.findall(r"^\| (.+) \| .+ \| .+ \|$", text_of("docs/monitoring.md"), re.MULTILINE)
+    with_remedy = re.findall(r"^\| (.+) \| .+ \| .+ \|$", text_of("docs/operating/monitoring.md"), re.MULTILINE)
     equal(alerts - set(re.findall(r"\w+", " ".join(with_remedy))), set())
 
 

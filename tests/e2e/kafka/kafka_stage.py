@@ -25,7 +25,7 @@ def current_python():
     """Returns a Python interpreter that has current releases of confluent-kafka and kafka-python."""
     path = os.environ.get("POSTHORN_KAFKA_PYTHON") or CACHE / "kafka-clients" / "bin" / "python"
     if not os.path.exists(path):
-        raise skip("current Kafka clients are not installed; see docs/building.md")
+        raise skip("current Kafka clients are not installed; see docs/internals/building.md")
     return str(path)
 
 

@@ -1,4 +1,4 @@
-"""Segment files on one node: crashes, power cuts, a full disk, damage and backups (docs/store.md#partitions)."""
+"""Segment files on one node: crashes, power cuts, a full disk, damage and backups (docs/internals/store.md#partitions)."""
 import concurrent.futures
 import contextlib
 import json

@@ -42,7 +42,7 @@ class traffic:
 
     def __init__(self, s, rate):
         self.s, self.pause, self.book, self.kafka = s, 1 / rate, topic_ledger(), library("confluent_kafka")
-        # Before librdkafka 2.3, a timeout during a change of leader can end an idempotent producer (docs/kafka.md).
+        # Before librdkafka 2.3, a timeout during a change of leader can end an idempotent producer (docs/broker/kafka.md).
         self.program = [current_python(), HERE / "interop" / "programs" / "kafka_line_producer.py"]
         self.failures, self.counts = [], collections.Counter()
         self.newest = dict.fromkeys(itertools.product(range(PRODUCERS), range(PARTITIONS)), -1)  # the last acknowledged numbers

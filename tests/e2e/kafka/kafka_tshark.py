@@ -34,7 +34,7 @@ def dissect(t, exchanges):
     """Takes pairs of a request's and a response's frame, and returns pairs of dissections."""
     program = os.environ.get("POSTHORN_TSHARK") or CACHE / "tshark" / "tshark"
     if not os.path.exists(program):
-        raise skip("tshark 4.4 or later is not installed; see docs/building.md")
+        raise skip("tshark 4.4 or later is not installed; see docs/internals/building.md")
     capture = pathlib.Path(t.directory, "kafka.pcap")
     capture.write_bytes(struct.pack("<IHH4I", 0xa1b2c3d4, 2, 4, 0, 0, 65535, RAW_IPV4) + b"".join(
         _packet((port, KAFKA_PORT), request) + _packet((KAFKA_PORT, port), response) for port, (request, response) in enumerate(exchanges, 61000)))

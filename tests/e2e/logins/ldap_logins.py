@@ -1,4 +1,4 @@
-"""Logins against a real slapd (docs/ldap.md)."""
+"""Logins against a real slapd (docs/operating/ldap.md)."""
 import base64
 import contextlib
 import ctypes
@@ -289,7 +289,7 @@ def test_wrong_settings_are_explained(t):
 
 def test_the_manuals_example(t):
     root = authority(t.directory)
-    page = pathlib.Path(__file__).parents[3] / "docs/ldap.md"
+    page = pathlib.Path(__file__).parents[3] / "docs/operating/ldap.md"
     config = pathlib.Path(t.directory, "posthorn.toml")
     config.write_text(re.search("```toml\n(.*?)```", page.read_text(encoding="utf-8"), re.DOTALL)[1], encoding="utf-8")
     node = t.node(options=["--config", str(config), "--ldap-servers", Slapd(t, root.issue("ldap")).url, "--ldap-ca-file", root.certificate,

@@ -1,4 +1,4 @@
-"""A foreign page in a browser on this machine cannot be guest: docs/http.md#proxies-and-cors."""
+"""A foreign page in a browser on this machine cannot be guest: docs/reference/http.md#proxies-and-cors."""
 import base64
 import http.client
 import json

@@ -1,4 +1,4 @@
-"""Connections that the node and the command line open (docs/transport.md)."""
+"""Connections that the node and the command line open (docs/internals/transport.md)."""
 import pathlib
 import socket
 import subprocess

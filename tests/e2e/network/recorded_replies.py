@@ -1,4 +1,4 @@
-"""Which replies to HTTP calls a node keeps: docs/applications.md#replies-that-take-long."""
+"""Which replies to HTTP calls a node keeps: docs/services/applications.md#replies-that-take-long."""
 import hashlib
 import json
 import re

@@ -1,4 +1,4 @@
-"""The rights for sending to actors, runs and topics: docs/access.md."""
+"""The rights for sending to actors, runs and topics: docs/operating/access.md."""
 import hashlib
 import json
 

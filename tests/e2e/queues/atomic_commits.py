@@ -1,4 +1,4 @@
-"""A transaction takes effect whole or not at all: docs/transactions.md. cluster_transactions.py has the cases of several nodes."""
+"""A transaction takes effect whole or not at all: docs/broker/transactions.md. cluster_transactions.py has the cases of several nodes."""
 import os
 
 from behaviours_stage import open_channel, wait_for

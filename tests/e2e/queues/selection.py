@@ -1,4 +1,4 @@
-"""Selectors, browsing and scheduled delivery over AMQP 0-9-1 (docs/selectors.md)."""
+"""Selectors, browsing and scheduled delivery over AMQP 0-9-1 (docs/broker/selectors.md)."""
 import contextlib
 import os
 import time

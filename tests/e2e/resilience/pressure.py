@@ -16,7 +16,7 @@ from harness import closes, equal, free_port, poll, require
 from transport import authority
 
 QUEUES, PUBLISHERS, ASKERS, WITH_CONFIRMS = 1500, 100, 50, 10
-# The sum of docs/configuration.md, "How much memory a node takes", with the defaults: the node with its bodies, publishes and
+# The sum of docs/reference/configuration.md, "How much memory a node takes", with the defaults: the node with its bodies, publishes and
 # uploads; its connections, of which a hundred wait to publish; its queues.
 MEMORY_MAX = (512 << 20) + (PUBLISHERS + ASKERS + WITH_CONFIRMS) * (15 << 10) + PUBLISHERS * (32 << 10) + QUEUES * (10 << 10)
 NUMBER = struct.Struct(">Q")

@@ -1,4 +1,4 @@
-"""Encrypted messages behave like clear ones through kills and restarts, and altered ones are damage: docs/store.md."""
+"""Encrypted messages behave like clear ones through kills and restarts, and altered ones are damage: docs/internals/store.md."""
 import ctypes
 import json
 import os

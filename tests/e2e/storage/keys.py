@@ -1,4 +1,4 @@
-"""Master keys and their rotation on one node: docs/encryption.md. cluster_keys.py uses the same steps on three."""
+"""Master keys and their rotation on one node: docs/operating/encryption.md. cluster_keys.py uses the same steps on three."""
 import base64
 import contextlib
 import hashlib

@@ -1,4 +1,4 @@
-"""The charts' history survives a restart: docs/monitoring.md#history."""
+"""The charts' history survives a restart: docs/operating/monitoring.md#history."""
 import pathlib
 import time
 

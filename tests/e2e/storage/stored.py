@@ -50,7 +50,7 @@ def test_each_release_has_a_store_and_is_in_the_manual(_t):
     with open(os.path.join(ROOT, "CONTRIBUTING.md"), encoding="utf-8") as page:
         releases = re.findall(r"^\| ([\d.]+) \| `(\w+)` \| (\d+) \|$", page.read(), re.MULTILINE)
     equal({commit: number for _, commit, number in releases}, RELEASED_FORMATS)
-    with open(os.path.join(ROOT, "docs", "upgrading.md"), encoding="utf-8") as page:
+    with open(os.path.join(ROOT, "docs", "operating", "upgrading.md"), encoding="utf-8") as page:
         listed = dict(re.findall(r"^\| ([\d.]+) \| (\d+) \|$", page.read(), re.MULTILINE))
     for version, _, number in releases:
         equal(listed.get(version), number, version)

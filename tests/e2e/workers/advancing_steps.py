@@ -1,4 +1,4 @@
-"""A `step` task may advance its run (docs/worker-protocol.md). The worker is on a bare socket."""
+"""A `step` task may advance its run (docs/internals/worker-protocol.md). The worker is on a bare socket."""
 from harness import equal, require
 from worker_client import caller, manifest, worker, workflow
 

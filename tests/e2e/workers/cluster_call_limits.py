@@ -1,4 +1,4 @@
-"""A limit of five calls at once, on three nodes and three workers, through kills: docs/call-limits.md."""
+"""A limit of five calls at once, on three nodes and three workers, through kills: docs/services/call-limits.md."""
 import pathlib
 import time
 

@@ -1,4 +1,4 @@
-"""The projects of `posthorn new`, unchanged, on three nodes; and docs/deploying.md."""
+"""The projects of `posthorn new`, unchanged, on three nodes; and docs/start/deploying.md."""
 import copy
 import json
 import os
@@ -22,7 +22,7 @@ from manual import follow, library_variables
 from service_api import contains
 from subjects import ROOT
 
-PAGE = ROOT / "docs/deploying.md"
+PAGE = ROOT / "docs/start/deploying.md"
 
 
 def new_project(t, language, parent):

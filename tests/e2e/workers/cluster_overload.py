@@ -1,4 +1,4 @@
-"""The deadlines of calls in a cluster (docs/overload.md)."""
+"""The deadlines of calls in a cluster (docs/services/overload.md)."""
 from typing import Any
 
 from cluster_harness import cluster

@@ -1,4 +1,4 @@
-"""One run among many has a step that kills its worker: "Calls that crash their workers" in docs/long-calls.md."""
+"""One run among many has a step that kills its worker: "Calls that crash their workers" in docs/services/long-calls.md."""
 import collections
 import pathlib
 import time

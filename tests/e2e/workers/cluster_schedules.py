@@ -1,4 +1,4 @@
-"""Schedules in a cluster, through kills, a backup and an upgrade: docs/schedules.md."""
+"""Schedules in a cluster, through kills, a backup and an upgrade: docs/services/schedules.md."""
 import collections
 import time
 

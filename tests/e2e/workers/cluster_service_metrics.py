@@ -45,4 +45,4 @@ def test_a_node_exports_what_the_alerts_and_the_board_use(t):
     used = set(re.findall(r"(?:posthorn|rabbitmq)_\w+", text_of("deploy/monitoring/alerts.yaml") + text_of("deploy/monitoring/board.json")))
     for name in used - TESTED_ELSEWHERE:
         poll(f"{name} has a sample", lambda name=name: re.search(rf"^{name}\b", node.http_get("/metrics", 30)[1], re.MULTILINE), 30, 0.1)
-    equal(undocumented(node, text_of("docs/metrics.md")), set())
+    equal(undocumented(node, text_of("docs/reference/metrics.md")), set())

@@ -1,4 +1,4 @@
-"""Stored services in a cluster, a backup and a standby site: docs/workers.md."""
+"""Stored services in a cluster, a backup and a standby site: docs/operating/workers.md."""
 from cluster_backup import back_up, found_with
 from cluster_harness import cluster
 from cluster_shards import NO_SPREAD, SPREAD_SOON, wait_for

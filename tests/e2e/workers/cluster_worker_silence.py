@@ -1,4 +1,4 @@
-"""Nodes whose `workers.silence_timeout` differs: the section "Lost attempts" of docs/worker-protocol.md."""
+"""Nodes whose `workers.silence_timeout` differs: the section "Lost attempts" of docs/internals/worker-protocol.md."""
 from cluster_harness import cluster
 from harness import equal, poll
 from worker_client import caller, manifest, worker

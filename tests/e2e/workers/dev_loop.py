@@ -16,7 +16,7 @@ from service_api import contains, request
 from subjects import ROOT
 from typescript_sdk import SDK, built_sdk, project, script
 
-PAGE = "docs/quickstart-typescript.md"
+PAGE = "docs/start/quickstart-typescript.md"
 MAIN = SDK / "dist/cli/main.js"
 
 

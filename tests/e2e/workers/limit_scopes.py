@@ -1,4 +1,4 @@
-"""A call limit that a team creates applies to that team's kinds: docs/call-limits.md."""
+"""A call limit that a team creates applies to that team's kinds: docs/services/call-limits.md."""
 import itertools
 from typing import Any
 

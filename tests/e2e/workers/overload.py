@@ -1,4 +1,4 @@
-"""The deadlines of calls, and the calls that pass an alarm (docs/overload.md)."""
+"""The deadlines of calls, and the calls that pass an alarm (docs/services/overload.md)."""
 import concurrent.futures
 import pathlib
 from collections.abc import Callable

@@ -13,7 +13,7 @@ from manual import follow
 from python_sdk import SDK
 from subjects import ROOT
 
-PAGE = ROOT / "docs/quickstart-python.md"
+PAGE = ROOT / "docs/start/quickstart-python.md"
 DEBIAN_LIBRARIES = pathlib.Path("/usr/lib/python3/dist-packages")
 # These are the modules of each distribution that the page or a build from git installs.
 # Those of pytest include its dependencies in Debian 12 and 13.
@@ -26,7 +26,7 @@ def build_wheel(t):
     needed(*(str(DEBIAN_LIBRARIES / name) for name in ("build", "setuptools", "wheel")))
     checkout = pathlib.Path(t.directory, "checkout")
     shutil.copytree(SDK, checkout / "sdk/python", ignore=shutil.ignore_patterns(".*", "build", "*.egg-info"))
-    command = re.search(r"(?m)^python3 -m build .*", (ROOT / "docs/installing.md").read_text(encoding="utf-8"))[0]
+    command = re.search(r"(?m)^python3 -m build .*", (ROOT / "docs/start/installing.md").read_text(encoding="utf-8"))[0]
     run_program("sh", "-c", command, cwd=checkout, env={"HOME": t.directory, "PATH": "/usr/bin:/bin"})
     return next(pathlib.Path(t.directory).glob("*.whl"))
 

@@ -1,4 +1,4 @@
-"""An earlier release that is deployed again takes over without a fallback: docs/workers.md."""
+"""An earlier release that is deployed again takes over without a fallback: docs/operating/workers.md."""
 import python_sdk
 import typescript_sdk
 from cpp_worker import cpp_worker

@@ -1,4 +1,4 @@
-"""Searches for runs, and jobs on them, over HTTP and on the command line: docs/workflow-search.md."""
+"""Searches for runs, and jobs on them, over HTTP and on the command line: docs/services/workflow-search.md."""
 import json
 import os
 import pathlib

@@ -1,4 +1,4 @@
-"""Schedules over HTTP and on the command line, with their permissions and definitions: docs/schedules.md."""
+"""Schedules over HTTP and on the command line, with their permissions and definitions: docs/services/schedules.md."""
 import json
 
 from cluster_harness import cluster

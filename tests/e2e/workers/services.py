@@ -1,4 +1,4 @@
-"""Stored services and their releases on a standalone node: docs/workers.md."""
+"""Stored services and their releases on a standalone node: docs/operating/workers.md."""
 import json
 
 import stored

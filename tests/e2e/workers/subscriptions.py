@@ -1,4 +1,4 @@
-"""Messages and records that become turns of a worker's actors: docs/workers.md."""
+"""Messages and records that become turns of a worker's actors: docs/operating/workers.md."""
 import json
 
 import amqp10_raw

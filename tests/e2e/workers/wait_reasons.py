@@ -1,4 +1,4 @@
-"""A call that times out says why it has waited: docs/workers.md."""
+"""A call that times out says why it has waited: docs/operating/workers.md."""
 import base64
 import pathlib
 import urllib.error

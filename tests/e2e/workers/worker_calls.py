@@ -1,4 +1,4 @@
-"""Requests, sends, publishes and searches over the worker protocol (docs/worker-protocol.md)."""
+"""Requests, sends, publishes and searches over the worker protocol (docs/internals/worker-protocol.md)."""
 import base64
 import json
 import socket

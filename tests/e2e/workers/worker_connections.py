@@ -1,4 +1,4 @@
-"""The connection of a worker: listeners, logins, bad frames, silence and rights (docs/worker-protocol.md)."""
+"""The connection of a worker: listeners, logins, bad frames, silence and rights (docs/internals/worker-protocol.md)."""
 import struct
 import urllib.parse
 

@@ -1,4 +1,4 @@
-"""The effects in a worker's result (docs/worker-protocol.md). The worker is on a bare socket, so it can send what no SDK would."""
+"""The effects in a worker's result (docs/internals/worker-protocol.md). The worker is on a bare socket, so it can send what no SDK would."""
 from harness import equal, poll, require
 from worker_client import actor, body, caller, manifest, worker
 

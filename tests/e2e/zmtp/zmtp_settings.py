@@ -1,4 +1,4 @@
-"""ZeroMQ endpoints in the file, the environment and the command line (docs/configuration.md)."""
+"""ZeroMQ endpoints in the file, the environment and the command line (docs/reference/configuration.md)."""
 import pathlib
 import socket
 import tomllib

@@ -1,4 +1,4 @@
-// Numbers in brackets are those of docs/amqp.md.
+// Numbers in brackets are those of docs/reference/amqp.md.
 #include "mailbox/message/carbon_copies.hpp"
 
 #include "mailbox/message/properties.hpp"

@@ -1,4 +1,4 @@
-// Numbers in brackets are those of docs/amqp.md. The answers are those of RabbitMQ 4.3.6.
+// Numbers in brackets are those of docs/reference/amqp.md. The answers are those of RabbitMQ 4.3.6.
 #include "mailbox/message/expiration.hpp"
 
 #include <catch2/catch_test_macros.hpp>

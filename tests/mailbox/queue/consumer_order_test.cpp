@@ -1,4 +1,4 @@
-// Numbers in brackets are those of docs/amqp.md. What holds for all of a mailbox's consumers is in mailbox_model_test.
+// Numbers in brackets are those of docs/reference/amqp.md. What holds for all of a mailbox's consumers is in mailbox_model_test.
 #include "mailbox/queue/consumer_order.hpp"
 
 #include <catch2/catch_test_macros.hpp>

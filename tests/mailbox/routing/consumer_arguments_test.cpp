@@ -1,4 +1,4 @@
-// Numbers in brackets are those of docs/amqp.md.
+// Numbers in brackets are those of docs/reference/amqp.md.
 #include "mailbox/routing/consumer_arguments.hpp"
 
 #include <catch2/catch_test_macros.hpp>

@@ -1,5 +1,5 @@
 // The exchanges beyond the standard's four, and messages with more than one key. Numbers in brackets are those of
-// docs/amqp.md.
+// docs/reference/amqp.md.
 #include "tests/mailbox/virtual_host.hpp"
 
 #include <catch2/catch_test_macros.hpp>

@@ -135,7 +135,7 @@ TEST_CASE("units are RabbitMQ's", "[rabbitmq_config]") {
 TEST_CASE("what cannot be taken is listed with its line and the reason", "[rabbitmq_config]") {
   CHECK(
       why_not("cluster_formation.peer_discovery_backend = consul", "cluster_formation.peer_discovery_backend")
-          .find("docs/discovery.md") != std::string::npos);
+          .find("docs/operating/discovery.md") != std::string::npos);
   CHECK(why_not("disk_free_limit.relative = 2.0", "disk_free_limit.relative").find("store.disk_free_min") !=
         std::string::npos);
   CHECK(why_not("heartbeat = often", "heartbeat").find("amqp.heartbeat takes") != std::string::npos);

@@ -244,11 +244,11 @@ TEST_CASE("an unreadable configuration file is an error that names it", "[settin
   CHECK(load_settings(sources).error().text == "cannot read the configuration file /: it is a directory");
 }
 
-TEST_CASE("docs/configuration.md lists every setting as the table has it", "[settings][docs]") {
+TEST_CASE("docs/reference/configuration.md lists every setting as the table has it", "[settings][docs]") {
   // Tests run somewhere in the tree: in its root, or in a build directory.
   std::ifstream in;
   for (auto at = std::filesystem::current_path(); !in.is_open(); at = at.parent_path()) {
-    in.open(at / "docs" / "configuration.md");
+    in.open(at / "docs" / "reference" / "configuration.md");
     REQUIRE((in.is_open() || at.has_relative_path()));
   }
   std::ostringstream text;

@@ -38,7 +38,7 @@ def find_binary(name: Literal["posthornd", "posthorn"]) -> str:
     )
     raise FileNotFoundError(
         f"cannot find the native program {name}: {advice} start a node in a container or on another host, "
-        "and run your program with POSTHORN_URL=ws://HOST:5672. See Posthorn's docs/installing.md"
+        "and run your program with POSTHORN_URL=ws://HOST:5672. See Posthorn's docs/start/installing.md"
     )
 
 

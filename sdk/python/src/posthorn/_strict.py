@@ -1,4 +1,7 @@
-"""What happens to code that would give a wrong result without an error. docs/strict.md lists these mistakes."""
+"""What happens to code that would give a wrong result without an error.
+
+docs/services/strict.md lists these mistakes.
+"""
 
 import logging
 import threading

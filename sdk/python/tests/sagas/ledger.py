@@ -1,4 +1,7 @@
-"""The outside system. It deduplicates by key, like a payment provider, and checks the promises of docs/workflows.md."""
+"""The outside system.
+
+It deduplicates by key, like a payment provider, and checks the promises of docs/services/workflows.md.
+"""
 
 from dataclasses import dataclass
 

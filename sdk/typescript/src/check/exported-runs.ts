@@ -1,4 +1,4 @@
-// Reads the format of `posthorn workflows export`: docs/deploy-check.md.
+// Reads the format of `posthorn workflows export`: docs/services/deploy-check.md.
 
 import type { Entry } from '../workflows/history.js';
 

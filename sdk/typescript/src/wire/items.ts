@@ -1,4 +1,4 @@
-// The items of the protocol `posthorn.v1`, which docs/worker-protocol.md specifies.
+// The items of the protocol `posthorn.v1`, which docs/internals/worker-protocol.md specifies.
 
 /** A string is sent as UTF-8. */
 export type Body = string | Uint8Array;

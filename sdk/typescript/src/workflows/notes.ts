@@ -10,7 +10,7 @@ import type { Execution } from './execution.js';
 import { comparableJson, compare, type Difference, fill, omit, restore } from './fields.js';
 import type { Entry } from './history.js';
 
-/** docs/worker-protocol.md specifies the first three fields. */
+/** docs/internals/worker-protocol.md specifies the first three fields. */
 interface Note {
   as: 'taken' | 'skipped' | 'refused';
   value?: unknown;

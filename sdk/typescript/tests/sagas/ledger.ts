@@ -1,4 +1,4 @@
-// The outside system. It deduplicates by key, as a payment provider does, and checks the promises of docs/workflows.md.
+// The outside system. It deduplicates by key, as a payment provider does, and checks the promises of docs/services/workflows.md.
 
 import type { Program } from './program.js';
 

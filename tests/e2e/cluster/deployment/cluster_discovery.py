@@ -352,7 +352,7 @@ class service(host):
 
 
 def test_the_unit_of_systemd_with_srv_records(t):
-    with open(os.path.join(ROOT, "deploy/posthorn.service.in"), encoding="utf-8") as file, open(os.path.join(ROOT, "docs/discovery.md"), encoding="utf-8") as page:
+    with open(os.path.join(ROOT, "deploy/posthorn.service.in"), encoding="utf-8") as file, open(os.path.join(ROOT, "docs/operating/discovery.md"), encoding="utf-8") as page:
         unit = file.read().replace("@bindir@", os.path.dirname(t.suite.posthornd)).replace("@sysconfdir@/posthorn", os.path.join(os.path.abspath(ROOT), "deploy"))
         unit, addition = unit.replace("@user@", "DynamicUser=yes"), re.search(r"```ini\n(.*?)```", page.read(), re.S)[1]
     if shutil.which("systemd-analyze"):

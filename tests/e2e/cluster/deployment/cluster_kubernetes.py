@@ -29,7 +29,7 @@ def module(name):
 def documents(name):
     if name == "bare":
         return [module("yaml").safe_load(BARE)]
-    with open(os.path.join(ROOT, "docs/kubernetes.md" if name == "manual" else f"deploy/kubernetes/{name}.yaml"), encoding="utf-8") as file:
+    with open(os.path.join(ROOT, "docs/operating/kubernetes.md" if name == "manual" else f"deploy/kubernetes/{name}.yaml"), encoding="utf-8") as file:
         text = file.read()
     return list(module("yaml").safe_load_all(re.search(r"```yaml\n(.*?)```", text, re.S)[1] if name == "manual" else text))
 

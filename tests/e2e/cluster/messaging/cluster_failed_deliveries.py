@@ -1,4 +1,4 @@
-"""The ways in which a delivery comes back, and which of them fail it: the table in docs/queues.md#failed-deliveries.
+"""The ways in which a delivery comes back, and which of them fail it: the table in docs/broker/queues.md#failed-deliveries.
 
 In each case a client gets three messages. Their queue has a delivery limit of 0, so the failed ones become dead letters.
 """

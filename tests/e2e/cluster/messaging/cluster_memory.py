@@ -9,7 +9,7 @@ from harness import equal, require
 
 MIB = 1 << 20
 SETTINGS = ["--memory-messages-max", "16MiB", "--memory-publishes-max", "16MiB"]
-GROWTH_MAX = 2 * (16 + 16) * MIB  # docs/configuration.md allows twice each setting.
+GROWTH_MAX = 2 * (16 + 16) * MIB  # docs/reference/configuration.md allows twice each setting.
 SIZE, COUNT = 50_000, 5000  # Together they are nearly four times as much.
 
 

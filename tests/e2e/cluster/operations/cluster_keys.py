@@ -1,4 +1,4 @@
-"""Master keys in a cluster and on its standby: docs/encryption.md."""
+"""Master keys in a cluster and on its standby: docs/operating/encryption.md."""
 from cluster_harness import cluster
 from cluster_standby import add_standbys, content, promote, start_following, wait_followed
 from harness import equal, poll, require

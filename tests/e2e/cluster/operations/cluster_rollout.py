@@ -1,4 +1,4 @@
-"""A node that has restarted is ready only when the next one can be spared: docs/kubernetes.md."""
+"""A node that has restarted is ready only when the next one can be spared: docs/operating/kubernetes.md."""
 from cluster_care import READY
 from cluster_harness import cluster
 from cluster_standby import send

@@ -1,4 +1,4 @@
-"""Clusters grow, shrink, restart and are upgraded as docs/cluster.md says, under the load and the ledger of crowd.py."""
+"""Clusters grow, shrink, restart and are upgraded as docs/operating/cluster.md says, under the load and the ledger of crowd.py."""
 import collections
 import contextlib
 import hashlib

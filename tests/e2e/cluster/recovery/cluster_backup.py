@@ -1,4 +1,4 @@
-"""A cluster is backed up under load, and restored on another number of nodes: docs/backup.md."""
+"""A cluster is backed up under load, and restored on another number of nodes: docs/operating/backup.md."""
 import concurrent.futures
 import hashlib
 import json

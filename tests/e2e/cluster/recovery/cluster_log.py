@@ -16,7 +16,7 @@ IN_DOUBT = "the last write to the cluster's log is damaged or incomplete"
 
 
 def last_write(node):
-    """Returns the file, the start and the end of the last block of a log that has reused no file: docs/store.md has the format."""
+    """Returns the file, the start and the end of the last block of a log that has reused no file: docs/internals/store.md has the format."""
     blocks = []
     for path in glob.glob(os.path.join(node.data_dir, "cluster", "log-*")):
         with open(path, "rb") as log:

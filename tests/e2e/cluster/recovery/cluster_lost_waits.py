@@ -1,4 +1,4 @@
-"""Runs and calls that wait during a promotion or a restore: docs/recovery.md."""
+"""Runs and calls that wait during a promotion or a restore: docs/operating/recovery.md."""
 from cluster_backup import alone_with, back_up
 from cluster_harness import cluster
 from cluster_standby import add_standbys, metric, promote, promote_when_alone, shown, start_following, wait_followed

@@ -1,4 +1,4 @@
-"""After a recovery, a promotion or a restore, a stream reuses no offset that a reader has seen: docs/streams.md."""
+"""After a recovery, a promotion or a restore, a stream reuses no offset that a reader has seen: docs/broker/streams.md."""
 import os
 
 from cluster_commands import says

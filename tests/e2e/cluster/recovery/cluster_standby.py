@@ -1,4 +1,4 @@
-"""A standby site follows, costs the main site nothing, and is promoted: docs/standby.md."""
+"""A standby site follows, costs the main site nothing, and is promoted: docs/operating/standby.md."""
 import json
 import os
 import statistics

@@ -1,4 +1,4 @@
-"""The groups of a standby wait for each other only if the cluster uses transactions or actors: docs/transactions.md."""
+"""The groups of a standby wait for each other only if the cluster uses transactions or actors: docs/broker/transactions.md."""
 from behaviours_stage import get_soon, open_channel
 from cluster_harness import cluster
 from cluster_standby import add_standbys, content, metric, promote_when_alone, send, shown, start_following, wait_followed

@@ -1,4 +1,4 @@
-"""HTTP for applications on three nodes, of which one is a posthornd without the kinds: docs/applications.md."""
+"""HTTP for applications on three nodes, of which one is a posthornd without the kinds: docs/services/applications.md."""
 from applications import (WITHIN, add_user, call, check_runs_are_managed, check_trace_reaches_the_actor, count_of, refused, reply_at,
                           request, theatre_nodes)
 from cluster_shards import NO_SPREAD

@@ -1,4 +1,4 @@
-"""The wall clock of one member is wrong, and no replicated message expires early: docs/clocks.md."""
+"""The wall clock of one member is wrong, and no replicated message expires early: docs/reference/clocks.md."""
 from clocks import HOUR, clocks
 from cluster_harness import cluster
 from cluster_standby import content, metric, numbers, send

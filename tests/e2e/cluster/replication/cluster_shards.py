@@ -1,4 +1,4 @@
-"""Sharded durable actors, with the service of tests/ledger_node and the bank: docs/shards.md."""
+"""Sharded durable actors, with the service of tests/ledger_node and the bank: docs/services/shards.md."""
 import collections
 import itertools
 import re

@@ -1,4 +1,4 @@
-"""Work goes on over slow links and around a cut one: docs/cluster.md#slow-or-cut-links."""
+"""Work goes on over slow links and around a cut one: docs/operating/cluster.md#slow-or-cut-links."""
 import itertools
 import re
 import signal

@@ -1,4 +1,4 @@
-"""Splitting and recovering the shards of durable actors: docs/shards.md."""
+"""Splitting and recovering the shards of durable actors: docs/services/shards.md."""
 import json
 import os
 import threading

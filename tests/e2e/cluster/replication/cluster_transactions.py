@@ -1,4 +1,4 @@
-"""Transactions over the queues of several nodes and Raft groups: docs/transactions.md."""
+"""Transactions over the queues of several nodes and Raft groups: docs/broker/transactions.md."""
 import json
 
 from amqp10_transactions import transaction

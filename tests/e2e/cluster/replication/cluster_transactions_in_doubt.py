@@ -1,4 +1,4 @@
-"""A transaction in doubt stays whole while the cluster changes: docs/transactions.md."""
+"""A transaction in doubt stays whole while the cluster changes: docs/broker/transactions.md."""
 from behaviours_stage import open_channel, publish
 from cluster_groups import QUORUM, shown
 from cluster_harness import cluster

@@ -1,4 +1,4 @@
-"""A bank in TypeScript on three nodes and three workers, through kills, a deploy and a poison message: docs/workers.md."""
+"""A bank in TypeScript on three nodes and three workers, through kills, a deploy and a poison message: docs/operating/workers.md."""
 import collections
 import json
 import pathlib

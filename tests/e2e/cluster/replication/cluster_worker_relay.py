@@ -1,4 +1,4 @@
-"""The tasks of a leader in a worker of another node, with the problems and metrics of workers: docs/workers.md."""
+"""The tasks of a leader in a worker of another node, with the problems and metrics of workers: docs/operating/workers.md."""
 from cluster_harness import cluster
 from cluster_shards import NO_SPREAD, wait_for
 from harness import equal, poll, skip

@@ -1,4 +1,4 @@
-"""Workflows and later replies on three nodes, with the service of tests/ledger_node/bookings.cpp: docs/workflows.md."""
+"""Workflows and later replies on three nodes, with the service of tests/ledger_node/bookings.cpp: docs/services/workflows.md."""
 import collections
 import json
 import signal

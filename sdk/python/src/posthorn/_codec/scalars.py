@@ -1,4 +1,7 @@
-"""Converters for values without parts. docs/applications.md defines the forms of integers, floats and bytes."""
+"""Converters for values without parts.
+
+docs/services/applications.md defines the forms of integers, floats and bytes.
+"""
 
 import math
 import re

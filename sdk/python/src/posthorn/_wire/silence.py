@@ -1,4 +1,7 @@
-"""Tracks how long each side of a connection has been silent. See "Lost attempts" in docs/worker-protocol.md."""
+"""Tracks how long each side of a connection has been silent.
+
+See "Lost attempts" in docs/internals/worker-protocol.md.
+"""
 
 import asyncio
 import math

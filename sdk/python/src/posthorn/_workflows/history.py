@@ -13,7 +13,7 @@ from .._worker.task import Task
 
 @dataclass(slots=True)
 class Entry:
-    """Has the fields of docs/worker-protocol.md. A start has the `step` 0 until it is recorded."""
+    """Has the fields of docs/internals/worker-protocol.md. A start has the `step` 0 until it is recorded."""
 
     e: str = "started"
     step: int = 0

@@ -13,7 +13,7 @@ _EFFECTS = frozenset({"ask", "call", "child", "function", "send", "publish"})
 
 
 class PassedSteps:
-    """Implements the rules for seeking in docs/worker-protocol.md."""
+    """Implements the rules for seeking in docs/internals/worker-protocol.md."""
 
     def __init__(self, history: list[Entry], is_cancellation: Matcher) -> None:
         self.versions: dict[str, int] = {}
