@@ -28,7 +28,7 @@ if command -v systemd-analyze >/dev/null; then
   # And with the manual's example beside it, of which a mistake is only a line of text.
   mkdir -p "$prefix/posthorn.service.d"
   # shellcheck disable=SC2016  # these are Markdown's, not the shell's
-  sed -n '/^```ini$/,/^```$/{/^```/!p}' "$here/../../docs/internals/transport.md" >"$prefix/posthorn.service.d/tls.conf"
+  sed -n '/^```ini$/,/^```$/{/^```/!p}' "$here/../../docs/operating/transport.md" >"$prefix/posthorn.service.d/tls.conf"
   grep -q '^LoadCredential=' "$prefix/posthorn.service.d/tls.conf" || { echo 'the manual has no example of LoadCredential='; status=1; }
   complaints=$(systemd-analyze verify --man=no "$prefix/posthorn.service" 2>&1) || status=1
   if [[ -n $complaints ]]; then
