@@ -111,7 +111,7 @@ function Programs({ programs, current, releases }: Service) {
   }));
   return (
     <>
-      <h2>Runs in these nodes</h2>
+      <h2>Nodes with this service</h2>
       <Records label="Nodes" rows={rows.sort((a, b) => a.Node.localeCompare(b.Node))} />
     </>
   );
