@@ -1,7 +1,7 @@
 #!/usr/bin/env python3
-"""Checks that each numbered behaviour of the protocols in COUNTS is on its page of the manual, and that a test cites it.
+"""Checks that each numbered behaviour of the protocols in COUNTS is in the manual, and that a test cites it.
 
-A page lists them below a heading with the word "behaviours", as table rows or list items that begin with the number. An
+PAGE lists them below a heading such as "MQTT behaviours", as table rows or list items that begin with the number. An
 end-to-end test cites one as [mqtt 7] in its docstring; a unit test or a browser test does so in its name or tags.
 
 usage: cited_behaviours.py [--self-test]
@@ -16,13 +16,13 @@ from behaviours import only_skips
 
 ROOT = Path(__file__).resolve().parents[2]
 COUNTS = {"mqtt": 24, "stomp": 13, "kafka": 30, "link": 11, "amqp10": 15, "zmtp": 6}
-PAGES = {"mqtt": "docs/broker/mqtt.md", "stomp": "docs/broker/stomp.md", "kafka": "docs/broker/kafka.md", "link": "docs/broker/links.md",
-         "amqp10": "docs/broker/amqp10.md", "zmtp": "docs/broker/zeromq.md"}
+PAGE = "docs/reference/compatibility.md"
+NAMES = {"mqtt": "MQTT", "stomp": "STOMP", "kafka": "Kafka", "link": "Link", "amqp10": "AMQP 1.0", "zmtp": "ZeroMQ"}
 TESTS = ("tests/e2e/**/*.py", "tests/**/*_test.cpp", "dashboard/tests/browser/*.test.ts")
 
 
-def listed_in(page: str) -> list[int]:
-    section = re.search(r"^(#+) [^\n]*behaviours(.*?)(?=^\1 |\Z)", page, re.IGNORECASE | re.MULTILINE | re.DOTALL)
+def listed_in(page: str, protocol: str) -> list[int]:
+    section = re.search(rf"^(#+) {re.escape(NAMES[protocol])} behaviours$(.*?)(?=^\1 |\Z)", page, re.MULTILINE | re.DOTALL)
     return [int(row or item) for row, item in re.findall(r"^\| *(\d+) *\||^(\d+)\. ", section[2] if section else "", re.MULTILINE)]
 
 
@@ -36,11 +36,11 @@ def test_titles(suffix: str, source: str) -> Iterator[str]:
 
 
 def errors_of(protocol: str, count: int, page: str, titles: Iterable[str]) -> Iterator[str]:
-    numbers, listed = range(1, count + 1), listed_in(page)
+    numbers, listed = range(1, count + 1), listed_in(page, protocol)
     cited = {int(number) for title in titles for number in re.findall(rf"\[{protocol} (\d+)\]", title)}
     for number in numbers:
         if listed.count(number) != 1:
-            yield f"{PAGES[protocol]} lists behaviour {number} {listed.count(number)} times"
+            yield f"{PAGE} lists behaviour [{protocol} {number}] {listed.count(number)} times"
         if number not in cited:
             yield f"no test cites [{protocol} {number}]"
     for number in sorted({*listed, *cited} - {*numbers}):
@@ -51,11 +51,11 @@ def check() -> Iterator[str]:
     titles = [title for pattern in TESTS for path in ROOT.glob(pattern)
               for title in test_titles(path.suffix, path.read_text(encoding="utf-8"))]
     for protocol, count in COUNTS.items():
-        yield from errors_of(protocol, count, (ROOT / PAGES[protocol]).read_text(encoding="utf-8"), titles)
+        yield from errors_of(protocol, count, (ROOT / PAGE).read_text(encoding="utf-8"), titles)
 
 
 def self_test() -> Iterator[str]:
-    page = "1. a step\n## Behaviours\n| 1 | first |\n2. second\n## Limits\n| 7 | other |\n"
+    page = "1. a step\n## STOMP behaviours\n1. other\n## MQTT behaviours\n| 1 | first |\n2. second\n## Limits\n| 7 | other |\n"
     test = 'def test_it(t):\n    "[mqtt 1] [mqtt 2]"\n    run()\n'
     cases = [
         ("nothing is wrong", page, ".py", test, 0),
@@ -63,6 +63,7 @@ def self_test() -> Iterator[str]:
         ("a comment in a unit test", page, ".cpp", 'TEST_CASE("it [mqtt 1]") {  // [mqtt 2]\n}', 1),
         ("a behaviour is not listed", page.replace("2. second", ""), ".py", test, 1),
         ("a behaviour is listed twice", page.replace("2. second", "2. a\n2. b"), ".py", test, 1),
+        ("another protocol's list", page.replace("MQTT", "Kafka"), ".py", test, 2),
         ("another protocol's number", page, ".py", test.replace("mqtt 2", "stomp 2"), 1),
         ("an unknown number", page, ".py", test.replace("2]", "2] [mqtt 3]"), 1),
         ("a helper function", page, ".py", test.replace("test_it", "helper"), 2),
