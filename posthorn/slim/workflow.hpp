@@ -1,11 +1,16 @@
 // The steps of a workflow. See docs/services/workflows.md.
 //
 //   posthorn::flow<Ticket> book(posthorn::workflow& w, Book::Reader wish) {
+//     w.on_failure<Release>("show/s7", fill);  // before the step that it undoes
 //     auto held = co_await w.ask<Hold, Held>("show/s7", 3s, fill);
 //     if (!held) co_return w.fail("no seat");
-//     w.on_failure<Release>("show/s7", fill);
+//     w.on_failure<Charge>("refund", fill);
 //     co_return co_await w.call<Charge, Ticket>("card", fill).within(30s);
 //   }
+//
+// A step that times out or is cancelled may still have had its effect. So register a compensation before its
+// step, and make it harmless if the step had no effect. Give the actor's kind `strict_order`, so that a Release
+// never overtakes its Hold.
 //
 // After a restart, the coroutine runs again from its start, and its steps give their recorded outcomes. So it must
 // not block, and must depend only on its input and on these outcomes: `time` and `run` give it times and random numbers.
