@@ -1,7 +1,7 @@
 # Three nodes without volumes or lasting names, which find each other through etcd: docs/operating/kubernetes.md. What is not replicated
 # goes with its pod, and so does everything if two pods are lost at once. They need a secret first:
 #
-#   kubectl create secret generic posthorn --from-literal=cluster="$(openssl rand -hex 32)" --from-literal=password=...
+#   kubectl create secret generic posthorn --from-literal=cluster="$(openssl rand -hex 32)" --from-literal=password="$(openssl rand -hex 24)"
 #   kubectl apply -f deployment-etcd.yaml
 #
 # This etcd needs no volume, since nodes put their keys again when it has lost them. Leave it out if you have one.

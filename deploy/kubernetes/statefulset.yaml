@@ -1,6 +1,6 @@
 # Three nodes with volumes, which find each other through the API of Kubernetes: docs/operating/kubernetes.md. They need a secret first:
 #
-#   kubectl create secret generic posthorn --from-literal=cluster="$(openssl rand -hex 32)" --from-literal=password=...
+#   kubectl create secret generic posthorn --from-literal=cluster="$(openssl rand -hex 32)" --from-literal=password="$(openssl rand -hex 24)"
 #   kubectl apply -f statefulset.yaml
 apiVersion: v1
 kind: ServiceAccount
