@@ -1,4 +1,4 @@
-// The permissions that concern the kinds of a worker's service. docs/operating/access.md lists them.
+// The permissions that concern the kinds of a worker's service. docs/reference/permissions.md lists them.
 //
 // Threads   pure functions.
 #pragma once

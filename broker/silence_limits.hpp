@@ -1,4 +1,5 @@
-// The settings that bound how long an attempt in a worker can run unnoticed (docs/services/long-calls.md).
+// The settings that bound how long an attempt in a worker can run unnoticed
+// (docs/reference/workflow-rules.md).
 #pragma once
 
 #include <chrono>

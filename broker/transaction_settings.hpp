@@ -1,4 +1,4 @@
-// The time limits of transactions: docs/broker/transactions.md.
+// The time limits of transactions: docs/reference/limits.md.
 #pragma once
 
 #include <chrono>

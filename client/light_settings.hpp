@@ -1,4 +1,4 @@
-// The addresses, credentials and timeouts of a cluster client: see docs/services/actors-reference.md.
+// The addresses, credentials and timeouts of a cluster client: see docs/services/cpp-api.md.
 #pragma once
 
 #include <chrono>

@@ -1,4 +1,4 @@
-// Exports the open runs of a cluster through its HTTP API, in the format of docs/services/deploy-check.md.
+// Exports the open runs of a cluster through its HTTP API, in the format of docs/reference/service-api.md.
 //
 // Threads   blocks the caller.
 #pragma once

@@ -1,4 +1,4 @@
-// The addresses, the login and the limits of a C++ worker: see docs/services/cpp-workers.md.
+// The addresses, the login and the limits of a C++ worker: see docs/services/cpp.md.
 #pragma once
 
 #include "base/time_span.hpp"

@@ -71,7 +71,7 @@ std::optional<error> unreadable(const char* what, const char* key, const std::st
   return refused(std::string{"cannot read the "} + what + " " + path + " (" + key +
                  "): " + std::strerror(why) +
                  (why == EACCES ? ": let the node's user read it, or have systemd hand it over with "
-                                  "LoadCredential= (docs/internals/transport.md)"
+                                  "LoadCredential= (docs/operating/transport.md)"
                                 : ""));
 }
 

@@ -6,7 +6,7 @@
 //
 // When its node dies, hangs or rejects everything, the client fails over to the next address and resends all
 // unconfirmed messages. An actor still handles each sent message only once. A request (`ask`), or a message
-// for a queue or an exchange, may arrive twice. docs/services/actors-reference.md lists the exact guarantees.
+// for a queue or an exchange, may arrive twice. docs/services/cpp-api.md lists the exact guarantees.
 //
 // Ownership   when the client is destroyed, unconfirmed messages fail and its consumers receive nothing more.
 // Threads     any.

@@ -1,5 +1,5 @@
 // Runs a service in a process of its own, as a worker of a plain `posthornd`. A crash in a handler then ends only
-// this process. See docs/services/cpp-workers.md.
+// this process. See docs/services/cpp.md.
 //
 //   posthorn::serve({}, posthorn::service("shop").with(stock(), order())).value();
 #pragma once

@@ -16,7 +16,7 @@
 //   uploads->start(posthorn::child("upload-7", …)); // at run time
 //   uploads->stop("upload-7");
 //
-// docs/services/supervision.md and actors/supervisor_rules.hpp explain the rules. A starter that throws, or whose deadline
+// docs/reference/supervision.md and actors/supervisor_rules.hpp explain the rules. A starter that throws, or whose deadline
 // has passed, has not started its child. A limit for handlers is not known for plain actors.
 //
 // Ownership   values, until they are given to the node; what they return owns nothing.

@@ -1,5 +1,5 @@
 // The headers and message types by which a caller controls a request to a durable actor, and learns how it ended.
-// All of these types have JSON bodies. docs/services/applications.md describes them for clients.
+// All of these types have JSON bodies. docs/reference/service-api.md describes them for clients.
 #pragma once
 
 #include <chrono>
@@ -127,7 +127,7 @@ inline constexpr std::string_view reset_type = "posthorn.reset";
 // A query for the steps of a run: {"after": NUMBER, "count": NUMBER}.
 inline constexpr std::string_view steps_type = "posthorn.steps";
 // A query for a page of a run's history: {"from"?: NUMBER, "execution"?: TEXT}. See
-// docs/services/deploy-check.md.
+// docs/reference/service-api.md.
 inline constexpr std::string_view history_type = "posthorn.history";
 // These need the permission to read the run, instead of that to write to it.
 [[nodiscard]] constexpr bool is_run_query(std::string_view type) noexcept {

@@ -1,5 +1,5 @@
 // The rights that a client needs, beyond write on the exchange, if its message reaches a durable actor or a
-// partition of a topic. docs/operating/access.md lists them. They are the same for all protocols.
+// partition of a topic. docs/reference/permissions.md lists them. They are the same for all protocols.
 //
 // Threads   plain values.
 #pragma once

@@ -1,5 +1,5 @@
 // Gives a program access to the actors of other nodes, and serves the requests of the programs on those
-// nodes. posthorn/node.hpp is the typed API, and docs/services/supervision.md lists the guarantees. Messages
+// nodes. posthorn/node.hpp is the typed API, and docs/reference/supervision.md lists the guarantees. Messages
 // for durable actors go through cluster/failover instead.
 //
 // A path may name a node: "mq2:/user/workers/parser".

@@ -1,5 +1,5 @@
 // Decides about the attempts of one call: of an activity on threads, in workers or in AMQP consumers, or of the function
-// of a step (docs/services/long-calls.md, ADR 45). Events go in, and each returns what the call's owner does
+// of a step (docs/services/activities.md, ADR 45). Events go in, and each returns what the call's owner does
 // next.
 //
 //   idle --on_due: start--> running --on_end: succeed, reject or fail--> ended

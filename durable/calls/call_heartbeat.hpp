@@ -1,5 +1,5 @@
 // The last heartbeat of a call or a function, and the message that tells its run
-// (docs/services/long-calls.md).
+// (docs/services/activities.md).
 //
 // Threads   a plain value. Times are in milliseconds.
 #pragma once

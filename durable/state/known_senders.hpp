@@ -1,5 +1,5 @@
 // Records which numbered messages from external senders one actor has handled, so that a resent message is
-// not handled twice. docs/services/actors-reference.md describes the headers and the limits, and
+// not handled twice. docs/reference/service-api.md describes the headers and the limits, and
 // docs/internals/store.md the format on disk.
 //
 // A number is recorded only with a successful turn, and numbers may arrive in any order. Forgetting a number

@@ -1,4 +1,5 @@
-// Bounds how long an attempt in a worker can run after its loss, before the worker asks it to stop (docs/services/long-calls.md).
+// Bounds how long an attempt in a worker can run after its loss, before the worker asks it to stop
+// (docs/reference/workflow-rules.md).
 //
 // Each start of a node, and each leader of a Raft group, stores its stop time before it starts an attempt. So its
 // successor waits long enough, even if that has other settings. Attempts write nothing for it.

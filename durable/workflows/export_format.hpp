@@ -1,4 +1,4 @@
-// The format of exported histories: docs/services/deploy-check.md. Each line is a page of a history, names a
+// The format of exported histories: docs/reference/service-api.md. Each line is a page of a history, names a
 // run that could not be read, or ends the export.
 //
 // Threads   plain values.

@@ -8,7 +8,7 @@
 // A commit only parks the frames of its own sessions, and may end these.
 //
 // Threads   its transport's.
-// Limits    docs/broker/amqp10.md lists them.
+// Limits    docs/reference/limits.md lists them.
 #pragma once
 
 #include "gateway/amqp10/coordinator.hpp"

@@ -1,4 +1,4 @@
-// Converts AMQP 1.0 messages to envelopes and back (docs/broker/amqp10.md, "Messages").
+// Converts AMQP 1.0 messages to envelopes and back (docs/broker/protocols.md, "Messages").
 //
 // Threads   pure functions.
 #pragma once

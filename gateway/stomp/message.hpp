@@ -1,4 +1,4 @@
-// Converts SEND frames to envelopes, and envelopes to MESSAGE frames (docs/broker/stomp.md, "Messages").
+// Converts SEND frames to envelopes, and envelopes to MESSAGE frames (docs/broker/protocols.md, "Messages").
 //
 // The native metadata of a STOMP message is its header lines in the escaping of STOMP 1.2, without the headers that belong to
 // one frame or one delivery. This format is stored.

@@ -138,7 +138,7 @@ constexpr auto rows = std::to_array<known_key>({
      {},
      "encrypted keys are not supported: remove the passphrase with `openssl pkey -in KEY -out NEW`"},
     {"ssl_options.versions.*", "", {}, "the node supports TLS 1.2 and 1.3"},
-    {"ssl_options.*", "", {}, "it is not configurable; docs/internals/transport.md lists the cipher suites"},
+    {"ssl_options.*", "", {}, "it is not configurable; docs/operating/transport.md lists the cipher suites"},
     {"ssl_cert_login_from", "tls.login_from", how::login},
     {"ssl_cert_login_san_type", "tls.login_from", how::san_type},
     {"ssl_cert_login_san_index", "", {}, "the first name of the chosen type is used"},

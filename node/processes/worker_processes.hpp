@@ -1,5 +1,5 @@
 // Runs the programs of the configuration file and of `posthorn workers run` below /processes in the node's
-// tree (docs/operating/worker-processes.md). The management API is in a lower layer, and cannot reach this
+// tree (docs/operating/workers.md). The management API is in a lower layer, and cannot reach this
 // class.
 //
 // Owns      one thread, which starts with the first program.

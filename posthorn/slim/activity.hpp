@@ -61,7 +61,7 @@ public:
   bool heartbeat();
   // The same with the progress for operators and for the next attempt. Throws `permanent_failure` beyond 4,096 bytes.
   bool heartbeat(std::string_view progress);
-  // The last progress that earlier attempts have stored, or an empty string. See docs/services/long-calls.md.
+  // The last progress that earlier attempts have stored, or an empty string. See docs/services/activities.md.
   [[nodiscard]] const std::string& last_progress() const noexcept { return last_progress_; }
 
 private:

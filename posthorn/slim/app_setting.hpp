@@ -1,4 +1,4 @@
-// A setting of your own program, which `run` reads together with those of the node. See docs/services/running-services.md.
+// A setting of your own program, which `run` reads together with those of the node. See docs/services/cpp.md.
 //
 //   int limit = 500;
 //   posthorn::app_setting("card_limit", limit, "largest charge, in cents").between(1, 10'000)

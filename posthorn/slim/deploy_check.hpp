@@ -1,4 +1,5 @@
-// Checks before a deploy whether this program's workflows can continue the runs that exist. See docs/services/deploy-check.md.
+// Checks before a deploy whether this program's workflows can continue the runs that exist.
+// See docs/services/workflow-changes.md.
 //
 //   const auto report = posthorn::check_runs("http://localhost:15672", orders());   // or the name of a file
 //   std::cout << report.text();

@@ -1,5 +1,5 @@
 // The main function of a service. The program is a whole node, with the flags, configuration, protocols, cluster,
-// signals and exit codes of `posthornd`. With `--worker URL`, it is a worker instead. See docs/services/running-services.md.
+// signals and exit codes of `posthornd`. With `--worker URL`, it is a worker instead. See docs/services/cpp.md.
 //
 //   int main(int argc, char** argv) {
 //     return posthorn::run(argc, argv, posthorn::service("shop").with(stock(), orders()));

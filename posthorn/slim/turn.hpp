@@ -43,7 +43,7 @@ namespace posthorn {
 template <class Value>
 class actor_map;
 
-// The options of one call from `turn.start`. Those that are not set are the activity's. See docs/services/long-calls.md.
+// The options of one call from `turn.start`. Those that are not set are the activity's. See docs/services/activities.md.
 struct start_options {
   std::optional<retry_policy> retry{};  // the attempts, and the delays between them
   time_span timeout{};                  // a longer attempt fails

@@ -127,7 +127,7 @@ inline auto step_activity(deployment& code) {
       .retry({.attempts_max = 3});
 }
 
-// Each step is made in a statement of its own: docs/services/workflows.md, "Compilers".
+// Each step is made in a statement of its own: docs/services/cpp-api.md, "Compilers".
 struct flow_code {
   deployment& code;
   std::chrono::system_clock::time_point begun_at{};

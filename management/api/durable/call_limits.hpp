@@ -1,4 +1,4 @@
-// The routes below /api/call-limits (docs/services/call-limits.md). Each is one control call.
+// The routes below /api/call-limits (docs/reference/service-api.md). Each is one control call.
 #pragma once
 
 #include "management/api/durable/control_calls.hpp"

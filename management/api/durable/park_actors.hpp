@@ -1,4 +1,4 @@
-// Parks messages of many durable actors with one request. docs/operating/repair.md describes it.
+// Parks messages of many durable actors with one request. docs/reference/http.md describes it.
 //
 //   POST /api/actors/park?plan   {"names": ["order/7", "order/9"], "filter": "failures>0"}
 //

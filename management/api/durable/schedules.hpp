@@ -1,4 +1,4 @@
-// The routes below /api/schedules (docs/services/schedules.md).
+// The routes below /api/schedules (docs/reference/service-api.md).
 #pragma once
 
 #include "management/api/durable/control_calls.hpp"

@@ -1,4 +1,4 @@
-// Parses the request for a move. docs/operating/repair.md describes its fields.
+// Parses the request for a move. docs/reference/http.md describes its fields.
 //
 // Threads   a pure function.
 #pragma once

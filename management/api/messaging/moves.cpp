@@ -1,4 +1,4 @@
-// Operators move messages, empty and delete queues, and undo that. docs/operating/repair.md has the fields.
+// Operators move messages, empty and delete queues, and undo that. docs/reference/http.md has the fields.
 //
 //   POST   /api/queues/V/Q/send-back | move | park | empty | delete    200 when it is over, 202 while it goes on; `?plan`
 //   GET    /api/moves, /api/moves/ID;  POST /api/moves/ID/pause | resume | stop

@@ -1,4 +1,4 @@
-// The JSON form of an actor, for /api/actors/show and `/live`. docs/services/supervision.md describes the
+// The JSON form of an actor, for /api/actors/show and `/live`. docs/reference/supervision.md describes the
 // fields.
 //
 // Threads   pure functions.

@@ -1,4 +1,4 @@
-// The tree of a node's actors: seen, and steered. docs/services/supervision.md has the fields.
+// The tree of a node's actors: seen, and steered. docs/reference/supervision.md has the fields.
 //
 //   /api/actors?path=/vhosts&depth=2&children_max=100   the actor and what is below it, as a flat array: parents before children,
 //                                                       children in the order in which they start

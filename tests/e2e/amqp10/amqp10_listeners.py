@@ -1,4 +1,4 @@
-"""The ports that serve AMQP 1.0, and their settings (docs/internals/transport.md)."""
+"""The ports that serve AMQP 1.0, and their settings (docs/operating/transport.md)."""
 import pathlib
 import socket
 import tomllib

@@ -1,4 +1,5 @@
-"""The numbered behaviours of docs/broker/amqp10.md, with Qpid Proton, rhea, and rhea over WebSocket. They also run against RabbitMQ 4.3."""
+"""The numbered behaviours of AMQP 1.0 in docs/reference/compatibility.md, with Qpid Proton, rhea, and rhea over WebSocket.
+They also run against RabbitMQ 4.3."""
 import contextlib
 import functools
 import os

@@ -1,4 +1,4 @@
-"""Tokens on the open connections of workers and callers: docs/internals/worker-protocol.md and docs/services/cpp-workers.md."""
+"""Tokens on the open connections of workers and callers: docs/internals/worker-protocol.md and docs/services/cpp.md."""
 import os
 import pathlib
 

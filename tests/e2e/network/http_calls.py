@@ -1,4 +1,4 @@
-"""Calls of actors have their own threads, connections and body limits: docs/services/applications.md#limits.
+"""Calls of actors have their own threads, connections and body limits: docs/reference/limits.md#calls-over-http.
 
 `--filter http_calls.waiting_calls --rounds 10000` measures the memory of 10,000 waiting calls.
 """

@@ -1,4 +1,4 @@
-"""Connections that the node and the command line open (docs/internals/transport.md)."""
+"""Connections that the node and the command line open (docs/operating/transport.md)."""
 import pathlib
 import socket
 import subprocess

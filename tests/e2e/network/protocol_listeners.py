@@ -1,4 +1,4 @@
-"""The listeners of MQTT and STOMP: which ports open, and whom the AMQP port serves (docs/internals/transport.md)."""
+"""The listeners of MQTT and STOMP: which ports open, and whom the AMQP port serves (docs/operating/transport.md)."""
 import base64
 import contextlib
 import socket

@@ -1,4 +1,4 @@
-"""These tests take what docs/internals/transport.md says of TLS, one claim after the other, as `openssl s_client` and others see it;
+"""These tests take what docs/operating/transport.md says of TLS, one claim after the other, as `openssl s_client` and others see it;
 certificates in the wrong order; HTTPS on the management door.
 """
 import contextlib

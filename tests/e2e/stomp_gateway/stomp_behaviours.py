@@ -1,4 +1,5 @@
-"""The numbered behaviours of docs/broker/stomp.md. These tests speak only STOMP, so they also run against another broker."""
+"""The numbered behaviours of STOMP in docs/reference/compatibility.md.
+These tests speak only STOMP, so they also run against another broker."""
 from harness import equal, poll, require
 from stomp_clients import CONNECT, WITHIN, bodies, broker, client, drain, fails, name, wire
 

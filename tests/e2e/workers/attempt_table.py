@@ -1,4 +1,4 @@
-"""One table of failures for all carriers of attempts, in each language: docs/services/long-calls.md. Each test is a column.
+"""One table of failures for all carriers of attempts, in each language: docs/services/activities.md. Each test is a column.
 
 A row has a script of the words in attempt_scripts.py, and the ledger that the bank must have after it. `call a after=1` is an
 attempt with the first idempotency key, whose `attempts` is 1. A call has one attempt unless its row says otherwise, so a

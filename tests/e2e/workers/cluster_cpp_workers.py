@@ -1,4 +1,4 @@
-"""C++ workers that crash, on three nodes: docs/services/cpp-workers.md."""
+"""C++ workers that crash, on three nodes: docs/services/cpp.md."""
 import concurrent.futures
 import json
 import signal

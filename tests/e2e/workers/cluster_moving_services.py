@@ -1,4 +1,4 @@
-"""A C++ service moves between the programs of three nodes and a worker: docs/services/cpp-workers.md#moving-a-service."""
+"""A C++ service moves between the programs of three nodes and a worker: docs/services/cpp.md#moving-a-service."""
 import json
 
 from cluster_shards import SPREAD_SOON, kind_at, wait_for

@@ -1,4 +1,4 @@
-"""One run among many has a step that kills its worker: "Calls that crash their workers" in docs/services/long-calls.md."""
+"""One run among many has a step that kills its worker: "Steps that crash their workers" in docs/reference/workflow-rules.md."""
 import collections
 import pathlib
 import time

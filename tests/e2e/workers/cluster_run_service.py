@@ -1,4 +1,4 @@
-"""A program around `posthorn::run` joins and leaves a cluster: docs/services/running-services.md."""
+"""A program around `posthorn::run` joins and leaves a cluster: docs/services/cpp.md."""
 from cluster_harness import cluster
 from harness import equal, poll, require
 from run_service import WITH_TOKEN, greet, greeter, hooks

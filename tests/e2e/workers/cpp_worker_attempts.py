@@ -1,4 +1,4 @@
-"""Calls and workflow code in a C++ worker that do not end well: docs/services/cpp-workers.md."""
+"""Calls and workflow code in a C++ worker that do not end well: docs/services/cpp.md."""
 import os
 import signal
 import socket

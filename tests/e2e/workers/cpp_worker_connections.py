@@ -1,4 +1,4 @@
-"""How a C++ worker finds its node and logs in: docs/services/cpp-workers.md."""
+"""How a C++ worker finds its node and logs in: docs/services/cpp.md."""
 import pathlib
 
 from cpp_worker import cpp_worker

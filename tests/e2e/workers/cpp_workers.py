@@ -1,4 +1,4 @@
-"""A C++ worker and one node: docs/services/cpp-workers.md."""
+"""A C++ worker and one node: docs/services/cpp.md."""
 import json
 import os
 import pathlib

@@ -1,4 +1,4 @@
-"""Forgetting an open run, or the queue of an activity, releases what waits for it: docs/services/actors-lifecycle.md."""
+"""Forgetting an open run, or the queue of an activity, releases what waits for it: docs/services/actor-features.md."""
 from typing import Any
 
 from applications import GUEST, WITHIN, call, request, wait_for_run

@@ -1,4 +1,4 @@
-"""Options, heartbeats and permits of single calls, from a TypeScript workflow to the activities of tests/theatre_node: docs/services/long-calls.md."""
+"""Options, heartbeats and permits of single calls, from a TypeScript workflow to the activities of tests/theatre_node: docs/services/activities.md."""
 import json
 import pathlib
 import re

@@ -1,4 +1,4 @@
-"""A C++ service moves between a standalone node's program and a worker: docs/services/cpp-workers.md#moving-a-service."""
+"""A C++ service moves between a standalone node's program and a worker: docs/services/cpp.md#moving-a-service."""
 import json
 
 from cluster_harness import cluster

@@ -1,4 +1,4 @@
-"""A program around `posthorn::run` (tests/run_service), as a node and as a worker: docs/services/running-services.md."""
+"""A program around `posthorn::run` (tests/run_service), as a node and as a worker: docs/services/cpp.md."""
 import json
 import os
 import pathlib

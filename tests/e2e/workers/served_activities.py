@@ -1,4 +1,4 @@
-"""An activity in a TypeScript worker, on a real node: docs/services/long-calls.md."""
+"""An activity in a TypeScript worker, on a real node: docs/services/activities.md."""
 from harness import equal, poll
 from service_api import command, contains, request
 from typescript_sdk import worker

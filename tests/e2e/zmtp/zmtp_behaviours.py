@@ -1,4 +1,4 @@
-"""The numbered behaviours of docs/broker/zeromq.md, with pyzmq, zeromq.js and JeroMQ."""
+"""The numbered behaviours of ZeroMQ in docs/reference/compatibility.md, with pyzmq, zeromq.js and JeroMQ."""
 import contextlib
 import json
 import socket

@@ -1,4 +1,4 @@
-// Reads the format of `posthorn workflows export`: docs/services/deploy-check.md.
+// Reads the format of `posthorn workflows export`: docs/reference/service-api.md.
 
 import type { Entry } from '../workflows/history.js';
 

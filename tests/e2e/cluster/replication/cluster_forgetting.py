@@ -1,4 +1,4 @@
-"""Forgetting, queries and indexes, with the kind "note" of tests/ledger_node: docs/services/actors-lifecycle.md."""
+"""Forgetting, queries and indexes, with the kind "note" of tests/ledger_node: docs/services/actor-features.md."""
 import json
 import os
 import re

@@ -1,4 +1,4 @@
-"""A long call of a C++ activity on three nodes: docs/services/long-calls.md."""
+"""A long call of a C++ activity on three nodes: docs/services/activities.md."""
 import typescript_sdk
 from applications import WITHIN, theatre_nodes, wait_for_run
 from cluster_shards import NO_SPREAD

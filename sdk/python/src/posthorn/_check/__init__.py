@@ -1,1 +1,1 @@
-"""The check before a deploy: docs/services/deploy-check.md."""
+"""The check before a deploy: docs/services/workflow-changes.md."""
