@@ -250,6 +250,8 @@ std::vector<std::pair<std::string, std::string>> actor_scheduler::on_time(std::i
   now_ = now;
   std::vector<std::pair<std::string, std::string>> out;
   for (auto& [name, of] : kinds_) {
+    // The caller fills the places that become free here, so they need no further call.
+    of.wants_place = awake_state::starting;
     // The message has not come, as after a turn that failed.
     auto& expecting = of.actors[awake_state::expecting];
     while (!expecting.empty() && expecting.front().since + expecting_time(of.idle_after) <= now) {
@@ -260,7 +262,6 @@ std::vector<std::pair<std::string, std::string>> actor_scheduler::on_time(std::i
     if (!expecting.empty()) note_due(expecting.front().since + expecting_time(of.idle_after));
     expire(of, awake_state::resting, now);
     while (evict_beyond_window(of, awake_state::queued)) continue;
-    of.wants_place = awake_state::starting;
     if (of.waiting_count() != 0 || (of.is_runnable && sleepers_.totals(name).actors != 0))
       out.emplace_back(name, of.service);
   }
