@@ -3,7 +3,7 @@
 #
 # It is a file with a line `STAGE PASSED FAILED SECONDS` for each stage, and a line `- STAGE skipped|deferred COUNT REASON` for tests
 # that did not run. A skipped test cannot run here. A deferred test is left to a longer run.
-# A line `- STAGE FAILED 1 NAME REASON` names a failed check or system test, so that the end of a long log shows it.
+# A line `- STAGE FAILED 1 NAME REASON` names a failed check or test, so that the end of a long log shows it.
 # The line of a stage may end with a note.
 
 # add_to_summary FILE STAGE PASSED FAILED SECONDS

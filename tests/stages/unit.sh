@@ -19,7 +19,7 @@ sys.exit(not any(o["name"] == "tests" and o["value"] for o in json.load(open(sys
 
 # catch2 DIR SUITE: runs unit tests that are built, and counts their test cases.
 catch2() {
-  local dir=$1 suite=$2 status=0 passed failed reason
+  local dir=$1 suite=$2 status=0 passed failed kind reason
   local -a wrapper=()
   # ThreadSanitizer does not start where the kernel randomizes too many bits of an address.
   if [[ $suite == concurrency ]] && setarch "$(uname -m)" --addr-no-randomize true 2>/dev/null; then
@@ -31,7 +31,7 @@ catch2() {
   {
     read -r passed failed
     count "$passed" "$failed"
-    while read -r reason; do omit skipped 1 "$reason"; done
+    while read -r kind reason; do omit "$kind" 1 "$reason"; done
   } < <(python3 tests/catch2_counts.py "$dir"/meson-logs/*.catch2.xml)
   return "$status"
 }
