@@ -25,22 +25,27 @@ void actor_registry::on_lead_opened(const std::shared_ptr<journal>& lead) {
 }
 
 void actor_registry::on_lead_ended(group_id group) {
-  std::map<std::string, std::shared_ptr<queue_port>> ended;
+  ports ended;
   {
     const std::lock_guard guard{mutex_};
     if (leads_.erase(group) == 0) return;
     sweeps_->on_lead_ended(group);
     std::erase_if(removing_, [group](const auto& one) { return one.second.first == group; });
-    for (const auto& [name, port] : awake_) {
-      if (port->group != group) continue;
+    std::erase_if(awake_, [&](const auto& one) {
+      const auto& port = one.second;
+      if (port->group != group) return false;
       port->close_to_others();
       scheduler_->remove(*port->scheduled, nullptr);
-      ended.emplace(name, port);
-    }
-    for (const auto& one : ended) awake_.erase(one.first);
+      ended.push_back(port);
+      return true;
+    });
     scheduler_->drop_group(group);
   }
-  for (const auto& [name, port] : ended) port->post(journal_lead_lost{});
+  // The simulator repeats a history only if the order does not depend on hashes.
+  if (node_.simulated != nullptr)
+    std::ranges::sort(
+        ended, {}, [](const auto& port) -> const auto& { return port->origin->name; });
+  for (const auto& port : ended) port->post(journal_lead_lost{});
   reminders_->post(leads_changed{});
 }
 

@@ -2,6 +2,8 @@
 
 #include "base/fault_injection.hpp"
 #include "broker/interfaces/catalog_port.hpp"
+#include "durable/actor_registry.hpp"
+#include "durable/scheduler/shared_scheduler.hpp"
 
 #include <algorithm>
 
@@ -16,6 +18,8 @@ constexpr auto first_closed_time = 5000ms, split_retry_pause = 5000ms;
 // A replica that reports later needs a full copy of each successor.
 constexpr auto straggler_wait = 1000ms;
 constexpr auto seal_repeat_pause = 500ms, split_warning_pause = 60'000ms;
+// The end of a lead takes 30 µs for each actor that is awake. With 87,000 of them, clients waited for 2 s.
+constexpr std::size_t awake_at_close_max = 1024, evicted_at_once = 128;
 
 // Two closed groups could wait for each other's outboxes.
 const group_record* next_to_split(const access_registry& access) {
@@ -35,6 +39,7 @@ void group_splitter::go_on(const access_registry& access) {
     if (closed_since_) reopen();
     current_ = id;
     next_try_ = {};
+    to_evict_.reset();
     timeout_count_ = 0;
   }
   // A split that has to wait for an earlier one, or for a recovery, serves its clients until then.
@@ -50,7 +55,10 @@ void group_splitter::go_on(const access_registry& access) {
   std::erase_if(majority_since_,
                 [&access](const auto& one) { return access.find_group(one.first) == nullptr; });
   if (group == nullptr) return;
-  if (with_.groups.leader_of(id) != with_.node.number) return closed_since_ ? reopen() : void();
+  if (with_.groups.leader_of(id) != with_.node.number) {
+    to_evict_.reset();
+    return closed_since_ ? reopen() : void();
+  }
   if (!with_.leads.is_sealed(id)) close_and_seal(access, id);
 }
 
@@ -68,6 +76,7 @@ void group_splitter::close_and_seal(const access_registry& access, group_id grou
     if (with_.groups.is_full(group)) return postpone("a disk is full");
     if (with_.leads.has_stalled_outbox(group))
       return postpone("it has messages that their receiver does not take");
+    if (evict_some(group)) return;
     with_.leads.keep_closed(group, true);
     closed_since_ = now;
   }
@@ -86,6 +95,25 @@ void group_splitter::close_and_seal(const access_registry& access, group_id grou
   next_seal_ = now + seal_repeat_pause;
   fault_site("split.sealing");
   with_.leads.seal(group);
+}
+
+// Returns false when the group may close. Each actor is asked once, so traffic cannot delay the split.
+bool group_splitter::evict_some(group_id group) {
+  if (!to_evict_) {
+    to_evict_.emplace();
+    with_.node.actors->each_awake([&](const std::string&, const queue_port& port) {
+      if (port.group == group && port.scheduled) to_evict_->push_back(port.scheduled);
+    });
+  }
+  if (to_evict_->size() <= awake_at_close_max) {
+    to_evict_.reset();
+    return false;
+  }
+  for (std::size_t count = 0; count < evicted_at_once; ++count) {
+    if (const auto actor = to_evict_->back().lock()) actor->evict_if_resting();
+    to_evict_->pop_back();
+  }
+  return true;
 }
 
 void group_splitter::replace_if_ready(const group_record& group) {
@@ -121,6 +149,7 @@ void group_splitter::reopen() {
 void group_splitter::postpone(const std::string& why) {
   const auto now = with_.network.now();
   next_try_ = now + split_retry_pause;
+  to_evict_.reset();
   if (now < next_warning_) return;
   next_warning_ = now + split_warning_pause;
   with_.node.log(node_context::severity::warning, "the split of Raft group " +

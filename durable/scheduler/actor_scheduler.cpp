@@ -150,6 +150,10 @@ bool actor_scheduler::report(handle which, const activity_report& news, std::int
 
 bool actor_scheduler::freeze(handle which) { return which->is_frozen = which->started_tasks == 0; }
 
+void actor_scheduler::evict_if_resting(handle which) {
+  if (which->is == awake_state::resting) evict(which);
+}
+
 bool actor_scheduler::begin_task(handle which) {
   if (which->is_frozen) return false;
   ++which->started_tasks;

@@ -111,6 +111,7 @@ public:
   [[nodiscard]] bool report(handle which, const activity_report& news, std::int64_t now);
   // The actor wants to sleep by itself. Returns false if one of its tasks has started.
   [[nodiscard]] bool freeze(handle which);
+  void evict_if_resting(handle which);
   // Returns false if the task must not start.
   [[nodiscard]] bool begin_task(handle which);
   void end_task(handle which);

@@ -22,6 +22,10 @@ bool awake_actor::freeze() {
   return change(false, [](auto& core, auto own) { return core.freeze(own); });
 }
 
+void awake_actor::evict_if_resting() {
+  of_->change([this](actor_scheduler& core) { return entry_ ? core.evict_if_resting(*entry_) : void(); });
+}
+
 // When a lead ends, its lease decides about the tasks.
 bool awake_actor::begin_task() {
   return of_->change(

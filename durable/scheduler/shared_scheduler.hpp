@@ -29,6 +29,7 @@ public:
 
   [[nodiscard]] bool report(const activity_report& news);
   [[nodiscard]] bool freeze();
+  void evict_if_resting();
   [[nodiscard]] bool begin_task();
   void end_task();
   [[nodiscard]] bool is_crowded();

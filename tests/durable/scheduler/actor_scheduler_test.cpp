@@ -158,6 +158,19 @@ TEST_CASE("idle actors leave in the order of their last use", "[scheduler]") {
   CHECK(all.awake.size() == 3);
 }
 
+TEST_CASE("before a split, only the actors that rest are evicted", "[scheduler]") {
+  model all{100};
+  all.set_credit("a", 1);
+  for (const auto number : {1U, 2U, 3U}) all.send(all.at("a", number));
+  all.step();
+  all.start_tasks();
+  for (auto* const one : all.awake) all.core.evict_if_resting(*one->awake);
+  CHECK(all.core.take_evicted().size() == 1);
+  all.report(all.at("a", 1));
+  CHECK_FALSE(all.at("a", 1).awake);
+  CHECK(all.awake.size() == 2);
+}
+
 TEST_CASE("S3: neither a backlog nor pinned actors keep another kind from waking", "[scheduler]") {
   model all{16};
   for (std::uint64_t number = 0; number < 500; ++number) {

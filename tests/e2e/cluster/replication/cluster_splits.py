@@ -80,6 +80,16 @@ def test_splits_between_kinds_survive_kill_9(t):
     audit(t, busy)
 
 
+def test_idle_actors_go_to_sleep_before_a_split(t):
+    group = service_nodes(t, shards=1, options=NO_SPREAD)
+    group.start()
+    names = create(t, group[0], 2000)
+    wait_for("all turns have run", lambda: ask(group[0], names[-1]), lambda now: now == 1)
+    reshard(group[0], "ledger", 2)
+    require(sum(metric(each, "posthorn_actor_evictions_total") for each in group) >= 500, "the split ended the lead of all actors at once")
+    equal({ask(group[1], name) for name in names[::100]}, {1})
+
+
 def test_a_node_that_misses_a_split_gets_the_successors(t):
     """`--rounds 1000` splits a million actors."""
     mq1, mq2, mq3 = group = service_nodes(t, shards=1, options=NO_SPREAD)
