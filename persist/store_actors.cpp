@@ -38,13 +38,17 @@ result<std::optional<actor_state>> store::read_stored_state(std::string_view pat
   result<std::optional<actor_state>> found{std::optional<actor_state>{}};
   mailbox_use logged_use;
   // Memory is read first, because a state leaves it only when the tables have it.
-  if (const std::lock_guard guard{recent_mutex_};
-      const auto* const logged = recent_actors_ ? recent_actors_->find(path) : nullptr) {
-    if (logged->is_removed) return found;
-    *found = logged->state;
-    logged_use = {{}, logged->mailbox, logged->used};
+  bool is_removed = false;
+  const auto take = [&](const recent_actor& logged) {
+    is_removed = logged.is_removed;
+    *found = logged.state;
+    logged_use = {{}, logged.mailbox, logged.used};
+  };
+  if (!replicas_->writer().visit_recent_actor(path, take)) {
+    const std::lock_guard guard{recent_mutex_};
+    if (const auto* const logged = recent_actors_ ? recent_actors_->find(path) : nullptr) take(*logged);
   }
-  if (!*found) *found = replicas_->writer().unwritten_state(path);
+  if (is_removed) return found;
   if (!*found) {
     const auto txn = readers_.begin();
     if (!txn) return txn.error();
@@ -68,6 +72,7 @@ result<sequence> store::used_by_actor(mailbox_id mailbox) const {
 }
 
 result<actor_reader> store::read_actors(std::string_view path) const {
+  if (replicas_->writer().has_shown_turns()) return replicas_->writer().read_actors(path);
   return actor_reader::open(readers_, tables_, recent_mutex_, recent_actors_, path);
 }
 

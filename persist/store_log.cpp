@@ -2,7 +2,8 @@
 #include "mailbox/queue/transaction_records.hpp"
 #include "persist/lmdb/damage_remedy.hpp"
 #include "persist/lmdb/keys.hpp"
-#include "persist/replicas/unwritten_group.hpp"
+#include "persist/replicas/replica_writer.hpp"
+#include "persist/replicas/replicas.hpp"
 #include "persist/store.hpp"
 #include "persist/store/commit_writer.hpp"
 #include "persist/store/turn_admission.hpp"
@@ -31,8 +32,6 @@ constexpr std::size_t recent_size_max = std::size_t{1} << 20;
 constexpr std::size_t spread_count_min = 16, spread_size_each = 4096;
 constexpr std::size_t recent_spread_min = 512, recent_spread_size_max = std::size_t{4} << 20;
 constexpr std::size_t recent_mailbox_count_max = 16'384;
-// Turns wait until they change this many pages, or until readers have skipped this many records because of them.
-constexpr std::size_t recent_page_count_max = 16'384, recent_skipped_count_max = 16'384;
 // A small commit between the large ones of one busy mailbox would be written twice, since the next one takes it over. So a few
 // behind a large one go into the tables, too. That saves a fifth of the processor time at a confirm window of 1,000.
 constexpr std::size_t flood_append_min = 64;
@@ -233,9 +232,10 @@ bool store::write_into_log(const commit_request& request) {
 }
 
 bool store::admits_turns(std::span<const mailbox_write> mailboxes, const turn_cost& cost) {
-  if (recent_actors_ && (recent_actors_->cost().size > recent_spread_size_max ||
-                         recent_actors_->cost().page_count > recent_page_count_max ||
-                         recent_actors_->skipped_count() > recent_skipped_count_max))
+  // A reader adds either the turns of the log or those of the replicas. A node has no actors of its own beside replicas.
+  if (replicas_->writer().is_used()) return false;
+  if (recent_actors_ &&
+      (recent_actors_->cost().size > recent_spread_size_max || recent_actors_->is_crowded()))
     return false;
   // A full disk must not keep the log from being emptied later.
   if (!room_.make(recent_growth(cost))) return false;

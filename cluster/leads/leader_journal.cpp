@@ -11,6 +11,7 @@
 #include "mailbox/queue/parcel_record.hpp"
 #include "persist/replicas/group_change.hpp"
 #include "persist/replicas/replica_writer.hpp"
+#include "persist/store/recent_actors.hpp"
 
 #include <algorithm>
 #include <utility>
@@ -48,11 +49,10 @@ bool is_parcel_for_stream(const write_batch& batch) noexcept {
 
 // Actors and operators read these from the store's tables.
 bool is_read_from_tables(const atomic_writes& writes) noexcept {
-  return (writes.has_turn() && !writes.only_updates_state()) || !writes.timers.empty() ||
-         !writes.prune_events.empty() || !writes.binned.empty() || !writes.unbinned.empty();
+  return !is_small_turn(writes) || !writes.binned.empty() || !writes.unbinned.empty();
 }
 
-// Whoever has the confirm of a new actor's first message finds that actor by its name.
+// Whoever has the confirm of a new actor's first message finds that actor by its name. Its first state may be in an earlier batch.
 bool is_of_new_actor(const write_batch& batch) {
   if (!batch.from || batch.from->path.empty()) return false;
   const std::lock_guard guard{batch.from->reserved_mutex};
@@ -284,7 +284,9 @@ void leader_journal::on_committed() {
     const run_here mailboxes{with_.node.system};
     const woken_together others;
     for (auto& one : committed) {
-      if ((one.what.with && is_read_from_tables(one.what.with->writes)) || is_of_new_actor(one.what)) {
+      const bool may_overtake = !later.empty() || !unreadable_.empty();
+      if ((one.what.with && is_read_from_tables(one.what.with->writes)) ||
+          (may_overtake && is_of_new_actor(one.what))) {
         later.push_back(std::move(one));
       } else {
         answer(one);

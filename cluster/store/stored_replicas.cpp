@@ -340,7 +340,8 @@ private:
   void flush_if_needed() {
     if (is_flushing_) return;
     const bool is_crowded = writer_.waiting_size() > crowded_size_;
-    const bool is_behind = has_more_ || is_crowded || writer_.waiting_log_size() > crowded_size_ / 3;
+    const bool is_behind =
+        has_more_ || is_crowded || writer_.waiting_log_size() > crowded_size_ / 3 || writer_.has_many_turns();
     const bool is_awaited = std::any_of(readers_.begin(), readers_.end(), [this](const reader& one) {
       return one.last > tried_ && writer_.has_turns_up_to(one.group, one.last);
     });

@@ -6,11 +6,18 @@
 #include "persist/tables/stream_spans.hpp"
 
 #include <algorithm>
+#include <unordered_map>
 
 namespace posthorn {
 
 result<void> replica_transaction::write(const group_extract& content) {
+  // A busy actor has many turns in one flush. Those that write nothing but a state are superseded by the last.
+  std::unordered_map<std::string_view, const atomic_writes*> last_states;
   for (const auto& turn : content.turns) {
+    if (turn->has_only_one_state()) last_states[turn->states.front().now.path] = turn.get();
+  }
+  for (const auto& turn : content.turns) {
+    if (turn->has_only_one_state() && last_states[turn->states.front().now.path] != turn.get()) continue;
     if (auto r = write_turn(content.group, *turn); !r) return r;
   }
   for (const auto& one : content.mailboxes) {

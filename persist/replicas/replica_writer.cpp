@@ -5,6 +5,7 @@
 #include "persist/replicas/missing_spans.hpp"
 #include "persist/replicas/restored_transactions.hpp"
 #include "persist/store.hpp"
+#include "persist/store/actor_reader.hpp"
 
 #include <algorithm>
 
@@ -42,9 +43,29 @@ result<change_serial> replica_writer::carry_out(group_id group, std::uint64_t in
   if (!decoded) return decoded.error();
   is_used_.store(true, std::memory_order_release);
   const std::lock_guard guard{mutex_};
+  for (const auto& batch : decoded->batches) show_turn(batch.with);
   groups_.try_emplace(group).first->second.add(index, ++last_serial_, std::move(*decoded));
   count_waiting();
   return last_serial_;
+}
+
+// The caller holds the mutex.
+void replica_writer::show_turn(const atomic_writes& turn) {
+  if (!turn.changes_actors() || !is_small_turn(turn)) return;
+  if (!recent_) recent_ = std::make_shared<recent_actors>();
+  recent_->add(turn);
+  has_shown_turns_.store(true, std::memory_order_release);
+}
+
+// Readers with an older transaction still need the written turns, so the object is replaced. The caller holds the mutex, and
+// frees the result without it.
+std::shared_ptr<recent_actors> replica_writer::show_remaining_turns() {
+  auto written = std::exchange(recent_, nullptr);
+  for (const auto& [id, group] : groups_) {
+    for (const auto& turn : group.turns()) show_turn(*turn.writes);
+  }
+  has_shown_turns_.store(recent_ != nullptr, std::memory_order_release);
+  return written;
 }
 
 // The caller holds the mutex.
@@ -70,13 +91,23 @@ bool replica_writer::has_turns_up_to(group_id group, change_serial last) const {
   return found != groups_.end() && found->second.has_turns_up_to(last);
 }
 
-std::optional<actor_state> replica_writer::unwritten_state(std::string_view path) const {
-  if (!is_used()) return std::nullopt;
+result<actor_reader> replica_writer::read_actors(std::string_view path) const {
+  return actor_reader::open_with_replicas(store_.readers_, store_.tables_, mutex_, recent_, path);
+}
+
+bool replica_writer::visit_recent_actor(std::string_view path,
+                                        const std::function<void(const recent_actor&)>& visit) const {
+  if (!has_shown_turns()) return false;
   const std::lock_guard guard{mutex_};
-  for (const auto& [id, group] : groups_) {
-    if (const auto* const found = group.find_state(path)) return *found;
-  }
-  return std::nullopt;
+  const auto* const found = recent_ ? recent_->find(path) : nullptr;
+  if (found != nullptr) visit(*found);
+  return found != nullptr;
+}
+
+bool replica_writer::has_many_turns() const {
+  if (!has_shown_turns()) return false;
+  const std::lock_guard guard{mutex_};
+  return recent_ && recent_->is_crowded();
 }
 
 result<store_snapshot> replica_writer::snapshot(const std::function<void(const group_map&)>& look) const {
@@ -121,6 +152,7 @@ result<void> replica_writer::open() {
   if (!indices) return indices.error();
   const std::lock_guard guard{mutex_};
   groups_.clear();
+  (void)show_remaining_turns();
   for (const auto& [group, index] : *indices) groups_.try_emplace(group, index);
   is_used_ = !groups_.empty();
   // The start passes replicas over, and the first lead would get their pages from the disk one by one.
@@ -205,8 +237,11 @@ result<void> replica_writer::write_extracts(const std::vector<group_extract>& ex
   for (const auto& group : extracts) {
     for (const auto& one : group.mailboxes) written_count_ += one.messages.size();
   }
+  std::shared_ptr<recent_actors> written;
   const std::lock_guard guard{mutex_};
   for (const auto& one : extracts) groups_.at(one.group).on_written(one);
+  if (std::ranges::any_of(extracts, [](const group_extract& one) { return !one.turns.empty(); }))
+    written = show_remaining_turns();
   count_waiting();
   return {};
 }
@@ -296,8 +331,10 @@ result<void> replica_writer::write_slice(group_id group, std::shared_ptr<const s
 result<void> replica_writer::restart_at(group_id group, std::uint64_t index, const filler& fill) {
   is_used_ = true;
   if (auto r = write(fill); !r) return r;
+  std::shared_ptr<recent_actors> erased;
   const std::lock_guard guard{mutex_};
-  groups_.insert_or_assign(group, unwritten_group{index});
+  if (!std::exchange(groups_.try_emplace(group).first->second, unwritten_group{index}).turns().empty())
+    erased = show_remaining_turns();
   count_waiting();
   return {};
 }

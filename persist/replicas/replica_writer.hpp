@@ -30,7 +30,10 @@ struct flush_report {
   bool has_more = false, lacked_room = false;
 };
 
+class actor_reader;
+class recent_actors;
 class segment_audit;
+struct recent_actor;
 
 class replica_writer {
 public:
@@ -66,8 +69,15 @@ public:
   }
   [[nodiscard]] std::uint64_t stored_index(group_id group) const;
   [[nodiscard]] bool has_turns_up_to(group_id group, change_serial last) const;
-  // See `unwritten_group::find_state`.
-  [[nodiscard]] std::optional<actor_state> unwritten_state(std::string_view path) const;
+  // Readers see a turn as soon as it is applied, if it passes `is_small_turn`. They see the others once they are written.
+  [[nodiscard]] bool has_shown_turns() const noexcept {
+    return has_shown_turns_.load(std::memory_order_acquire);
+  }
+  [[nodiscard]] result<actor_reader> read_actors(std::string_view path) const;
+  // Returns false if the actor has no such turn that is unwritten. `visit` runs under a lock.
+  bool visit_recent_actor(std::string_view path, const std::function<void(const recent_actor&)>& visit) const;
+  // Returns true if these turns are so many that they should be written now.
+  [[nodiscard]] bool has_many_turns() const;
   // `look` copies what it needs of the unwritten changes. They are consistent with the returned snapshot.
   [[nodiscard]] result<store_snapshot> snapshot(const std::function<void(const group_map&)>& look = {}) const;
 
@@ -130,6 +140,8 @@ private:
                                                    std::optional<group_id> only = {}) const;
   result<void> restart_at(group_id group, std::uint64_t index, const filler& fill);
   void count_waiting();
+  void show_turn(const atomic_writes& turn);
+  [[nodiscard]] std::shared_ptr<recent_actors> show_remaining_turns();
   result<void> count_successions();
   // Returns the size of all streams.
   std::uint64_t complete_spans();
@@ -142,10 +154,11 @@ private:
   mutable std::mutex mutex_;
   group_map groups_;
   change_serial last_serial_ = 0;
+  std::shared_ptr<recent_actors> recent_;  // the small turns in `groups_`; null if there are none
 
   std::atomic<std::size_t> waiting_size_{0}, waiting_log_size_{0}, succession_count_{0};
   std::atomic<std::uint64_t> written_count_{0};
-  std::atomic<bool> is_used_{false}, is_short_{false};
+  std::atomic<bool> is_used_{false}, is_short_{false}, has_shown_turns_{false};
   replica_scrub scrub_;  // declared last, because its thread reads the other members
 };
 

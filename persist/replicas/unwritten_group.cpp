@@ -108,18 +108,7 @@ void unwritten_group::add_turn(atomic_writes turn, change_serial serial) {
   for (const auto& one : turn.timers) notes_size_ += one.timer.message ? one.timer.message->footprint() : 0;
   for (const auto& one : turn.events) notes_size_ += one.bytes.size();
   for (const auto& one : turn.entries) notes_size_ += one.entry.key.size() + one.entry.value.size();
-  if (turn.has_only_one_state()) {
-    const auto number = first_turn_ + turns_.size();
-    const auto [latest, is_first] = latest_states_.try_emplace(turn.states.front().now.path, number);
-    if (!is_first) turns_[std::exchange(latest->second, number) - first_turn_].second.reset();
-  }
-  turns_.emplace_back(serial, std::make_shared<const atomic_writes>(std::move(turn)));
-}
-
-const actor_state* unwritten_group::find_state(std::string_view path) const {
-  const auto found = latest_states_.empty() ? latest_states_.end() : latest_states_.find(path);
-  if (found == latest_states_.end()) return nullptr;
-  return &turns_[found->second - first_turn_].second->states.front().now;
+  turns_.push_back({serial, std::make_shared<const atomic_writes>(std::move(turn))});
 }
 
 void unwritten_group::erase_messages(changed_mailbox& its, sequence_range range) {
@@ -146,10 +135,8 @@ group_extract unwritten_group::extract(group_id group, change_serial last) const
   group_extract out{group, younger == held_.end() ? carried_ : younger->second.index_before};
   out.notes_size = notes_size_;
   out.log_size = log_size_;
-  for (const auto& [serial, turn] : turns_) {
-    if (turn) out.turns.push_back(turn);
-  }
-  out.superseded_count = turns_.size() - out.turns.size();
+  out.turns.reserve(turns_.size());
+  for (const auto& one : turns_) out.turns.push_back(one.writes);
   for (const auto& [id, its] : mailboxes_) {
     std::vector<unwritten_message> older;
     if (younger != held_.begin()) {
@@ -167,10 +154,7 @@ void unwritten_group::on_written(const group_extract& written) {
   stored_ = written.index;
   notes_size_ -= written.notes_size;
   log_size_ -= written.log_size;
-  const auto turn_count = written.turns.size() + written.superseded_count;
-  turns_.erase(turns_.begin(), turns_.begin() + static_cast<std::ptrdiff_t>(turn_count));
-  first_turn_ += turn_count;
-  std::erase_if(latest_states_, [this](const auto& one) { return one.second < first_turn_; });
+  turns_.erase(turns_.begin(), turns_.begin() + std::ssize(written.turns));
   for (const auto& one : written.mailboxes) {
     auto& [delta, messages] = mailboxes_.at(one.id);
     if (delta.dropped_by != one.delta.dropped_by) continue;  // it was dropped meanwhile

@@ -7,7 +7,6 @@
 // Ownership   a plain value. It shares the bytes of each change until the last of its messages is written or erased.
 #pragma once
 
-#include "base/string_map.hpp"
 #include "persist/replicas/decoded_change.hpp"
 
 #include <deque>
@@ -62,8 +61,7 @@ struct group_extract {
   std::vector<std::shared_ptr<const atomic_writes>> turns{};
   std::vector<mailbox_extract> mailboxes{};
   std::size_t notes_size = 0;
-  std::size_t superseded_count = 0;  // turns that are left out, because a later one replaces their state
-  std::size_t log_size = 0;          // 0 if it appends to no segment
+  std::size_t log_size = 0;  // 0 if it appends to no segment
 };
 
 class unwritten_group {
@@ -71,6 +69,10 @@ public:
   struct changed_mailbox {
     mailbox_delta delta;
     std::map<sequence, unwritten_message> messages;
+  };
+  struct held_turn {
+    change_serial serial = 0;
+    std::shared_ptr<const atomic_writes> writes;
   };
   struct held_change {
     std::uint64_t index_before = 0;
@@ -96,10 +98,9 @@ public:
   [[nodiscard]] std::size_t log_size() const noexcept { return log_size_; }
   // Returns true if a change up to `last` has unwritten states, timers or events.
   [[nodiscard]] bool has_turns_up_to(change_serial last) const noexcept {
-    return !turns_.empty() && turns_.front().first <= last;
+    return !turns_.empty() && turns_.front().serial <= last;
   }
-  // Returns the state of the actor's last unwritten turn among those that write nothing else; null if there is none.
-  [[nodiscard]] const actor_state* find_state(std::string_view path) const;
+  [[nodiscard]] const std::deque<held_turn>& turns() const noexcept { return turns_; }
   [[nodiscard]] const std::map<mailbox_id, changed_mailbox>& mailboxes() const noexcept { return mailboxes_; }
   [[nodiscard]] const std::map<change_serial, held_change>& held() const noexcept { return held_; }
 
@@ -117,9 +118,7 @@ private:
   std::uint64_t stored_, carried_;
   std::map<mailbox_id, changed_mailbox> mailboxes_;
   std::map<change_serial, held_change> held_;
-  std::deque<std::pair<change_serial, std::shared_ptr<const atomic_writes>>> turns_;  // null if superseded
-  std::uint64_t first_turn_ = 0;             // the number of the first of `turns_`
-  string_map<std::uint64_t> latest_states_;  // maps a path to the number of the turn that `find_state` reads
+  std::deque<held_turn> turns_;
   std::size_t held_size_ = 0, notes_size_ = 0, log_size_ = 0;
 };
 

@@ -12,10 +12,7 @@ result<actor_reader> actor_reader::open(reader_pool& readers, const store_tables
                                         const std::shared_ptr<recent_actors>& recent, std::string_view path) {
   actor_reader out{tables.actors, mutex, path};
   // Memory comes first, because a turn leaves it only when the tables have it.
-  if (const std::lock_guard guard{mutex}; recent) {
-    out.actor_ = recent->find(path);
-    if (out.actor_ != nullptr || path.empty()) out.recent_ = recent;
-  }
+  if (const std::lock_guard guard{mutex}; recent) out.keep(recent);
   auto txn = readers.begin();
   if (!txn) return txn.error();
   out.txn_ = std::move(*txn);
@@ -27,6 +24,26 @@ result<actor_reader> actor_reader::open(reader_pool& readers, const store_tables
     out.recent_.reset();
   }
   return out;
+}
+
+// Under the lock, the tables cannot have a turn that `recent` lacks.
+result<actor_reader> actor_reader::open_with_replicas(reader_pool& readers, const store_tables& tables,
+                                                      std::mutex& mutex,
+                                                      const std::shared_ptr<recent_actors>& recent,
+                                                      std::string_view path) {
+  actor_reader out{tables.actors, mutex, path};
+  std::unique_lock lock{mutex};
+  if (recent) out.keep(recent);
+  if (!out.recent_) lock.unlock();
+  auto txn = readers.begin();
+  if (!txn) return txn.error();
+  out.txn_ = std::move(*txn);
+  return out;
+}
+
+void actor_reader::keep(const std::shared_ptr<recent_actors>& recent) {
+  actor_ = recent->find(path_);
+  if (actor_ != nullptr || path_.empty()) recent_ = recent;
 }
 
 // `stored(count)` reads the first records of the tables. It is repeated with a higher count if too many are hidden.
@@ -50,11 +67,33 @@ auto actor_reader::merged(std::size_t count_max, Stored stored, IsHidden is_hidd
   }
 }
 
+// Reads the tables, and jumps over erased prefixes. A map that was cleared may have had millions of entries.
+result<std::vector<actor_entry>> actor_reader::kept_entries(const entry_range& which) const {
+  constexpr std::size_t page_size = 1024;
+  std::unique_lock lock{mutex_};
+  const recent_actor erased{.erased_prefixes = actor_->erased_prefixes};
+  lock.unlock();
+  if (erased.erased_prefixes.empty()) return tables_.entries().read(txn_.get(), which);
+  std::vector<actor_entry> out;
+  auto from = erased.first_kept_key(std::string{std::max(which.prefix, which.from)});
+  while (from && out.size() < which.count_max) {
+    const auto count = std::min(which.count_max - out.size(), page_size);
+    auto page = tables_.entries().read(txn_.get(), {path_, which.prefix, *from, count});
+    if (!page) return page;
+    from = page->size() == count ? erased.first_kept_key(page->back().key + '\0') : std::nullopt;
+    for (auto& one : *page) {
+      if (!erased.hides_entry(one.key)) out.push_back(std::move(one));
+    }
+  }
+  return out;
+}
+
 result<std::vector<actor_entry>> actor_reader::entries(entry_range which) const {
+  which.path = path_;
+  if (actor_ == nullptr) return tables_.entries().read(txn_.get(), which);
   const auto stored = [&](std::size_t count) {
-    return tables_.entries().read(txn_.get(), {path_, which.prefix, which.from, count});
+    return kept_entries({path_, which.prefix, which.from, count});
   };
-  if (actor_ == nullptr) return stored(which.count_max);
   return merged(
       which.count_max, stored, [this](const actor_entry& one) { return actor_->hides_entry(one.key); },
       [&] { return actor_->list_entries(which); }, &actor_entry::key);
@@ -129,7 +168,9 @@ result<mailbox_id> actor_reader::last_mailbox(mailbox_id below) const {
     if (!last || !recent_) return last;
     end = *last;
     const std::lock_guard guard{mutex_};
-    if (const auto* const owner = recent_->find(end); owner != nullptr && owner->is_removed) continue;
+    if (const auto* const owner = recent_->find(end);
+        owner != nullptr && (owner->is_removed || owner->mailbox != end))
+      continue;
     for (const auto& [path, actor] : recent_->all()) {
       if (actor.state && actor.mailbox < below) end = std::max(end, actor.mailbox);
     }

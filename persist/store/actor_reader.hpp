@@ -1,7 +1,7 @@
-// Reads the records of actors from the tables and the store's log together. Each result shows one moment, at
+// Reads the records of actors from the tables and the recent turns together. Each result shows one moment, at
 // which everything was durable that had been committed before `open`. Nothing is decrypted.
 //
-// Threads   any one. It never holds the store's mutex while it reads the tables.
+// Threads   any one. It never holds the mutex while it reads the tables.
 #pragma once
 
 #include "persist/lmdb/reader_pool.hpp"
@@ -24,6 +24,12 @@ public:
   static result<actor_reader> open(reader_pool& readers, const store_tables& tables, std::mutex& mutex,
                                    const std::shared_ptr<recent_actors>& recent, std::string_view path);
 
+  // The same for the turns of replicas. The tables may already have some of them, which changes no result.
+  static result<actor_reader> open_with_replicas(reader_pool& readers, const store_tables& tables,
+                                                 std::mutex& mutex,
+                                                 const std::shared_ptr<recent_actors>& recent,
+                                                 std::string_view path);
+
   // These read one actor. The functions of `store` describe them.
   [[nodiscard]] result<std::vector<actor_entry>> entries(entry_range which) const;
   [[nodiscard]] result<bool> has_timer(std::string_view name) const;
@@ -44,6 +50,8 @@ private:
   actor_reader(const actor_tables& tables, std::mutex& mutex, std::string_view path) noexcept
       : tables_{tables}, mutex_{mutex}, path_{path} {}
 
+  void keep(const std::shared_ptr<recent_actors>& recent);
+  [[nodiscard]] result<std::vector<actor_entry>> kept_entries(const entry_range& which) const;
   template <class Stored, class IsHidden, class Logged, class Key>
   auto merged(std::size_t count_max, Stored stored, IsHidden is_hidden, Logged logged, Key key) const;
 

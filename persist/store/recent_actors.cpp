@@ -3,6 +3,7 @@
 #include "persist/lmdb/keys.hpp"
 
 #include <algorithm>
+#include <utility>
 
 namespace posthorn {
 
@@ -71,6 +72,17 @@ bool recent_actor::hides_event(std::uint64_t number) const {
   return (last_pruned && number <= *last_pruned) || events.contains(number);
 }
 
+std::optional<std::string> recent_actor::first_kept_key(std::string from) const {
+  for (;;) {
+    const auto hiding =
+        std::ranges::find_if(erased_prefixes, [&from](const auto& one) { return from.starts_with(one); });
+    if (hiding == erased_prefixes.end()) return from;
+    from = hiding->substr(0, hiding->find_last_not_of('\xff') + 1);
+    if (from.empty()) return std::nullopt;
+    from.back() = static_cast<char>(static_cast<unsigned char>(from.back()) + 1);
+  }
+}
+
 std::vector<timer_record> recent_actor::list_timers(std::size_t count_max) const {
   std::vector<timer_record> out;
   for (const auto& [name, timer] : timers) {
@@ -113,10 +125,21 @@ void turn_cost::add(const atomic_writes& turn) noexcept {
   page_count += turn.prune_events.size() + turn.uses.size();
 }
 
+bool is_small_turn(const atomic_writes& turn) noexcept {
+  constexpr std::size_t size_max = std::size_t{256} << 10U;
+  turn_cost cost;
+  cost.add(turn);
+  return cost.size <= size_max;
+}
+
 // Each step takes the cost of a change back if an earlier turn has paid for the same record.
 void recent_actors::add(const atomic_writes& turn) {
   cost_.add(turn);
-  for (const auto& one : turn.states) add_state(one);
+  for (const bool removes : {true, false}) {
+    for (const auto& one : turn.states) {
+      if (one.forget == removes) add_state(one);
+    }
+  }
   for (const auto& one : turn.timers) add_timer(one);
   for (const auto& one : turn.entries) add_entry(one);
   for (const auto& one : turn.events) {
@@ -143,8 +166,8 @@ recent_actor& recent_actors::actor_at(const std::string& path) {
 
 recent_actor& recent_actors::owner_at(const std::string& path, mailbox_id mailbox) {
   auto& owner = owners_[mailbox];
-  if (owner == nullptr) owner = &actor_at(path);
-  owner->mailbox = mailbox;
+  if (owner == nullptr || owner->path != path) owner = &actor_at(path);
+  if (std::exchange(owner->mailbox, mailbox) != mailbox) owner->used = {};
   last_changed_ = owner;
   return *owner;
 }
@@ -155,12 +178,12 @@ void recent_actors::add_state(const state_write& write) {
     cost_.size -= actor.state->footprint();
     --cost_.page_count;
   }
+  actor.is_removed = write.forget;
   if (!write.forget) {
     actor.state = write.now;
     return;
   }
   removals_.states.push_back(write);
-  actor.is_removed = true;
   actor.state.reset();
   actor.used = {};
   cancel_timers(actor);

@@ -1,10 +1,11 @@
-// The net effect of the turns that are in the store's log but not yet in its tables (store_log.cpp).
+// The net effect of the turns that are in a log but not yet in the tables. That is the store's log (store_log.cpp), or
+// those of its Raft groups (replica_writer.hpp).
 //
 // A record of the tables is *hidden* if a logged turn has replaced or erased it. A reader drops the hidden
 // records and adds those that are listed here (store_actors.cpp). Each list has the order of its table.
 //
-// Ownership   one object serves one epoch of the log. A reader may keep it beyond that.
-// Threads     the committer changes it under the store's mutex, and other threads read it under that mutex.
+// Ownership   it is replaced when the tables get its turns. A reader may keep it beyond that.
+// Threads     any, under the mutex of its owner.
 #pragma once
 
 #include "base/string_map.hpp"
@@ -42,6 +43,9 @@ struct recent_actor {
   [[nodiscard]] bool hides_entry(std::string_view key) const;
   [[nodiscard]] bool hides_event(std::uint64_t number) const;
 
+  // Returns the first key from `from` on that no erased prefix hides, or nullopt if there is none.
+  [[nodiscard]] std::optional<std::string> first_kept_key(std::string from) const;
+
   [[nodiscard]] std::vector<timer_record> list_timers(std::size_t count_max) const;
   [[nodiscard]] std::vector<actor_entry> list_entries(const entry_range& which) const;
   [[nodiscard]] std::vector<actor_event> list_events(std::uint64_t from, std::size_t count_max) const;
@@ -54,17 +58,23 @@ struct turn_cost {
   void add(const atomic_writes& turn) noexcept;
 };
 
+// Turns wait until they change this many pages, or until readers have skipped this many records because of them.
+inline constexpr std::size_t recent_page_count_max = 16'384, recent_skipped_count_max = 16'384;
+
+// A replica shows a larger turn only when the tables have it, because a copy would hold up the cluster's thread.
+[[nodiscard]] bool is_small_turn(const atomic_writes& turn) noexcept;
+
 [[nodiscard]] inline auto timer_order(const timer_record& timer) noexcept {
   return std::tie(timer.due, timer.path, timer.name);
 }
 
 class recent_actors {
 public:
-  explicit recent_actors(std::uint64_t epoch) noexcept : epoch_{epoch} {}
+  explicit recent_actors(std::uint64_t epoch = 0) noexcept : epoch_{epoch} {}
 
-  // Ignores the transfers. `turn_admission` must have accepted the turn.
+  // Ignores the transfers.
   void add(const atomic_writes& turn);
-  // The caller writes these first, and then calls `write`.
+  // The caller writes these first, and then calls `write`. `turn_admission` must have accepted all turns.
   [[nodiscard]] const atomic_writes& removals() const noexcept { return removals_; }
   result<void> write(write_transaction& txn, const actor_tables& tables) const;
 
@@ -72,7 +82,9 @@ public:
   [[nodiscard]] const turn_cost& cost() const noexcept { return cost_; }
   // Readers count the records that they had to skip. Writing the tables ends that work.
   void count_skipped(std::size_t count) const noexcept { skipped_count_ += count; }
-  [[nodiscard]] std::size_t skipped_count() const noexcept { return skipped_count_; }
+  [[nodiscard]] bool is_crowded() const noexcept {
+    return cost_.page_count > recent_page_count_max || skipped_count_ > recent_skipped_count_max;
+  }
 
   // Both return null if the log has nothing of the actor. An actor stays at its address.
   [[nodiscard]] const recent_actor* find(std::string_view path) const;

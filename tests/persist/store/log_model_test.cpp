@@ -1,9 +1,9 @@
-// Commits the same random turns to a store with a log and to one without, and compares everything that they show.
-// The long form is `[log-model-long]`.
+// Commits the same random turns to a store with a log, to a replica and to a store without a log, and compares everything that
+// they show. The long form is `[log-model-long]`.
 #include "persist/lmdb/keys.hpp"
 #include "persist/tables/run_index.hpp"
 #include "persist/tools/verify.hpp"
-#include "tests/persist/scratch.hpp"
+#include "tests/persist/replica_bench.hpp"
 
 #include <array>
 #include <random>
@@ -60,6 +60,7 @@ public:
   void step() {
     commit();
     if (below(12) == 0) REQUIRE(logged_->empty_log());
+    if (below(12) == 0) replica_.flush({.due = below(2) == 0 ? 0 : UINT64_MAX});
     if (below(100) == 0) crash();
     for (std::size_t actor = 0; actor < paths.size(); ++actor) compare_actor(actor);
     compare_lists();
@@ -88,6 +89,8 @@ private:
     plain_.reset();
     REQUIRE(verified_counts(logged_directory_) == verified_counts(plain_directory_));
     open();
+    replica_.crash();
+    while (replica_.index < changes_.size()) replica_.carry_out(changes_.at(replica_.index));
   }
 
   entry_write any_entry(const char* path) {
@@ -157,15 +160,21 @@ private:
     const bool is_valid = plain_->commit({.mailboxes = writes}).has_value();
     REQUIRE(logged_->commit({.mailboxes = writes}).has_value() == is_valid);
     logged_count += logged_->figures_of_log().commits - logged_before;
-    for (const auto mailbox : before) compare([&](const store& s) { return bodies(s, mailbox); });
-    if (is_valid) return;
+    for (const auto mailbox : before) REQUIRE(bodies(*logged_, mailbox) == bodies(*plain_, mailbox));
+    if (is_valid) {
+      replica_.carry_out(
+          changes_.emplace_back(std::make_shared<const std::string>(encoded({.mailboxes = writes}))));
+      return;
+    }
     ++rejected_count;
     mailboxes_ = before;
   }
 
   template <class Read>
   void compare(Read read, int line = __builtin_LINE()) const {
-    if (read(*logged_) != read(*plain_)) FAIL("the stores differ in line " << line);
+    const auto expected = read(*plain_);
+    if (read(*logged_) != expected) FAIL("the store with a log differs in line " << line);
+    if (read(*replica_.s) != expected) FAIL("the replica differs in line " << line);
   }
 
   void compare_actor(std::size_t actor) {
@@ -177,7 +186,8 @@ private:
     compare([&](const store& s) { return s.read_history(path, from, count).value(); });
     compare([&](const store& s) { return s.has_timer(path, name).value(); });
     compare([&](const store& s) { return described(s.timers_of(path, count)); });
-    compare([&](const store& s) { return s.survey(mailboxes_.at(actor)).value().used; });
+    REQUIRE(logged_->survey(mailboxes_.at(actor)).value().used ==
+            plain_->survey(mailboxes_.at(actor)).value().used);
     compare([&](const store& s) { return s.last_actor_mailbox(mailboxes_.at(actor)).value(); });
   }
 
@@ -205,6 +215,8 @@ private:
   std::mt19937_64 random_;
   scratch_directory logged_directory_, plain_directory_;
   std::unique_ptr<store> logged_, plain_;
+  replica_bench replica_;
+  std::vector<change_ptr> changes_;
   std::array<mailbox_id, paths.size()> mailboxes_{};  // An actor that does not exist has 0.
   std::uint64_t serial_ = 0;
 };

@@ -180,7 +180,8 @@ TEST_CASE("a replica shows an actor's latest state before and after it is writte
   auto with_timer = turn_number(4);
   with_timer.timers.push_back({{path, "timer", 1, 0, nullptr}});
   b.carry_out(change_of(own, {}, with_timer));
-  CHECK(b.s->read_state(path).value() == state_after(3));
+  CHECK(b.s->read_state(path).value() == state_after(4));
+  CHECK(b.s->has_timer(path, "timer").value());
   b.flush();
   CHECK(b.s->read_state(path).value() == state_after(4));
   b.crash();
@@ -188,22 +189,91 @@ TEST_CASE("a replica shows an actor's latest state before and after it is writte
   CHECK(b.verified().clean());
 }
 
-TEST_CASE("a flush writes one state for many turns, and keeps one that comes meanwhile", "[replicas]") {
+TEST_CASE("a replica shows a large turn once it is written", "[replicas]") {
+  replica_bench b;
+  b.carry_out(change_of(own, {}, turn_number(1)));
+  const auto serial = b.carry_out(change_of(own, {}, turn_number(40'000)));
+  CHECK(b.s->read_state(path).value() == state_after(1));
+  CHECK(b.writer().has_turns_up_to(b.group, serial));
+  b.flush();
+  CHECK(b.s->read_state(path).value() == state_after(40'000));
+}
+
+TEST_CASE("a replica shows no unwritten turn of a group that was erased", "[replicas]") {
+  replica_bench b;
+  b.carry_out(change_of(own, {}, turn_number(1)));
+  auto other = turn_number(1);
+  other.states.front().now.path = "/actors/other/1";
+  other.states.front().now.mailbox = {9};
+  REQUIRE(b.writer().carry_out({8}, 1, change_of({9}, {}, other), 0));
+  REQUIRE(b.writer().erase(b.group));
+  CHECK(b.s->actor_paths("/actors/", "", 10).value() == strings{"/actors/other/1"});
+}
+
+TEST_CASE("a reader jumps over a cleared map that the tables of a replica still have", "[replicas]") {
+  replica_bench b;
+  auto turn = turn_number(1);
+  for (int number = 0; number < 3000; ++number)
+    turn.entries.push_back({path, {"mb\xff" + std::to_string(number)}});
+  for (const auto* const key : {"ma", "mc"}) turn.entries.push_back({path, {key}});
+  b.carry_out(change_of(own, {}, turn));
+  b.flush();
+  turn.entries = {{path, {"mb\xff"}, entry_write::action::erase_prefix},
+                  {path,
+                   {"mb\xff"
+                    "7"}}};
+  b.carry_out(change_of(own, {}, turn));
+  using entries = std::vector<actor_entry>;
+  CHECK(b.s->read_entries({path}).value() == entries{{"ma"},
+                                                     {"mb\xff"
+                                                      "7"},
+                                                     {"mc"}});
+  CHECK(b.s->read_entries({path, "m", "mb", 2}).value() == entries{{"mb\xff"
+                                                                    "7"},
+                                                                   {"mc"}});
+  CHECK_FALSE(b.writer().has_many_turns());
+}
+
+TEST_CASE("a reader sees each applied turn whole while a replica is written", "[replicas]") {
+  replica_bench b;
+  std::atomic<std::int64_t> applied{0}, wrong_count{0};
+  const auto replace_timer = [&](std::int64_t due) {
+    atomic_writes turn;
+    turn.timers.push_back({{path, std::to_string(due - 1), 0, 0, nullptr}, true});
+    turn.timers.push_back({{path, std::to_string(due), due, 0, nullptr}});
+    b.carry_out(change_of(own, {}, turn));
+    applied = due;
+  };
+  replace_timer(1);
+  {
+    const std::jthread committer{[&](const std::stop_token& stop) {
+      while (!stop.stop_requested()) wrong_count += b.writer().flush().has_value() ? 0 : 1;
+    }};
+    const std::jthread reader{[&](const std::stop_token& stop) {
+      while (!stop.stop_requested()) {
+        const std::int64_t least = applied;
+        const auto found = b.s->timers_due(INT64_MAX, 2);
+        if (!found || found->size() != 1 || found->front().due < least) ++wrong_count;
+      }
+    }};
+    for (std::int64_t due = 2; due < 5000; ++due) replace_timer(due);
+  }
+  CHECK(wrong_count == 0);
+}
+
+TEST_CASE("a flush keeps a turn that comes meanwhile", "[replicas]") {
   unwritten_group group;
   const auto add = [&group](std::uint64_t turn) {
     group.add(turn, turn, decode_change(change_of(own, {}, turn_number(turn)), 0).value());
   };
   for (std::uint64_t turn = 1; turn <= 3; ++turn) add(turn);
   const auto written = group.extract({7}, UINT64_MAX);
-  REQUIRE(written.turns.size() == 1);
-  CHECK(written.turns.front()->states.front().now == state_after(3));
   add(4);
   group.on_written(written);
   CHECK_FALSE(group.has_turns_up_to(3));
-  REQUIRE(group.find_state(path) != nullptr);
-  CHECK(*group.find_state(path) == state_after(4));
+  REQUIRE(group.turns().size() == 1);
+  CHECK(group.turns().front().writes->states.front().now == state_after(4));
   group.on_written(group.extract({7}, UINT64_MAX));
-  CHECK(group.find_state(path) == nullptr);
   CHECK(group.size() == 0);
 }
 
