@@ -33,7 +33,8 @@ MANUAL_SECONDS_MAX = 1800
 LONG_CASE_FACTOR = 8
 # Longer experiments, each with options and a report of its own. Each is the script of that name in this folder.
 STUDIES = ("compare", "versions", "instructions", "steps", "few", "across", "replicated", "shards", "everywhere", "curves", "lists", "watched",
-           "answers_under_load", "protocols", "shovel", "topics", "encrypted", "quiet", "calls", "workers", "commits", "regions", "backlog")
+           "answers_under_load", "protocols", "shovel", "topics", "encrypted", "quiet", "calls", "workers", "commits", "regions", "backlog",
+           "three_nodes")
 
 
 class TimeLimitExceeded(Exception):

@@ -1,9 +1,10 @@
-// The worker and the callers of workers.py and calls.py. The callers check every reply, and print their results as JSON.
+// The worker and the callers of workers.py, calls.py and three_nodes.py. The callers check every reply, and print their results as JSON.
 //
 // usage: node workers.mjs serve CACHED_RUNS
-//        node workers.mjs CASE SECONDS_OR_RUNS NODE_PID WORKER_PID
+//        node workers.mjs CASE SECONDS_OR_RUNS NODE_PID[,NODE_PID...] WORKER_PID
 //
 // With BENCH_HTTP_PORT, the callers use HTTP. With BENCH_LANGUAGE=cpp too, they call the kinds of counter_node.cpp.
+// BENCH_SHARDS sets the shards of the worker's service.
 import assert from 'node:assert/strict';
 import { readFileSync } from 'node:fs';
 import { createConnection } from 'node:net';
@@ -37,12 +38,22 @@ const waiting = workflow('waiting', async (w, { n }) => {
   return n;
 });
 
-/** Returns the microseconds of CPU time of the node, the worker and this process. */
+function sumOver(pidList, read) {
+  return pidList.split(',').reduce((sum, pid) => sum + read(pid), 0);
+}
+
+/** Returns the microseconds of CPU time of the nodes, the worker and this process. */
 function cpuTimes() {
-  return [...pids, process.pid].map(pid => {
+  const cpuTime = pid => {
     const fields = readFileSync(`/proc/${pid}/stat`, 'latin1').split(') ')[1].split(' ');
     return 10_000 * (Number(fields[11]) + Number(fields[12]));
-  });
+  };
+  return [...pids, String(process.pid)].map(pidList => sumOver(pidList, cpuTime));
+}
+
+/** Returns the bytes that a node has written to files, on average. Sockets do not count, because the node uses `send`. */
+function writtenBytes() {
+  return sumOver(pids[0], pid => Number(/wchar: (\d+)/.exec(readFileSync(`/proc/${pid}/io`, 'latin1'))[1])) / pids[0].split(',').length;
 }
 
 function peakMegabytes(pid) {
@@ -76,12 +87,13 @@ function during(seconds) {
 async function measure(callers, call, keys = 0) {
   await load(64, call, started => started < keys);
   await load(callers, call, during(warmUpSeconds));
-  const [before, began] = [cpuTimes(), performance.now()];
+  const [before, writtenBefore, began] = [cpuTimes(), writtenBytes(), performance.now()];
   const times = await load(callers, call, during(amount));
   const per_s = (1000 * times.length) / (performance.now() - began);
   const [server_cpu_us, app_cpu_us, driver_cpu_us] = cpuTimes().map((after, at) => (after - before[at]) / times.length);
   const [p50_ms, p99_ms] = [percentile(times, 0.5), percentile(times, 0.99)];
-  return { per_s, p50_ms, p99_ms, server_cpu_us, app_cpu_us, driver_cpu_us };
+  const written_bytes = (writtenBytes() - writtenBefore) / times.length;
+  return { per_s, p50_ms, p99_ms, server_cpu_us, app_cpu_us, driver_cpu_us, written_bytes };
 }
 
 /** Sends one request at a time. It is minimal, because the callers share the CPU with the node. */
@@ -135,6 +147,11 @@ function counting(kind, keys) {
     seen[key].sum += count;
     if (!httpPort) assert.equal(count, expected);
   };
+}
+
+function creating() {
+  let next = 0;
+  return async () => assert.equal((await add(counter, String(next++))).count, 1);
 }
 
 function running() {
@@ -191,6 +208,7 @@ async function memory() {
 
 const cases = {
   counter: () => measure(64, counting(counter, 1000), 1000),
+  fresh: () => measure(64, creating()),
   hot: () => measure(64, counting(counter, 1)),
   single: () => measure(1, counting(counter, 1000), 1000),
   large: () => measure(64, counting(large, 100), 100),
@@ -203,7 +221,8 @@ const cases = {
 };
 
 const kinds = [counter, large, probe, three, waiting];
-const app = await (role === 'serve' ? serve('bench', kinds, { cache: { runs: Number(amount) } }) : connect());
+const shards = process.env.BENCH_SHARDS ? { shards: Number(process.env.BENCH_SHARDS) } : {};
+const app = await (role === 'serve' ? serve('bench', kinds, { cache: { runs: Number(amount) }, ...shards }) : connect());
 if (role !== 'serve') {
   console.log(JSON.stringify(await cases[role]()));
   for (const connection of HttpConnection.idle) connection.close();
