@@ -48,7 +48,8 @@ mailbox_actor::mailbox_actor(queue_port& port, const recovered_mailbox& recovere
       dead_letters_{port, box_, writer_},
       last_used_{node_.now()} {
   peers_.explain_rejections(origin_.name);
-  if (!origin_.journal.hands_out_unwritten()) box_.hand_out_written_only();
+  // The mailbox of a durable actor decides that itself.
+  if (!origin_.journal.hands_out_unwritten() && port.path.empty()) box_.hand_out_written_only();
   if (port.is_replicated()) {
     box_.replicate(may_end_node);
     records_ = std::make_unique<leader_records>(port, recovered);

@@ -761,6 +761,7 @@ private:
       recovered.deliveries = std::move(known);
     }
     box_ = mailbox{port_.durable, node_.limits, recovered, *rules_};
+    box_.hand_out_written_only();
     box_.replicate(/*may_end_node=*/is_deserted);
   }
 

@@ -235,7 +235,9 @@ void leader_journal::submit(std::vector<waiting_batch> batches, std::vector<mail
     }
     add_removed(one, dropped);
     auto& [what, held_back] = sent.emplace_back(sent_batch{std::move(one)});
-    if (goes_back) held_back = std::exchange(what.batch.appends, {});
+    // A turn may have handled a message that was never written. The record of that publish also lists the new messages.
+    if (goes_back && !(what.batch.moves && !what.from->path.empty()))
+      held_back = std::exchange(what.batch.appends, {});
     // A link's parcel lists only written messages, and must go on so that the queue can drain.
     if (!held_back.empty() && what.with)
       std::erase_if(what.with->writes.records,

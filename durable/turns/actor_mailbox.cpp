@@ -29,6 +29,8 @@ namespace {
 constexpr std::uint64_t sleeping_depth_max = 1024;
 // A message waits this many milliseconds for the result of its worker before it is written. One sync then serves both.
 constexpr std::int64_t write_hold_max = 10;
+// A caller waits for the turn anyway. In a cluster, the worker may be connected to another node.
+constexpr std::int64_t replicated_call_hold_max = 100;
 
 class actor_mailbox final : public mailbox_actor {
 public:
@@ -39,6 +41,9 @@ public:
     // Nobody consumes here who might be lost; and each watch would stay with the watched connection when the actor has long
     // fallen asleep.
     watches_peers_ = false;
+    // The next leader gives a message another idempotency key unless it was committed. A worker has to ask for that key, and
+    // gets it after the commit. So its turn can share one round of replication with its message.
+    if (!origin_.journal.hands_out_unwritten() && turns_.remote() == nullptr) box_.hand_out_written_only();
   }
 
   void begin(worker_actor::pointer self, bool) override {
@@ -128,12 +133,13 @@ private:
   void after_remote_turns(std::int64_t now) {
     (void)turns_.poll_workers(fx());
     for (auto& order : std::exchange(pending_orders_, {})) take_order(std::move(order), now);
-    const bool may_hold = !records_ && node_.simulated == nullptr && !writer_.is_finishing() &&
+    const bool may_hold = !is_outdated_ && node_.simulated == nullptr && !writer_.is_finishing() &&
                           next_.empty() && box_.first_unwritten() <= turns_.pending();
     if (!may_hold) {
       port_.write_due = held_until_ = 0;
     } else if (held_until_ == 0) {
-      port_.write_due = held_until_ = now + write_hold_max;
+      const bool is_called = records_ && scheduled_->has_caller;
+      port_.write_due = held_until_ = now + (is_called ? replicated_call_hold_max : write_hold_max);
       node_.deferred.add(port_, held_until_);
     }
     is_write_held_ = now < held_until_;
@@ -141,6 +147,11 @@ private:
 
   // The new handler reads the store, so it waits until that has all turns of the old one.
   void replace_handler(std::int64_t now) {
+    if (!origin_.journal.hands_out_unwritten()) {
+      box_.hand_out_written_only();
+      if (!last_handed_out_) last_handed_out_ = sequence{port_.last_sequence.load(std::memory_order_relaxed)};
+      if (box_.first_unwritten() <= *last_handed_out_) return;
+    }
     if (writer_.is_writing() || !next_.empty()) return;
     is_outdated_ = false;
     auto next = host_of(node_).make_handler(port_);
@@ -512,6 +523,8 @@ private:
                                 last_turn_in_ = 0;
   std::vector<std::shared_ptr<actor_command>> pending_orders_;  // they wait for a worker
   std::int64_t held_until_ = 0;
+  std::optional<sequence>
+      last_handed_out_;  // Workers may have got the messages up to this one before their commit.
   awake_actor* const scheduled_ = port_.scheduled.get();  // null for a client's mailbox
   // Its first messages may go to the list of sleepers. Workers have their credit instead.
   bool may_hold_back_ =

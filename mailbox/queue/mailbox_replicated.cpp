@@ -11,7 +11,6 @@ namespace posthorn {
 void mailbox::replicate(bool may_end_node) {
   if (!book_) book_ = std::make_unique<rule_book>();
   is_replicated_ = true;
-  hands_out_unwritten_ = false;
   doubtful_up_to_ = {next_.value - 1};
   if (!may_end_node) book_->suspects = 0;
 }

@@ -104,6 +104,7 @@ TEST_CASE("a selector takes no expired message, and a delivery has its expiry", 
 
 TEST_CASE("a selector of a replicated mailbox waits for the commit", "[selector]") {
   selecting_queue q{taking(1, "a")};
+  q.box.hand_out_written_only();
   q.box.replicate(false);
   CHECK(q.step("ba").empty());
   (void)q.box.take_batch();

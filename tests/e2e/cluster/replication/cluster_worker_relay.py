@@ -1,8 +1,10 @@
 """The tasks of a leader in a worker of another node, with the problems and metrics of workers: docs/workers.md."""
 from cluster_harness import cluster
 from cluster_shards import NO_SPREAD, wait_for
-from harness import equal, poll, skip
+from disk import metric
+from harness import equal, poll, require, skip
 from replicas import WITHIN, wait_whole
+from worker_calls import count
 from worker_client import actor, body, caller, manifest, worker
 
 
@@ -51,6 +53,34 @@ def test_a_task_waits_for_a_worker_and_survives_the_loss_of_either_node(t):
     served.result(task, state=body("too late"))
     task = served.expect("task")
     equal((task.get("state"), task["messages"][0].get("attempts", 0)), (None, 0))
+
+
+def test_a_call_shares_its_round_of_replication_with_its_turn(t):
+    leader, second, _ = leader_and_others(t)
+    worker(t, second, shop()).serve(count)
+    client = caller(t, leader)
+    equal([client.request("stock/lamp", "add") for _ in range(100)], list(range(1, 101)))
+    written = metric(leader, "posthorn_store_messages_written_total")
+    require(written < 100, f"{written} messages were replicated")
+
+
+def test_a_key_that_a_worker_has_read_survives_the_leader(t):
+    leader, second, third = leader_and_others(t)
+    served, client = worker(t, second, shop()), caller(t, third)
+    call = client.start("request", to="stock/lamp", type="add", body=b"{}", within=0)
+
+    def task_and_key():
+        task = served.expect("task", WITHIN)
+        served.send({"t": "read", "grant": task["grant"], "id": 1, "at": 0, "what": "key"})
+        return task, served.expect("value")["key"]
+
+    _, first_key = task_and_key()
+    leader.kill()
+    served.expect("abort", WITHIN)
+    task, key = task_and_key()
+    equal((key, len(task["messages"])), (first_key, 1))
+    served.result(task, reply=b"7")
+    equal(client.reply(call, WITHIN)["body"], b"7")
 
 
 def test_the_largest_state_crosses_a_link_in_both_directions(t):
