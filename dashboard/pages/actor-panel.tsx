@@ -190,7 +190,7 @@ function Orders({ name, mayRead, isAwake }: { name: string; mayRead: boolean; is
               It is awake; see it in <a href={supervisionOf(path)}>Supervision</a>.
             </>
           ) : (
-            'It does not run until its next message arrives.'
+            'It is asleep, and wakes when it has a message that can run.'
           )}
         </p>
       )}
