@@ -51,7 +51,7 @@ public:
   // How much the next batch of a mailbox may hold, so that nobody waits long for another's.
   [[nodiscard]] virtual batch_limits batch_max() const noexcept = 0;
   // Whether a consumer may have a message before it is durable. Where another node may take over and never hear of the
-  // message, it must not.
+  // message, it must not. The turns of workers are an exception (ADR 41).
   [[nodiscard]] virtual bool hands_out_unwritten() const noexcept = 0;
 
   // Reads durable messages of one mailbox back, in order, as store::load does.

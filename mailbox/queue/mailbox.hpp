@@ -106,9 +106,8 @@ public:
   // From now on, nobody gets a message that has to survive before a batch that has it is committed. For a journal that another
   // node may take over: a message that was handed out must not be missing there.
   void hand_out_written_only() noexcept { hands_out_unwritten_ = false; }
-  // The mailbox has just been made from what an earlier leader committed, and all of that may have been delivered. It hands out
-  // only what is written, and writes every message and every count of deliveries. Unless its consumer `may_end_node`, no delivery
-  // waits for a note.
+  // The mailbox has just been made from what an earlier leader committed, and all of that may have been delivered. It writes
+  // every message and every count of deliveries. Unless its consumer `may_end_node`, no delivery waits for a note.
   void replicate(bool may_end_node);
 
   // Takes the messages in order, or refuses them; hands out nothing yet (see `dispatch`), unless it could not take

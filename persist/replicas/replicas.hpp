@@ -1,6 +1,6 @@
 // The replicated mailboxes of a store. Every read includes changes that are applied but not yet written, as
-// do `store::load` and `store::survey`. The states, timers and histories of actors are read from the store
-// once they are written.
+// do `store::load` and `store::survey`. The states, timers and histories of actors are read from the store:
+// see `replica_writer::has_shown_turns`.
 //
 // A mailbox belongs to a group from the first change that names it until it is dropped, or its actor is forgotten.
 //

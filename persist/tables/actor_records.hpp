@@ -68,8 +68,7 @@ struct state_write {
   // The actor is removed, with its state, timers, history and entries, and the messages of its mailbox. Only path and
   // mailbox are looked at.
   bool forget = false;
-  // The store already lists this actor as living, with this mailbox. A replica may then keep the state in memory,
-  // because only `store::read_state` has to see it. This flag is not stored.
+  // The store already lists this actor as living, with this mailbox, which saves a read of the tables. This flag is not stored.
   bool is_update = false;
 };
 
@@ -190,10 +189,6 @@ struct atomic_writes {
   }
   // Returns true if it writes one small state of a living actor, and no other data of actors.
   [[nodiscard]] bool has_only_one_state() const noexcept;
-  // The same, and that state is an update.
-  [[nodiscard]] bool only_updates_state() const noexcept {
-    return has_only_one_state() && states.front().is_update;
-  }
 };
 
 [[nodiscard]] result<void> check_actor_path(std::string_view path);
