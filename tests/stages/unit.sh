@@ -21,12 +21,15 @@ sys.exit(not any(o["name"] == "tests" and o["value"] for o in json.load(open(sys
 catch2() {
   local dir=$1 suite=$2 status=0 passed failed kind reason
   local -a wrapper=()
+  # The simulator takes over half an hour under AddressSanitizer.
+  local multiplier=3
+  if [[ $dir != "$build_dir" ]]; then multiplier=8; fi
   # ThreadSanitizer does not start where the kernel randomizes too many bits of an address.
   if [[ $suite == concurrency ]] && setarch "$(uname -m)" --addr-no-randomize true 2>/dev/null; then
     wrapper=(setarch "$(uname -m)" --addr-no-randomize)
   fi
   rm -f "$dir"/meson-logs/*.catch2.xml
-  "${wrapper[@]}" meson test -C "$dir" --no-rebuild --print-errorlogs --timeout-multiplier 3 --suite "posthorn:$suite" \
+  "${wrapper[@]}" meson test -C "$dir" --no-rebuild --print-errorlogs --timeout-multiplier "$multiplier" --suite "posthorn:$suite" \
     --test-args="--rng-seed ${seed:?}" || status=$?
   {
     read -r passed failed
