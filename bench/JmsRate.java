@@ -94,7 +94,7 @@ final class JmsRate {
     for (int number = 0; number < count; ++number) {
       var message = consumer.receive(60_000);
       if (message == null || message.getIntProperty("number") != number) {
-        throw new IllegalStateException("message " + number + " is missing or out of order");
+        throw new JMSException("message " + number + " is missing or out of order");
       }
     }
   }
