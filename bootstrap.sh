@@ -45,7 +45,7 @@ list_packages() {
   local purpose=$1
   packages=(g++ clang lld meson ninja-build pkg-config cmake ca-certificates libcapnp-dev capnproto liblmdb-dev libxxhash-dev
     libssl-dev libsodium-dev libre2-dev libcli11-dev libtomlplusplus-dev libspdlog-dev esbuild
-    zlib1g-dev libsnappy-dev liblz4-dev libzstd-dev libcjose-dev libjansson-dev libldap-dev libcctz-dev tzdata)
+    zlib1g-dev libsnappy-dev liblz4-dev libzstd-dev libcjose-dev libjansson-dev libldap-dev libcctz-dev libjemalloc-dev tzdata)
   # A minimal chroot cannot resolve localhost. This package creates the file.
   [[ -e /etc/hosts ]] || packages+=(netbase)
   backports=()

@@ -4,6 +4,7 @@
 #include <boost/json/value_stack.hpp>
 
 #include <algorithm>
+#include <array>
 #include <charconv>
 #include <cstdint>
 #include <limits>
@@ -30,10 +31,14 @@ struct value_builder {
                                max_key_size = boost::json::string::max_size(),
                                max_string_size = boost::json::string::max_size();
 
-  boost::json::value_stack stack;
+  explicit value_builder(boost::json::storage_ptr of_values = {}) : memory{std::move(of_values)} {}
+
+  boost::json::storage_ptr memory;
+  alignas(boost::json::value) std::array<unsigned char, 2048> first_stack;  // NOLINT(*-member-init)
+  boost::json::value_stack stack{{}, first_stack.data(), first_stack.size()};
 
   bool on_document_begin(failure&) {
-    stack.reset();
+    stack.reset(memory);
     return true;
   }
   bool on_object_end(std::size_t size, failure&) {
@@ -114,11 +119,11 @@ bool is_valid_json(std::string_view text, std::size_t depth_max) {
   return parser.write_some(false, text.data(), text.size(), failure) == text.size() && !failure;
 }
 
-parsed_json parse_json(std::string_view text, std::size_t depth_max) {
+parsed_json parse_json(std::string_view text, std::size_t depth_max, boost::json::storage_ptr memory) {
   boost::json::parse_options options;
   options.max_depth = depth_max;
-  boost::json::basic_parser<value_builder> parser{options};
-  parsed_json out;
+  boost::json::basic_parser<value_builder> parser{options, memory};
+  parsed_json out{boost::json::value(std::move(memory))};
   out.end = parser.write_some(false, text.data(), text.size(), out.failure);
   if (!out.failure && out.end < text.size()) out.failure = boost::json::error::extra_data;
   if (!out.failure) out.value = parser.handler().stack.release();

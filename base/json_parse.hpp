@@ -19,7 +19,8 @@ struct parsed_json {
 };
 
 // A number beyond the range of a double becomes the largest one, because JSON cannot express infinity.
-[[nodiscard]] parsed_json parse_json(std::string_view text, std::size_t depth_max = 100);
+[[nodiscard]] parsed_json parse_json(std::string_view text, std::size_t depth_max = 100,
+                                     boost::json::storage_ptr memory = {});
 // Returns true if `parse_json` would accept the text. It builds no value.
 [[nodiscard]] bool is_valid_json(std::string_view text, std::size_t depth_max);
 

@@ -8,6 +8,7 @@
 #include <bit>
 #include <cstddef>
 #include <memory>
+#include <type_traits>
 #include <utility>
 
 namespace posthorn {
@@ -46,23 +47,23 @@ public:
   T& push_back(T value) {
     if (size_ == capacity_) grow();
     T& slot = slots_[(first_ + size_) & (capacity_ - 1)];
-    slot = std::move(value);
+    replace(slot, std::move(value));
     ++size_;
     return slot;
   }
   void push_front(T value) {
     if (size_ == capacity_) grow();
     first_ = (first_ + capacity_ - 1) & (capacity_ - 1);
-    slots_[first_] = std::move(value);
+    replace(slots_[first_], std::move(value));
     ++size_;
   }
   void pop_front() {
-    slots_[first_] = T{};
+    replace(slots_[first_], T{});
     first_ = (first_ + 1) & (capacity_ - 1);
     if (--size_ == 0) rest();
   }
   void pop_back() {
-    slots_[(first_ + size_ - 1) & (capacity_ - 1)] = T{};
+    replace(back(), T{});
     if (--size_ == 0) rest();
   }
   void clear() noexcept { *this = ring{}; }
@@ -77,6 +78,15 @@ private:
   // A block up to this many slots is kept when the ring falls empty: the next message is likely to come soon.
   static constexpr std::size_t kept_max = 64;
 
+  // An assignment would copy a JSON value out of its arena, or keep that arena in an empty slot.
+  static void replace(T& slot, T&& value) {
+    if constexpr (std::is_nothrow_move_constructible_v<T>) {
+      std::destroy_at(&slot);
+      std::construct_at(&slot, std::move(value));
+    } else {
+      slot = std::move(value);
+    }
+  }
   void rest() noexcept {
     first_ = 0;
     if (capacity_ > kept_max) {
@@ -88,7 +98,7 @@ private:
     // Most mailboxes of actors never have two messages. Eight slots took 1 kB more for each (bench/backlog.py).
     const std::size_t capacity = capacity_ == 0 ? 1 : std::max<std::size_t>(capacity_ * 2, 8);
     auto slots = std::make_unique<T[]>(capacity);
-    for (std::size_t i = 0; i < size_; ++i) slots[i] = std::move((*this)[i]);
+    for (std::size_t i = 0; i < size_; ++i) replace(slots[i], std::move((*this)[i]));
     slots_ = std::move(slots);
     capacity_ = capacity;
     first_ = 0;

@@ -40,7 +40,9 @@ if not is_product
   subdir_done()
 endif
 
-posthornd_program = executable('posthornd', 'posthornd.cpp', include_directories: root_inc, dependencies: node_dep,
+# With jemalloc, a run of a workflow takes 15 % less CPU time: docs/reference/performance.md. Sanitizers have their own allocator.
+allocator_dep = get_option('sanitize') == 'none' ? dependency('jemalloc', required: false) : declare_dependency()
+posthornd_program = executable('posthornd', 'posthornd.cpp', include_directories: root_inc, dependencies: [node_dep, allocator_dep],
   install: true, install_tag: 'node')
 
 # posthornd with defects on demand, for the tests that prove that the checkers can fail. Never installed.

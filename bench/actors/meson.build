@@ -3,10 +3,8 @@ bench_actors_capnp = custom_target('counter.capnp', input: 'counter.capnp',
 bench_actors_schema = static_library('bench_actors_schema', bench_actors_capnp, dependencies: capnp_dep,
   build_by_default: false,
   override_options: warnings_off, cpp_args: '-w')
-# The same allocator as in a service from `posthorn new`. A sanitizer brings its own.
-bench_allocator = get_option('sanitize') == 'none' ? dependency('jemalloc', required: false) : declare_dependency()
 executable('bench_actors', 'actors.cpp', build_by_default: false,
-  dependencies: [bench_allocator, posthorn_api_dep, cli11_dep, caf_dep, boost_dep,
+  dependencies: [allocator_dep, posthorn_api_dep, cli11_dep, caf_dep, boost_dep,
     declare_dependency(link_with: bench_actors_schema, sources: bench_actors_capnp[1],
       include_directories: include_directories('.', is_system: true))])
 executable('shard_node', 'shard_node.cpp', build_by_default: false,
@@ -18,11 +16,11 @@ executable('bench_workflows', 'workflows.cpp', build_by_default: false,
     declare_dependency(link_with: bench_actors_schema, sources: bench_actors_capnp[1],
       include_directories: include_directories('.', is_system: true))])
 executable('bench_search', 'search.cpp', workflow_capnp[1], build_by_default: false,
-  dependencies: [bench_allocator, posthorn_api_dep, cli11_dep,
+  dependencies: [allocator_dep, posthorn_api_dep, cli11_dep,
     declare_dependency(link_with: bench_actors_schema, sources: bench_actors_capnp[1],
       include_directories: include_directories('.', is_system: true))])
 executable('counter_node', 'counter_node.cpp', build_by_default: false,
-  dependencies: [bench_allocator, posthorn_api_dep, node_dep, caf_dep, boost_dep,
+  dependencies: [allocator_dep, posthorn_api_dep, node_dep, caf_dep, boost_dep,
     declare_dependency(link_with: bench_actors_schema, sources: bench_actors_capnp[1],
       include_directories: include_directories('.', is_system: true))])
 backlog_capnp = custom_target('backlog.capnp', input: 'backlog.capnp',

@@ -10,14 +10,8 @@ namespace posthorn::workflows {
 
 namespace {
 
-// The search in the bytes spares most messages the decoding.
 std::string name_in_header(std::span<const std::byte> properties, std::string_view header) {
-  const auto bytes = headers_of(properties);
-  const std::string_view text{reinterpret_cast<const char*>(bytes.data()), bytes.size()};
-  if (text.find(header) == std::string_view::npos) return {};
-  const auto headers = decode_table(bytes);
-  const auto* const found = headers ? headers->find(header) : nullptr;
-  return found != nullptr ? std::string{as_string(*found).value_or("")} : std::string{};
+  return std::string{text_in_table(headers_of(properties), header)};
 }
 
 bool names_an_actor(const raw_turn& turn, std::string_view name) {

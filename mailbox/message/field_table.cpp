@@ -442,6 +442,22 @@ void encode_value(const field_value& value, std::string& out) {
 
 result<field_table> decode_table(std::span<const std::byte> body) { return decode_table_at(body, 1); }
 
+bool has_field(std::span<const std::byte> body, bool (*test)(std::string_view name)) {
+  for (entry_walk walk{body, entry_walk::kind::table}; !walk.at_end() && walk.step();) {
+    if (test(walk.name)) return true;
+  }
+  return false;
+}
+
+std::string_view text_in_table(std::span<const std::byte> body, std::string_view name) {
+  for (entry_walk walk{body, entry_walk::kind::table}; !walk.at_end() && walk.step();) {
+    if (walk.name != name) continue;
+    if (walk.type != 'S' && walk.type != 'x') break;
+    return {reinterpret_cast<const char*>(walk.content.data()), walk.content.size()};
+  }
+  return {};
+}
+
 result<void> check_table(std::span<const std::byte> body) {
   return check_at(body, entry_walk::kind::table, 1);
 }

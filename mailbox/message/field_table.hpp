@@ -193,6 +193,12 @@ inline constexpr int field_depth_max = 64;
 // Says whether decode_table would succeed; allocates nothing if so.
 [[nodiscard]] result<void> check_table(std::span<const std::byte> body);
 
+// These two read a table without building it. An invalid table counts as empty from its first error on.
+// Returns true if the test accepts any name.
+[[nodiscard]] bool has_field(std::span<const std::byte> body, bool (*test)(std::string_view name));
+// Returns the first value of this name if that is a string, or else an empty text.
+[[nodiscard]] std::string_view text_in_table(std::span<const std::byte> body, std::string_view name);
+
 // Appends four octets of length and the table. A name of more than 255 octets, or a number that does not fit
 // its letter, is a bug of the caller.
 void encode_table(const field_table& table, std::string& out);

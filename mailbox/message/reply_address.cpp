@@ -23,7 +23,9 @@ void append_escaped_word(std::string& out, std::string_view word) {
 }  // namespace
 
 std::string reply_address::text() const {
-  std::string out = is_json ? "json" : "capnp";
+  std::string out;
+  out.reserve(sizeof "capnp  " + to.size() + correlation.size());
+  out = is_json ? "json" : "capnp";
   append_escaped_word(out, to);
   append_escaped_word(out, correlation);
   return out;

@@ -22,8 +22,9 @@ bool is_for_node(std::string_view header) {
 }
 
 void add_headers(const envelope& message, boost::json::object& to) {
-  if (!has_headers(message.properties())) return;
-  const auto all = decode_table(headers_of(message.properties()));
+  const auto table = headers_of(message.properties());
+  if (!has_field(table, [](std::string_view name) { return !is_for_node(name); })) return;
+  const auto all = decode_table(table);
   if (!all) return;
   field_table own;
   for (const auto& [name, value] : *all) {
@@ -35,7 +36,7 @@ void add_headers(const envelope& message, boost::json::object& to) {
 boost::json::object message_fields(const turn_request& request, item& task) {
   const auto& message = *request.message.message;
   const auto properties = message.properties();
-  boost::json::object out(4);
+  boost::json::object out(4, task.head.storage());
   out["type"] = text_property(properties, property::type).value_or("");
   out["body"] = task.add_body(message.body());
   if (body_format_of(message) != body_format::json)
@@ -53,7 +54,7 @@ boost::json::object message_fields(const turn_request& request, item& task) {
 }
 
 boost::json::object envelope_fields(const turn_request& request, item& task) {
-  boost::json::object out;
+  boost::json::object out(task.head.storage());
   task.add_body(request.message.message->bytes());
   if (request.message.attempts != 0) out["attempts"] = request.message.attempts;
   if (request.caller.correlation.starts_with(requests::key_prefix)) out["caller"] = request.caller.text();
@@ -134,7 +135,7 @@ grant_id submit_with_state(task_channel& channel, task_spec spec, std::string_vi
   if (is_capnp && state.state.empty() && state.life == actor_life::living && state.turn != 0)
     task.head["exists"] = true;
   task.head["askPrefix"] = question_prefix(state.mailbox) + std::to_string(state.turn) + '-';
-  boost::json::array messages;
+  boost::json::array messages(task.head.storage());
   messages.reserve(requests.size());
   task.bodies.reserve(task.bodies.size() + requests.size());
   for (const auto& one : requests)

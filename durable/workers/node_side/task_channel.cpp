@@ -1,5 +1,6 @@
 #include "durable/workers/node_side/task_channel.hpp"
 
+#include "base/json_arena.hpp"
 #include "base/readable_text.hpp"
 #include "durable/kinds/node_parts.hpp"
 #include "durable/scheduler/shared_scheduler.hpp"
@@ -89,8 +90,8 @@ task_channel::task_channel(remote_context context)
       inbox_{std::make_shared<inbox>(actor.port, actor.kind->is_workflow)} {}
 
 item task_channel::new_task(std::string_view what) const {
-  item out;
-  out.head.reserve(12);
+  constexpr std::size_t usual_size = 1000;
+  item out{boost::json::object(12, make_json_arena(usual_size))};
   out.head["t"] = "task";
   out.head["do"] = what;
   out.head["actor"] = kind().manifest.is_capnp ? text_value(out, actor.name) : boost::json::value(actor.name);

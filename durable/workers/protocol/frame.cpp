@@ -1,7 +1,9 @@
 #include "durable/workers/protocol/frame.hpp"
 
+#include <algorithm>
 #include <utility>
 
+#include "base/json_arena.hpp"
 #include "base/json_parse.hpp"
 #include "base/json_text.hpp"
 #include "mailbox/message/field_table.hpp"
@@ -93,7 +95,10 @@ std::vector<item> frame_reader::take() {
 }
 
 result<void> frame_reader::parse_heads(std::string_view json) {
-  auto parsed = parse_json(json, frame_depth_max);
+  // An item that has to wait keeps the arena of its frame, so that stays small.
+  constexpr std::size_t size_per_byte = 6, arena_size_max = std::size_t{32} << 10;
+  auto parsed = parse_json(json, frame_depth_max,
+                           make_json_arena(std::min(size_per_byte * json.size(), arena_size_max)));
   if (parsed.failure == boost::json::error::too_deep)
     return refused("the frame is too deep: its JSON may have " + std::to_string(frame_depth_max) + " levels");
   if (parsed.failure) return malformed_frame("its JSON is invalid at byte " + std::to_string(parsed.end));

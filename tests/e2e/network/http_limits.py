@@ -236,7 +236,8 @@ def test_a_remedy_works_for_a_queue_that_is_named_like_an_option(t):
 def test_importing_virtual_hosts_takes_linear_work(t):
     """The C library's libmemusage.so counts the allocations of a process, and prints their number at its exit."""
     def allocations(count):
-        node = t.node(f"with-{count}", start=False, environment={"LD_PRELOAD": "libmemusage.so"})
+        # With libstdc++ before jemalloc, `new` calls malloc.
+        node = t.node(f"with-{count}", start=False, environment={"LD_PRELOAD": "libmemusage.so libstdc++.so.6"})
         with open(os.path.realpath(node.binary), "rb") as program:
             if re.search(rb"__[at]san_init", program.read()):
                 raise skip("a sanitizer replaces the allocator")
