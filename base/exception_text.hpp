@@ -1,4 +1,9 @@
-// Describes an exception for the log.
+// Describes an exception for the log, or as the reason of a failure. Its nested exceptions follow as causes, as in the
+// SDKs, and the frames of all of them come last (base/stack_trace.hpp):
+//
+//   cannot price the order (cause: no price for lamp (cause: map::at)) | at shop.cpp:12
+//
+// Limits    8 causes, each with 300 bytes of text and 300 bytes of frames.
 #pragma once
 
 #include <exception>
@@ -6,15 +11,11 @@
 
 namespace posthorn {
 
-// Returns the message of the exception that is being handled. Call it only inside a catch block.
-[[nodiscard]] inline std::string current_exception_text() {
-  try {
-    throw;
-  } catch (const std::exception& thrown) {
-    return thrown.what();
-  } catch (...) {
-    return "an exception that is not a std::exception";
-  }
-}
+[[nodiscard]] std::string exception_text(const std::exception& thrown);
+
+// These describe the exception that is being handled. Call them only inside a catch block.
+[[nodiscard]] std::string current_exception_text();
+// `unknown` describes an exception that is neither a std::exception nor a kj::Exception.
+[[nodiscard]] std::string current_exception_text(const char* unknown);
 
 }  // namespace posthorn

@@ -38,6 +38,11 @@ enum class error_detail : std::uint8_t {
   damaged_replica,     // the node has marked its replica as damaged, so another one will lead
   login_disabled,      // an outside service has no logins, and serves everyone
   dropped,             // the call had not begun by its deadline, and was not handled
+  rejected,            // the receiver has rejected the message, or the run has not completed
+  conflict,            // the idempotency key was used for another message
+  forbidden,           // the login was refused, or its user lacks a permission
+  timeout,             // no reply has come in time, and the call may still be handled
+  closed,              // the client was closed
 };
 
 // A failure, with a sentence that says where, what, and with which values.

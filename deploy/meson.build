@@ -77,7 +77,7 @@ if is_variable('actors_dep')
   posthorn_library = shared_library('posthorn',
     link_whole: posthorn_parts,
     dependencies: [resolver_dep, capnp_dep, capnp_json_dep, lmdb_dep, openssl_dep, sodium_dep, re2_dep, compression_deps, threads_dep,
-      cctz_dep, cjose_dep, ldap_deps, toml_dep, spdlog_dep, caf_dep.partial_dependency(compile_args: true)],
+      cctz_dep, cjose_dep, ldap_deps, toml_dep, spdlog_dep, backtrace_dep, caf_dep.partial_dependency(compile_args: true)],
     link_args: '-Wl,--version-script=' + meson.current_source_dir() / 'libposthorn.map',
     link_depends: 'libposthorn.map',
     version: meson.project_version(),

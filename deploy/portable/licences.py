@@ -10,7 +10,8 @@ from dashboard import bundle  # pylint: disable=no-name-in-module  # pylint find
 from .build_host import TREE, DebianPackage, installed_package
 
 # The programs contain code from the headers or the static libraries of these packages.
-COMPILED_IN = ("libboost1.*[0-9]-dev", "libc6-dev", "libcli11-dev", "libfmt-dev", "libspdlog-dev", "libtomlplusplus-dev", "libxxhash-dev")
+COMPILED_IN = ("libboost1.*[0-9]-dev", "libc6-dev", "libcli11-dev", "libfmt-dev", "libgcc-[0-9]*-dev", "libspdlog-dev",
+               "libtomlplusplus-dev", "libxxhash-dev")
 COMMON_LICENCES = Path("/usr/share/common-licenses")
 INTRODUCTION = """\
 Posthorn's own licence is in posthorn.txt. The table lists all other code in this package.

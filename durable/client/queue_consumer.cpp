@@ -1,5 +1,6 @@
 #include "durable/client/queue_consumer.hpp"
 
+#include "base/exception_text.hpp"
 #include "broker/messages.hpp"
 #include "broker/node_context.hpp"
 #include "broker/queues/clients/delivery_lease.hpp"
@@ -136,11 +137,8 @@ private:
       parts_.take(held);
       crashes_->note_handled(handling);
       if (!held.is_answered()) held.acknowledge();
-    } catch (const std::exception& e) {
-      tell(e.what());
-      held.give_back();
     } catch (...) {
-      tell("it threw an exception that is not a std::exception");
+      tell(current_exception_text("it threw an exception that is not a std::exception"));
       held.give_back();
     }
   }

@@ -1,5 +1,7 @@
 #include "durable/state/state_loading.hpp"
 
+#include "base/exception_text.hpp"
+#include "base/stack_trace.hpp"
 #include "broker/node_context.hpp"
 #include "durable/encoding/known_types.hpp"
 #include "durable/state/history.hpp"
@@ -38,7 +40,7 @@ result<void> apply_event(const actor_kind& kind, const std::string& name, const 
     if (!state) kind.journal.load_state(state.emplace(), stored.state);
     found->second(*state, event->body);
   } catch (const std::exception& e) {
-    return refused(which + ", cannot be applied: " + e.what());
+    return refused(which + ", cannot be applied: " + exception_text(e));
   } catch (...) {
     return refused(which + ", cannot be applied: on_event threw an exception that is not a std::exception");
   }
@@ -75,7 +77,8 @@ result<void> migrate_state(const actor_kind& kind, const std::string& name, acto
     try {
       stored.state = step->second.run(stored.state);
     } catch (const std::exception& e) {
-      return refused(which + ", cannot be migrated: " + e.what() + "; nothing was changed");
+      return refused(which + ", cannot be migrated: " + without_stack(exception_text(e)) +
+                     "; nothing was changed");
     } catch (...) {
       return refused(which +
                      ", cannot be migrated: the function threw an exception that is not a std::exception");

@@ -1,19 +1,22 @@
 #include "persist/lmdb/fatal_signals.hpp"
 
+#include "base/crash_report.hpp"
 #include "persist/lmdb/crash_record.hpp"
 #include "persist/lmdb/lock_file.hpp"
 
 #include <fcntl.h>
+#include <poll.h>
 #include <unistd.h>
 
-#include <algorithm>
 #include <array>
 #include <atomic>
 #include <cerrno>
+#include <chrono>
 #include <csignal>
 #include <cstddef>
 #include <cstdint>
 #include <ctime>
+#include <initializer_list>
 #include <memory>
 #include <mutex>
 #include <utility>
@@ -35,6 +38,7 @@ constexpr std::array<fatal_signal, 6> fatal_signals{{{SIGSEGV, "SIGSEGV"},
 
 std::array<struct sigaction, fatal_signals.size()> previous_fatal_actions{};
 thread_local const message_in_progress::description* marked_message = nullptr;
+thread_local const task_in_progress::description* marked_task = nullptr;
 
 // After a stack overflow, the signal handler needs another stack. A thread that already has one keeps it.
 class signal_stack {
@@ -59,20 +63,41 @@ private:
   std::unique_ptr<memory> memory_;
 };
 
-// The log cannot be used in a signal handler, and the node may never start again to read the record.
-void print_crash(const crash_record& record) noexcept {
-  using namespace std::string_view_literals;
-  std::array<char, sizeof record> line{};
-  char* end = line.data();
-  for (const auto part :
-       {"posthorn: error: "sv, fatal_signal_name(record.signal), " in "sv, record.receiver.view(),
-        " while it handled a message of type '"sv, record.type.view(), "'"sv}) {
-    end = std::replace_copy_if(
-        part.begin(), part.end(), end, [](char c) { return static_cast<unsigned char>(c) < ' '; }, '?');
+void ensure_signal_stack() { static thread_local const signal_stack stack; }
+
+// The first line of a report. The log cannot be used in a signal handler.
+class crash_heading {
+public:
+  crash_heading(int signal, const message_in_progress::description* message,
+                const task_in_progress::description* task) noexcept {
+    constexpr std::string_view handled = " while it handled a message of type '";
+    add({"posthorn: error: ", fatal_signal_name(signal)});
+    if (message != nullptr) {
+      add({" in ", message->receiver, handled, message->type, "'"});
+    } else if (task == nullptr) {
+      add({" outside of any handler"});
+    } else if (task->type.empty()) {
+      add({" in actor '", task->actor, "' while it ran a task of type '", task->task, "'"});
+    } else {
+      add({" in actor '", task->actor, "'", handled, task->type, "'"});
+    }
+    line_[size_++] = '\n';
   }
-  *end++ = '\n';
-  (void)!::write(STDERR_FILENO, line.data(), static_cast<std::size_t>(end - line.data()));
-}
+  [[nodiscard]] std::string_view view() const noexcept { return {line_.data(), size_}; }
+
+private:
+  void add(std::initializer_list<std::string_view> parts) noexcept {
+    for (const auto part : parts) {
+      for (const char c : part.substr(0, part_size_max))
+        line_[size_++] = static_cast<unsigned char>(c) < ' ' ? '?' : c;
+    }
+  }
+
+  // Up to two parts come from outside.
+  static constexpr std::size_t part_size_max = 320;
+  std::array<char, 3 * part_size_max> line_{};
+  std::size_t size_ = 0;
+};
 
 void record_crash(int signal, const message_in_progress::description& what) noexcept {
   timespec now{};
@@ -89,14 +114,45 @@ void record_crash(int signal, const message_in_progress::description& what) noex
     (void)!::write(file, bytes.data(), bytes.size());
     ::close(file);
   }
-  print_crash(record);
+}
+
+const struct sigaction& previous_fatal_action(int signal) noexcept {
+  std::size_t index = 0;
+  while (fatal_signals[index].number != signal) ++index;
+  return previous_fatal_actions[index];
+}
+
+bool has_previous_handler(int signal) noexcept {
+  const auto handler = previous_fatal_action(signal).sa_handler;
+  return handler != SIG_DFL && handler != SIG_IGN;
+}
+
+void report_crash(int signal, const siginfo_t& about, void* context) noexcept {
+  static std::atomic<bool> is_reporting{false}, has_reported{false};
+  const auto* const message = std::exchange(marked_message, nullptr);
+  const auto* const task = std::exchange(marked_task, nullptr);
+  if (message != nullptr) record_crash(signal, *message);
+  // Another handler may repair the fault, and do so often. For SIGBUS, that of the lock file is always there.
+  const bool may_survive = has_previous_handler(signal);
+  if (may_survive && signal != SIGBUS && message == nullptr && task == nullptr) return;
+  const crash_heading heading{signal, message, task};
+  // A second thread that crashes must not end the process during the report of the first.
+  const auto deadline = std::chrono::steady_clock::now() + crash_report_time_max;
+  while (is_reporting.exchange(true)) {
+    if (std::chrono::steady_clock::now() > deadline) return;
+    ::poll(nullptr, 0, 2);
+  }
+  if (may_survive && has_reported.exchange(true)) {
+    print_crash_heading(heading.view());
+  } else {
+    print_crash_report(heading.view(), about, context);
+  }
+  if (may_survive) is_reporting = false;
 }
 
 void pass_signal_on(int signal, siginfo_t* about, void* context) noexcept {
-  std::size_t index = 0;
-  while (fatal_signals[index].number != signal) ++index;
-  const auto& previous = previous_fatal_actions[index];
-  if (previous.sa_handler == SIG_DFL || previous.sa_handler == SIG_IGN) {
+  const auto& previous = previous_fatal_action(signal);
+  if (!has_previous_handler(signal)) {
     // The signal is blocked until this handler returns, so a core dump shows the place of the fault.
     ::sigaction(signal, &previous, nullptr);
     (void)::raise(signal);
@@ -113,7 +169,7 @@ extern "C" void on_fatal_signal(int signal, siginfo_t* about, void* context) {
   if (signal != SIGBUS || !waited_for_lock_file(about->si_addr)) {
     // A signal from another process arrives on any thread, and says nothing about that thread's message.
     const bool is_own = about->si_code > 0 || about->si_pid == ::getpid();
-    if (is_own && marked_message != nullptr) record_crash(signal, *std::exchange(marked_message, nullptr));
+    if (is_own) report_crash(signal, *about, context);
     pass_signal_on(signal, about, context);
   }
   errno = kept;
@@ -142,7 +198,7 @@ void watch_fatal_signals() {
 }
 
 message_in_progress::message_in_progress(const description& what) : what_{what}, outer_{marked_message} {
-  static thread_local const signal_stack stack;
+  ensure_signal_stack();
   std::atomic_signal_fence(std::memory_order_seq_cst);
   marked_message = &what_;
   std::atomic_signal_fence(std::memory_order_seq_cst);
@@ -154,6 +210,18 @@ message_in_progress::~message_in_progress() {
 }
 
 bool message_in_progress::exists() noexcept { return marked_message != nullptr; }
+
+task_in_progress::task_in_progress(const description& what) : what_{what}, outer_{marked_task} {
+  ensure_signal_stack();
+  std::atomic_signal_fence(std::memory_order_seq_cst);
+  marked_task = &what_;
+  std::atomic_signal_fence(std::memory_order_seq_cst);
+}
+
+task_in_progress::~task_in_progress() {
+  std::atomic_signal_fence(std::memory_order_seq_cst);
+  marked_task = outer_;
+}
 
 std::string_view fatal_signal_name(int signal) noexcept {
   for (const auto& one : fatal_signals) {

@@ -91,6 +91,8 @@ extern "C" void on_bus_error(int signal, siginfo_t* about, void* context) {
     return former_action.sa_handler(signal);
   // The same fault comes again, and ends the process as it would have without us.
   ::signal(signal, SIG_DFL);
+  // A signal that was sent does not repeat by itself.
+  if (about->si_code <= 0) (void)::raise(signal);
 }
 
 }  // namespace

@@ -166,6 +166,9 @@ TEST_CASE("a message is dead-lettered after its handler has crashed the node thr
             "actor 'account/anna' crashed the node with " + std::string{fatal_signal_name(how.signal)} +
             " while it handled a message of type 'Deposit': the message is dead-lettered") !=
         std::string::npos);
+  CHECK(content_of(alone.log).find(
+            " in actor 'account/anna' while it handled a message of type 'Deposit'\n    at ") !=
+        std::string::npos);
   // The problem outlives a restart, and a corrected program handles an equal message.
   CHECK(alone.expect_balance(harmless, {poison}, 7 + poison, true) == success);
 }

@@ -7,6 +7,7 @@
 #include "durable/workers/protocol/binary_text.hpp"
 #include "durable/workers/worker_side/task_reads.hpp"
 #include "mailbox/message/properties.hpp"
+#include "persist/lmdb/fatal_signals.hpp"
 
 namespace posthorn::workers {
 
@@ -98,10 +99,8 @@ private:
       return result_with_reason("rejected", e.what());
     } catch (const permanent_failure& e) {
       return result_with_reason("rejected", e.what());
-    } catch (const std::exception& e) {
-      return fail(e.what());
     } catch (...) {
-      return fail("a handler threw an exception that is not a std::exception");
+      return fail(current_exception_text("a handler threw an exception that is not a std::exception"));
     }
   }
 
@@ -116,6 +115,11 @@ private:
     const bool is_query = kind_.is_query(type);
     if (handle == nullptr || (what_ == "query" && !is_query))
       throw turn_error{"the worker's release does not handle the type " + in_quotes(readable_type(type))};
+    const auto named = kind_.type_names.find(type);
+    const task_in_progress in_case_of_crash{
+        {.actor = name_,
+         .task = what_,
+         .type = named != kind_.type_names.end() ? std::string_view{named->second} : type}};
     auto caller = reply_address::parse(from.text_or("caller"));
     task_reads reads{task_, at};
     turn_recorder turn{{{kind_, name_, taken, stored_.state, exists_},

@@ -7,18 +7,22 @@
 #include "durable/workers/worker_side/actor_tasks.hpp"
 #include "durable/workers/worker_side/call_tasks.hpp"
 #include "durable/workers/worker_side/run_tasks.hpp"
+#include "persist/lmdb/fatal_signals.hpp"
 
 namespace posthorn::workers {
 
 task_runner::task_runner(std::vector<std::shared_ptr<const actor_kind>> kinds, std::size_t cached_runs_max)
     : runs_{std::make_unique<run_tasks>(cached_runs_max, warnings_)} {
   for (auto& kind : kinds) kinds_[kind->name].swap(kind);
+  watch_fatal_signals();
 }
 
 task_runner::~task_runner() = default;
 
 void task_runner::run(worker_task& task) {
   try {
+    const fields given{task.content()};
+    const task_in_progress in_case_of_crash{{.actor = given.text("actor"), .task = given.text("do")}};
     dispatch(task);
   } catch (const task_aborted&) {
     return;
