@@ -47,6 +47,13 @@ public:
     return std::move(*value);
   }
 
+  void allow_blocking() override {
+    const std::lock_guard guard{owner_.mutex_};
+    owner_.leave_place(*this);
+    computes_since = clock::time_point::max();
+    is_call = true;
+  }
+
   void run() {
     if (!abort_.stop_requested()) owner_.rules_.run(*this);
     if (!has_ended_) send({boost::json::object{{"t", "end"}}}, /*is_last=*/true);
@@ -94,9 +101,9 @@ private:
 public:
   const std::string_view grant = fields{content_}.text("grant"), actor = fields{content_}.text("actor");
   const std::string_view kind = actor.substr(0, actor.find('/'));
-  const bool is_call = fields{content_}.text("do") == "call";
+  bool is_call = fields{content_}.text("do") == "call";
   clock::time_point started_at{};
-  clock::time_point computes_since{};  // the maximum while it waits for a read
+  clock::time_point computes_since{};  // the maximum while it waits for a read, or runs a function
   bool is_slow = false;
   std::optional<clock::time_point> aborted_at;
 };

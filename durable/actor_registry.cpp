@@ -68,6 +68,7 @@ actor_state state_in_store(const queue_port& port, const actor_kind& kind) {
 
 std::unique_ptr<message_handler> handler_for(actor_parts parts, std::shared_ptr<activity_threads> threads) {
   if (parts.kind->activity.run) return make_activity_queue(std::move(parts), std::move(threads));
+  parts.threads = std::move(threads);
   return make_durable_actor(std::move(parts));
 }
 
@@ -161,6 +162,7 @@ result<void> check_kind(const actor_kind& kind) {
   if (kind.handlers.empty()) {
     return refused("the kind '" + name + "' has no handlers: add one with on<Message>(…)");
   }
+  if (auto checked = kind.check_handle(); !checked) return checked;
   for (const auto& [index, indexer] : kind.indexes) {
     if (index.empty() || index.size() > actor_entry::name_size_max || path_part(index) != index) {
       return refused("'" + index + "' cannot be the name of an index: use 1 to " +
@@ -220,8 +222,10 @@ result<void> actor_registry::add(std::vector<std::shared_ptr<const actor_kind>> 
     for (const auto& kind : kinds) {
       auto& entry = put_kind(kind, /*is_deleted=*/false);
       // A test node has one thread, so its calls run inside their turns.
-      if (kind->activity.run && node_.simulated == nullptr)
-        entry.threads = std::make_shared<activity_threads>(node_, kind->activity, crashes_);
+      if (node_.simulated != nullptr || (!kind->activity.run && !kind->is_workflow)) continue;
+      entry.threads = std::make_shared<activity_threads>(node_, kind->activity, crashes_);
+      // Those of a workflow start with its first local step.
+      if (!kind->is_workflow) entry.threads->start_threads();
     }
     awake = update_awake_actors(added);
     for (const auto& kind : kinds) prepare_kind(kinds_.at(kind->name));

@@ -189,7 +189,8 @@ private:
     std::shared_ptr<supervisor> members;
     std::shared_ptr<const mailbox_rules> rules;  // of its actors' mailboxes
     kind_stats figures;
-    std::shared_ptr<activity_threads> threads{};  // null unless it is an activity
+    std::shared_ptr<activity_threads>
+        threads{};  // null unless it is an activity or a workflow of the program
   };
   struct lead_entry {
     std::shared_ptr<journal> writes;

@@ -70,6 +70,7 @@ struct Run {  # The state of a run's actor.
 
   keyState @42 :UInt64;   # See durable/workflows/step_keys.hpp. 0: the nonce stands for it.
   lastSince @43 :Int64;   # The `since` of its last event.
+  hadUnknownOutcome @44 :Bool;  # Without it, code in the node has no undo that waits for a late reply.
 }
 
 struct Attribute {

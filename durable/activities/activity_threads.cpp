@@ -1,5 +1,6 @@
 #include "durable/activities/activity_threads.hpp"
 
+#include "base/exception_text.hpp"
 #include "broker/node_context.hpp"
 #include "durable/activities/stored_calls.hpp"
 #include "durable/calls/call_heartbeat.hpp"
@@ -21,16 +22,21 @@ calls::attempt_end run_attempt(running_call& call, const activity_work& work, co
     const auto& message = *call.request.message;
     const message_in_progress in_case_of_crash{
         {crashes.file_for_signals(), queue.described, call.type, message, call.request.at, crashes.key()}};
-    call.reply = work.run(call, message.body(), call.format);
+    if (call.function) {
+      call.function();
+    } else {
+      call.reply = work.run(call, message.body(), call.format);
+    }
     return {type::done};
   } catch (const unreadable_message& thrown) {
     return {type::rejected, thrown.what()};
   } catch (const permanent_failure& thrown) {
     return {type::rejected, thrown.what()};
   } catch (const std::exception& thrown) {
-    return {type::failed, thrown.what(), 0, &typeid(thrown)};
+    return {type::failed, exception_text(thrown), 0, &typeid(thrown)};
   } catch (...) {
-    return {type::failed, "a handler threw an exception that is not a std::exception"};
+    return {type::failed,
+            current_exception_text("a handler threw an exception that is not a std::exception")};
   }
 }
 
@@ -40,11 +46,14 @@ activity_threads::clock::time_point activity_threads::started_call::due() const 
 }
 
 activity_threads::activity_threads(node_context& node, activity_work work, std::shared_ptr<crash_log> crashes)
-    : node_{node},
-      work_{std::move(work)},
-      crashes_{std::move(crashes)},
-      pool_{work_.threads},
-      watcher_{[this](const std::stop_token& until) { watch(until); }} {}
+    : node_{node}, work_{std::move(work)}, crashes_{std::move(crashes)} {}
+
+void activity_threads::start_threads() {
+  const std::lock_guard guard{mutex_};
+  if (is_stopping_) return;
+  if (!pool_) pool_.emplace(work_.threads);
+  if (!watcher_.joinable()) watcher_ = std::jthread{[this](const std::stop_token& until) { watch(until); }};
+}
 
 void activity_threads::start(const std::shared_ptr<running_call>& call) {
   std::unique_lock lock{mutex_};
@@ -54,9 +63,9 @@ void activity_threads::start(const std::shared_ptr<running_call>& call) {
 
 // Threads wake one at a time, so short calls share one. A wake-up for each call took 3 % of the CPU time of a run.
 void activity_threads::wake_thread(std::unique_lock<std::mutex>& lock) {
-  const bool wakes = !waiting_.empty() && !std::exchange(is_waking_, true);
+  const bool wakes = !waiting_.empty() && !is_stopping_ && !std::exchange(is_waking_, true);
   lock.unlock();
-  if (wakes) boost::asio::post(pool_, [this] { run_waiting(); });
+  if (wakes) boost::asio::post(*pool_, [this] { run_waiting(); });
 }
 
 void activity_threads::run_waiting() {
@@ -89,8 +98,10 @@ void activity_threads::stop() {
     for (const auto& [address, started] : started_) running.push_back(started.call);
   }
   for (const auto& call : running) call->stop.request_stop();
-  pool_.stop();
-  pool_.join();
+  if (pool_) {
+    pool_->stop();
+    pool_->join();
+  }
   watcher_ = {};
 }
 
@@ -111,6 +122,9 @@ void activity_threads::run(const std::shared_ptr<running_call>& call) {
   const auto queue = call->queue.lock();
   if (!queue || !await_lease(queue->origin->journal, *call)) return;
   const auto begun = clock::now();
+  // Its actor is falling asleep.
+  if (call->may_start && !call->may_start())
+    return report(*call, {calls::attempt_end::type::unstarted}, calls::attempt::code_state::ended, begun);
   started_call started{call, queue->path, begun};
   if (call->timeout > 0) started.stop_at = begun + std::chrono::milliseconds{call->timeout};
   started.heartbeat_timeout = std::chrono::milliseconds{call->heartbeat_timeout};

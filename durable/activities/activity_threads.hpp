@@ -1,4 +1,5 @@
-// Carries the attempts of one activity on threads of this node. They serve all of its queues that the node leads.
+// Carries the attempts of one activity, or of one workflow's local steps, on threads of this node. They serve all of its actors
+// that the node leads.
 //
 // An attempt that times out ends at once for its call. Its thread is asked to stop, and its result is ignored.
 //
@@ -13,6 +14,7 @@
 #include <condition_variable>
 #include <deque>
 #include <map>
+#include <optional>
 #include <thread>
 #include <vector>
 
@@ -28,6 +30,8 @@ class activity_threads final : public calls::carrier {
 public:
   activity_threads(node_context& node, activity_work work, std::shared_ptr<crash_log> crashes);
 
+  // Call it before `start`. It does nothing after the first time, and throws if the system has no threads left.
+  void start_threads();
   void start(const std::shared_ptr<running_call>& call);
   void ask_to_stop(const calls::attempt& which) override;
   void drop(const calls::attempt& which) override { ask_to_stop(which); }
@@ -63,13 +67,13 @@ private:
   node_context& node_;
   const activity_work work_;
   const std::shared_ptr<crash_log> crashes_;
-  mutable std::mutex mutex_;  // guards the next five
+  mutable std::mutex mutex_;  // guards the next five, and the start of the threads
   std::deque<std::weak_ptr<running_call>> waiting_;
   bool is_waking_ = false;  // A thread is about to take the waiting calls.
   std::map<const calls::attempt*, started_call> started_;
   bool has_news_ = false, is_stopping_ = false;
   std::condition_variable_any news_;
-  boost::asio::thread_pool pool_;
+  std::optional<boost::asio::thread_pool> pool_;
   std::jthread watcher_;
 };
 

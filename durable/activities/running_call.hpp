@@ -1,4 +1,4 @@
-// One attempt of an activity's call, with all that its code may read and report.
+// One attempt of an activity's call or of a local step, with all that its code may read and report.
 #pragma once
 
 #include "broker/queues/queue_port.hpp"
@@ -37,9 +37,15 @@ struct running_call : calls::attempt, std::enable_shared_from_this<running_call>
   std::weak_ptr<queue_port> queue;
   // True from the end of an attempt until its queue checks its calls, so that those which end together wake it once.
   std::shared_ptr<std::atomic<bool>> is_queue_woken;
-  std::function<void(std::optional<std::string_view>)> send_heartbeat;  // null except in a worker
+  std::function<void(std::optional<std::string_view>)> send_heartbeat;  // null for an activity in the node
+  // Only the function of a step has these three. `function` then takes the place of the activity's code.
+  std::function<void()> function;
+  std::function<bool()> may_start;
+  std::string step_key;  // of the step that it undoes
 
   std::stop_source stop;
+  std::atomic<bool> can_notice_stop{
+      false};  // The code has the stop token, or a heartbeat has returned false.
   // The carrier sets these two before it reports `done`.
   activity_work::reply reply;
   std::atomic<std::chrono::nanoseconds> took{};

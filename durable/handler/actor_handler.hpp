@@ -13,6 +13,7 @@
 #include "durable/state/known_callers.hpp"
 #include "durable/state/known_senders.hpp"
 #include "durable/timers/forget_timer.hpp"
+#include "durable/turns/local_calls.hpp"
 #include "durable/turns/message_handler.hpp"
 #include "durable/turns/node_turn.hpp"
 #include "durable/turns/recorded_replies.hpp"
@@ -50,6 +51,7 @@ public:
     if (remote_) remote_->on_batch_written();
   }
   [[nodiscard]] remote_turns* remote() const override { return remote_.get(); }
+  [[nodiscard]] local_calls* functions() const override { return functions_.calls.get(); }
   bool update_kind() override;
   [[nodiscard]] bool is_outdated() const override;
   [[nodiscard]] bool is_query(const envelope& message) const override;
@@ -186,6 +188,7 @@ protected:
   bool is_kind_removed_ = false;
   std::uint64_t kinds_version_ = UINT64_MAX;  // of the registry, when `kind_` was looked up
   std::unique_ptr<remote_turns> remote_;      // null unless workers run the code
+  local_call_slot functions_;
 };
 
 }  // namespace posthorn

@@ -55,7 +55,8 @@ actor_handler::actor_handler(actor_parts parts)
       state_{std::move(parts.state)},
       senders_{state_.questions},
       callers_{state_.questions},
-      last_event_{state_.last_event} {
+      last_event_{state_.last_event},
+      functions_{port_, std::move(parts.threads)} {
   if (kind_->make_remote != nullptr) remote_ = kind_->make_remote(context_for_workers());
 }
 
@@ -97,10 +98,13 @@ message_handler::answer actor_handler::take(const delivery& message, outgoing& s
   entries_.discard_turn();
   if (remote_) [[unlikely]]
     return take_remote(message, sent, when);
-  if (const auto order = order_text::in(*message.message)) return take_order(*order, message, sent, when);
-  was_asked_ = true;
+  const auto order = order_text::in(*message.message);
+  was_asked_ = was_asked_ || !order;
   request asked{message, sent, when};
-  return take_numbered(asked);
+  auto out = order ? take_order(*order, message, sent, when) : take_numbered(asked);
+  if (functions_.calls) [[unlikely]]
+    functions_.calls->on_taken(out);
+  return out;
 }
 
 message_handler::answer actor_handler::run_turn(request& asked, const actor_kind::handler& handle) {
@@ -160,9 +164,11 @@ message_handler::answer actor_handler::run_turn(request& asked, const actor_kind
   } catch (const run_stopped& e) {
     return ended({.what = verdict::unknown, .why = e.what(), .problem = problem_kind::workflow_stopped});
   } catch (const std::exception& e) {
-    return ended({.what = verdict::failed, .why = e.what(), .thrown = kind_->served ? nullptr : &typeid(e)});
+    return ended(
+        {.what = verdict::failed, .why = exception_text(e), .thrown = kind_->served ? nullptr : &typeid(e)});
   } catch (...) {
-    return ended(of(verdict::failed, "a handler threw an exception that is not a std::exception"));
+    return ended(of(verdict::failed,
+                    current_exception_text("a handler threw an exception that is not a std::exception")));
   }
   if (const auto waits = remote_ ? remote_->wait_of_turn() : std::nullopt) {
     span.discard();
@@ -193,7 +199,7 @@ message_handler::answer actor_handler::with_own_turn(request& asked,
   } catch (const permanent_failure& e) {
     return of(verdict::rejected, e.what());
   } catch (const std::exception& e) {
-    return of(verdict::failed, e.what());
+    return of(verdict::failed, exception_text(e));
   }
   auto out = commit(asked, turn, /*has_changed_directly=*/false);
   if (out.what != verdict::done) return out;
@@ -350,6 +356,10 @@ void actor_handler::answer_query(const envelope_ptr& query, outgoing& sent, std:
       const message_in_progress in_case_of_crash{handling};
       state_owner() != nullptr ? remote_->run_query(turn)
                                : (*kind_->find_handler(type))(turn, query->body(), turn.format());
+    } catch (const unreadable_message& e) {
+      failure = e.what();
+    } catch (const permanent_failure& e) {
+      failure = e.what();
     } catch (...) {
       failure = current_exception_text();
     }
@@ -394,7 +404,8 @@ raw_turn::parts actor_handler::parts_for(const topology& where, const delivery& 
           .callers = &callers_,
           .memory = &memory_,
           .epochs = epochs_.get(),
-          .open_questions = state_.questions};
+          .open_questions = state_.questions,
+          .functions = &functions_};
 }
 
 // Throws `turn_error`.

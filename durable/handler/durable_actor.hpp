@@ -11,6 +11,7 @@
 
 namespace posthorn {
 
+class activity_threads;
 struct key_epochs;
 
 struct actor_parts {
@@ -19,7 +20,8 @@ struct actor_parts {
   std::shared_ptr<const actor_kind> kind;
   kind_stats figures;
   actor_state state;
-  std::shared_ptr<const key_epochs> epochs;  // null for the node's own kinds
+  std::shared_ptr<const key_epochs> epochs;     // null for the node's own kinds
+  std::shared_ptr<activity_threads> threads{};  // for the local steps of a workflow
 };
 
 [[nodiscard]] std::unique_ptr<message_handler> make_durable_actor(actor_parts parts);

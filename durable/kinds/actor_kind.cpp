@@ -63,6 +63,15 @@ const actor_kind::handler* actor_kind::find_handler(std::string_view type) const
   return &handlers.at("call");
 }
 
+result<void> actor_kind::check_handle() const {
+  for (const auto& [type, struct_name] : promised) {
+    if (!handlers.contains(type))
+      return refused("the handle of the kind '" + name + "' lists " + struct_name +
+                     ", which has no handler: add on<" + struct_name + ">(…)");
+  }
+  return {};
+}
+
 bool actor_kind::reads_only_json() const noexcept { return served && !served->manifest.is_capnp; }
 
 bool actor_kind::is_query(std::string_view type) const {

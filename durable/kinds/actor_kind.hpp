@@ -9,6 +9,7 @@
 
 #include "access/shard_rule.hpp"
 #include "actors/supervisor_rules.hpp"
+#include "base/result.hpp"
 #include "mailbox/queue/mailbox_rules.hpp"
 
 #include <chrono>
@@ -154,7 +155,8 @@ struct actor_kind {
 
   shard_rule shards{};
   std::uint32_t release = 0;  // the release of its service
-  activity_work activity{};   // `run` is null for all other kinds
+  activity_work
+      activity{};  // `run` is null for all other kinds. A workflow has `threads` for its local steps.
 
   // The keys of `handlers` that only read.
   std::set<std::string, std::less<>> queries{};
@@ -176,9 +178,12 @@ struct actor_kind {
   // The keys of `handlers` that a run keeps for its code. It answers the second.
   std::set<std::string, std::less<>> signals{}, updates{};
   std::shared_ptr<const workflows::workflow_definition> workflow{};  // null unless `is_workflow`
-  std::shared_ptr<const wait_checker> waits{};  // null if the node keeps no waits for its actors
-  bool is_strict = false;                       // see docs/services/strict.md
+  std::shared_ptr<const wait_checker> waits{};    // null if the node keeps no waits for its actors
+  bool is_strict = false;                         // see docs/services/strict.md
+  std::map<std::string, std::string> promised{};  // the type ids that its handle lists, with their names
 
+  // Returns `refused` if it lacks a handler for one of these.
+  [[nodiscard]] result<void> check_handle() const;
   [[nodiscard]] bool is_activity() const noexcept { return activity.run || worker_queue; }
   // Returns true for a kind of the TypeScript or Python SDK, whose handlers cannot read Cap'n Proto.
   [[nodiscard]] bool reads_only_json() const noexcept;

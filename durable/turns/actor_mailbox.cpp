@@ -94,6 +94,10 @@ private:
       replace_handler(now);
     if (turns_.remote() != nullptr || turns_.has_calls_in_workers()) [[unlikely]]
       poll_workers(now);
+    if (turns_.poll_functions(fx())) [[unlikely]] {
+      dispatch(now);
+      hold_back_noted();
+    }
     turns_.settle_offers(fx(), next_, now);
     share_.watch(fx().deliveries, arrivals_, now);
     // A handler that never returns must show in the age of its message.
@@ -114,6 +118,7 @@ private:
     if (turns_.has_failed()) noted_.give_all_back(box_);
     if (turns_.remote() != nullptr) [[unlikely]]
       after_remote_turns(now);
+    (void)turns_.poll_functions(fx());
     dispatch(now);  // dead letters, and messages for the next turns
     take_urgent(now);
     hold_back_noted();

@@ -23,6 +23,7 @@
 
 namespace posthorn {
 
+class local_calls;
 class remote_turns;
 
 // A turn may ask about this beside its message.
@@ -50,7 +51,7 @@ public:
     failed,    // there is no trace of the turn; the message comes again, and the actor is started anew
     unknown,   // this program does not know what it is: it waits for one that does
     pending,   // it waits for a worker, and so do the messages behind it
-    parked,    // it waits for a worker, and others pass it: see `remote_turns::news`
+    parked,    // it waits for a worker or a thread, and others pass it: see `remote_turns::news`
   };
   // If the turn was rejected or failed, only `why` counts.
   struct answer {
@@ -88,6 +89,8 @@ public:
   [[nodiscard]] virtual std::size_t long_call_count() const { return 0; }
   // Returns null unless workers run the code.
   [[nodiscard]] virtual remote_turns* remote() const { return nullptr; }
+  // Returns null until a run in the node has needed them.
+  [[nodiscard]] virtual local_calls* functions() const { return nullptr; }
   // Returns true if workers run the calls of an activity. `poll_calls` then takes what they have sent, and returns true if
   // there is a new release.
   [[nodiscard]] virtual bool has_calls_in_workers() const { return false; }

@@ -40,6 +40,7 @@ class journal;
 class known_callers;
 class topology;
 struct key_epochs;
+struct local_call_slot;
 struct node_context;
 struct occasion;
 struct outgoing;
@@ -118,6 +119,7 @@ public:
     std::shared_ptr<void>* memory = nullptr;  // see `raw_turn::memory`
     const key_epochs* epochs = nullptr;
     std::span<const std::string> open_questions{};  // their correlation ids
+    local_call_slot* functions = nullptr;
   };
   struct event {
     std::string type;

@@ -7,6 +7,7 @@
 #include "base/stack_trace.hpp"
 #include "broker/interfaces/requests.hpp"
 #include "broker/queues/salvaged_state.hpp"
+#include "durable/turns/local_calls.hpp"
 #include "durable/turns/remote_turns.hpp"
 #include "mailbox/message/properties.hpp"
 
@@ -44,9 +45,14 @@ void note_death(effects& fx, sequence at, const std::string& why) {
 // The stack of a C++ exception is gone when the node catches it, so this is the only frame.
 std::string frame_of_handler(const message_handler& handler, const envelope& message,
                              const std::type_info& thrown) {
+  // std::throw_with_nested derives a class of this name from the program's.
+  constexpr std::string_view wrapper = "std::_Nested_exception<";
+  auto name = boost::core::demangle(thrown.name());
+  if (name.starts_with(wrapper))
+    name = name.substr(wrapper.size(), name.find_last_not_of(' ', name.size() - 2) + 1 - wrapper.size());
   return std::string{frame_prefix} + "the handler of " +
          handler.name_of_type(text_property(message.properties(), property::type).value_or("")) +
-         ", which threw " + boost::core::demangle(thrown.name());
+         ", which threw " + name;
 }
 
 std::size_t size_of_sent(const outgoing& all) {
@@ -67,7 +73,7 @@ turn_runner::turn_runner(node_context& node, queue_port& port, mailbox& box, con
       own_{node_context::next_id<consumer_id>(node.last_consumer)},
       aside_{node_context::next_id<consumer_id>(node.last_consumer)},
       unknown_{node_context::next_id<consumer_id>(node.last_consumer)},
-      parked_{remote_ != nullptr ? node_context::next_id<consumer_id>(node.last_consumer) : consumer_id{}} {
+      parked_{node_context::next_id<consumer_id>(node.last_consumer)} {
   consume();
 }
 
@@ -187,7 +193,23 @@ bool turn_runner::poll_workers(effects& fx) {
   return true;
 }
 
+bool turn_runner::poll_functions(effects& fx) {
+  auto* const functions = handler_->functions();
+  const auto unparked = functions != nullptr ? functions->poll() : std::vector<sequence_range>{};
+  if (unparked.empty()) return false;
+  keep(fx);
+  box_.return_unsent(parked_, unparked, node_.now());
+  return true;
+}
+
+void turn_runner::close_calls() {
+  handler_->close_calls();
+  if (auto* const functions = handler_->functions()) functions->close();
+}
+
 bool turn_runner::at_rest() const {
+  if (const auto* const functions = handler_->functions(); functions != nullptr && functions->must_stay())
+    return false;
   return to_take_.empty() && timers_.empty() && (remote_ == nullptr || remote_->at_rest()) &&
          handler_->at_rest() && (!offers_ || !offers_->next_due());
 }
@@ -589,7 +611,8 @@ void turn_runner::tell_of_failures() {
   if (!is_failing_ || box_.delayed_count() != 0) return;
   // A message that comes again is held while its delivery is written, before it can be taken.
   const bool has_next =
-      !to_take_.empty() || (!has_unknown_ && remote_ == nullptr && box_.held_count() > stashed_);
+      !to_take_.empty() || (!has_unknown_ && remote_ == nullptr && handler_->functions() == nullptr &&
+                            box_.held_count() > stashed_);
   if (last_failed_ && has_next) return;
   is_failing_ = false;
   node_.problems.end(problem_kind::failing, port_.path);

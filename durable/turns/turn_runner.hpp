@@ -73,6 +73,8 @@ public:
   bool poll_workers(effects& fx);
   // The same for the queue of an activity.
   bool poll_calls(effects& fx);
+  // The same for the threads of local steps.
+  bool poll_functions(effects& fx);
   // Returns the message whose turn waits for a worker, or 0.
   [[nodiscard]] sequence pending() const noexcept {
     return is_pending_ && !to_take_.empty() ? to_take_.front().at : sequence{};
@@ -83,7 +85,7 @@ public:
   }
   [[nodiscard]] remote_turns* remote() const noexcept { return remote_; }
   [[nodiscard]] bool has_calls_in_workers() const noexcept { return has_calls_in_workers_; }
-  void close_calls() { handler_->close_calls(); }
+  void close_calls();
   void on_timer_tick() noexcept { armed_ = 0; }
   // Gives all messages back to the mailbox, those included that were set aside, so that they are ready there.
   void give_back_all(effects& fx);

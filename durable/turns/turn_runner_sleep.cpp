@@ -2,6 +2,7 @@
 #include "durable/turns/turn_runner.hpp"
 
 #include "durable/scheduler/shared_scheduler.hpp"
+#include "durable/turns/local_calls.hpp"
 #include "durable/turns/remote_turns.hpp"
 
 #include <algorithm>
@@ -13,23 +14,27 @@ bool turn_runner::describe_wait(sleeper_facts& into, std::int64_t now) const {
   if (handler_->prepares() || !handler_->at_rest() || !timers_.empty() || stashed_ != 0 || offered_ ||
       failed_ || batch_is_full_ || (offers_ && offers_->next_due()))
     return false;
-  const auto in_workers = remote_ != nullptr ? remote_->waits() : remote_turns::wait{};
-  if (in_workers.must_stay) return false;
+  auto outside = remote_ != nullptr ? remote_->waits() : remote_turns::wait{};
+  if (const auto* const functions = handler_->functions()) {
+    outside.must_stay = functions->must_stay();
+    if (functions->has_parked()) outside.cause = wait_cause::begun;
+  }
+  if (outside.must_stay) return false;
   into.trouble = trouble();
   into.is_failing = is_failing_;
   into.failures_in_row = failures_in_row_;
   into.pause_end = from_ > now ? from_ : 0;
   auto due = box_.next_expiry();
   if (from_ > now) due = std::min(due.value_or(from_), from_);
-  if (is_held_back_ || in_workers.cause.value_or(wait_cause::stopped) != wait_cause::stopped) {
-    into.cause = in_workers.cause.value_or(wait_cause::queued);
+  if (is_held_back_ || outside.cause.value_or(wait_cause::stopped) != wait_cause::stopped) {
+    into.cause = outside.cause.value_or(wait_cause::queued);
   } else if (due) {
     into.cause = wait_cause::delayed;
     into.until = static_cast<std::uint64_t>(*due);
     return *due > now;
-  } else if (unable_ || has_unknown_ || in_workers.cause) {
+  } else if (unable_ || has_unknown_ || outside.cause) {
     into.cause = wait_cause::stopped;
-    into.until = in_workers.generation;
+    into.until = outside.generation;
   } else {
     return false;
   }

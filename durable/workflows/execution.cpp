@@ -2,6 +2,7 @@
 
 #include "base/exception_text.hpp"
 #include "base/readable_text.hpp"
+#include "base/stack_trace.hpp"
 #include "durable/encoding/known_types.hpp"
 #include "durable/turns/turn.hpp"
 #include "durable/workflows/portable_exceptions.hpp"
@@ -16,7 +17,25 @@ std::uint64_t input_type_of(const step_spec& spec) { return spec.input ? spec.in
 
 std::string stop_prefix(const std::string& run) { return "the run " + in_quotes(run) + " has stopped: "; }
 
+thread_local std::vector<std::shared_ptr<const void>>* kept_by_run = nullptr;
+
+class keeping_scope {
+public:
+  explicit keeping_scope(std::vector<std::shared_ptr<const void>>& to)
+      : outer_{std::exchange(kept_by_run, &to)} {}
+  ~keeping_scope() { kept_by_run = outer_; }
+  keeping_scope(const keeping_scope&) = delete;
+  keeping_scope& operator=(const keeping_scope&) = delete;
+
+private:
+  std::vector<std::shared_ptr<const void>>* const outer_;
+};
+
 }  // namespace
+
+void keep_for_run(std::shared_ptr<const void> memory) {
+  if (kept_by_run != nullptr) kept_by_run->push_back(std::move(memory));
+}
 
 std::string step_in_words(const step_spec& spec) {
   std::string out{to_string(spec.kind)};
@@ -143,11 +162,13 @@ void execution::run_ready() {
   is_running_ = true;
   with_portable_exceptions([this] {
     const oversight_scope collecting{oversights_};
+    const keeping_scope keeping{kept_};
     for (;;) {
       if (!oversights_.empty()) report_oversights();
       if (ready_.empty() || is_over() || has_stopped()) break;
       run_next();
       if (is_over()) check_end();
+      if (continuation_) unwind();
     }
   });
   is_running_ = false;
@@ -156,8 +177,25 @@ void execution::run_ready() {
     stop("its clean-up code awaits a step that the cancellation has withdrawn");
 }
 
+// The coroutines that wait for the one that continues as new never resume, but their destructors may send.
+void execution::unwind() {
+  const auto oversight_count = oversight_scope::count();
+  ready_.clear();
+  unowned_.clear();
+  if (!root_->has_ended())
+    std::exchange(root_, std::make_shared<step_wait>(step_spec{step_kind::sleep})).reset();
+  oversight_scope::excuse_since(oversight_count);
+}
+
+void execution::add_frame(const std::exception_ptr& thrown, source_line begin, source_line awaited_at) {
+  const bool is_first = std::exchange(traced_, thrown) != thrown;
+  if (is_first) frames_.clear();
+  frames_ += awaited_at.file == nullptr ? begin.as_frame(", before its first co_await")
+                                        : awaited_at.as_frame(is_first ? ", after this co_await" : "");
+}
+
 void execution::on_cancel(const std::shared_ptr<const cleanup_code>& code) {
-  if (!accepts_steps()) return;
+  if (!accepts_steps() || continuation_) return;
   if (cancelled_root_) return stop_later("its clean-up code calls `on_cancel`");
   std::erase_if(cleanups_, [](const auto& one) { return one.expired(); });
   cleanups_.push_back(code);
@@ -204,7 +242,7 @@ std::optional<step_outcome> execution::ending() {
     return step_outcome{step_end::failed, nullptr, failure.what()};
   } catch (...) {
     stop("its code threw an exception after step " + std::to_string(step_count_) + ": " +
-         current_exception_text());
+         current_exception_text() + (root_->thrown_ == traced_ ? frames_ : ""));
   }
 }
 
@@ -274,6 +312,7 @@ std::uint32_t execution::open(std::shared_ptr<step_wait> step) {
   const auto keeps_deadline = [&spec] { return is_resumable(spec.kind) && spec.has_deadline(); };
   spec.due = keeps_deadline() && spec.until == 0 ? step->due_.value_or(present() + spec.limit.count()) : 0;
   spec.due_on_clock = 0;
+  spec.has_undo = step->undo != nullptr;
   const auto* const recorded = start_step(spec, step->line);
   if (has_stopped() || (recorded == nullptr && is_cancellation(next_))) return 0;
   if (recorded != nullptr) {
@@ -283,13 +322,39 @@ std::uint32_t execution::open(std::shared_ptr<step_wait> step) {
     spec.until = recorded->spec.until;
     spec.due = recorded->spec.due;
     spec.due_on_clock = recorded->spec.due_on_clock;
+    if (step->function) spec.call_id = recorded->spec.call_id;
+  }
+  if (step->function) {
+    spec.function_step = step_count_;
+    add_function(step->function);
   }
   spec.started_at = recorded != nullptr ? recorded->at : present();
   step->due_by_start_ = spec.until != 0 ? spec.until : spec.started_at + spec.limit.count();
   step->due_.reset();
   if (keeps_deadline()) step->due_ = spec.due != 0 ? spec.due : step->due_by_start_;
-  open_.emplace(step_count_, std::move(step));
-  return step_count_;
+  const auto number = step_count_;
+  auto& opened = *open_.emplace(number, std::move(step)).first->second;
+  if (opened.undo) start_undo(opened);
+  return number;
+}
+
+// It belongs to the step that has just started.
+void execution::add_function(function_ptr function) {
+  if (!functions_) functions_ = std::make_shared<function_table>();
+  functions_->add(step_count_, std::move(function));
+  if (!new_entries_.empty() && new_entries_.back().step == step_count_)
+    new_entries_.back().spec.function_step = step_count_;
+}
+
+void execution::start_undo(step_wait& of) {
+  const auto undone = of.undo->spec.undoes = step_count_;
+  const bool was_recorded = new_entries_.empty() || new_entries_.back().step != undone;
+  // The history has to say at the start of a step that it has an undo.
+  if (was_recorded && next_ == history_.size())
+    return stop_later("its history has " + step_in_words(of.spec) + " as step " + std::to_string(undone) +
+                      " without an undo, where the code has one" + of.line.as_frame());
+  start_step(of.undo->spec, of.line);
+  if (of.undo->function && step_count_ != undone && !has_stopped()) add_function(of.undo->function);
 }
 
 void execution::close(std::uint32_t step) {
@@ -315,7 +380,7 @@ const history_entry* execution::start_step(step_spec& spec, source_line line) {
     return nullptr;
   };
   if (is_in_run_once_) return stopped("the function of a `run` step starts another step");
-  if (step_count_ == steps_max)
+  if (step_count_ + (spec.has_undo ? 1 : 0) >= steps_max)
     return stopped("it has " + std::to_string(steps_max) +
                    " steps: use continue_as_new to bound its history");
   seek_start(spec);
@@ -332,7 +397,7 @@ const history_entry* execution::start_step(step_spec& spec, source_line line) {
     return nullptr;
   }
   const auto& entry = history_[next_];
-  if (!is_start_of(entry, spec)) return stopped(mismatch("has " + step_in_words(spec)));
+  if (!is_start_of(entry, spec)) return stopped(mismatch("has " + step_in_words(spec)) + line.as_frame());
   check_digest(entry, spec, line);
   if (has_stopped()) return nullptr;
   ++next_;
@@ -345,7 +410,7 @@ bool execution::accepts_steps() {
   // Only an exception ends a loop that never waits.
   if (is_running_ && has_stopped() && ++steps_after_stop_ % steps_max == 0 && std::uncaught_exceptions() == 0)
     throw run_stopped{stop_reason_};
-  return is_running_ && !continuation_ && !has_stopped();
+  return is_running_ && !has_stopped();
 }
 
 void execution::record(step_spec spec, source_line line) {

@@ -90,6 +90,8 @@ public:
   [[nodiscard]] std::string reason_of_exception() const;
   // Returns the number of each guard that the code has asked for.
   [[nodiscard]] const auto& versions() const noexcept { return versions_; }
+  // Returns null until the code has given a function.
+  [[nodiscard]] const std::shared_ptr<function_table>& functions() const noexcept { return functions_; }
 
   // --- for the code ---
   // Destructors call these, so they do not throw `run_stopped`. The run stops when the code next waits or returns.
@@ -124,6 +126,8 @@ public:
   [[nodiscard]] bool is_root(const wait& which) const noexcept { return &which == root_.get(); }
   // The wait is about to end with an exception that is not a failure.
   void watch_bug(const wait& which);
+  // The exception has left the coroutine that begins at `begin`. `awaited_at` is empty if that has never waited.
+  void add_frame(const std::exception_ptr& thrown, source_line begin, source_line awaited_at);
   void await(wait& waiter, const std::shared_ptr<wait>& part);
   void end(wait& which);
   void withdraw(wait& which);
@@ -157,6 +161,9 @@ private:
   void run_ready();
   void run_next();
   void end_step(std::uint32_t step, step_outcome outcome);
+  void unwind();
+  void add_function(function_ptr function);
+  void start_undo(step_wait& of);
   // Returns the recorded entry, or null if the step is new or has stopped the run.
   const history_entry* start_step(step_spec& spec, source_line line = {});
   [[nodiscard]] std::string mismatch(const std::string& code_does) const;
@@ -216,6 +223,10 @@ private:
   std::vector<std::weak_ptr<const cleanup_code>> cleanups_;
   value_ptr progress_, continuation_;
   std::string stop_reason_;
+  std::exception_ptr traced_;  // `frames_` are those of this exception.
+  std::string frames_;
+  std::shared_ptr<function_table> functions_;
+  std::vector<std::shared_ptr<const void>> kept_;  // see `keep_for_run`
   bool is_running_ = false, is_in_run_once_ = false, resumes_losers_ = false;
   bool is_in_order_ = false, is_after_old_event_ = false;  // The last event has a `since`, or is one of 0.4.
   std::map<std::uint32_t, std::shared_ptr<step_wait>> open_;

@@ -1,5 +1,6 @@
 #include "durable/workflows/oversights.hpp"
 
+#include "base/stack_trace.hpp"
 #include "durable/kinds/unsafe_code.hpp"
 
 #include <algorithm>
@@ -15,6 +16,11 @@ thread_local std::vector<oversight>* collected_oversights = nullptr;
 
 std::string source_line::in_words() const {
   return file == nullptr ? "" : std::string{" at "} + file + ':' + std::to_string(number);
+}
+
+std::string source_line::as_frame(const char* remark) const {
+  if (file == nullptr || function == nullptr) return {};
+  return std::string{frame_prefix} + function + remark + " (" + file + ':' + std::to_string(number) + ')';
 }
 
 oversight_scope::oversight_scope(std::vector<oversight>& to) noexcept

@@ -17,14 +17,18 @@ namespace posthorn::workflows {
 struct source_line {
   const char* file = nullptr;  // null if the place is unknown
   unsigned number = 0;
+  const char* function = nullptr;
 
   // As a default argument, this is the line of the call. clang 14 lacks std::source_location.
   [[nodiscard]] static constexpr source_line here(const char* file = __builtin_FILE(),
-                                                  unsigned number = __builtin_LINE()) noexcept {
-    return {file, number};
+                                                  unsigned number = __builtin_LINE(),
+                                                  const char* function = __builtin_FUNCTION()) noexcept {
+    return {file, number, function};
   }
   // Returns " at FILE:LINE", or an empty string.
   [[nodiscard]] std::string in_words() const;
+  // Returns a frame for base/stack_trace.hpp, or an empty string. The remark follows the function's name.
+  [[nodiscard]] std::string as_frame(const char* remark = "") const;
 };
 
 struct oversight {

@@ -1,4 +1,5 @@
-// The part of a run's turn that applies the decisions about the attempts of a function: a step or a compensation that a worker runs.
+// The part of a run's turn that applies the decisions about the attempts of a function: a step or a compensation that
+// a worker or a thread of the node runs.
 //
 // The run sends itself a message for each attempt, which arrives when the step is durable. That message is parked while
 // the attempt runs, and its turn then takes the result. After a crash it is still there, and starts the next attempt.
@@ -8,7 +9,9 @@
 #include "durable/encoding/flat_records.hpp"
 #include "durable/encoding/known_types.hpp"
 #include "durable/turns/message_handler.hpp"
+#include "durable/turns/remote_turns.hpp"
 #include "durable/workflow.capnp.h"
+#include "durable/workflows/local_functions.hpp"
 #include "durable/workflows/run_turn.hpp"
 #include "durable/workflows/step_heartbeats.hpp"
 #include "persist/tables/actor_records.hpp"
@@ -22,7 +25,7 @@ namespace {
 using calls::decision;
 
 step_outcome outcome_of_call(const function_call& call, const decision& last) {
-  if (last.what == decision::type::succeed) return {step_end::done, call.result};
+  if (last.what == decision::type::succeed) return {step_end::done, call.result()};
   const bool is_refusal = last.what == decision::type::reject;
   return {step_end::failed, nullptr, last.reason, is_refusal,
           is_refusal && call.attempts.state.so_far().may_have_effect};
@@ -53,15 +56,27 @@ void leave_awaited_limit(raw_turn& turn, const std::string& id) {
 
 }  // namespace
 
+void run_turn::use_local_functions() {
+  if (functions_ != nullptr) return;
+  functions_ = &local_functions_of(turn_, workflow_);
+  functions_->begin_turn(history_);
+}
+
+void run_turn::on_local_attempt(std::uint32_t step, const std::string& id) {
+  use_local_functions();
+  on_attempt(step, id);
+  if (is_waiting()) throw turn_waits{message_handler::verdict::parked};
+}
+
 void run_turn::on_attempt(std::uint32_t step, const std::string& id) {
-  if (ticket_of(id).size() > actor_entry::key_size_max) return;
+  if (id.size() + run_steps::attempt_suffix.size() > actor_entry::key_size_max) return;
   if (permits::offer_in(turn_.message())) turn_.map_erase(awaited_limits, ticket_of(id));
   // A replay in this turn may continue the run as new.
   const auto is_current = [this, nonce = run_.nonce, was_current = id == steps_.correlation_of(step)] {
     return was_current && run_.nonce == nonce;
   };
   // The host has to learn of a message from before a restart, even if this turn waits for the code.
-  auto& call = host_->call_of(id, step);
+  auto& call = functions_->call_of(id, step);
   if (call.heartbeat && is_current() && call.heartbeat != heartbeat_of(turn_, id)) {
     store_heartbeat(turn_, id, *call.heartbeat);
     // A turn that is parked stores nothing, so another message waits for the attempt.
@@ -91,7 +106,7 @@ void run_turn::on_attempt(std::uint32_t step, const std::string& id) {
     }
   }
   leave_awaited_limit(turn_, id);
-  host_->forget_attempts(id);
+  functions_->forget_attempts(id);
 }
 
 // The message of an attempt is older than its result, which must not overtake the messages that came meanwhile.
@@ -99,14 +114,14 @@ bool run_turn::must_queue_result(function_call& call) const {
   if (call.attempts.pending().what < decision::type::succeed || std::exchange(call.is_result_in_order, true))
     return false;
   const auto* const box = turn_.context().when.box;
-  return box != nullptr && box->whole_count() > host_->call_count();
+  return box != nullptr && box->whole_count() > functions_->call_count();
 }
 
 std::optional<step_outcome> run_turn::next_attempt(std::uint32_t step, const step_spec& spec,
                                                    const run_code* code) {
   using type = decision::type;
   const auto id = steps_.correlation_of(step);
-  auto& call = host_->call_of(id, step);
+  auto& call = functions_->call_of(id, step);
   if (!call.stop_reason.empty()) stop_without_code(call.stop_reason);
   auto& attempts = call.attempts;
   if (attempts.is_due()) {
@@ -119,7 +134,7 @@ std::optional<step_outcome> run_turn::next_attempt(std::uint32_t step, const ste
                             0,
                             0,
                             attempts.state.rules.stop_time};
-    if (const auto offer = permits::offer_in(turn_.message())) attempts.claim(*offer, host_->waker());
+    if (const auto offer = permits::offer_in(turn_.message())) attempts.claim(*offer, functions_->waker());
   }
   calls::limit_use limit{spec.options, spec.name, turn_.context().kind.name};
   const auto& next = attempts.decide(limit);
@@ -127,20 +142,20 @@ std::optional<step_outcome> run_turn::next_attempt(std::uint32_t step, const ste
   if (!next.reason.empty())
     turn_.note_failed_attempt(id, so_far.failed + so_far.lost + (next.what == type::reject ? 1 : 0),
                               next.reason);
-  if (next.what == type::start) host_->start_attempt(id, spec, std::move(limit), code);
+  if (next.what == type::start) functions_->start_attempt(id, spec, std::move(limit), code);
   if (next.what == type::wait || next.what == type::start) {
-    host_->await_attempts(id);
+    functions_->await_attempts(id);
     return std::nullopt;
   }
   const bool is_last = next.what >= type::succeed;
   if (next.what == type::succeed ||
       (is_last && (!attempts.state.has_open_ends() || spec.kind == step_kind::compensate))) {
     steps_.mark_settled(step);
-    host_->forget_attempts(id);
+    functions_->forget_attempts(id);
   } else {
     // The run may sleep now, and must not forget its attempts.
     if (so_far.may_have_effect) history_.set_attempts(step, so_far);
-    host_->mark_applied(call);
+    functions_->mark_applied(call);
   }
   if (is_last) return outcome_of_call(call, next);
   if (next.what == type::ask_for_permit) {
@@ -154,10 +169,10 @@ std::optional<step_outcome> run_turn::next_attempt(std::uint32_t step, const ste
 void run_turn::close_function(const history_entry& closing) {
   using type = decision::type;
   const auto id = steps_.correlation_of(closing.step);
-  auto& call = host_->call_of(id, closing.step);
+  auto& call = functions_->call_of(id, closing.step);
   const auto& so_far = call.attempts.state.so_far();
   const auto next = has_defect("cancel_forgotten") ? decision{type::close} : call.attempts.cancel();
-  if (next.what == type::wait && next.until == 0) return host_->await_attempts(id);
+  if (next.what == type::wait && next.until == 0) return functions_->await_attempts(id);
   leave_awaited_limit(turn_, id);
   if (next.what == type::wait) {
     const std::chrono::milliseconds left{next.until - turn_.context().when.now};
@@ -165,7 +180,7 @@ void run_turn::close_function(const history_entry& closing) {
     steps_.wait_for_closing(closing.step, turn_.now() + (left + calls::closing_time_limit).count());
     return steps_.ask_for_attempt(closing.step, left);
   }
-  host_->forget_attempts(id);
+  functions_->forget_attempts(id);
   if (next.what == type::close_unknown)
     return close_step(closing, {step_end::unknown, nullptr, std::string{unconfirmed_reason}});
   if (const auto& last = call.attempts.pending(); last.what >= type::retry)

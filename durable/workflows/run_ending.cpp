@@ -57,7 +57,7 @@ void run_turn::compensate_next() {
   std::vector<history_entry> entries;
   std::vector<step_state> steps;
   const auto needs_undo = [&](std::uint32_t step) {
-    if (const auto* const settled = host_ != nullptr ? host_->settled_step(step) : nullptr)
+    if (const auto* const settled = functions_ != nullptr ? functions_->settled_step(step) : nullptr)
       return settled->needs_undo();
     if (steps.empty()) steps = states_of(entries = history_.read());
     return steps.at(step - 1).needs_undo();

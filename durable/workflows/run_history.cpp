@@ -159,7 +159,8 @@ std::vector<std::byte> encode_entry(const history_entry& entry) {
     }
     if (const auto& text = is_end ? entry.outcome.reason : entry.spec.routing_key; !text.empty())
       out.setText(text);
-    if (carried ? !carried->json_type.empty() : !is_end && entry.spec.is_function())
+    if ((carried && !carried->json_type.empty()) ||
+        (!is_end && (entry.spec.is_function() || entry.spec.has_undo || entry.spec.undoes != 0)))
       encode_served(out.initServed(), entry.spec, carried);
     out.setIsRefusal(entry.outcome.is_refusal);
     out.setIsRepeat(is_end ? entry.outcome.is_repeat : entry.spec.is_repeat);
@@ -322,6 +323,7 @@ run_record record_in(std::span<const std::byte> stored_record) {
   for (const auto sender : in.getJoiners()) record.joiners.push_back(text_string(sender));
   record.key_state = in.getKeyState();
   record.last_since = in.getLastSince();
+  record.had_unknown_outcome = in.getHadUnknownOutcome();
   decode_controls(in, record);
   return record;
 }
@@ -463,6 +465,7 @@ void run_history::save() {
     if (!record.release.empty()) out.setRelease(record.release);
     out.setKeyState(record.key_state);
     out.setLastSince(record.last_since);
+    out.setHadUnknownOutcome(record.had_unknown_outcome);
     encode_controls(out, record);
     encode_senders(out, record);
   }));

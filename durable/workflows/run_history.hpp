@@ -64,6 +64,7 @@ struct run_record {
   std::vector<std::uint32_t> lost_steps{};
   std::uint64_t key_state = 0;
   std::int64_t last_since = 0;
+  bool had_unknown_outcome = false;
 
   [[nodiscard]] bool has_ended() const noexcept { return state >= run_state::completed; }
   [[nodiscard]] bool is_cleaning_up() const noexcept {

@@ -18,6 +18,9 @@
 #include "durable/workflows/step_states.hpp"
 #include "mailbox/routing/topology.hpp"
 
+#include <array>
+#include <charconv>
+
 namespace posthorn::workflows {
 
 namespace {
@@ -38,8 +41,11 @@ bool may_be_running(const history_entry& ended) {
 }  // namespace
 
 std::string run_steps::correlation_of(std::uint32_t step) const {
-  return requests::correlation_for(turn_.self(), requests::step_prefix,
-                                   std::to_string(history_.record.nonce) + '.' + std::to_string(step));
+  std::array<char, 32> text{};
+  auto* end = std::to_chars(text.data(), &text[20], history_.record.nonce).ptr;
+  *end++ = '.';
+  end = std::to_chars(end, &text.back(), step).ptr;
+  return requests::correlation_for(turn_.self(), requests::step_prefix, {text.data(), end});
 }
 
 // A call and its cancellation must reach the same queue of an activity, which a router would not ensure.
@@ -68,6 +74,9 @@ void run_steps::address(history_entry& start) const {
                               (spec.kind == step_kind::child && !spec.receiver.empty());
   if (needs_controls && !turn_.context().node.members_support_controls())
     throw turn_error{node_context::needs_upgrade("this form of the step " + step_in_words(spec)).text};
+  if ((spec.is_function() || spec.has_undo) && !turn_.context().kind.reads_only_json() &&
+      !turn_.context().node.members_support_0_5())
+    throw turn_error{node_context::needs_upgrade("a local step or an undo in C++").text};
   if (spec.kind != step_kind::call && spec.kind != step_kind::compensate && spec.kind != step_kind::function)
     return;
   if (auto receiver = receiver_of(spec); receiver != spec.name) spec.receiver = std::move(receiver);
@@ -298,7 +307,10 @@ void run_steps::close(const history_entry& closing, step_outcome how) {
   if (closing.spec.kind != step_kind::child) turn_.cancel_reminder(reminder_of(closing.step));
   // The run stops waiting for its attempts.
   if (closing.spec.kind == step_kind::function && how.end == step_end::unknown) ask_for_attempt(closing.step);
-  if (how.end == step_end::unknown) turn_.count(run_event::unknown_outcome);
+  if (how.end == step_end::unknown) {
+    turn_.count(run_event::unknown_outcome);
+    history_.record.had_unknown_outcome = true;
+  }
   history_.append({history_entry::event::late, closing.step, turn_.now(), {}, std::move(how)});
 }
 

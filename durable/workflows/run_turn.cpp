@@ -12,7 +12,9 @@
 #include "durable/kinds/unsafe_code.hpp"
 #include "durable/turns/json_bodies.hpp"
 #include "durable/turns/key_epochs.hpp"
+#include "durable/turns/local_calls.hpp"
 #include "durable/turns/remote_turns.hpp"
+#include "durable/workflows/function_calls.hpp"
 #include "durable/workflows/step_heartbeats.hpp"
 #include "mailbox/message/properties.hpp"
 
@@ -30,6 +32,22 @@ struct run_turn::kept_execution {
   std::int64_t first_deadline = 0;
 };
 
+std::unique_ptr<execution> make_execution(const raw_turn& turn, const workflow_definition& workflow) {
+  if (const auto crash = turn.context().when.crash; !crash.empty()) throw run_stopped{std::string{crash}};
+  return std::make_unique<execution>(turn.self(), &workflow.code,
+                                     code_rules{turn.context().kind.is_strict, &workflow.revisions});
+}
+
+run_turn::run_turn(raw_turn& turn, const workflow_definition& workflow)
+    : turn_{turn}, workflow_{workflow}, history_{turn} {
+  const auto* const local = turn.context().functions;
+  if (host_ != nullptr) {
+    host_->begin_turn(history_);
+  } else if (local != nullptr && (local->calls || run_.undo_count >= sharing_min)) {
+    use_local_functions();
+  }
+}
+
 std::string run_turn::stop_reason(const raw_turn& turn) {
   return turn.memory() ? static_cast<const kept_execution*>(turn.memory().get())->stop_reason : std::string{};
 }
@@ -44,9 +62,7 @@ bool run_turn::has_defect(std::string_view name) const {
 
 std::unique_ptr<run_code> run_turn::make_code(bool is_probe) const {
   if (host_ != nullptr) return host_->make_code(is_probe);
-  if (const auto crash = turn_.context().when.crash; !crash.empty()) throw run_stopped{std::string{crash}};
-  return std::make_unique<execution>(turn_.self(), &workflow_.code,
-                                     code_rules{turn_.context().kind.is_strict, &workflow_.revisions});
+  return make_execution(turn_, workflow_);
 }
 
 void run_turn::check_size(const value& message) const {
@@ -169,7 +185,7 @@ void run_turn::on_reply() {
   auto correlation = turn_.correlation_id().value_or("");
   const bool is_overdue = correlation.ends_with(run_steps::overdue_suffix);
   if (is_overdue) correlation.remove_suffix(run_steps::overdue_suffix.size());
-  const bool is_attempt = host_ != nullptr && correlation.ends_with(run_steps::attempt_suffix);
+  const bool is_attempt = correlation.ends_with(run_steps::attempt_suffix);
   if (is_attempt) correlation.remove_suffix(run_steps::attempt_suffix.size());
   const auto rest = requests::rest_of(correlation, turn_.self(), requests::step_prefix);
   // A sender that may only reply can end no step but a request to a queue, which a router may have chosen.
@@ -183,7 +199,9 @@ void run_turn::on_reply() {
   std::uint32_t step = 0;
   const auto digits = rest.substr(rest.find('.') + 1);
   std::from_chars(digits.data(), digits.data() + digits.size(), step);
-  if (is_attempt) return on_attempt(step, std::string{correlation});
+  if (is_attempt)
+    return host_ != nullptr ? on_attempt(step, std::string{correlation})
+                            : on_local_attempt(step, std::string{correlation});
   if (correlation != steps_.correlation_of(step)) return;
   if (run_.state == run_state::running && !is_overdue && !history_.closing.find(step)) {
     const bool is_due = text_property(turn_.message().properties(), property::type) == requests::due_type;
@@ -208,7 +226,7 @@ void run_turn::on_reply() {
   if (run_.has_ended() && step == 0) return forget_if_due();
   if (run_.state == run_state::compensating && history_.closing.empty() && step == run_.step_count)
     return end_compensation(outcome_of_reply({step_kind::compensate}));
-  if (host_ != nullptr && step != 0) on_reply_after_unknown(step);
+  if ((host_ != nullptr || run_.had_unknown_outcome) && step != 0) on_reply_after_unknown(step);
 }
 
 void run_turn::forget_if_due() {

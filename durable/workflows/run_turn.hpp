@@ -40,14 +40,15 @@ struct workflow_definition {
   revision_map revisions{};
 };
 
+// Throws `run_stopped` if the code has crashed the node on the turn's message.
+[[nodiscard]] std::unique_ptr<execution> make_execution(const raw_turn& turn,
+                                                        const workflow_definition& workflow);
+
 class run_turn {
 public:
   static constexpr std::size_t callers_max = 100, signals_max = 10'000, updates_max = 1000;
 
-  run_turn(raw_turn& turn, const workflow_definition& workflow)
-      : turn_{turn}, workflow_{workflow}, history_{turn} {
-    if (host_ != nullptr) host_->begin_turn(history_);
-  }
+  run_turn(raw_turn& turn, const workflow_definition& workflow);
 
   // Each turn calls one of these.
   void on_start(value input);
@@ -83,7 +84,7 @@ private:
   // The same for a turn that brings the outcome of a step. The code first gets the events that count before it.
   void with_execution_for_outcome(const std::function<void(run_code&)>& work);
   void use_execution(const std::function<void(run_code&)>& work, bool is_new, bool catches_up);
-  [[nodiscard]] bool is_waiting() const { return host_ != nullptr && host_->is_waiting(); }
+  [[nodiscard]] bool is_waiting() const { return functions_ != nullptr && functions_->is_waiting(); }
   [[nodiscard]] std::unique_ptr<run_code> make_code(bool is_probe) const;
   [[nodiscard]] std::int64_t event_time() const {
     return host_ != nullptr ? host_->event_time() : turn_.now();
@@ -163,6 +164,8 @@ private:
   void cut_history(const std::vector<history_entry>& entries);
 
   // --- run_attempts.cpp ---
+  void use_local_functions();
+  void on_local_attempt(std::uint32_t step, const std::string& id);
   void on_attempt(std::uint32_t step, const std::string& id);
   // Returns the outcome of an open function after its last attempt.
   [[nodiscard]] std::optional<step_outcome> next_attempt(std::uint32_t step, const step_spec& spec,
@@ -194,6 +197,7 @@ private:
   raw_turn& turn_;
   const workflow_definition& workflow_;
   run_host* const host_ = workflow_.host;
+  function_host* functions_ = host_;  // For code in the node, it is null until the run needs it.
   run_history history_;
   run_record& run_ = history_.record;
   run_steps steps_{turn_, history_};

@@ -45,7 +45,7 @@ enum class step_kind : std::uint8_t {
   run = 8,
   version = 9,
   on_failure = 10,
-  // A worker runs a function of the code. It waits for an outcome.
+  // It runs a function of the code outside of the turn. It waits for an outcome.
   function = 11,
   // It waits like a signal, for a request that the code answers.
   update = 12,
@@ -121,7 +121,6 @@ struct step_spec {
   std::uint64_t call_id = 0;    // makes the idempotency key of a call or a compensation; 0: none
   std::int64_t started_at = 0;  // the time of its `started` entry
   std::string receiver{};  // the queue of an activity, which a split would change; the name given to a child
-  // Only runs in workers use these four.
   std::uint32_t function_step = 0;  // the step at which the code has given the function; 0: it is a message
   std::uint32_t undoes = 0;         // the step on whose outcome this compensation depends; 0: none
   bool has_undo = false;            // such a compensation depends on this step

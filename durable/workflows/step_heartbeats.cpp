@@ -74,8 +74,11 @@ void add_heartbeats(const raw_turn& turn, const run_record& run, boost::json::ob
       const auto last =
           heartbeat_of(turn, id_of_step(turn, run, step.at("number").to_number<std::uint32_t>()));
       if (!last) continue;
+      // The progress of a function in C++ is any text.
+      auto progress = parse_json(last->progress);
+      if (progress.failure && !last->progress.empty()) progress.value = last->progress;
       step.as_object()["heartbeat"] = boost::json::object{
-          {"at", last->at}, {"attempt", last->attempt}, {"progress", parse_json(last->progress).value}};
+          {"at", last->at}, {"attempt", last->attempt}, {"progress", std::move(progress.value)}};
     }
   }
 }

@@ -21,6 +21,8 @@ struct step_state {
   [[nodiscard]] bool is_unknown() const noexcept {
     return late != nullptr && late->outcome.end == step_end::unknown;
   }
+  // Returns false if the reply to its request may still come.
+  [[nodiscard]] bool is_settled() const noexcept { return !is_unknown() || start->spec.is_function(); }
   [[nodiscard]] bool is_late_success() const noexcept {
     return late != nullptr && late->outcome.end == step_end::done;
   }

@@ -1,6 +1,7 @@
 #include "durable/workflows/waits.hpp"
 
 #include "base/exception_text.hpp"
+#include "base/stack_trace.hpp"
 #include "durable/workflows/execution.hpp"
 
 #include <algorithm>
@@ -182,6 +183,7 @@ void flow_wait::on_part_ended(execution& run) {
   const auto oversight_count = oversight_scope::count();
   frame_.resume();
   if (!frame_.done()) return run.await(*this, awaited_);
+  if (thrown_ && !run.is_root(*this)) run.add_frame(thrown_, line_, awaited_at_);
   if (has_failed()) {
     // A coroutine that fails leaves its work unfinished on purpose.
     oversight_scope::excuse_since(oversight_count);
@@ -204,7 +206,7 @@ void flow_wait::watch_failure(execution& run) {
     failure_ = std::make_shared<unread_failure>(oversight{
         "the coroutine" + line_.in_words() +
             " threw an exception that no code reads. Fix the coroutine, or catch the exception in it",
-        "it threw: " + current_exception_text()});
+        "it threw: " + without_stack(current_exception_text())});
     run.watch_bug(*this);
   }
 }

@@ -8,6 +8,7 @@
 // Threads     the handler's.
 #pragma once
 
+#include "durable/workflows/local_function.hpp"
 #include "durable/workflows/oversights.hpp"
 #include "durable/workflows/step.hpp"
 
@@ -33,6 +34,9 @@ namespace workflows {
 
 class execution;
 
+// Keeps the memory of a result until the execution that runs on this thread ends. So no reader in the code can dangle.
+void keep_for_run(std::shared_ptr<const void> memory);
+
 // The place of a wait's end in the order of events (docs/internals/worker-protocol.md).
 struct wait_end {
   std::int64_t time = 0;
@@ -48,6 +52,7 @@ public:
   wait& operator=(const wait&) = delete;
 
   [[nodiscard]] bool has_ended() const noexcept { return has_ended_; }
+  [[nodiscard]] bool has_started() const noexcept { return has_started_; }
   // Throws what its coroutine threw, or std::logic_error if it has not ended.
   [[nodiscard]] const step_outcome& outcome() const;
   // Returns null unless it has a failure that the code has to read.
@@ -100,8 +105,16 @@ public:
     if (has_ended()) due_.reset();
   }
 
+  // The step `on_failure` that is recorded right after this one.
+  struct undo_step {
+    step_spec spec;
+    function_ptr function{};  // null for a message
+  };
+
   step_spec spec;
   const source_line line;
+  function_ptr function{};  // null unless it is a local step
+  std::unique_ptr<undo_step> undo{};
 
 private:
   friend class execution;
@@ -163,7 +176,10 @@ public:
   ~flow_wait() override;
 
   // The coroutine calls these four.
-  void suspend_for(std::shared_ptr<wait> part) { awaited_ = std::move(part); }
+  void suspend_for(std::shared_ptr<wait> part, source_line line = {}) {
+    awaited_ = std::move(part);
+    awaited_at_ = line;
+  }
   void set_outcome(step_outcome how) { outcome_ = std::move(how); }
   void set_plain_result(std::shared_ptr<void> result) { plain_result_ = std::move(result); }
   void set_thrown(std::exception_ptr thrown) { thrown_ = std::move(thrown); }
@@ -180,6 +196,7 @@ private:
 
   const std::coroutine_handle<> frame_;
   const source_line line_;
+  source_line awaited_at_;  // its last `co_await`
   std::shared_ptr<wait> awaited_;
   std::shared_ptr<void> plain_result_;
 };

@@ -14,11 +14,23 @@ activity_call::activity_call(running_call& of)
       attempts_{of.request.attempts},
       stop_{of.stop.get_token()},
       last_progress_{of.earlier_progress},
+      step_key_{of.step_key},
       running_{of.weak_from_this()} {}
+
+const std::stop_token& activity_call::stop_token() const noexcept {
+  if (const auto running = running_.lock()) running->can_notice_stop = true;
+  return stop_;
+}
+
+bool activity_call::goes_on() const noexcept {
+  if (!stop_.stop_requested()) return true;
+  if (const auto running = running_.lock()) running->can_notice_stop = true;
+  return false;
+}
 
 bool activity_call::heartbeat() {
   if (const auto running = running_.lock()) running->on_heartbeat(std::nullopt);
-  return !stop_.stop_requested();
+  return goes_on();
 }
 
 bool activity_call::heartbeat(std::string_view progress) {
@@ -27,7 +39,7 @@ bool activity_call::heartbeat(std::string_view progress) {
                             " bytes: use at most " + std::to_string(call_heartbeat::progress_size_max)};
   }
   if (const auto running = running_.lock()) running->on_heartbeat(progress);
-  return !stop_.stop_requested();
+  return goes_on();
 }
 
 }  // namespace posthorn

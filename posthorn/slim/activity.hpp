@@ -22,6 +22,7 @@
 #include "posthorn/standard.hpp"
 
 #include "base/time_span.hpp"
+#include "posthorn/slim/activity_call.hpp"
 #include "posthorn/slim/durable.hpp"
 #include "posthorn/slim/retry_policy.hpp"
 #include "posthorn/slim/router.hpp"
@@ -37,40 +38,6 @@
 #include <vector>
 
 namespace posthorn {
-
-// Gives an activity information about its current call.
-class activity_call {
-public:
-  // Called by the code that runs the activity.
-  explicit activity_call(const raw_turn& of);
-  // The same.
-  explicit activity_call(running_call& of);
-  // The same.
-  activity_call(std::string key, std::uint32_t failures, std::stop_token stop = {})
-      : key_{std::move(key)}, attempts_{failures}, stop_{std::move(stop)} {}
-  // A key that is unique to this call and the same for each attempt. Pass it to external systems that must
-  // not act twice.
-  [[nodiscard]] std::string idempotency_key() const { return key_; }
-  // The number of earlier failed attempts.
-  [[nodiscard]] std::uint32_t attempts() const noexcept { return attempts_; }
-  // A stop is requested when the attempt times out, its workflow cancels it, another node takes over, or this node
-  // stops. The activity should then return soon, and its result is ignored.
-  [[nodiscard]] const std::stop_token& stop_token() const noexcept { return stop_; }
-  // Says that the attempt is alive. It does not block, and any thread may call it as often as it likes. Returns false
-  // if a stop is requested.
-  bool heartbeat();
-  // The same with the progress for operators and for the next attempt. Throws `permanent_failure` beyond 4,096 bytes.
-  bool heartbeat(std::string_view progress);
-  // The last progress that earlier attempts have stored, or an empty string. See docs/services/activities.md.
-  [[nodiscard]] const std::string& last_progress() const noexcept { return last_progress_; }
-
-private:
-  std::string key_;
-  std::uint32_t attempts_;
-  std::stop_token stop_;
-  std::string last_progress_;
-  std::weak_ptr<running_call> running_;
-};
 
 namespace detail {
 
@@ -101,10 +68,16 @@ public:
                         turn.reply(out.getRoot<Result>());
                       })
                   .may_wait(std::chrono::minutes{1})} {}
+  // The same with the name and the types of a handle: `posthorn::activity(charge, charge_card)`.
+  template <class Run>
+  activity(activity_handle<Result(Request)> handle, Run run)
+      : activity{std::string{handle.name()}, checked(std::move(run))} {}
   // An activity without a callback, which needs `by_workers`.
   explicit activity(std::string name) : name_{name}, kind_{std::move(name)} {
     kind_.may_wait(std::chrono::minutes{1});
   }
+  // The same with a handle.
+  explicit activity(activity_handle<Result(Request)> handle) : activity{std::string{handle.name()}} {}
   // Copies instead of moving, so that a named activity stays usable after a setter has returned it.
   activity(const activity&) = default;
   // The same.
@@ -210,6 +183,15 @@ public:
   }
 
 private:
+  template <class Run>
+  static Run checked(Run run) {
+    static_assert(
+        std::is_invocable_v<const Run&, activity_call&, typename Request::Reader&, typename Result::Builder>,
+        "the function of an activity does not match its handle: it must take activity_call&, Request::Reader "
+        "and Result::Builder");
+    return run;
+  }
+
   std::string name_;
   std::function<void(activity_call&, typename Request::Reader&, typename Result::Builder)> run_;
   durable<Request> kind_;

@@ -111,6 +111,11 @@ public:
       : kind_{detail::make_kind(std::move(name), capnp::Schema::from<State>())} {
     (void)type_of<State>();
   }
+  // The same with the name of a handle. The service does not start unless each message of the handle has a handler.
+  template <class... Signatures>
+  explicit durable(actor_handle<Signatures...> handle) : durable{std::string{handle.name()}} {
+    (promise<typename detail::signature_of<Signatures>::message>(), ...);
+  }
   // Copies instead of moving, so that a named kind stays usable after a setter has returned it.
   durable(const durable&) = default;
   // The same.
@@ -365,6 +370,11 @@ public:
   [[nodiscard]] std::shared_ptr<const actor_kind> kind() const { return kind_; }
 
 private:
+  template <class Message>
+  void promise() {
+    kind_->promised[type_of<Message>()] = detail::name_of<Message>();
+  }
+
   std::shared_ptr<actor_kind> kind_;
 };
 

@@ -11,7 +11,9 @@
 #include "durable/encoding/flat_records.hpp"
 #include "durable/workflows/gcc12_note.hpp"
 #include "durable/workflows/waits.hpp"
+#include "posthorn/slim/local_step.hpp"
 #include "posthorn/slim/retry_policy.hpp"
+#include "posthorn/slim/step_result.hpp"
 #include "posthorn/slim/turn.hpp"
 
 #include <chrono>
@@ -28,73 +30,27 @@ namespace posthorn {
 // What `workflow::continue_as_new` returns, for `co_return`.
 struct continuation {};
 
-// The result of a step, or the reason why there is none. Reading a missing result throws `workflow_failure`, which
-// fails the run. A failed call, ask or child whose result the code never tests or reads is a mistake: docs/services/strict.md.
-template <class Message>
-class step_result {
-public:
-  // Called by the steps.
-  explicit step_result(workflows::step_outcome how, std::shared_ptr<workflows::unread_failure> failure = {})
-      : how_{std::move(how)}, failure_{std::move(failure)} {
-    if (how_.end != workflows::step_end::done) return;
-    message_ = std::make_shared<capnp::FlatArrayMessageReader>(workflows::words_in(how_.result->body),
-                                                               workflows::record_options());
-    reader_ = message_->getRoot<Message>();
-  }
-
-  // Returns true if there is a result.
-  explicit operator bool() const noexcept { return raw().end == workflows::step_end::done; }
-  // The reader is valid as long as this object or a copy of it.
-  [[nodiscard]] typename Message::Reader operator*() const { return *operator->(); }
-  // The same.
-  [[nodiscard]] const typename Message::Reader* operator->() const {
-    if (!*this) throw workflow_failure{how_.reason};
-    return &reader_;
-  }
-  // Says why there is no result.
-  [[nodiscard]] const std::string& reason() const noexcept { return raw().reason; }
-  // Returns true if the time was up. The receiver may still have handled the request.
-  [[nodiscard]] bool timed_out() const noexcept { return raw().end == workflows::step_end::timed_out; }
-  // The untyped outcome.
-  [[nodiscard]] const workflows::step_outcome& raw() const noexcept {
-    if (failure_) failure_->mark_read();
-    return how_;
-  }
-
-private:
-  workflows::step_outcome how_;
-  std::shared_ptr<workflows::unread_failure> failure_;
-  std::shared_ptr<capnp::FlatArrayMessageReader> message_;
-  typename Message::Reader reader_{};
-};
-
 namespace detail {
-
-template <class T>
-concept capnp_struct = requires {
-  typename T::Reader::Reads;
-};
-
-// Throws `turn_error` if the message is nested too deeply.
-[[nodiscard]] workflows::value_ptr value_from(std::uint64_t type, capnp::MessageBuilder& message);
 
 // These throw std::invalid_argument if the step takes no such option, or if the value is invalid.
 [[nodiscard]] call_options& options_of_call(workflows::step_spec& spec);
 void set_retry(workflows::step_spec& spec, const retry_policy& policy);
 void set_reuse(workflows::step_spec& spec, id_reuse policy);
+void set_attempts(workflows::step_spec& spec, std::uint32_t count);
+void set_timeout(workflows::step_spec& spec, time_span time);
+void set_undo(workflows::step_wait& step, workflows::step_wait::undo_step undo);
 [[nodiscard]] std::string limit_text(std::string_view text);
 
-template <class Message, class Fill>
-[[nodiscard]] workflows::value_ptr value_of(Fill&& fill) {
-  (void)is_registered<Message>;
-  detail::local_builder builder;
-  fill(builder.initRoot<Message>());
-  return value_from(capnp::typeId<Message>(), builder);
-}
+template <class T>
+inline constexpr bool names_receiver = false;
+template <class Handle>
+inline constexpr bool names_receiver<actor_address<Handle>> = true;
+template <class Signature>
+inline constexpr bool names_receiver<activity_handle<Signature>> = true;
 
 // Something without a `step_result` has no other way to report that it has failed.
-template <class T>
-auto result_of(const workflows::wait& ended) {
+template <class T, class Wait>
+auto result_of(const Wait& ended) {
   const auto& how = ended.outcome();
   if constexpr (capnp_struct<T>) {
     return step_result<T>{how, ended.failure()};
@@ -103,8 +59,13 @@ auto result_of(const workflows::wait& ended) {
     if (how.end != workflows::step_end::done) throw workflow_failure{how.reason};
     if constexpr (std::is_void_v<T>) {
       return std::monostate{};
+    } else if constexpr (std::is_same_v<Wait, workflows::step_wait>) {
+      auto value = how.result ? plain_value_in<T>(*how.result) : std::nullopt;
+      if (!value)
+        throw std::logic_error{"the recorded result of the step '" + ended.spec.name + "' has another type"};
+      return T{std::move(*value)};
     } else {
-      return T{*static_cast<const T*>(static_cast<const workflows::flow_wait&>(ended).plain_result().get())};
+      return T{*static_cast<const T*>(ended.plain_result().get())};
     }
   }
 }
@@ -112,15 +73,16 @@ auto result_of(const workflows::wait& ended) {
 template <class Awaited>
 class awaiter {
 public:
-  explicit awaiter(Awaited awaited, workflows::flow_wait& waiter)
-      : awaited_{std::move(awaited)}, waiter_{waiter} {}
+  explicit awaiter(Awaited awaited, workflows::flow_wait& waiter, workflows::source_line line = {})
+      : awaited_{std::move(awaited)}, waiter_{waiter}, line_{line} {}
   [[nodiscard]] bool await_ready() const noexcept { return false; }
-  void await_suspend(std::coroutine_handle<>) const { waiter_.suspend_for(awaited_.raw()); }
+  void await_suspend(std::coroutine_handle<>) const { waiter_.suspend_for(awaited_.raw(), line_); }
   auto await_resume() const { return awaited_.result(); }
 
 private:
   Awaited awaited_;
   workflows::flow_wait& waiter_;
+  workflows::source_line line_;
 };
 
 template <class T>
@@ -136,8 +98,9 @@ public:
   void unhandled_exception() { own_->set_thrown(std::current_exception()); }
   // Anything else would not be in the history.
   template <workflow_awaitable Awaited>
-  awaiter<Awaited> await_transform(const Awaited& awaited) {
-    return awaiter<Awaited>{awaited, *own_};
+  awaiter<Awaited> await_transform(const Awaited& awaited,
+                                   workflows::source_line line = workflows::source_line::here()) {
+    return awaiter<Awaited>{awaited, *own_, line};
   }
 
 protected:
@@ -191,14 +154,19 @@ public:
     wait_->set_limit(std::max(time.value(), std::chrono::milliseconds{1}));
     return *this;
   }
-  // Replaces the activity's retry policy for this call.
+  // Sets the retry policy of this call or local step. Default: the activity's, or 10 attempts for a local step.
   step retry(const retry_policy& policy) const {
     detail::set_retry(wait_->spec, policy);
     return *this;
   }
+  // Sets only the number of attempts, and keeps the delays between them.
+  step attempts(std::uint32_t count) const {
+    detail::set_attempts(wait_->spec, count);
+    return *this;
+  }
   // One attempt of this call fails after this time.
   step timeout(time_span time) const {
-    detail::options_of_call(wait_->spec).timeout = std::max<std::int64_t>(time.value().count(), 1);
+    detail::set_timeout(wait_->spec, time);
     return *this;
   }
   // One attempt of this call fails if it sends no heartbeat for this time.
@@ -221,7 +189,34 @@ public:
     detail::set_reuse(wait_->spec, policy);
     return *this;
   }
-  // Returns what `co_await` gives: a `step_result<T>`. The step must have ended.
+  // If the run fails or is cancelled, this message goes to an actor, an activity or a queue. The undo of a request, a call or
+  // a child is sent only if that step has succeeded, however late. That of a local step is sent unless it has had no effect.
+  template <class Message, class Fill = detail::no_fields>
+  step undo_by(std::string_view to, Fill&& fill = {}) const {
+    detail::set_undo(*wait_,
+                     {{workflows::step_kind::on_failure, std::string{to}, detail::value_of<Message>(fill)}});
+    return *this;
+  }
+  // The same with an address.
+  template <class Message, class Handle, class Fill = detail::no_fields>
+  step undo(const actor_address<Handle>& to, Fill&& fill = {}) const {
+    return undo_by<Message>(to.template name_for<Message>(), fill);
+  }
+  // The same with an activity.
+  template <class Request, class Result, class Fill = detail::no_fields>
+  step undo(activity_handle<Result(Request)> to, Fill&& fill = {}) const {
+    return undo_by<Request>(to.name(), fill);
+  }
+  // The same with a function, which runs like that of `workflow::step`. After the arguments, it may take the result of this
+  // step: a `step_result<T>` for a struct, or else a `std::optional<T>`. A local step that was given up has none.
+  template <class Function, class... Arguments>
+  requires(!detail::names_receiver<Function>) step undo(Function function, Arguments&&... arguments)
+  const {
+    detail::set_undo(*wait_, {{workflows::step_kind::on_failure, wait_->spec.name},
+                              detail::undo_function<T>(function, std::forward<Arguments>(arguments)...)});
+    return *this;
+  }
+  // Returns what `co_await` gives: a `step_result<T>` for a struct. The step must have ended.
   auto result() const { return detail::result_of<T>(*wait_); }
   // The untyped step.
   [[nodiscard]] const std::shared_ptr<workflows::step_wait>& raw() const noexcept { return wait_; }

@@ -157,6 +157,18 @@ public:
     return detail::with_message<Question>(
         fill, [&](const typed_message& m) { return client_->ask_raw(to, m, options); });
   }
+  // Like `send`, with an address.
+  template <class Message, class Handle, class Fill = detail::no_fields>
+  [[nodiscard]] std::future<result<void>> send(const actor_address<Handle>& to, Fill&& fill = {}) {
+    return send<Message>(to.template name_for<Message>(), fill);
+  }
+  // Like `ask`, with the reply type of the handle.
+  template <class Question, class Handle, class Fill = detail::no_fields>
+  [[nodiscard]] auto ask(const actor_address<Handle>& to, std::chrono::milliseconds deadline,
+                         Fill&& fill = {}) {
+    return ask<Question, detail::needed_reply<Handle, Question>>(to.template name_for<Question>(), deadline,
+                                                                 fill);
+  }
   // Reads the reply to `ask_later` as an `Answer`. Returns `refused` if it has another type.
   template <class Answer>
   [[nodiscard]] static result<std::unique_ptr<answer_of<Answer>>> answer_as(

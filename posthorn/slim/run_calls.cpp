@@ -98,6 +98,18 @@ std::vector<reset_plan::removed_step> removed_steps_at(const boost::json::value&
 
 }  // namespace
 
+reset_plan reset_plan_in(std::string_view json, const std::string& run, std::uint32_t step) {
+  const auto plan = parse_json(json).value;
+  return reset_plan{run,
+                    step,
+                    text_at(plan, "token"),
+                    removed_steps_at(plan, "repeated"),
+                    number_at(plan, "repeated_count"),
+                    removed_steps_at(plan, "dropped_compensations"),
+                    number_at(plan, "redelivered"),
+                    is_true_at(plan, "result_delivered")};
+}
+
 result<bool> run_caller::start(const typed_message& input, const typed_message* signal) const {
   const auto reply = ask_to_start(*this, input, signal);
   if (!reply) return reply.error();
@@ -126,15 +138,7 @@ result<std::vector<std::byte>> run_caller::update(const typed_message* input, co
 result<reset_plan> run_caller::plan_reset(std::uint32_t step) const {
   const auto reply = ask_run(*this, requests::reset_type, R"({"step":)" + std::to_string(step) + '}');
   if (!reply) return reply.error();
-  const auto plan = parse_json(text_of_reply(**reply)).value;
-  return reset_plan{run,
-                    step,
-                    text_at(plan, "token"),
-                    removed_steps_at(plan, "repeated"),
-                    number_at(plan, "repeated_count"),
-                    removed_steps_at(plan, "dropped_compensations"),
-                    number_at(plan, "redelivered"),
-                    is_true_at(plan, "result_delivered")};
+  return reset_plan_in(text_of_reply(**reply), run, step);
 }
 
 result<void> run_caller::reset(const reset_plan& plan) const {

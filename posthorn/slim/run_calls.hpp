@@ -59,6 +59,9 @@ namespace detail {
 
 using request_sender = std::function<std::future<result<envelope_ptr>>(client&)>;
 
+// Reads the reply to a request for a plan.
+[[nodiscard]] reset_plan reset_plan_in(std::string_view json, const std::string& run, std::uint32_t step);
+
 // The part of `run_calls` that depends on no type.
 struct run_caller {
   std::function<result<envelope_ptr>(const request_sender&, std::chrono::milliseconds)> send_and_wait;
@@ -88,6 +91,12 @@ public:
                                        const run_call_options& options = {}) {
     return detail::with_message<Input>(
         fill, [&](const typed_message& input) { return caller_for(name, options).start(input, nullptr); });
+  }
+  // The same with an address.
+  template <class Handle, class Fill = detail::no_fields>
+  [[nodiscard]] result<bool> start_run(const actor_address<Handle>& run, Fill&& fill = {},
+                                       const run_call_options& options = {}) {
+    return start_run<typename Handle::input>(run.name(), fill, options);
   }
   // Starts the run unless it is open, and sends it a signal. Both happen, or neither.
   template <class Input, class Signal, class FillInput = detail::no_fields, class Fill = detail::no_fields>

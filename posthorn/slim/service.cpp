@@ -9,6 +9,7 @@ result<std::vector<std::shared_ptr<const actor_kind>>> service::kinds() const {
     return refused("the service '" + rule_.service + "' has no kinds: add them with with(…)");
   std::vector<std::shared_ptr<const actor_kind>> out;
   for (const auto& given : parts_.kinds) {
+    if (auto checked = given->check_handle(); !checked) return checked.error();
     auto kind = std::make_shared<actor_kind>(*given);
     kind->shards = rule_;
     kind->shards.key = given->shards.key;

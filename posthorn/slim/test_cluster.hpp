@@ -136,6 +136,11 @@ public:
   test_outcome send(std::string_view to, Fill&& fill = {}) {
     return any_node().send<Message>(to, fill);
   }
+  // The same with an address.
+  template <class Message, class Handle, class Fill = detail::no_fields>
+  test_outcome send(const actor_address<Handle>& to, Fill&& fill = {}) {
+    return send<Message>(to.template name_for<Message>(), fill);
+  }
   // Like `node_client::publish`.
   template <class Message, class Fill = detail::no_fields>
   test_outcome publish(std::string_view exchange, std::string_view key, Fill&& fill = {}) {
@@ -152,6 +157,13 @@ public:
   read_struct<Answer> ask(std::string_view to, Fill&& fill = {},
                           std::chrono::milliseconds within = std::chrono::seconds{5}) {
     return any_node().ask<Question, Answer>(to, fill, within);
+  }
+  // The same with the reply type of the handle.
+  template <class Question, class Handle, class Fill = detail::no_fields>
+  auto ask(const actor_address<Handle>& to, Fill&& fill = {},
+           std::chrono::milliseconds within = std::chrono::seconds{5}) {
+    return ask<Question, detail::needed_reply<Handle, Question>>(to.template name_for<Question>(), fill,
+                                                                 within);
   }
   // Cancels the run of a workflow, as `posthorn workflows` does.
   test_outcome cancel_run(std::string_view name) {

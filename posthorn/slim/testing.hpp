@@ -138,8 +138,8 @@ public:
   // Starts the node. Throws `test_failure` if the broker does not start.
   explicit test_node(test_settings settings = {}) : raw_test_node{std::move(settings)} {}
 
-  // Adds kinds, activities, workflows, services and routers. They are added again after each crash. The calls of an
-  // activity run on the test's thread, so they must not block, and never time out. A test node is standalone, and has
+  // Adds kinds, activities, workflows, services and routers. They are added again after each crash. Activities and
+  // local steps run on the test's thread, so they must not block, and never time out. A test node is standalone, and has
   // no shards.
   template <detail::addable... Parts>
   requires(sizeof...(Parts) > 0) test_node& add(const Parts&... parts) {
@@ -201,6 +201,19 @@ public:
     return read_struct<Answer>{answer->body()};
   }
 
+  // Like `send`, with an address.
+  template <class Message, class Handle, class Fill = detail::no_fields>
+  sent_message send(const actor_address<Handle>& to, Fill&& fill = {}) {
+    return send<Message>(to.template name_for<Message>(), fill);
+  }
+  // Like `ask`, with the reply type of the handle.
+  template <class Question, class Handle, class Fill = detail::no_fields>
+  auto ask(const actor_address<Handle>& to, Fill&& fill = {},
+           std::chrono::milliseconds within = std::chrono::seconds{5}) {
+    return ask<Question, detail::needed_reply<Handle, Question>>(to.template name_for<Question>(), fill,
+                                                                 within);
+  }
+
   // Declares a durable exchange, as `posthorn::node` does. This call and the next two run the node until they
   // are done.
   void declare_exchange(std::string_view name, exchange_type type, const field_table& arguments = {}) {
@@ -233,6 +246,11 @@ public:
     const auto found = stored(name);
     return read_struct<State>{found ? std::span<const std::byte>{found->state}
                                     : std::span<const std::byte>{}};
+  }
+  // The same with an address.
+  template <class State, class Handle>
+  [[nodiscard]] read_struct<State> state(const actor_address<Handle>& of) {
+    return state<State>(of.name());
   }
   // Like `node::find`, but the node runs first, so that an index is complete.
   [[nodiscard]] actor_search find(std::string_view kind) {

@@ -19,6 +19,7 @@
 #include "base/time_span.hpp"
 #include "durable/encoding/known_types.hpp"
 #include "durable/turns/turn.hpp"
+#include "posthorn/slim/handles.hpp"
 #include "posthorn/slim/retry_policy.hpp"
 
 #include <capnp/common.h>
@@ -179,11 +180,26 @@ struct schema_of<Struct> {
   using type = typename Struct::Builds;
 };
 
-// Builds a message with `fill(Message::Builder)` and hands it to `use` as its type and bytes.
+// `fill` is a function that takes a `Message::Builder`, or a message to copy.
+template <class Message, class Fill>
+void build_root(capnp::MessageBuilder& to, Fill& fill) {
+  if constexpr (std::is_convertible_v<Fill&, typename Message::Reader>) {
+    const typename Message::Reader reader = fill;
+    to.setRoot(reader);
+  } else if constexpr (std::is_invocable_v<Fill&, typename Message::Builder>) {
+    fill(to.initRoot<Message>());
+  } else {
+    static_assert(
+        sizeof(Message) == 0,
+        "the message has the wrong type: give a reader of it, or a function that takes its builder");
+  }
+}
+
+// Builds a message with `fill` and hands it to `use` as its type and bytes.
 template <class Message, class Fill, class Use>
 auto with_message(Fill&& fill, Use&& use) {
   local_builder builder;
-  fill(builder.initRoot<Message>());
+  build_root<Message>(builder, fill);
   const auto words = capnp::messageToFlatArray(builder);
   return use(typed_message{type_of<Message>(), bytes_of(words), body_format::capnp});
 }
@@ -224,6 +240,11 @@ public:
       detail::send_or_reply(raw_, to, capnp::Schema::from<Message>(), m, correlation);
     });
   }
+  // The same with an address.
+  template <class Message, class Handle, class Fill = detail::no_fields>
+  void send(const actor_address<Handle>& to, Fill&& fill = {}, std::string_view correlation = {}) {
+    send<Message>(to.template name_for<Message>(), fill, correlation);
+  }
   // The address of the actor or client that waits for a reply; `correlation` returns the id of its request.
   // Both are empty if no reply is expected. A later turn can pass them to `send`, but `defer` is simpler.
   [[nodiscard]] std::string_view reply_to() const { return raw_.defer(/*is_by_send=*/true).to; }
@@ -243,6 +264,12 @@ public:
     detail::with_message<Request>(fill, [&](const typed_message& m) {
       raw_.start_raw(activity, m, correlation, detail::call_options_of(options));
     });
+  }
+  // The same with a handle.
+  template <class Request, class Result, class Fill = detail::no_fields>
+  void start(activity_handle<Result(Request)> activity, Fill&& fill = {}, std::string_view correlation = {},
+             const start_options& options = {}) {
+    start<Request>(activity.name(), fill, correlation, options);
   }
   // Publishes to an exchange. An unroutable message is not an error. Throws if the exchange does not exist.
   template <class Message, class Fill = detail::no_fields>
@@ -305,6 +332,13 @@ public:
       return detail::with_message<Late>(
           fill_late, [&](const typed_message& late) { return raw_.ask_raw(to, question, within, late); });
     });
+  }
+  // The same with an address.
+  template <class Question, class Late, class Handle, class Fill = detail::no_fields,
+            class FillLate = detail::no_fields>
+  std::string ask(const actor_address<Handle>& to, std::chrono::milliseconds within, Fill&& fill = {},
+                  FillLate&& fill_late = {}) {
+    return ask<Question, Late>(to.template name_for<Question>(), within, fill, fill_late);
   }
   // Sets a durable reminder: the actor receives this message after the delay `after`, and then every
   // `period`, regardless of restarts and of changes to the wall clock. It replaces an earlier reminder with

@@ -1,16 +1,11 @@
 // The steps of a workflow. See docs/services/workflows.md.
 //
 //   posthorn::flow<Ticket> book(posthorn::workflow& w, Book::Reader wish) {
-//     w.on_failure<Release>("show/s7", fill);  // before the step that it undoes
-//     auto held = co_await w.ask<Hold, Held>("show/s7", 3s, fill);
+//     const auto seats = show[wish.getShow()];
+//     auto held = co_await w.ask<Hold>(seats, 3s, fill).undo<Release>(seats, fill);
 //     if (!held) co_return w.fail("no seat");
-//     w.on_failure<Charge>("refund", fill);
-//     co_return co_await w.call<Charge, Ticket>("card", fill).within(30s);
+//     co_return co_await w.call(charge, fill).within(30s).undo(refund, fill);
 //   }
-//
-// A step that times out or is cancelled may still have had its effect. So register a compensation before its
-// step, and make it harmless if the step had no effect. Give the actor's kind `strict_order`, so that a Release
-// never overtakes its Hold.
 //
 // After a restart, the coroutine runs again from its start, and its steps give their recorded outcomes. So it must
 // not block, and must depend only on its input and on these outcomes: `time` and `run` give it times and random numbers.
@@ -64,17 +59,20 @@ std::vector<std::shared_ptr<workflows::wait>> waits_of(const std::vector<Part>& 
   return out;
 }
 
-// Returns false if the number was recorded as a wider integer.
-template <class Value, class Number>
-[[nodiscard]] bool fits(Number number) {
-  if constexpr (std::is_integral_v<Value>) {
-    return +static_cast<Value>(number) == number;
-  } else {
-    return true;
-  }
-}
+// The name of a local step, with the line of its call.
+struct step_name {
+  template <class Text>
+  requires std::is_convertible_v<const Text&, std::string_view> step_name(
+      const Text& given,
+      workflows::source_line where = workflows::source_line::here())  // NOLINT(*-explicit-*)
+      : text{given}, line{where} {}
 
-[[nodiscard]] workflows::value_ptr plain_value(std::string_view text);
+  std::string_view text;
+  workflows::source_line line;
+};
+
+// Throws std::invalid_argument.
+[[nodiscard]] std::string checked_step_name(std::string_view name);
 
 }  // namespace detail
 
@@ -104,34 +102,78 @@ public:
   // Sends a request to an actor or a queue, and gives the reply. It fails if the time is up, or if the actor rejects
   // the request or handles it without a reply.
   template <class Question, class Answer, class Fill = detail::no_fields>
-  step<Answer> ask(std::string_view to, time_span within, Fill&& fill = {},
-                   source_line line = source_line::here()) {
+  posthorn::step<Answer> ask(std::string_view to, time_span within, Fill&& fill = {},
+                             source_line line = source_line::here()) {
     return request<Question, Answer>(kind::ask, to, fill, line).within(within);
   }
   // Calls an activity, and gives its result. It fails when the activity's retry policy gives up.
   template <class Request, class Result, class Fill = detail::no_fields>
-  step<Result> call(std::string_view activity, Fill&& fill = {}, source_line line = source_line::here()) {
+  posthorn::step<Result> call(std::string_view activity, Fill&& fill = {},
+                              source_line line = source_line::here()) {
     return request<Request, Result>(kind::call, activity, fill, line);
   }
   // Starts the run "kind/id" of another workflow, and gives its result. It is cancelled if this run stops waiting.
   // With only "kind" as its name, the child gets a unique id.
   template <class Input, class Result = void, class Fill = detail::no_fields>
-  step<Result> child(std::string_view name, Fill&& fill = {}, source_line line = source_line::here()) {
+  posthorn::step<Result> child(std::string_view name, Fill&& fill = {},
+                               source_line line = source_line::here()) {
     return request<Input, Result>(kind::child, name, fill, line);
   }
+  // Like `ask`, with the reply type of the handle. Without one, awaiting it throws `workflow_failure` if it fails.
+  template <class Question, class Handle, class Fill = detail::no_fields>
+  posthorn::step<detail::reply_of<Handle, Question>> ask(const actor_address<Handle>& to, time_span within,
+                                                         Fill&& fill = {},
+                                                         source_line line = source_line::here()) {
+    return ask<Question, detail::reply_of<Handle, Question>>(to.template name_for<Question>(), within, fill,
+                                                             line);
+  }
+  // Like `call`, with the types of the handle.
+  template <class Request, class Result, class Fill = detail::no_fields>
+  posthorn::step<Result> call(activity_handle<Result(Request)> activity, Fill&& fill = {},
+                              source_line line = source_line::here()) {
+    return request<Request, Result>(kind::call, activity.name(), fill, line);
+  }
+  // Like `child`, with the types of the handle.
+  template <class Input, class Result, class... Messages, class Fill = detail::no_fields>
+  posthorn::step<Result> child(const actor_address<workflow_handle<Result(Input), Messages...>>& run,
+                               Fill&& fill = {}, source_line line = source_line::here()) {
+    return request<Input, Result>(kind::child, run.name(), fill, line);
+  }
+  // The same for a child with a unique id.
+  template <class Input, class Result, class... Messages, class Fill = detail::no_fields>
+  posthorn::step<Result> child(workflow_handle<Result(Input), Messages...> of, Fill&& fill = {},
+                               source_line line = source_line::here()) {
+    return request<Input, Result>(kind::child, of.name(), fill, line);
+  }
+  // Runs a local step: `function(arguments...)` on another thread, where it may block and do I/O. It is retried if it throws,
+  // except for `permanent_failure`. It must not capture anything, and gets copies of the arguments. It may take an
+  // `activity_call&` first.
+  //
+  // Awaiting the step gives what the function returns: nothing, a number or a std::string. It throws `workflow_failure` if the
+  // step is given up. With a struct as `Result`, the function takes its builder last, and awaiting gives a `step_result`.
+  template <class Result = void, class Function, class... Arguments>
+  auto step(detail::step_name name, Function function, Arguments&&... arguments) {
+    using value = typename detail::step_value<Result, Function, Arguments...>::type;
+    workflows::step_spec spec{kind::function, detail::checked_step_name(name.text)};
+    if constexpr (detail::capnp_struct<value>) spec.result_type = capnp::typeId<value>();
+    const posthorn::step<value> out{std::move(spec), name.line};
+    out.raw()->function = detail::step_function<value>(function, std::forward<Arguments>(arguments)...);
+    return out;
+  }
   // Waits for this time, which may be years.
-  step<void> sleep(time_span time) {
-    return step<void>{{.kind = kind::sleep, .limit = std::max(time.value(), std::chrono::milliseconds{0})}};
+  posthorn::step<void> sleep(time_span time) {
+    return posthorn::step<void>{
+        {.kind = kind::sleep, .limit = std::max(time.value(), std::chrono::milliseconds{0})}};
   }
   // Waits until the wall clock shows this date. A date in the past ends the step at once.
   template <class Duration>
-  step<void> sleep_until(std::chrono::sys_time<Duration> date) {
+  posthorn::step<void> sleep_until(std::chrono::sys_time<Duration> date) {
     constexpr std::chrono::duration<double, std::milli> first{1}, last{workflows::until_max};
     const auto since = date.time_since_epoch();
     const auto until = since < first  ? 1
                        : since > last ? workflows::until_max
                                       : std::chrono::ceil<std::chrono::milliseconds>(since).count();
-    return step<void>{{.kind = kind::sleep, .until = until}};
+    return posthorn::step<void>{{.kind = kind::sleep, .until = until}};
   }
   // Waits for a request to the run, which the code then answers. The kind must declare it with `update`.
   template <class Request, class Reply>
@@ -140,9 +182,10 @@ public:
   }
   // Waits for a message of this type to the run. Signals that come earlier are kept in their order.
   template <class Message>
-  step<Message> signal() {
+  posthorn::step<Message> signal() {
     (void)detail::is_signal<Message>;
-    return step<Message>{{kind::signal, detail::name_of<Message>(), nullptr, capnp::typeId<Message>()}};
+    return posthorn::step<Message>{
+        {kind::signal, detail::name_of<Message>(), nullptr, capnp::typeId<Message>()}};
   }
 
   // Waits for the first of these steps or flows, and gives its index. The others are withdrawn: their timers end, their
@@ -192,6 +235,11 @@ public:
   void send(std::string_view to, Fill&& fill = {}, source_line line = source_line::here()) {
     run_.record({kind::send, std::string{to}, detail::value_of<Message>(fill)}, line);
   }
+  // The same with an address.
+  template <class Message, class Handle, class Fill = detail::no_fields>
+  void send(const actor_address<Handle>& to, Fill&& fill = {}, source_line line = source_line::here()) {
+    send<Message>(to.template name_for<Message>(), fill, line);
+  }
   // Publishes to an exchange, once.
   template <class Message, class Fill = detail::no_fields>
   void publish(std::string_view exchange, std::string_view key, Fill&& fill = {},
@@ -202,9 +250,21 @@ public:
   }
   // Registers a compensation: if the run fails or is cancelled, this message goes to an actor, an activity or a queue.
   // Compensations run in reverse order, and each waits until the actor or activity has handled the one before.
+  // To undo one step, use `step::undo`, which knows whether that step has happened.
   template <class Message, class Fill = detail::no_fields>
   void on_failure(std::string_view to, Fill&& fill = {}, source_line line = source_line::here()) {
     run_.record({kind::on_failure, std::string{to}, detail::value_of<Message>(fill)}, line);
+  }
+  // The same with an address.
+  template <class Message, class Handle, class Fill = detail::no_fields>
+  void on_failure(const actor_address<Handle>& to, Fill&& fill = {}, source_line line = source_line::here()) {
+    on_failure<Message>(to.template name_for<Message>(), fill, line);
+  }
+  // The same with an activity.
+  template <class Request, class Result, class Fill = detail::no_fields>
+  void on_failure(activity_handle<Result(Request)> activity, Fill&& fill = {},
+                  source_line line = source_line::here()) {
+    on_failure<Request>(activity.name(), fill, line);
   }
   // Registers clean-up code, `flow<>()` or `flow<>(std::string reason)`, while the guard lives. It runs after a
   // cancellation and before the compensations, and may have any steps. The rest of the code is never resumed, and its
@@ -232,26 +292,13 @@ public:
   template <class Make>
   auto run(std::string_view name, Make&& make) {
     using value = std::remove_cvref_t<decltype(make())>;
-    const auto recorded = run_.run_once(name, 0, [&] {
-      if constexpr (std::is_arithmetic_v<value>) {
-        std::array<char, 64> text{};
-        return detail::plain_value(
-            {text.data(), std::to_chars(text.data(), text.data() + text.size(), +make()).ptr});
-      } else {
-        return detail::plain_value(make());
-      }
-    });
-    const std::string_view text{reinterpret_cast<const char*>(recorded->body.data()), recorded->body.size()};
+    const auto recorded = run_.run_once(name, 0, [&] { return detail::plain_value_of(make()); });
     if constexpr (std::is_arithmetic_v<value>) {
-      decltype(+value{}) number{};
-      if (const auto read = std::from_chars(text.data(), text.data() + text.size(), number);
-          read.ec != std::errc{} || read.ptr != text.data() + text.size() || !detail::fits<value>(number)) {
-        run_.stop_later("the recorded value of the step run '" + std::string{name} + "' has another type");
-        return static_cast<value>(make());
-      }
-      return static_cast<value>(number);
+      if (const auto number = detail::plain_value_in<value>(*recorded)) return *number;
+      run_.stop_later("the recorded value of the step run '" + std::string{name} + "' has another type");
+      return static_cast<value>(make());
     } else {
-      return std::string{text};
+      return *detail::plain_value_in<std::string>(*recorded);
     }
   }
   // Lets old and new runs share changed code. Returns `newest` to a run that gets here for the first time, and the same
@@ -268,7 +315,7 @@ public:
   // `co_return` or `throw` this to fail the run. Its callers get the reason as an error.
   [[nodiscard]] workflow_failure fail(const std::string& why) const { return workflow_failure{why}; }
   // Starts the run again with a new input and an empty history, as soon as the coroutine returns or waits. Callers and
-  // signals stay, and compensations are dropped.
+  // signals stay, and compensations are dropped. The destructors of all its coroutines run first, and may send.
   template <class Input, class Fill = detail::no_fields>
   continuation continue_as_new(Fill&& fill = {}) {
     run_.continue_with(detail::value_of<Input>(fill));
@@ -292,13 +339,13 @@ private:
   using group_reader = std::size_t (*)(const workflows::group_wait&);
 
   template <class Request, class Result, class Fill>
-  static step<Result> request(kind how, std::string_view to, Fill& fill, source_line line) {
+  static posthorn::step<Result> request(kind how, std::string_view to, Fill& fill, source_line line) {
     workflows::step_spec spec{how, std::string{to}, detail::value_of<Request>(fill)};
     if constexpr (!std::is_void_v<Result>) {
       (void)detail::is_registered<Result>;
       spec.result_type = capnp::typeId<Result>();
     }
-    return step<Result>{std::move(spec), line};
+    return posthorn::step<Result>{std::move(spec), line};
   }
   static detail::step_group<group_reader> first_of(until when,
                                                    std::vector<std::shared_ptr<workflows::wait>> parts) {

@@ -32,7 +32,7 @@ workflows::value_ptr plain_value(std::string_view text) {
 }
 
 call_options& options_of_call(workflows::step_spec& spec) {
-  if (spec.kind != workflows::step_kind::call)
+  if (spec.kind != workflows::step_kind::call && spec.kind != workflows::step_kind::function)
     throw std::invalid_argument{"only the call of an activity has attempts and limits: give " +
                                 step_in_words(spec) + " a timeout with `within`"};
   return spec.options;
@@ -47,6 +47,39 @@ void set_retry(workflows::step_spec& spec, const retry_policy& policy) {
   options.retry_min = time_span{policy.first_delay}.value().count();
   options.retry_max = time_span{policy.delay_max}.value().count();
   if (const auto why = options.problem(); !why.empty()) throw std::invalid_argument{why};
+  if (spec.kind != workflows::step_kind::function) return;
+  spec.policy = {std::exchange(options.attempts, 0), std::exchange(options.retry_min, 0),
+                 std::exchange(options.retry_max, 0), spec.policy.timeout};
+}
+
+void set_attempts(workflows::step_spec& spec, std::uint32_t count) {
+  auto& options = options_of_call(spec);
+  if (count == 0) throw std::invalid_argument{"a call needs at least one attempt"};
+  (spec.kind == workflows::step_kind::function ? spec.policy.attempts : options.attempts) = count;
+  if (const auto why = options.problem(); !why.empty()) throw std::invalid_argument{why};
+}
+
+void set_timeout(workflows::step_spec& spec, time_span time) {
+  auto& timeout =
+      spec.kind == workflows::step_kind::function ? spec.policy.timeout : options_of_call(spec).timeout;
+  timeout = std::max<std::int64_t>(time.value().count(), 1);
+}
+
+void set_undo(workflows::step_wait& step, workflows::step_wait::undo_step undo) {
+  const auto wrong = [&step](const char* what) {
+    return std::invalid_argument{step_in_source(step.spec, step.line) + what};
+  };
+  if (!has_effect(step.spec.kind)) throw wrong(" has nothing to undo");
+  if (step.undo) throw wrong(" already has an undo");
+  if (step.has_started()) throw wrong(" has already started: give it its undo before you await it");
+  step.undo = std::make_unique<workflows::step_wait::undo_step>(std::move(undo));
+}
+
+std::string checked_step_name(std::string_view name) {
+  if (name.empty() || name.size() > envelope::name_size_max)
+    throw std::invalid_argument{"the name of a step must have 1 to " +
+                                std::to_string(envelope::name_size_max) + " bytes"};
+  return std::string{name};
 }
 
 void set_reuse(workflows::step_spec& spec, id_reuse policy) {
@@ -75,6 +108,9 @@ void add_to(additions& to, const workflow_parts& parts) {
   kind->is_strict = parts.is_strict.value_or(is_strict && *is_strict);
   kind->idle_after = parts.idle_after;
   kind->shards = parts.shards;
+  kind->activity.threads = parts.steps_at_once;
+  if (parts.steps_at_once == 0 || parts.steps_at_once > 1024)
+    to.failure = refused("steps_at_once of the workflow '" + parts.name + "' must be between 1 and 1024");
   kind->workflow_input = name_of(parts.input);
   // A later role of a type replaces an earlier one.
   const auto add = [&kind](capnp::StructSchema message, const actor_kind::handler& handle,

@@ -38,6 +38,7 @@ struct workflow_parts {
   id_reuse reuse = id_reuse::join;
   workflows::revision_map revisions{};
   std::optional<bool> is_strict{};
+  unsigned steps_at_once = 32;
 };
 
 void add_to(additions& to, const workflow_parts& parts);
@@ -78,6 +79,14 @@ public:
                                           step_result<Input>{{workflows::step_end::done, std::move(input)}})
           .raw();
     };
+  }
+  // The same with the name, the types, the signals and the updates of a handle: `posthorn::workflow_kind(order, run_order)`.
+  template <class... Messages, class Body>
+  workflow_kind(workflow_handle<Result(Input), Messages...> handle, Body body)
+      : workflow_kind{std::string{handle.name()}, checked(std::move(body))} {
+    (accept<typename detail::signature_of<Messages>::message,
+            typename detail::signature_of<Messages>::reply>(),
+     ...);
   }
   // Copies instead of moving, so that a named kind stays usable after a setter has returned it.
   workflow_kind(const workflow_kind&) = default;
@@ -134,6 +143,12 @@ public:
     parts_.idle_after = time;
     return std::move(*this);
   }
+  // How many local steps of its runs a node runs at a time, each on its own thread. A worker runs as many as its
+  // concurrency allows. Default: 32.
+  workflow_kind&& steps_at_once(unsigned count) {
+    parts_.steps_at_once = count;
+    return std::move(*this);
+  }
   // As `durable::shards`.
   workflow_kind&& shards(std::uint32_t count) {
     parts_.shards.service = parts_.name;
@@ -150,6 +165,23 @@ public:
   [[nodiscard]] const detail::workflow_parts& parts() const noexcept { return parts_; }
 
 private:
+  template <class Body>
+  static Body checked(Body body) {
+    static_assert(
+        std::is_invocable_r_v<flow<Result>, const Body&, workflow&, typename Input::Reader>,
+        "the function of a workflow does not match its handle: it must take workflow& and Input::Reader, and "
+        "return flow<Result>");
+    return body;
+  }
+  template <class Message, class Reply>
+  void accept() {
+    if constexpr (std::is_void_v<Reply>) {
+      (void)detail::is_signal<Message>;
+    } else {
+      (void)update<Message, Reply>();
+    }
+  }
+
   detail::workflow_parts parts_;
 };
 

@@ -6,6 +6,7 @@
 #include "posthorn/slim/actor_map.hpp"
 #include "posthorn/slim/durable.hpp"
 #include "posthorn/slim/workflow_kind.hpp"
+#include "tests/simulated_worker/simulated_worker.hpp"
 
 #include <cctype>
 #include <set>
@@ -81,6 +82,7 @@ inline void apply_effect(posthorn::turn<Notes>& turn, const std::string& verb, c
   if (verb == "refuse") return turn.reply_error(caller, text_at(op, 1));
   if (verb == "unstash") return turn.unstash_all();
   if (verb == "forget") return turn.forget();
+  if (verb == "killWorker") return simulated_worker::kill_worker();
   apply_to_map(turn, verb, op);
 }
 
@@ -114,22 +116,40 @@ inline auto box_kind(const deployment& code) {
       .delivery_limit(2);
 }
 
-inline auto step_activity(deployment& code) {
-  return posthorn::activity<Script, Line>("step",
-                                          [&code](auto& call, Script::Reader script, auto out) {
-                                            const auto op = operations_of(script);
-                                            code.outside = joined(code.outside, text_at(op, 1));
-                                            code.keys.insert(call.idempotency_key());
-                                            if (call.attempts() < option_of(op.at(2), "failTimes"))
-                                              throw std::runtime_error{"not yet"};
-                                            out.setText(text_at(op, 1));
-                                          })
-      .retry({.attempts_max = 3});
+inline bool has_flag(const json& options, const char* name) { return options.as_object().contains(name); }
+
+using deployment_ptr = std::shared_ptr<deployment>;
+
+inline void note_outside(const deployment_ptr& code, const std::string& text) {
+  code->outside = joined(code->outside, text);
+}
+
+inline void attempt_step(posthorn::activity_call& call, const deployment_ptr& code, Script::Reader script,
+                         Line::Builder out) {
+  const auto op = operations_of(script);
+  const auto name = text_at(op, 1);
+  const auto& plan = op.at(2);
+  note_outside(code, name);
+  code->keys.insert(call.idempotency_key());
+  if (call.attempts() < option_of(plan, "failTimes")) throw std::runtime_error{"not yet"};
+  if (has_flag(plan, "rejects")) throw posthorn::permanent_failure{"refused"};
+  if (const std::chrono::milliseconds time{option_of(plan, "takes")}; time.count() != 0) {
+    const bool aborts = has_flag(plan, "aborts");
+    const bool has_ended = aborts ? simulated_worker::sleep(time) : simulated_worker::sleep_through(time);
+    if (has_ended || aborts) note_outside(code, name + (has_ended ? '.' : '!'));
+    if (!has_ended) throw std::runtime_error{"aborted"};
+  }
+  out.setText(name);
+}
+
+inline void undo_step(const deployment_ptr& code, const std::string& name,
+                      const posthorn::step_result<Line>& result) {
+  note_outside(code, '-' + (result ? std::string{result->getText()} : name + '?'));
 }
 
 // Each step is made in a statement of its own: docs/services/cpp-api.md, "Compilers".
 struct flow_code {
-  deployment& code;
+  deployment_ptr code;
   std::chrono::system_clock::time_point begun_at{};
 
   posthorn::flow<Line> operator()(posthorn::workflow& w, Script::Reader input) const {
@@ -146,12 +166,13 @@ struct flow_code {
 
   posthorn::flow<std::string> run(posthorn::workflow& w, const json& op) const {
     const auto verb = text_at(op, 0);
-    if (verb == "call" || verb == "child" || verb == "signal") return wait_for_line(start(w, verb, op));
+    if (verb == "call" || verb == "callWithUndo" || verb == "child" || verb == "signal")
+      return wait_for_line(start(w, verb, op));
     if (verb == "any" || verb == "all") return run_both(w, op);
-    if (verb == "changed") return run(w, op.at(code.is_fixed ? 2 : 1));
+    if (verb == "changed") return run(w, op.at(code->is_fixed ? 2 : 1));
     if (verb == "try") return catch_failure(w, op.at(1));
     if (verb == "catchAll") return catch_all(w, op.at(1));
-    if (verb == "step") return wait_for_line(call_activity(w, op));
+    if (verb == "step") return wait_for_line(local_step(w, op));
     if (verb == "inOrder") return run_in_order(w, op);
     if (verb == "guard") return run(w, op.at(w.version("change", 1) >= 1 ? 1 : 2));
     if (verb == "update" || verb == "ignoreUpdate") return serve_update(w, op);
@@ -166,14 +187,20 @@ struct flow_code {
       auto child = w.child<Script, Line>(text_at(op, 1), script_of(op.at(2)));
       return op.as_array().size() > 3 ? child.reuse(posthorn::parse_id_reuse(text_at(op, 3)).value()) : child;
     }
+    if (verb == "callWithUndo") {
+      return w.ask<Script, Line>(text_at(op, 1), std::chrono::milliseconds{day}, script_of(op.at(2)))
+          .undo_by<Script>(text_at(op, 1), script_of(op.at(3)));
+    }
     return w.ask<Script, Line>(text_at(op, 1), time_at(op, 3, day), script_of(op.at(2)));
   }
 
-  // An activity of a test node cannot take time, so a step that does goes to workers, which never reply.
-  static posthorn::step<Line> call_activity(posthorn::workflow& w, const json& op) {
+  posthorn::step<Line> local_step(posthorn::workflow& w, const json& op) const {
     using std::chrono::milliseconds;
     const auto& plan = op.at(2);
-    auto step = w.call<Script, Line>(option_of(plan, "takes") != 0 ? "silent" : "step", script_of(op));
+    capnp::MallocMessageBuilder script;
+    script_of(op)(script.initRoot<Script>());
+    auto step = w.step<Line>(text_at(op, 1), attempt_step, code, script.getRoot<Script>());
+    if (has_flag(plan, "undo")) step = step.undo(undo_step, code, text_at(op, 1));
     if (const auto attempts = option_of(plan, "attempts"))
       step = step.retry({attempts, milliseconds{option_of(plan, "retryMin", 5)}});
     if (const auto timeout = option_of(plan, "timeout")) step = step.timeout(milliseconds{timeout});
@@ -241,7 +268,7 @@ struct flow_code {
 
   posthorn::flow<std::string> run_plain(posthorn::workflow& w, const json& op) const {
     const auto verb = text_at(op, 0);
-    if (verb == "count") co_return std::to_string(w.run("count", [this] { return ++code.count; }));
+    if (verb == "count") co_return std::to_string(w.run("count", [this] { return ++code->count; }));
     if (verb == "version") co_return std::to_string(w.version("change", 1));
     if (verb == "text") co_return text_at(op, 1);
     if (verb == "fail") throw w.fail(text_at(op, 1));
@@ -257,7 +284,7 @@ struct flow_code {
       w.publish<Line>("amq.topic", text_at(op, 1));
     } else if (verb == "onFailure") {
       w.on_failure<Script>(text_at(op, 1), script_of(op.at(2)));
-    } else if (verb != "bug" || !code.is_fixed) {
+    } else if (verb != "bug" || !code->is_fixed) {
       throw std::logic_error{verb};
     }
     co_return std::string{};

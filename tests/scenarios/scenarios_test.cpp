@@ -1,4 +1,5 @@
 // Runs the table of scenarios with handlers in process and in a C++ worker. The SDKs run the same table: tests/scenarios/README.md.
+#include "broker/broker.hpp"
 #include "durable/workers/dispatcher/calls.hpp"
 #include "posthorn/slim/testing.hpp"
 #include "tests/scenarios/scenario_kinds.hpp"
@@ -16,8 +17,9 @@ using namespace std::chrono_literals;
 
 class player : posthorn::test_node {
 public:
-  explicit player(deployment& code) : code_{code} {
-    add(box_kind(code), step_activity(code), posthorn::activity<Script, Line>("silent").by_workers(),
+  // `workers` is null in process.
+  player(const deployment_ptr& code, simulated_worker::mode* workers) : code_{code}, workers_{workers} {
+    add(box_kind(*code),
         posthorn::workflow_kind<Script, Line>("flow", flow_code{code}).signals<Line>().update<Notes, Line>(),
         posthorn::workflow_kind<Script, Line>("strict", flow_code{code})
             .signals<Line>()
@@ -40,9 +42,13 @@ public:
     } else if (verb == "failAt") {
       fail_at(text_at(action, 1));
     } else if (verb == "crash" || verb == "restart" || verb == "deploy") {
-      if (verb == "deploy") code_.is_fixed = action.at(1) == "fixed";
+      if (verb == "deploy") code_->is_fixed = action.at(1) == "fixed";
       verb == "crash" ? crash_and_restart() : restart();
       if (open_) submit(*open_);
+    } else if (verb == "killWorker") {
+      workers_->crash(time_at(action, 1));
+    } else if (verb == "stopWorker" || verb == "startWorker") {
+      verb == "stopWorker" ? workers_->stop_workers() : workers_->start_workers();
     } else if (verb == "cancel" || verb == "retry" || verb == "skip" || verb == "terminate") {
       send_raw(text_at(action, 1), posthorn::detail::run_order("posthorn." + verb));
     } else {
@@ -62,11 +68,14 @@ private:
     if (verb == "ask" || verb == "update" || verb == "start") return reply_to(request_for(action));
     if (verb == "await") return reply_to(std::exchange(open_, std::nullopt).value());
     if (verb == "published") return routing_keys_in("published");
-    if (verb == "dead") return routing_keys_in("box.dead").size();
+    if (verb == "dead") return has_queue("box.dead") ? routing_keys_in("box.dead").size() : 0;
     if (verb == "crashes") return crashes_;
-    if (verb == "outside") return code_.outside.c_str();
-    if (verb == "keys") return code_.keys.size();
+    if (verb == "outside") return code_->outside.c_str();
+    if (verb == "keys") return code_->keys.size();
+    if (verb == "problems") return problem_kinds();
     const auto name = text_at(action, 1);
+    if (verb == "unknown")
+      return posthorn::json_value(describe_run(name)).value().at("unknown_outcomes").as_array().size();
     if (verb == "plan") return plan(name, action.at(2).to_number<std::uint32_t>());
     if (verb == "reset") {
       const auto outcome = reset_run(plan_);
@@ -78,6 +87,16 @@ private:
     REQUIRE(verb == "find");
     const auto names = find("box").where("text", name).page(100).value();
     return boost::json::array(names.begin(), names.end());
+  }
+
+  bool has_queue(std::string_view name) {
+    return broker().context().actors_vhost.lock()->snapshot()->find_queue(name) != nullptr;
+  }
+
+  boost::json::array problem_kinds() {
+    boost::json::array kinds;
+    for (const auto& one : broker().problems()) kinds.emplace_back(to_string(one.what));
+    return kinds;
   }
 
   boost::json::array routing_keys_in(std::string_view queue) {
@@ -151,7 +170,8 @@ private:
     return body.at(body.as_object().contains("started") ? "started" : "text");
   }
 
-  deployment& code_;
+  const deployment_ptr code_;
+  simulated_worker::mode* const workers_;
   std::optional<request> open_;
   posthorn::reset_plan plan_;
   int last_key_ = 0, crashes_ = 0;
@@ -163,9 +183,9 @@ bool is_expected(const json& seen, const json& expected) {
 }
 
 // Returns the first difference.
-std::string play_scenario(const json& steps) {
-  deployment code;
-  player node{code};
+std::string play_scenario(const json& steps, simulated_worker::mode* workers = nullptr) {
+  const simulated_worker::timed_steps in_process;
+  player node{std::make_shared<deployment>(), workers};
   for (const auto& step : steps.as_array()) {
     const auto seen = node.play(step.at("do"));
     const auto* const expected = step.as_object().if_contains("is");
@@ -175,23 +195,25 @@ std::string play_scenario(const json& steps) {
   return "";
 }
 
-void play_table() {
+void play_table(simulated_worker::mode* workers) {
   std::ostringstream text;
   text << std::ifstream{POSTHORN_SCENARIOS}.rdbuf();
   const auto table = posthorn::json_value(text.str()).value();
   REQUIRE(!table.as_array().empty());
   for (const auto& scenario : table.as_array()) {
-    if (scenario.as_object().contains("sdkOnly")) continue;
+    if (scenario.as_object().contains("sdkOnly") ||
+        (scenario.as_object().contains("needsWorker") && workers == nullptr))
+      continue;
     INFO(scenario.at("name"));
-    CHECK(play_scenario(scenario.at("steps")) == "");
+    CHECK(play_scenario(scenario.at("steps"), workers) == "");
   }
 }
 
-TEST_CASE("the table of scenarios holds in process", "[scenarios]") { play_table(); }
+TEST_CASE("the table of scenarios holds in process", "[scenarios]") { play_table(nullptr); }
 
 TEST_CASE("the table of scenarios holds in a C++ worker", "[scenarios]") {
   simulated_worker::mode workers;
-  play_table();
+  play_table(&workers);
   CHECK(workers.task_count != 0);
 }
 

@@ -5,6 +5,7 @@
 #include "broker/node_context.hpp"
 #include "durable/actor_registry.hpp"
 #include "durable/workers/dispatcher/worker_hub.hpp"
+#include "durable/workers/worker_side/task_runner.hpp"
 #include "tests/simulated_worker/simulated_worker.hpp"
 #include "tests/simulated_worker/task.hpp"
 
@@ -23,7 +24,7 @@ public:
   process(mode& settings, posthorn::node_context& node, kind_list kinds, manifest_ptr manifest)
       : settings_{settings}, node_{node}, kinds_{std::move(kinds)}, manifest_{std::move(manifest)} {
     settings_.processes_.push_back(this);
-    connect();
+    start();
   }
   ~process() { std::erase(settings_.processes_, this); }
   process(const process&) = delete;
@@ -31,7 +32,10 @@ public:
 
   void crash(std::chrono::milliseconds down_for) {
     disconnect(/*is_to_blame=*/true);
-    after(down_for, [](process& self) { self.connect(); });
+    after(down_for, [](process& self) { self.start(); });
+  }
+  void start() {
+    if (id_ == 0 && !settings_.is_stopped_) connect();
   }
   void drain() {
     out_.push_back({boost::json::object{{"t", "drain"}}});
@@ -91,6 +95,7 @@ private:
   void work() {
     constexpr std::uint64_t crash_odds = 20;
     for (const auto& next : std::exchange(in_, {})) take(through_frame(next));
+    if (std::exchange(is_killed_, false)) return crash({});
     if (settings_.crashes_left == 0 || node_.simulated->choose(crash_odds) != 0) return flush();
     --settings_.crashes_left;
     crash(up_to(std::chrono::seconds{2}));
@@ -100,7 +105,8 @@ private:
     const std::string what{fields{next}.text("t")}, grant{fields{next}.text("grant")};
     if (what == "task") {
       ++settings_.task_count;
-      tasks_.try_emplace(grant, next, *runner_, out_);
+      tasks_.try_emplace(
+          grant, next, [this](task& own) { runner_->run(own); }, out_);
     }
     with_task(grant, [&](task& which) {
       if (what == "abort") which.abort();
@@ -112,6 +118,7 @@ private:
     const auto found = tasks_.find(grant);
     if (found == tasks_.end()) return;
     resume(found->second);
+    is_killed_ = is_killed_ || found->second.kills_worker;
     if (found->second.has_ended()) {
       tasks_.erase(found);
     } else if (const auto time = found->second.take_sleep()) {
@@ -138,6 +145,7 @@ private:
   posthorn::workers::worker_id id_ = 0;
   std::vector<item> in_, out_;
   std::size_t sent_warning_count_ = 0;
+  bool is_killed_ = false;
   std::optional<posthorn::workers::task_runner> runner_;
   std::map<std::string, task> tasks_;  // by grant
   std::shared_ptr<process*> life_ =

@@ -7,6 +7,7 @@
 #include "durable/workers/worker_side/service_description.hpp"
 #include "mailbox/message/outbox_ids.hpp"
 #include "tests/simulated_worker/process.hpp"
+#include "tests/simulated_worker/step_threads.hpp"
 
 #include <cstdlib>
 
@@ -124,6 +125,35 @@ mode::~mode() { current_mode = outer_; }
 
 void mode::crash(std::chrono::milliseconds down_for) const {
   for (auto* const one : processes_) one->crash(down_for);
+}
+
+void mode::stop_workers() {
+  is_stopped_ = true;
+  for (auto* const one : processes_) one->drain();
+}
+
+void mode::start_workers() {
+  is_stopped_ = false;
+  for (auto* const one : processes_) one->start();
+}
+
+timed_steps::timed_steps() {
+  posthorn::workflows::make_simulated_threads =
+      [](posthorn::node_context& node) -> std::unique_ptr<posthorn::workflows::simulated_threads> {
+    return std::make_unique<step_threads>(node);
+  };
+}
+
+timed_steps::~timed_steps() { posthorn::workflows::make_simulated_threads = nullptr; }
+
+bool sleep_through(std::chrono::milliseconds time) {
+  posthorn::expects(task::current != nullptr, "only a task sleeps");
+  return task::current->sleep_through(time);
+}
+
+void kill_worker() {
+  posthorn::expects(task::current != nullptr, "only a task kills its worker");
+  task::current->kills_worker = true;
 }
 
 bool sleep(std::chrono::milliseconds time) {

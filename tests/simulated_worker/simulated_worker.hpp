@@ -34,6 +34,9 @@ public:
 
   // Ends all workers like SIGKILL, and starts them again after this time. A handler must not call it.
   void crash(std::chrono::milliseconds down_for = {}) const;
+  // Drains all workers. They stay away until `start_workers`.
+  void stop_workers();
+  void start_workers();
 
   // It is asked when a kind is added, and at each start of a node. The other kinds run in the node.
   std::function<bool(const posthorn::actor_kind&)> serves = [](const posthorn::actor_kind&) { return true; };
@@ -49,9 +52,24 @@ private:
 
   mode* const outer_;
   std::vector<process*> processes_;
+  bool is_stopped_ = false;
 };
 
-// Lets virtual time pass in a turn or in the call of an activity. Returns false as soon as the task is aborted.
+// Lets virtual time pass in a turn, in the call of an activity, or in a local step. Returns false as soon as the task is
+// aborted.
 bool sleep(std::chrono::milliseconds time);
+// The same for code that ignores an abort. Returns false if its worker or its node has ended.
+bool sleep_through(std::chrono::milliseconds time);
+// A turn calls this to end its worker like SIGKILL.
+void kill_worker();
+
+// While it exists, the local steps of runs in a test node may sleep, too, and can time out.
+class timed_steps {
+public:
+  timed_steps();
+  ~timed_steps();
+  timed_steps(const timed_steps&) = delete;
+  timed_steps& operator=(const timed_steps&) = delete;
+};
 
 }  // namespace simulated_worker

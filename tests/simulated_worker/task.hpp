@@ -3,9 +3,10 @@
 
 #include "durable/turns/turn.hpp"
 #include "durable/workers/protocol/frame.hpp"
-#include "durable/workers/worker_side/task_runner.hpp"
+#include "durable/workers/worker_side/worker_task.hpp"
 
 #include <condition_variable>
+#include <functional>
 #include <mutex>
 #include <thread>
 #include <utility>
@@ -26,24 +27,28 @@ public:
   static inline thread_local task* current = nullptr;
 
   // Runs the code until it waits or ends, as do `on_value`, `on_time` and `abort`.
-  task(item given, posthorn::workers::task_runner& runner, std::vector<item>& out)
+  task(item given, const std::function<void(task&)>& code, std::vector<item>& out)
       : given_{std::move(given)}, out_{out} {
     // Such a task never waits, and a thread would only cost time.
     if (fields{given_}.text("do") == "run" && !fields{given_}.flag("more")) {
-      run(runner);
+      run(code);
       return;
     }
     std::unique_lock held{mutex_};
-    thread_ = std::jthread{[this, &runner] {
+    thread_ = std::jthread{[this, code] {
       current = this;
-      run(runner);
+      run(code);
       const std::lock_guard guard{mutex_};
       is_running_ = false;
       switched_.notify_one();
     }};
     switched_.wait(held, [this] { return !is_running_; });
   }
-  ~task() override { abort(); }
+  ~task() override {
+    is_killed_ = true;
+    ignores_abort_ = false;
+    abort();
+  }
 
   [[nodiscard]] bool has_ended() const { return has_ended_; }
   // Returns the length of a sleep once, after its start.
@@ -58,7 +63,7 @@ public:
   void abort() {
     if (has_ended_) return;
     abort_.request_stop();
-    switch_threads();
+    if (!ignores_abort_) switch_threads();
   }
 
   // --- for the code ---
@@ -85,10 +90,19 @@ public:
     slept_ += time;
     return wait();
   }
+  // Returns false if its process has ended.
+  bool sleep_through(std::chrono::milliseconds time) {
+    ignores_abort_ = true;
+    (void)sleep(time);
+    ignores_abort_ = false;
+    return !is_killed_;
+  }
+
+  bool kills_worker = false;
 
 private:
-  void run(posthorn::workers::task_runner& runner) {
-    runner.run(*this);
+  void run(const std::function<void(task&)>& code) {
+    code(*this);
     if (!has_sent_end_) send({boost::json::object{{"t", "end"}}}, /*is_last=*/false);
     has_ended_ = true;
   }
@@ -114,7 +128,7 @@ private:
   std::chrono::milliseconds slept_{0};
   std::stop_source abort_;
   int read_count_ = 0;
-  bool has_sent_end_ = false, has_ended_ = false;
+  bool has_sent_end_ = false, has_ended_ = false, ignores_abort_ = false, is_killed_ = false;
   std::mutex mutex_;
   std::condition_variable switched_;
   bool is_running_ = true;  // the task's thread has the turn

@@ -6,8 +6,9 @@
 #include "durable/scheduler/shared_scheduler.hpp"
 #include "durable/turns/key_epochs.hpp"
 #include "durable/turns/stop_times.hpp"
+#include "durable/workers/protocol/run_fields.hpp"
+#include "durable/workflows/function_calls.hpp"
 #include "durable/workflows/step_heartbeats.hpp"
-#include "mailbox/message/outbox_ids.hpp"
 
 #include <algorithm>
 
@@ -15,33 +16,17 @@ namespace posthorn::workers {
 
 namespace {
 
-// Outside systems store these keys, so the function must never change.
-std::string key_of_function(const std::string& run, const workflows::step_spec& spec) {
-  expects(spec.call_id != 0, "a function has a call id");
-  return grant_text(lasting_hash(run)) + grant_text(spec.call_id);
-}
+using workflows::key_of_function, workflows::length_for_step, workflows::sharing_min;
 
 // The time that a worker gives for the end of a step may be this many milliseconds old.
 constexpr std::int64_t advance_age_max = 10'000;
 
-// With fewer parallel steps or compensations, each gets a history of its own.
-constexpr std::size_t sharing_min = 8;
-
-// The code runs on until it waits, and must get the values that it has recorded until then.
-std::size_t length_for_step(const std::vector<workflows::history_entry>& entries, std::uint32_t step) {
-  const auto start = std::ranges::find(entries, step, &workflows::history_entry::step);
-  const auto end = std::find_if(start, entries.end(), [](const auto& entry) {
-    return entry.is_delivery() || entry.outcome.reason == workflows::run_ended_reason ||
-           entry.spec.kind == workflows::step_kind::compensate;
-  });
-  return static_cast<std::size_t>(end - entries.begin());
-}
-
 void add_undone_step(const std::string& run, const workflows::step_state& step, item& task) {
   if (step.start->spec.is_function()) task.head["stepKey"] = key_of_function(run, step.start->spec);
-  const auto* const last = step.is_late_success() ? step.late : step.end;
-  if (last != nullptr && last->outcome.result)
-    task.head["stepResult"] = task.add_body(last->outcome.result->body);
+  const auto result = workflows::result_for_undo(step);
+  if (!result) return;
+  task.head["stepResult"] = task.add_body(result->body);
+  if (result->json_type.empty()) task.head["stepResultTypeId"] = std::to_string(result->type);
 }
 
 }  // namespace
@@ -88,17 +73,14 @@ void function_attempts::begin_turn(const workflows::run_history& history) {
       run.state == workflows::run_state::compensating && history.closing.empty() && run.undo_count != 0;
   if (shared_ && (shared_->nonce != run.nonce || shared_->is_for_compensations != compensates))
     shared_.reset();
-  // No compensation of C++ code needs the history.
-  if (!shared_ && compensates && run.undo_count >= sharing_min && !channel_.kind().manifest.is_capnp)
-    share(history, /*is_for_compensations=*/true);
+  if (!shared_ && compensates && run.undo_count >= sharing_min) share(history, /*is_for_compensations=*/true);
 }
 
 const workflows::step_state* function_attempts::settled_step(const workflows::run_history& history,
                                                              std::uint32_t step) const {
   if (!shared_ || !shared_->is_for_compensations || shared_->nonce != history.record.nonce) return nullptr;
   const auto& found = shared_->steps.at(step - 1);
-  // The reply to a request may still come.
-  return found.is_unknown() && !found.start->spec.is_function() ? nullptr : &found;
+  return found.is_settled() ? &found : nullptr;
 }
 
 void function_attempts::share(const workflows::run_history& history, bool is_for_compensations) {
@@ -133,7 +115,8 @@ void function_attempts::add_history(const request& what, attempt& next, item& ta
     return;
   }
   const auto entries = std::make_shared<const std::vector<workflows::history_entry>>(what.history.read());
-  next.pages = {entries, 0, length_for_step(*entries, step)};
+  next.pages.entries = entries;
+  next.pages.end = length_for_step(*entries, step);
   next.pages.add_page(task);
   if (undoes != 0) add_undone_step(channel_.actor.name, workflows::states_of(*entries).at(undoes - 1), task);
 }
@@ -168,7 +151,9 @@ void function_attempts::on_progress(function& own, attempt& current, const field
     if (given.has("body")) {
       const auto body = given.body("body");
       const std::string_view progress{reinterpret_cast<const char*>(body.data()), body.size()};
-      if (const auto why = problem_of_progress(progress); !why.empty()) throw invalid_item{why};
+      // The progress of C++ code is any text, whose size the worker's node has checked.
+      if (const auto why = current.pages.is_capnp ? "" : problem_of_progress(progress); !why.empty())
+        throw invalid_item{why};
       current.last.progress = progress;
     }
     current.last.at = given.number("at");
@@ -194,6 +179,8 @@ void function_attempts::start(const std::string& id, const request& what, calls:
   auto& next = *shared;
   next.counts_after_stop = true;
   next.function = id;
+  next.pages.is_capnp = channel_.kind().manifest.is_capnp;
+  next.result_type = what.spec.result_type;
   next.previous = what.place.grant;
   add_heartbeats(so_far, what, next, task);
   if (std::exchange(own.needs_history, false) || what.place.grant == 0) add_history(what, next, task);
@@ -202,7 +189,7 @@ void function_attempts::start(const std::string& id, const request& what, calls:
   // The time of that code must not count against a time limit of the function.
   const bool has_time_limit = what.spec.limit.count() != 0 || what.spec.policy.timeout != 0 ||
                               what.spec.options.heartbeat_timeout != 0;
-  if (!next.pages.entries && earlier == 0 && !has_time_limit) {
+  if (!next.pages.entries && earlier == 0 && !has_time_limit && !next.pages.is_capnp) {
     task.head["mayAdvance"] = true;
     if (channel_.actor.node.members_support_0_5()) task.head["inOrder"] = true;
     next.advanced_step = what.spec.function_step;
@@ -265,8 +252,15 @@ void function_attempts::on_item(function& own, attempt& ended, const task_event&
 }
 
 void function_attempts::take_result(function& own, const attempt& ended, const fields& given) {
+  if (ended.pages.is_capnp) {
+    own.last_result = given.has("body") ? recorded_value_in(given) : nullptr;
+    // A node's own program may read the value later without checks.
+    if ((own.last_result ? own.last_result->type : 0) != ended.result_type)
+      throw invalid_item{"the result of the step has another type than its start"};
+    return;
+  }
   if (!given.has("advanced")) {
-    own.result = result_value_in(given, "body");
+    own.last_result = result_value_in(given, "body");
     return;
   }
   if (ended.advanced_step == 0) throw invalid_item{"only a task with 'mayAdvance' may advance its run"};
@@ -278,7 +272,7 @@ void function_attempts::take_result(function& own, const attempt& ended, const f
                                        {workflows::step_end::done, result_value_in(end, "body")}};
   if (const auto age = channel_.actor.node.clock.date() - event.at; age >= 0 && age <= advance_age_max)
     advance_ = advance{ended.function, ended.previous, event.at, fingerprint_of(ended.previous, event)};
-  own.result = event.outcome.result;
+  own.last_result = event.outcome.result;
 }
 
 bool function_attempts::drop_stopped() {

@@ -71,6 +71,9 @@ public:
 private:
   struct function : workflows::function_call {
     using function_call::function_call;
+    [[nodiscard]] workflows::value_ptr result() const override { return last_result; }
+
+    workflows::value_ptr last_result{};
     std::string name{};
     bool needs_history = false, has_hung = false, had_overdue = false;
     std::vector<sequence_range> parked{};
@@ -82,6 +85,7 @@ private:
     call_heartbeat last{};
     std::uint32_t advanced_step = 0;  // is set if the task has "mayAdvance"
     std::uint32_t unread_step = 0;    // is set until the worker first reads a shared history
+    std::uint64_t result_type = 0;
     bool is_compensation = false;
   };
   struct shared_history {

@@ -118,11 +118,13 @@ void add_json_parts(const fields& entry, std::uint32_t step, workflows::step_spe
 }
 
 // A node's own program may replay these steps later, and reads their values without checks.
-void add_capnp_parts(const fields& entry, workflows::step_spec& to) {
+void add_capnp_parts(const fields& entry, std::uint32_t step, workflows::step_spec& to) {
   const auto kind = to.kind;
-  if (kind == step_kind::function || entry.has("undoes"))
-    throw invalid_item{"a workflow in Cap'n Proto has no functions, and no field 'undoes'"};
-  if (records_value(kind)) {
+  if (kind == step_kind::on_failure) to.undoes = step_in(entry, "undoes");
+  if (kind == step_kind::function || (kind == step_kind::on_failure && entry.has("policy"))) {
+    to.function_step = step;
+    to.policy = policy_in(entry.object("policy"));
+  } else if (records_value(kind)) {
     to.input = recorded_value_in(entry);
   } else if (has_effect(kind) || kind == step_kind::on_failure ||
              (kind == step_kind::answer && entry.has("body"))) {
@@ -159,7 +161,7 @@ workflows::step_spec spec_in(const fields& entry, std::uint32_t step, bool is_ca
     out.answers = step_in(entry, "answers");
     if (entry.has("reason")) out.refusal = failure_in(entry, is_capnp);
   }
-  is_capnp ? add_capnp_parts(entry, out) : add_json_parts(entry, step, out);
+  is_capnp ? add_capnp_parts(entry, step, out) : add_json_parts(entry, step, out);
   add_options(entry, out);
   return out;
 }
@@ -228,7 +230,7 @@ void history_pages::add_page(item& to) {
   if (!entries) throw invalid_item{"this task has no history"};
   constexpr std::size_t entry_size = 256;
   const auto size_max = std::size_t{next == 0 ? 16U : 1024U} << 10;
-  boost::json::array page;
+  boost::json::array page(to.head.storage());
   for (std::size_t size = 0; next < end && size < size_max; ++next) {
     const auto& entry = (*entries)[next];
     if (entry.is_hidden()) continue;
@@ -245,7 +247,7 @@ boost::json::object entry_fields(const history_entry& entry, item& to, bool is_c
   const auto text = [&](std::string_view bytes) {
     return is_capnp ? text_value(to, bytes) : boost::json::value(bytes);
   };
-  boost::json::object out(6);
+  boost::json::object out(6, to.head.storage());
   if (is_capnp) add_capnp_fields(entry, out);
   const auto& carried = value_for_worker(entry);
   if (carried) out["body"] = to.add_body(carried->body);

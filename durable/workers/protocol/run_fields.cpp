@@ -53,8 +53,10 @@ workflows::value_ptr flat_message_in(const fields& from, std::string_view field,
   return out;
 }
 
-workflows::value_ptr recorded_value_in(const fields& entry) {
-  return type_id_in(entry, "typeId") == 0 ? copied_value(0, entry.body("body")) : flat_message_in(entry);
+workflows::value_ptr recorded_value_in(const fields& from, std::string_view field,
+                                       std::string_view type_field) {
+  return type_id_in(from, type_field) == 0 ? copied_value(0, from.body(field))
+                                           : flat_message_in(from, field, type_field);
 }
 
 }  // namespace posthorn::workers

@@ -16,6 +16,7 @@ namespace posthorn::workers {
 [[nodiscard]] workflows::value_ptr flat_message_in(const fields& from, std::string_view field = "body",
                                                    std::string_view type_field = "typeId");
 // Also accepts a plain value, whose type is 0.
-[[nodiscard]] workflows::value_ptr recorded_value_in(const fields& entry);
+[[nodiscard]] workflows::value_ptr recorded_value_in(const fields& from, std::string_view field = "body",
+                                                     std::string_view type_field = "typeId");
 
 }  // namespace posthorn::workers

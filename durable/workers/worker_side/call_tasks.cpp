@@ -6,6 +6,8 @@
 #include "durable/state/state_loading.hpp"
 #include "durable/turns/turn.hpp"
 #include "durable/workers/protocol/binary_text.hpp"
+#include "durable/workers/protocol/run_fields.hpp"
+#include "durable/workflows/function_calls.hpp"
 
 #include <capnp/any.h>
 #include <capnp/message.h>
@@ -77,10 +79,7 @@ private:
 
 std::shared_ptr<running_call> running_call_in(const fields& task) {
   auto call = std::make_shared<running_call>();
-  call->request.message =
-      make_envelope("", task.text("actor"), task.body("properties"), /*persistent=*/true, task.body("body"));
   call->request.attempts = static_cast<std::uint16_t>(task.number_or("attempts"));
-  call->format = body_format_of(*call->request.message);
   call->idempotency_key = task.text("key");
   if (task.has("progress")) {
     const auto progress = task.body("progress");
@@ -114,11 +113,21 @@ item result_of_returned_call(capnp::MessageBuilder& made) try {
   return final_call_failure("the result cannot be stored: " + current_exception_text());
 }
 
-item result_of_call(const actor_kind& kind, running_call& call) {
+item result_of_function(const workflows::value_ptr& result) {
+  item out{.head = {{"t", "result"}, {"verdict", "done"}}};
+  if (!result) return out;
+  if (result->body.size() > body_size_max) {
+    return final_call_failure("the result has " + std::to_string(result->body.size()) +
+                              " bytes, and a worker may send at most " + std::to_string(body_size_max));
+  }
+  out.head["typeId"] = std::to_string(result->type);
+  out.head["body"] = out.add_body(result->body);
+  return out;
+}
+
+item result_of_code(const std::function<item()>& code) {
   try {
-    capnp::MallocMessageBuilder made;
-    kind.activity.compute(call, call.request.message->body(), call.format, made);
-    return result_of_returned_call(made);
+    return code();
   } catch (const unreadable_message& unreadable) {
     return result_with_reason("rejected", unreadable.what());
   } catch (const permanent_failure& failure) {
@@ -128,6 +137,19 @@ item result_of_call(const actor_kind& kind, running_call& call) {
   }
 }
 
+// Returns nullopt if the task was aborted before the start.
+std::optional<item> run_with_heartbeats(worker_task& task, running_call& call,
+                                        const std::function<item()>& code) {
+  const auto heartbeats =
+      std::make_shared<heartbeat_sender>(task, fields{task.content()}.number_or("heartbeatTimeout"));
+  call.send_heartbeat = [heartbeats](std::optional<std::string_view> progress) { heartbeats->add(progress); };
+  const std::stop_callback on_abort{task.abort_token(), [&call] { call.stop.request_stop(); }};
+  if (call.stop.stop_requested()) return std::nullopt;
+  auto result = result_of_code(code);
+  heartbeats->close();
+  return result;
+}
+
 }  // namespace
 
 void run_call_task(const actor_kind& kind, worker_task& task) {
@@ -135,16 +157,28 @@ void run_call_task(const actor_kind& kind, worker_task& task) {
   if (!kind.activity.compute || kind.find_handler(given.text("type")) == nullptr)
     throw invalid_item{"its activity '" + kind.name + "' has no function for this type of request"};
   const auto call = running_call_in(given);
-  const auto heartbeats = std::make_shared<heartbeat_sender>(task, given.number_or("heartbeatTimeout"));
-  call->send_heartbeat = [heartbeats](std::optional<std::string_view> progress) {
-    heartbeats->add(progress);
-  };
-  const std::stop_callback on_abort{task.abort_token(), [&call] { call->stop.request_stop(); }};
-  if (call->stop.stop_requested()) return;
-  auto result = result_of_call(kind, *call);
-  heartbeats->close();
+  call->request.message = make_envelope("", given.text("actor"), given.body("properties"),
+                                        /*persistent=*/true, given.body("body"));
+  call->format = body_format_of(*call->request.message);
+  auto result = run_with_heartbeats(task, *call, [&] {
+    capnp::MallocMessageBuilder made;
+    kind.activity.compute(*call, call->request.message->body(), call->format, made);
+    return result_of_returned_call(made);
+  });
   // A function that was asked to stop may return before its work is complete.
-  if (!call->stop.stop_requested()) task.send(std::move(result), /*is_last=*/true);
+  if (result && !call->stop.stop_requested()) task.send(std::move(*result), /*is_last=*/true);
+}
+
+void run_function(const workflows::local_function& function, worker_task& task) {
+  const fields given{task.content()};
+  const auto call = running_call_in(given);
+  call->step_key = given.text_or("stepKey");
+  const auto undone =
+      given.has("stepResult") ? recorded_value_in(given, "stepResult", "stepResultTypeId") : nullptr;
+  task.allow_blocking();
+  auto result = run_with_heartbeats(
+      task, *call, [&] { return result_of_function(workflows::call_function(function, *call, undone)); });
+  if (result) task.send(std::move(*result), /*is_last=*/true);
 }
 
 }  // namespace posthorn::workers

@@ -32,7 +32,7 @@ workflows::step_spec recorded_start_in(const fields& entry) {
 workflows::step_outcome recorded_outcome_in(const fields& entry) {
   for (const auto end : {step_end::done, step_end::failed, step_end::timed_out, step_end::withdrawn}) {
     if (entry.text("end") != to_string(end)) continue;
-    return {end, entry.has("body") ? flat_message_in(entry) : nullptr, std::string{entry.text_or("reason")},
+    return {end, entry.has("body") ? recorded_value_in(entry) : nullptr, std::string{entry.text_or("reason")},
             entry.flag("rejected")};
   }
   throw invalid_item{"this version does not know how a step has ended"};
@@ -44,7 +44,14 @@ void add_run_value(const workflows::value_ptr& value, boost::json::object& part,
   part["body"] = whole.add_body(value->body);
 }
 
-boost::json::object step_policy_fields(const call_options& options, item& to) {
+boost::json::object step_policy_fields(const workflows::step_spec& spec, item& to) {
+  auto options = spec.options;
+  if (spec.is_function()) {
+    options.attempts = spec.policy.attempts;
+    options.retry_min = spec.policy.retry_min;
+    options.retry_max = spec.policy.retry_max;
+    options.timeout = spec.policy.timeout;
+  }
   boost::json::object out;
   if (options.attempts != 0) out["attempts"] = options.attempts;
   if (options.retry_min != 0) out["retryMin"] = options.retry_min;
@@ -77,7 +84,8 @@ boost::json::object new_entry_fields(const history_entry& entry, item& to) {
   if (spec.digest != 0) out["digest"] = spec.digest;
   if (spec.revision != 0) out["revision"] = spec.revision;
   if (!spec.routing_key.empty()) out["routingKey"] = text_value(to, spec.routing_key);
-  if (spec.options != call_options{}) out["policy"] = step_policy_fields(spec.options, to);
+  if (spec.options != call_options{} || spec.is_function()) out["policy"] = step_policy_fields(spec, to);
+  if (spec.undoes != 0) out["undoes"] = spec.undoes;
   if (spec.reuse) out["reuse"] = to_string(*spec.reuse);
   if (spec.answers != 0) out["answers"] = spec.answers;
   if (!spec.refusal.empty()) out["reason"] = text_value(to, spec.refusal);

@@ -2,9 +2,12 @@
 
 #include "base/readable_text.hpp"
 #include "durable/workers/protocol/binary_text.hpp"
+#include "durable/workers/worker_side/call_tasks.hpp"
 #include "durable/workers/worker_side/run_entries.hpp"
+#include "durable/workflows/function_calls.hpp"
 #include "durable/workflows/run_turn.hpp"
 
+#include <algorithm>
 #include <list>
 #include <mutex>
 #include <unordered_map>
@@ -17,24 +20,52 @@ using workflows::execution, workflows::history_entry;
 class run_tasks::cache {
 public:
   struct kept_run {
+    std::string name;
     grant_id grant = 0;
-    std::unique_ptr<execution> code{};
+    std::unique_ptr<execution> code{};  // null while a task has it
+    std::shared_ptr<const workflows::function_table> functions{};
+    std::vector<grant_id> passed{};  // the grants since it has functions
   };
 
   explicit cache(std::size_t count_max) : count_max_{count_max} {}
 
-  [[nodiscard]] kept_run take(std::string_view name) {
+  // The functions stay, because their steps run beside the task.
+  [[nodiscard]] std::pair<grant_id, std::unique_ptr<execution>> take(std::string_view name) {
     const std::lock_guard guard{mutex_};
-    return extract(name);
+    const auto found = by_name_.find(name);
+    if (found == by_name_.end()) return {};
+    return {found->second->grant, std::move(found->second->code)};
   }
 
   void put(kept_run run) {
+    kept_run replaced, dropped;
+    const std::lock_guard guard{mutex_};
+    replaced = extract(run.name);
+    if (run.functions) {
+      if (replaced.functions == run.functions) run.passed.swap(replaced.passed);
+      run.passed.push_back(run.grant);
+    }
+    runs_.push_front(std::move(run));
+    by_name_.emplace(runs_.front().name, runs_.begin());
+    if (runs_.size() > count_max_) dropped = extract(runs_.back().name);
+  }
+
+  void erase(std::string_view name) {
     kept_run dropped;
     const std::lock_guard guard{mutex_};
-    dropped = extract(run.code->name());
-    runs_.push_front(std::move(run));
-    by_name_.emplace(runs_.front().code->name(), runs_.begin());
-    if (runs_.size() > count_max_) dropped = extract(runs_.back().code->name());
+    dropped = extract(name);
+  }
+
+  // Returns null unless the functions under this name have passed the grant, and include that of the step.
+  [[nodiscard]] workflows::function_ptr find_function(std::string_view name, grant_id grant,
+                                                      std::uint32_t step) {
+    const std::lock_guard guard{mutex_};
+    const auto found = by_name_.find(name);
+    if (found == by_name_.end()) return nullptr;
+    const auto& run = *found->second;
+    return std::find(run.passed.rbegin(), run.passed.rend(), grant) != run.passed.rend()
+               ? run.functions->find(step)
+               : nullptr;
   }
 
 private:
@@ -71,7 +102,7 @@ std::vector<history_entry> read_run_history(worker_task& task) {
     return fields{page}.flag("more");
   };
   for (bool has_more = add_page(task.content()); has_more;)
-    has_more = add_page(task.read({{"what", "history"}}));
+    has_more = add_page(task.read({{"what", "history"}, {"shared", true}}));
   if (out.empty() || out.front().what != history_entry::event::begun)
     throw invalid_item{"a history must start with its input"};
   return out;
@@ -89,6 +120,11 @@ item stopped_run_result(const std::string& why, std::optional<std::size_t> match
   auto out = result_with_reason("stopped", why);
   if (matched) out.head["matched"] = *matched;
   return out;
+}
+
+std::unique_ptr<execution> new_execution(const actor_kind& kind, std::string_view name) {
+  return std::make_unique<execution>(std::string{name}, &kind.workflow->code,
+                                     workflows::code_rules{kind.is_strict, &kind.workflow->revisions});
 }
 
 // Returns a result without the changes, or nullopt if the event does not fit the execution.
@@ -123,19 +159,45 @@ run_tasks::~run_tasks() = default;
 
 void run_tasks::run(const actor_kind& kind, worker_task& task) {
   try {
+    if (!kind.workflow)
+      throw invalid_item{"the worker's kind " + in_quotes(kind.name) + " is not a workflow"};
+    if (fields{task.content()}.text("do") == "step") return run_step(kind, task);
     task.send(answer(kind, task), /*is_last=*/true);
   } catch (const invalid_item& invalid) {
     task.send(stopped_run_result(invalid.what(), 0), /*is_last=*/true);
   }
 }
 
-item run_tasks::answer(const actor_kind& kind, worker_task& task) {
-  if (!kind.workflow) throw invalid_item{"the worker's kind " + in_quotes(kind.name) + " is not a workflow"};
+void run_tasks::run_step(const actor_kind& kind, worker_task& task) {
   const fields given{task.content()};
-  auto [grant, code] = cache_->take(given.text("actor"));
+  const auto actor = given.text("actor");
+  const auto step = static_cast<std::uint32_t>(given.number("step"));
+  // No run's name begins with '/'.
+  const auto shared_name = '/' + std::string{actor};
+  const auto history_id = parse_grant(given.text_or("historyId"));
+  auto function = cache_->find_function(actor, parse_grant(given.text_or("previous")), step);
+  if (!function) function = cache_->find_function(shared_name, history_id, step);
+  if (!function && !given.has("history"))
+    return task.send({boost::json::object{{"t", "miss"}}}, /*is_last=*/true);
+  if (!function) {
+    auto history = read_run_history(task);
+    const auto code = new_execution(kind, actor);
+    try {
+      function = functions_of(*code, std::move(history), step, given.number("now"))->find(step);
+    } catch (...) {
+      return task.send(stopped_run_result(code->reason_of_exception(), std::nullopt), /*is_last=*/true);
+    }
+    if (history_id != 0) cache_->put({shared_name, history_id, nullptr, code->functions()});
+  }
+  run_function(*function, task);
+}
+
+item run_tasks::answer(const actor_kind& kind, worker_task& task) {
+  const fields given{task.content()};
+  const auto actor = given.text("actor");
+  auto [grant, code] = cache_->take(actor);
   if (given.has("history")) {
-    code = std::make_unique<execution>(std::string{given.text("actor")}, nullptr,
-                                       workflows::code_rules{kind.is_strict, &kind.workflow->revisions});
+    code = new_execution(kind, actor);
   } else if (grant != parse_grant(given.text("previous"))) {
     code.reset();
   }
@@ -147,8 +209,13 @@ item run_tasks::answer(const actor_kind& kind, worker_task& task) {
   if (const auto since = given.has("event") ? given.object("event").number_or("since") : 0; since != 0)
     out->head["since"] = since;
   for (auto& text : code->take_warnings()) warnings_.add(kind.name, std::move(text));
-  if (fields{*out}.text("verdict") == "waiting")
-    cache_->put({parse_grant(given.text("grant")), std::move(code)});
+  if (fields{*out}.text("verdict") == "waiting") {
+    auto functions = code->functions();
+    cache_->put(
+        {std::string{actor}, parse_grant(given.text("grant")), std::move(code), std::move(functions)});
+  } else {
+    cache_->erase(actor);
+  }
   return std::move(*out);
 }
 

@@ -1,4 +1,4 @@
-// Runs the `run` tasks of a C++ worker, and keeps the executions of the runs that had a task last.
+// Runs the `run` and `step` tasks of a C++ worker, and keeps the executions of the runs that had a task last.
 //
 // Threads   any. A task takes its execution out of the cache, so the code of a run needs no lock.
 // Errors    `task_aborted`, and `turn_error` from a read of the history. Other errors stop the run.
@@ -29,6 +29,7 @@ private:
   class cache;
 
   [[nodiscard]] item answer(const actor_kind& kind, worker_task& task);
+  void run_step(const actor_kind& kind, worker_task& task);
 
   const std::unique_ptr<cache> cache_;
   code_warnings& warnings_;

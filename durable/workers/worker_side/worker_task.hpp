@@ -27,6 +27,8 @@ public:
   // Adds the grant to a `result`, `miss` or `progress`, and sends it. Throws `invalid_item` if it fits no frame.
   // The host ends the task when its runner returns, unless an item `is_last`.
   virtual void send(item out, bool is_last) = 0;
+  // The task runs a function from now on, which may block for any time.
+  virtual void allow_blocking() {}
   // Is stopped by an `abort`, and by the end of the connection.
   [[nodiscard]] virtual std::stop_token abort_token() const = 0;
 };

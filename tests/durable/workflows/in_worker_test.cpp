@@ -127,16 +127,16 @@ TEST_CASE_METHOD(served_world, "a slow worker and a replay agree on the deadline
 }
 
 TEST_CASE_METHOD(served_world, "an invalid entry stops its run until another worker connects", "[cpp-runs]") {
-  const auto [change, reason] = GENERATE(
-      table<std::string, std::string>({{R"({"body": 2})", "the message in the field 'body'"},
-                                       {R"({"body": 3})", "has no struct as its root"},
-                                       {R"({"typeId": "0"})", "has no type id"},
-                                       {R"({"typeId": "12x"})", "decimal digits"},
-                                       {R"({"resultTypeId": "12"})", "its manifest lacks the type"},
-                                       {R"({"kind": "version", "body": null})", "the field 'body'"},
-                                       {R"({"kind": "on_failure", "body": null})", "the field 'body'"},
-                                       {R"({"kind": "function"})", "has no functions"},
-                                       {R"({"step": 5})", "cannot start step 5"}}));
+  const auto [change, reason] = GENERATE(table<std::string, std::string>(
+      {{R"({"body": 2})", "the message in the field 'body'"},
+       {R"({"body": 3})", "has no struct as its root"},
+       {R"({"typeId": "0"})", "has no type id"},
+       {R"({"typeId": "12x"})", "decimal digits"},
+       {R"({"resultTypeId": "12"})", "its manifest lacks the type"},
+       {R"({"kind": "version", "body": null})", "the field 'body'"},
+       {R"({"kind": "on_failure", "body": null})", "the field 'body'"},
+       {R"({"kind": "function", "policy": {"attempts": 0}})", "at least one attempt"},
+       {R"({"step": 5})", "cannot start step 5"}}));
   add([](workflow& w, Deposit::Reader) -> flow<Balance> {
     const auto held = w.ask<Deposit, Balance>("seat/1", 1min, amount(3));
     co_return co_await held;
