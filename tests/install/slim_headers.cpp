@@ -1,9 +1,11 @@
 // Uses the templates of the slim headers and includes no other header of the API, so it compiles only if they are complete.
 // check.sh also lists what it includes, which must not be CAF, Asio or Boost.JSON.
 #include <durable/lease.capnp.h>
+#include <posthorn/posthorn.hpp>
 #include <posthorn/slim/activity.hpp>
 #include <posthorn/slim/answer.hpp>
 #include <posthorn/slim/call_limits.hpp>
+#include <posthorn/slim/client.hpp>
 #include <posthorn/slim/deploy_check.hpp>
 #include <posthorn/slim/durable.hpp>
 #include <posthorn/slim/http.hpp>
@@ -70,6 +72,14 @@ void use_node() {
   (void)node.update_with_start<note, note, note>("run/1", fill, fill);
   (void)posthorn::check_runs("runs.jsonl", kind());
   (void)posthorn::listen_for_http(node, {.port = 0});
+}
+
+void use_client() {
+  constexpr posthorn::actor_handle<note(note)> notes{"kind"};
+  const auto client = posthorn::service_client::connect().value();
+  (void)client.call<note>(notes["1"], fill, {.key = "key"});
+  (void)client.start<note, note>("run/1", fill).value().result();
+  (void)posthorn::schedules{client}.list();
 }
 
 int use_run(int argc, char** argv) {

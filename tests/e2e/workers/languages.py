@@ -55,6 +55,10 @@ def check_all_pairs(t, node, worker_count):
     for language in ("py", "ts"):
         equal(post("cpp-actor/2/Trip", {"language": language, "baton": BATON}), (200, {"trail": f"start {language}-actor"}))
     equal(post("cpp-actor/1/PassOn", {**BATON, "newer": 1})[0], 400, "an unknown field from a client")
+    for language in LANGUAGES:
+        client = native(t, node, "tests/languages/caller", language, "PassOn" if language == "cpp" else "pass_on")
+        equal(client.process.wait(60), 0, client.output())
+        equal(client.output(), f"{BATON['big']} 255 start {language}-actor {language}-child\nrejected: no number\n")
 
 
 def test_each_calls_each_with_cpp_as_a_worker(t):
