@@ -1,7 +1,7 @@
 // Lets an example also take its directory and its ports without flags, as in `booking data 5672`.
 #pragma once
 
-#include <posthorn/slim/run.hpp>
+#include <posthorn/posthorn.hpp>
 
 #include <cstddef>
 #include <string>

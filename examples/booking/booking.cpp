@@ -2,8 +2,7 @@
 #include "booking.capnp.h"
 #include "examples/short_arguments.hpp"
 
-#include <posthorn/slim/run.hpp>
-#include <posthorn/slim/workflow_kind.hpp>
+#include <posthorn/posthorn.hpp>
 
 #include <cstdint>
 #include <iostream>
@@ -14,18 +13,21 @@ namespace {
 using namespace booking;
 using namespace std::chrono_literals;
 
-posthorn::flow<Ticket> book(posthorn::workflow& w, Book::Reader wish) {
-  const auto seat = "seat/" + std::string{wish.getSeat()};
-  const auto cents = static_cast<int>(wish.getCents());
-  const auto by_me = [&](auto message) { message.setBy(w.self()); };
+constexpr posthorn::workflow_handle<Ticket(Book), void(Cancel)> bookings{"booking"};
+constexpr posthorn::actor_handle<Held(Hold), void(Release)> seat{"seat"};
+constexpr posthorn::activity_handle<Charged(Charge)> card{"card"};
 
-  w.on_failure<Release>(seat, by_me);
-  const auto held = co_await w.ask<Hold, Held>(seat, 30s, by_me);
+posthorn::flow<Ticket> book(posthorn::workflow& w, Book::Reader wish) {
+  const auto place = seat[wish.getSeat()];
+  const auto by_me = [&](auto message) { message.setBy(w.self()); };
+  const auto held = co_await w.ask<Hold>(place, 30s, by_me).undo<Release>(place, by_me);
   if (!held || !held->getIsYours()) co_return w.fail("the seat is taken");
 
-  const auto paid = co_await w.call<Charge, Charged>("card", [&](auto charge) { charge.setCents(cents); });
+  const auto cents = static_cast<int>(wish.getCents());
+  const auto charge = [&](auto message) { message.setCents(cents); };
+  const auto refund = [&](auto message) { message.setCents(-cents); };
+  const auto paid = co_await w.call(card, charge).undo(card, refund);
   if (!paid) co_return w.fail(paid.reason());
-  w.on_failure<Charge>("card", [&](auto refund) { refund.setCents(-cents); });
 
   // The customer has a second to change their mind. It could as well be a month.
   if (co_await w.any(w.signal<Cancel>(), w.sleep(1s)) == 0) co_return w.fail("the customer has cancelled");
@@ -36,7 +38,7 @@ posthorn::flow<Ticket> book(posthorn::workflow& w, Book::Reader wish) {
 }
 
 auto seats() {
-  return posthorn::durable<Seat>("seat")
+  return posthorn::durable<Seat>(seat)
       .on<Hold>([](posthorn::turn<Seat>& turn, Hold::Reader hold) {
         const bool is_free = !turn.state().hasHolder();
         if (is_free) turn.state().setHolder(hold.getBy());
@@ -48,9 +50,9 @@ auto seats() {
 }
 
 posthorn::service tickets(std::uint32_t card_attempts) {
-  return posthorn::service("tickets").with(posthorn::workflow_kind<Book, Ticket>("booking", book), seats(),
-                                           posthorn::activity<Charge, Charged>("card").by_workers().retry(
-                                               {.attempts_max = card_attempts, .first_delay = 1s}));
+  return posthorn::service("tickets").with(
+      posthorn::workflow_kind(bookings, book), seats(),
+      posthorn::activity(card).by_workers().retry({.attempts_max = card_attempts, .first_delay = 1s}));
 }
 
 }  // namespace

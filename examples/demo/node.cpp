@@ -1,9 +1,7 @@
 // posthornd with the booking service of the demo. It takes the same options.
 #include "demo.capnp.h"
 
-#include "posthorn/slim/activity.hpp"
-#include "posthorn/slim/run.hpp"
-#include "posthorn/slim/workflow_kind.hpp"
+#include <posthorn/posthorn.hpp>
 
 #include <stdexcept>
 #include <string>
@@ -16,19 +14,22 @@ using namespace std::chrono_literals;
 
 constexpr int approval_limit = 20'000, card_limit = 50'000;
 
+constexpr posthorn::workflow_handle<Ticket(Book), void(Approve)> booking{"booking"};
+constexpr posthorn::actor_handle<Held(Hold), void(Release)> show{"show"};
+constexpr posthorn::actor_handle<void(Move), void(Credit)> customer{"customer"};
+constexpr posthorn::activity_handle<Charged(Charge)> card{"card"};
+
 posthorn::flow<Ticket> book(posthorn::workflow& w, Book::Reader wish) {
   if (wish.getCents() < 0) throw std::logic_error{"the price is negative"};
-  const auto show = "show/" + std::string{wish.getShow()};
-  const auto held = co_await w.ask<Hold, Held>(show, 5min);
+  const auto seats = show[wish.getShow()];
+  const auto held = co_await w.ask<Hold>(seats, 5min).undo<Release>(seats);
   if (!held) co_return w.fail(held.reason());
-  w.on_failure<Release>(show);
 
   if (wish.getCents() > approval_limit && wish.getCents() <= card_limit) {
     const auto approval = co_await w.signal<Approve>().within(10min);
     if (!approval) co_return w.fail("nobody approved the booking");
   }
-  const auto paid =
-      co_await w.call<Charge, Charged>("card", [&](auto charge) { charge.setCents(wish.getCents()); });
+  const auto paid = co_await w.call(card, [&](auto charge) { charge.setCents(wish.getCents()); });
   if (!paid) co_return w.fail(paid.reason());
 
   const auto ticket = [&](Ticket::Builder out) {
@@ -37,7 +38,7 @@ posthorn::flow<Ticket> book(posthorn::workflow& w, Book::Reader wish) {
     out.setReceipt(paid->getReceipt());
   };
   if (wish.hasCustomer()) {
-    w.send<Credit>("customer/" + std::string{wish.getCustomer()},
+    w.send<Credit>(customer[wish.getCustomer()],
                    [&](auto credit) { credit.setPoints(wish.getCents() / 100); });
   }
   if (wish.getAnnounce()) w.publish<Ticket>("tickets", "sold", ticket);
@@ -46,7 +47,7 @@ posthorn::flow<Ticket> book(posthorn::workflow& w, Book::Reader wish) {
 
 auto shows() {
   using turn = posthorn::turn<Show>;
-  return posthorn::durable<Show>("show")
+  return posthorn::durable<Show>(show)
       .on<Hold>([](turn& t, Hold::Reader) {
         t.state().setSold(t.state().getSold() + 1);
         t.state().setLastSeat(t.state().getLastSeat() + 1);
@@ -57,7 +58,7 @@ auto shows() {
 
 auto customers() {
   using turn = posthorn::turn<Customer>;
-  return posthorn::durable<Customer>("customer")
+  return posthorn::durable<Customer>(customer)
       .idle_after(1h)
       .on<Move>([](turn& t, Move::Reader move) { t.state().setCity(move.getCity()); })
       .on<Credit>([](turn& t, Credit::Reader credit) {
@@ -65,7 +66,7 @@ auto customers() {
           throw std::invalid_argument{"cannot credit " + std::to_string(credit.getPoints()) + " points"};
         t.state().setPoints(t.state().getPoints() + credit.getPoints());
       })
-      .index("city", [](auto customer) { return std::string{customer.getCity()}; });
+      .index("city", [](auto state) { return std::string{state.getCity()}; });
 }
 
 // The provider is flaky: amounts that end in 13 cents need three attempts, and those that end in 99 never succeed.
@@ -79,8 +80,8 @@ void charge(posthorn::activity_call& call, Charge::Reader wish, Charged::Builder
 
 posthorn::service tickets() {
   return posthorn::service("tickets").shards(6).with(
-      posthorn::workflow_kind<Book, Ticket>("booking", book).retention(1h), shows(), customers(),
-      posthorn::activity<Charge, Charged>("card", charge).retry({.attempts_max = 5, .first_delay = 2s}));
+      posthorn::workflow_kind(booking, book).retention(1h), shows(), customers(),
+      posthorn::activity(card, charge).retry({.attempts_max = 5, .first_delay = 2s}));
 }
 
 }  // namespace

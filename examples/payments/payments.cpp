@@ -2,7 +2,7 @@
 #include "examples/short_arguments.hpp"
 #include "payments.capnp.h"
 
-#include <posthorn/slim/run.hpp>
+#include <posthorn/posthorn.hpp>
 
 #include <iostream>
 #include <string>
@@ -11,6 +11,8 @@ namespace {
 
 using payments::Account;
 using payments::Payment;
+
+constexpr posthorn::actor_handle<void(Payment)> accounts{"account"};
 
 // The new state and the published record are committed together, so a crash neither loses nor repeats either.
 void on_payment(posthorn::turn<Account>& t, Payment::Reader payment) {
@@ -26,7 +28,7 @@ void on_payment(posthorn::turn<Account>& t, Payment::Reader payment) {
 }  // namespace
 
 int main(int argc, char** argv) {
-  const auto accounts = posthorn::durable<Account>("account").on<Payment>(on_payment);
+  const auto kind = posthorn::durable<Account>(accounts).on<Payment>(on_payment);
   const posthorn::run_options options{
       .defaults = {{"node.data_dir", "payments-data"},
                    {"access.strict_sends", "true"},
@@ -35,5 +37,5 @@ int main(int argc, char** argv) {
                    {"kafka.listen", "127.0.0.1:9092"}},
       .on_ready = [](posthorn::node_ports) { std::cout << "accounts are open" << std::endl; }};
   return example::run(argc, argv, {"--data-dir=", "--kafka=127.0.0.1:", "--http=127.0.0.1:"},
-                      posthorn::service("payments").shards(8).with(accounts), options);
+                      posthorn::service("payments").shards(8).with(kind), options);
 }

@@ -69,13 +69,15 @@ thread_local std::minstd_rand card_company::random_{std::random_device{}()};
 
 // --- the shop -----------------------------------------------------------------------------------------------------
 
+constexpr posthorn::activity_handle<shop::Charged(shop::Charge)> card{"card"};
+
 // An order is placed once; the customer may say it again.
 template <class State>
 void on_place(turn<State>& turn, std::int64_t cents) {
   auto order = turn.state();
   if (order.getStep() != shop::Step::NEW) return;
   order.setStep(shop::Step::PLACED);
-  turn.template start<shop::Charge>("card", [&](auto charge) { charge.setCents(cents); });
+  turn.start(card, [&](auto charge) { charge.setCents(cents); });
 }
 template <class State>
 void on_charged(turn<State>& turn, shop::Charged::Reader charged) {
@@ -148,15 +150,15 @@ std::unique_ptr<posthorn::node> open(const fs::path& place, const card_company& 
   auto started = posthorn::node::start(std::move(settings));
   if (!started) fail(started.error().text);
   auto& node = **started;
-  const auto card =
-      posthorn::activity<shop::Charge, shop::Charged>(
-          "card",
+  const auto cards =
+      posthorn::activity(
+          card,
           [&company](posthorn::activity_call& call, shop::Charge::Reader wanted, shop::Charged::Builder out) {
             out.setReceipt(company.charge(wanted.getCents(), call.idempotency_key()));
           })
           .at_once(16)
           .supervision({.back_off = {.maximum = 1s}});  // the company is never away for long
-  must(node.add(card));
+  must(node.add(cards));
   must(is_first_release ? node.add(first_orders(), stock()) : node.add(orders(), stock()));
   return std::move(*started);
 }

@@ -2,8 +2,7 @@
 #include "examples/short_arguments.hpp"
 #include "telemetry.capnp.h"
 
-#include <posthorn/slim/node.hpp>
-#include <posthorn/slim/run.hpp>
+#include <posthorn/posthorn.hpp>
 
 #include <algorithm>
 #include <chrono>
@@ -22,6 +21,8 @@ using telemetry::Silence;
 using telemetry::Summary;
 using turn = posthorn::turn<Device>;
 
+constexpr posthorn::actor_handle<void(Reading), Summary(AskSummary)> devices{"device"};
+
 // The topic "readings/<serial number>" arrives as a routing key with this prefix.
 constexpr std::string_view readings = "readings.";
 
@@ -30,8 +31,7 @@ void on_published(posthorn::turn<Intake>& t, Reading::Reader reading) {
   const auto key = t.raw().message().routing_key();
   if (!key.starts_with(readings) || key.size() == readings.size() || key.size() > 100)
     return t.reject("the topic has no valid serial number");
-  t.send<Reading>("device/" + std::string{key.substr(readings.size())},
-                  [&](Reading::Builder copy) { copy.setCelsius(reading.getCelsius()); });
+  t.send<Reading>(devices[key.substr(readings.size())], reading);
 }
 
 void summarize(Device::Reader device, Summary::Builder summary) {
@@ -70,7 +70,7 @@ void on_silence(turn& t, Silence::Reader) {
 
 posthorn::service fleet() {
   return posthorn::service("fleet").shards(8).with(
-      posthorn::durable<Device>("device")
+      posthorn::durable<Device>(devices)
           .on<Reading>(on_reading)
           .on<AskSummary>(on_ask)
           .on<Silence>(on_silence)

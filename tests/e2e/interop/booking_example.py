@@ -42,7 +42,7 @@ def test_a_saga_with_a_python_worker_answers_a_javascript_caller(t):
 
     def waits_for_the_card(run):
         return poll(f"run {run} waits for the worker", lambda: f"booking/{run}" in str(call("/api/workflows/booking"))
-                    and call(f"/api/workflows/booking/{run}")["steps"][-1]["kind"] == "call", 30)
+                    and any(step["kind"] == "call" for step in call(f"/api/workflows/booking/{run}")["steps"]), 30)
 
     service, first, second = start(), book(1, "A7", 995), book(2, "B1", 300)
     waits_for_the_card(1)
