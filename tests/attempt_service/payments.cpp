@@ -2,9 +2,7 @@
 // tests/e2e/workers/attempt_bank.py, and follows its commands.
 #include "tests/attempt_service/payment.capnp.h"
 
-#include <posthorn/slim/activity.hpp>
-#include <posthorn/slim/run.hpp>
-#include <posthorn/slim/workflow_kind.hpp>
+#include <posthorn/posthorn.hpp>
 
 #include <netinet/in.h>
 #include <sys/socket.h>
@@ -53,8 +51,8 @@ void wait_for_stop(const std::stop_token& stop) {
   std::condition_variable_any{}.wait(lock, stop, [] { return false; });
 }
 
-void charge(posthorn::activity_call& call, Payment::Reader payment, Receipt::Builder receipt) {
-  const bank_connection bank{payment.getBank()};
+void charge_at(posthorn::activity_call& call, std::uint16_t port, Receipt::Builder receipt) {
+  const bank_connection bank{port};
   const auto key = call.idempotency_key();
   auto command =
       bank.ask("call\t" + key + '\t' + std::to_string(call.attempts()) + '\t' + call.last_progress());
@@ -68,15 +66,26 @@ void charge(posthorn::activity_call& call, Payment::Reader payment, Receipt::Bui
   receipt.setKey(key);
 }
 
+void charge(posthorn::activity_call& call, Payment::Reader payment, Receipt::Builder receipt) {
+  charge_at(call, payment.getBank(), receipt);
+}
+
+void undo_charge(posthorn::activity_call& call, std::uint16_t port) {
+  (void)bank_connection{port}.ask("undo\t" + call.step_key());
+}
+
 void refund(posthorn::activity_call& /*unused*/, Payment::Reader payment, Receipt::Builder /*unused*/) {
   (void)bank_connection{payment.getBank()}.ask("undo\t");
 }
 
 posthorn::flow<Receipt> pay(posthorn::workflow& w, Order::Reader order) {
   const auto fill = [order](Payment::Builder payment) { payment.setBank(order.getBank()); };
-  if (order.getUndo()) w.on_failure<Payment>("refund", fill);
-  auto step = w.call<Payment, Receipt>(order.getCarrier() == "amqp" ? "till" : "charge", fill)
-                  .retry({.attempts_max = order.getAttempts()});
+  const bool is_local = order.getCarrier() == "step";
+  if (order.getUndo() && !is_local) w.on_failure<Payment>("refund", fill);
+  auto step = is_local ? w.step<Receipt>("charge", &charge_at, order.getBank())
+                       : w.call<Payment, Receipt>(order.getCarrier() == "amqp" ? "till" : "charge", fill);
+  step = step.retry({.attempts_max = order.getAttempts()});
+  if (order.getUndo() && is_local) step = step.undo(&undo_charge, order.getBank());
   if (order.getTimeout() != 0) step = step.timeout(milliseconds{order.getTimeout()});
   if (order.getHeartbeat() != 0) step = step.heartbeat_timeout(milliseconds{order.getHeartbeat()});
   auto receipt = co_await step;

@@ -26,6 +26,11 @@ SILENCE, TOKEN_LIFETIME = 2, 4  # in seconds
 class column:
     carrier: str  # threads, activity, amqp or step
     language: str
+    has_local_steps: bool = False  # The threads of a node run activities otherwise.
+
+    @property
+    def is_in_node(self) -> bool:
+        return self.carrier == "threads"
 
     def is_one_of(self, names: str) -> bool:
         return not {self.carrier, self.language}.isdisjoint(names.split())
@@ -33,7 +38,8 @@ class column:
 
 THREADS, AMQP = column("threads", "cpp"), column("amqp", "pika")
 CPP_ACTIVITY, TYPESCRIPT_ACTIVITY, PYTHON_ACTIVITY = (column("activity", each) for each in ("cpp", "typescript", "python"))
-TYPESCRIPT_STEP, PYTHON_STEP = column("step", "typescript"), column("step", "python")
+CPP_STEP, TYPESCRIPT_STEP, PYTHON_STEP = (column("step", each) for each in ("cpp", "typescript", "python"))
+STEP_ON_THREADS = column("threads", "cpp", has_local_steps=True)
 
 
 def cpp_program(t: context) -> str:
@@ -61,7 +67,7 @@ class deployment:
         self.nodes = cluster(t, node_count, options, down_after=SILENCE, start=False, label=label)
         for each in self.nodes:
             each.is_clustered = node_count > 1
-            each.binary = cpp_program(t) if of is THREADS else each.binary
+            each.binary = cpp_program(t) if of.is_in_node else each.binary
         self.node: member = self.nodes[0]  # It gets the test's requests.
         self.workers: list[typescript_sdk.script] = []
         self.relay, self.ends = relays(), (endpoint(), endpoint(cluster_port=self.node.port))
@@ -74,7 +80,7 @@ class deployment:
             self.nodes.start()
         else:
             self.node.start(WITHIN)
-        if self.column is THREADS:
+        if self.column.is_in_node:
             return
         if self.column is AMQP:
             self.workers.append(cpp_worker(self.t, self.nodes, "--worker", program=cpp_program(self.t)).serving())
@@ -99,7 +105,7 @@ class deployment:
 
     @property
     def carrier(self) -> member | typescript_sdk.script:
-        return self.node if self.column is THREADS else self.workers[-1]
+        return self.node if self.column.is_in_node else self.workers[-1]
 
     def restart_carrier(self, **environment: str) -> None:
         """Kills the process if it runs. The variables apply to this start only."""

@@ -8,7 +8,7 @@ from typing import Any
 
 from applications import GUEST, request
 from attempt_bank import WITHIN, bank, visit
-from attempt_carriers import AMQP, SILENCE, THREADS, TOKEN_LIFETIME, column, deployment
+from attempt_carriers import AMQP, SILENCE, TOKEN_LIFETIME, column, deployment
 from harness import context, equal, poll, require
 from typescript_sdk import url_of
 from worker_client import body, caller
@@ -46,7 +46,8 @@ class cell:
         self.running: list[visit] = []
         self.lost_at = 0.0
         self.run: dict[str, Any] = {}
-        self.input = {"bank": self.bank.port, "carrier": site.column.carrier, "attempts": case.attempts, "timeout": case.timeout,
+        carrier = "step" if site.column.has_local_steps else site.column.carrier
+        self.input = {"bank": self.bank.port, "carrier": carrier, "attempts": case.attempts, "timeout": case.timeout,
                       "heartbeat": case.heartbeat, "undo": case.undo}
 
     def check(self) -> None:
@@ -176,7 +177,7 @@ class cell:
     def use_short_tokens(self) -> None:
         """A worker reads its token file only if it has started with one."""
         self.cleanups.enter_context(self.site.short_tokens())
-        if self.site.column is not THREADS:
+        if not self.site.column.is_in_node:
             self.site.restart_carrier(POSTHORN_TOKEN_FILE=str(self.site.token_file))
 
     def two_tokens_expire(self) -> None:
@@ -210,7 +211,7 @@ class cell:
         leader = self.leader()
         leader.kill()
         self.site.node = next(each for each in self.site.nodes if each is not leader)
-        if self.site.column is THREADS:
+        if self.site.column.is_in_node:
             self.running.clear()
 
     def any_attempt_returns(self) -> None:

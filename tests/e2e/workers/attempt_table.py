@@ -87,6 +87,10 @@ def test_amqp_consumer(t: context) -> None:
     check_column(t, columns.AMQP, ROWS)
 
 
+def test_cpp_step(t: context) -> None:
+    check_column(t, columns.CPP_STEP, ROWS)
+
+
 def test_typescript_step(t: context) -> None:
     check_column(t, columns.TYPESCRIPT_STEP, ROWS)
 

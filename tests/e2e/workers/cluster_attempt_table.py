@@ -34,6 +34,14 @@ def test_amqp_consumer(t: context) -> None:
     check_column(t, columns.AMQP, ROWS, node_count=3)
 
 
+def test_cpp_step(t: context) -> None:
+    check_column(t, columns.CPP_STEP, ROWS, node_count=3)
+
+
+def test_cpp_step_on_threads(t: context) -> None:
+    check_column(t, columns.STEP_ON_THREADS, ROWS, node_count=3)
+
+
 def test_typescript_step(t: context) -> None:
     check_column(t, columns.TYPESCRIPT_STEP, ROWS, node_count=3)
 
