@@ -1,4 +1,4 @@
-// All that a service needs: actors, workflows, activities, their handles, the client, the node, and the main function `posthorn::run`.
+// All that a service needs: actors, workflows, activities, their handles, the client, the node, and the function that `main` calls.
 //
 // Tests also include posthorn/slim/testing.hpp.
 #pragma once

@@ -1,4 +1,4 @@
-// Turns the function of `workflow::step` or `step::undo`, with its arguments, into one that owns all that it uses.
+// Turns the function of a local step or an undo, with its arguments, into one that owns all that it uses.
 //
 // The function runs on another thread, perhaps after the run has left memory. So it must not capture anything, and its
 // arguments are copied.

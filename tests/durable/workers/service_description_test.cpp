@@ -212,8 +212,11 @@ void check_same_kind(const actor_kind& stored, const actor_kind& own) {
   CHECK((types(stored) == types(own)));
   CHECK((states(stored) == states(own)));
   CHECK((rules(stored) == rules(own)));
-  CHECK((calls(stored.activity) == calls(own.activity)));
-  if (!own.is_workflow) return;
+  // `steps_at_once` applies only in a node, so the threads of a workflow are not stored.
+  if (!own.is_workflow) {
+    CHECK((calls(stored.activity) == calls(own.activity)));
+    return;
+  }
   CHECK(stored.workflow->input_type == own.workflow->input_type);
   CHECK(stored.workflow->retention == own.workflow->retention);
   CHECK(stored.workflow->reuse == own.workflow->reuse);

@@ -43,7 +43,10 @@ TEST_CASE_METHOD(world, "a check names the runs that a deploy stops, and the ver
   CHECK(charges == 3);
   deploy(release(3));
   node.advance(2h);
-  CHECK_THAT(stop_reason(), ContainsSubstring("'run/1' has stopped: " + report.stopping[0].reason));
+  const auto& reason = report.stopping[0].reason;
+  CHECK_THAT(reason, ContainsSubstring("deploy_check_test.cpp:13)"));
+  CHECK_THAT(stop_reason(),
+             ContainsSubstring("'run/1' has stopped: " + reason.substr(0, reason.find(" | at "))));
   CHECK(field("state", "run/2") == "completed");
 }
 
