@@ -33,7 +33,7 @@ class column:
         return self.carrier == "threads"
 
     def is_one_of(self, names: str) -> bool:
-        return not {self.carrier, self.language}.isdisjoint(names.split())
+        return not {self.carrier, self.language, f"{self.language}_{self.carrier}"}.isdisjoint(names.split())
 
 
 THREADS, AMQP = column("threads", "cpp"), column("amqp", "pika")

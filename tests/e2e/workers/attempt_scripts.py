@@ -19,7 +19,7 @@ STOP_TIME = 2 * SILENCE
 
 @dataclasses.dataclass(frozen=True)
 class row:
-    """`script` and `ledger` are lists with commas. An entry `step python: X` applies only to these carriers and languages."""
+    """`script` and `ledger` are lists with commas. An entry `step python: X` applies only to these carriers and languages, and `cpp_step: X` to one column."""
 
     name: str
     script: str

@@ -20,15 +20,15 @@ ROWS = (
         f"call a, {REPEAT}, charge a"),
     # The C++ activity has three slots, and leaves one of them to other calls.
     row("hang",
-        "start, attempt, attempt, typescript python amqp: attempt, failed, healthy_run_completes",
-        "call a, call a after=1, typescript python amqp: call a after=2", attempts=3, timeout=1500),
+        "start, attempt, attempt, typescript python amqp step: attempt, failed, healthy_run_completes",
+        "call a, call a after=1, typescript python amqp step: call a after=2", attempts=3, timeout=1500),
     row("lost reply, with the process",
         "start, attempt, charge, kill_process, attempt, charge, returns, completed",
         f"call a, charge a, {REPEAT}, charge a"),
     # Workers in TypeScript and Python keep the result, and send it after the reconnect.
     row("lost reply, with the connection",
         "start, attempt, charge, returns_into_a_cut, cpp amqp: attempt, cpp amqp: returns, completed",
-        "call a, charge a, cpp amqp: call a", only=CONNECTED),
+        "call a, charge a, cpp_activity amqp: call a, cpp_step: call a after=1", only=CONNECTED),
     row("rejection after a loss runs the undo",
         f"start, attempt, charge, {LOSS}, attempt, rejects, activity step: no_undo_within_stop_time, undo, failed_by_rejection",
         f"call a, charge a, {REPEAT}, undo", attempts=3, undo=True),
