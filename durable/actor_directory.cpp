@@ -130,7 +130,7 @@ void actor_registry::add_metrics(metrics_text& out) const {
 
 void actor_registry::find_problems(std::vector<problem>& out) const {
   for (const auto& threads : activities()) {
-    for (auto& one : threads->overdue()) out.push_back(std::move(one));
+    for (auto& one : threads->overdue(node_.now())) out.push_back(std::move(one));
   }
   for (auto& one : find_poison_problems(node_, *crashes_)) out.push_back(std::move(one));
   find_unlisted_failures(node_, out);

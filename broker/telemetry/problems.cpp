@@ -129,7 +129,8 @@ std::string remedy_of(const problem& which) {
     case problem_kind::poison_message:
       return "fix the handler, then retry the run, or send the dead letter back or delete it";
     case problem_kind::workflow_stopped:
-      return "start a program whose code fits this run, or end it with `posthorn workflows cancel`";
+      return "start a program whose code fits this run, or end it with `posthorn workflows cancel`. If its "
+             "undo cannot run, use `posthorn workflows skip`";
     case problem_kind::reply_lost:
       return "check whether the receiver has handled the request, then send it again with `posthorn "
              "workflows retry`, or cancel the run";

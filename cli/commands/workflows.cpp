@@ -11,6 +11,7 @@
 
 #include <chrono>
 #include <cstdint>
+#include <set>
 #include <string>
 
 namespace posthorn {
@@ -106,6 +107,28 @@ void print_heartbeats(const command_context& c, const boost::json::value& run) {
   if (has_any) c.out << '\n' << table.to_string(c.screen);
 }
 
+// Shows why the open steps are being retried.
+void print_failed_attempts(const command_context& c, const std::string& name, const boost::json::value& run) {
+  std::set<std::uint64_t> open;
+  for (const auto& step : items_at(run, "steps")) {
+    if (text_at(step, "state") == "waiting") open.insert(number_at(step, "number"));
+  }
+  if (open.empty()) return;
+  const auto listed = http_get_json(c.access, path_of_run(name) + "/attempts");
+  if (!listed) return;
+  constexpr auto right = text_table::align::right;
+  text_table table{{{"STEP", right}, {"FAILED", right}, {"LAST"}, {"REASON"}}};
+  bool has_any = false;
+  for (const auto& one : items_at(*listed, "attempts")) {
+    if (text_at(one, "execution") != text_at(run, "execution") || !open.contains(number_at(one, "step")))
+      continue;
+    has_any = true;
+    table.add_row({std::to_string(number_at(one, "step")), std::to_string(number_at(one, "failed")),
+                   moment_of_run(one, "at"), text_at(one, "reason")});
+  }
+  if (has_any) c.out << '\n' << table.to_string(c.screen);
+}
+
 exit_code show_run(const command_context& c, const run_options& o) {
   const auto run = http_get_json(c.access, path_of_run(o.name) + "?after=" + std::to_string(o.after_step) +
                                                "&count=" + std::to_string(o.count));
@@ -124,6 +147,7 @@ exit_code show_run(const command_context& c, const run_options& o) {
   }
   c.out << '\n' << table.to_string(c.screen);
   print_heartbeats(c, *run);
+  print_failed_attempts(c, o.name, *run);
   if (!part(*run, "next").is_null()) c.out << "there are more: --after " << number_at(*run, "next") << '\n';
   return exit_code::ok;
 }

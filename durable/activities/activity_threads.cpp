@@ -194,20 +194,35 @@ bool activity_threads::is_running(const std::string& call) const {
       started_, [&](const auto& one) { return name_of_call(*one.second.call->request.message) == call; });
 }
 
-std::vector<problem> activity_threads::overdue() const {
+std::vector<problem> activity_threads::overdue(std::int64_t now) const {
+  constexpr std::int64_t silence_max = 60'000;
   std::vector<problem> out;
   const std::lock_guard guard{mutex_};
+  std::int64_t last_alive_at = 0;
   for (const auto& [address, started] : started_) {
     const auto& call = *started.call;
     // The time counts from the last heartbeat.
     const auto alive_for =
         std::chrono::duration_cast<std::chrono::milliseconds>(call.alive_at.load() - started.begun);
-    const auto due = call.begun_at().value_or(0) + alive_for.count() + work_.time_limit.count();
-    if (work_.time_limit.count() == 0 || node_.now() <= due) continue;
+    const auto alive_at = call.begun_at().value_or(0) + alive_for.count();
+    last_alive_at = std::max(last_alive_at, alive_at);
+    const auto due = alive_at + work_.time_limit.count();
+    if (work_.time_limit.count() == 0 || now <= due) continue;
     out.push_back({problem_kind::handler_stuck, started.path,
                    "a call of type '" + call.type + "' has run for more than " +
                        std::to_string(work_.time_limit.count()) + " ms",
                    node_.clock.date_of(due)});
+  }
+  if (waiting_.empty() || started_.empty() || started_.size() < work_.threads ||
+      now <= last_alive_at + silence_max)
+    return out;
+  if (const auto& any = started_.begin()->second; any.call->function) {
+    out.push_back({problem_kind::handler_stuck, any.path,
+                   "local steps such as '" + any.call->type + "' have held all " +
+                       std::to_string(work_.threads) +
+                       " threads of their workflow for over a minute, and other steps wait. Give them a "
+                       "timeout, or raise `steps_at_once`",
+                   node_.clock.date_of(last_alive_at + silence_max)});
   }
   return out;
 }

@@ -39,8 +39,8 @@ public:
   void stop();
   // Returns true if a thread is inside an attempt of the call with this `name_of_call`.
   [[nodiscard]] bool is_running(const std::string& call) const;
-  // Lists the attempts that have exceeded the time limit.
-  [[nodiscard]] std::vector<problem> overdue() const;
+  // Lists the attempts that have exceeded the time limit, and silent local steps that keep all others waiting.
+  [[nodiscard]] std::vector<problem> overdue(std::int64_t now) const;
 
 private:
   using clock = std::chrono::steady_clock;

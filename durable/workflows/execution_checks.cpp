@@ -67,8 +67,12 @@ void execution::add_digest(step_spec& spec) const {
 void execution::check_digest(const history_entry& start, const step_spec& spec, source_line line) {
   if (start.spec.digest == 0 || start.spec.digest == spec.digest || start.spec.revision != spec.revision)
     return;
+  const bool is_function = !spec.input && spec.kind != step_kind::answer;
   report("its code gives " + step_in_source(spec, line) +
-             " another message than its history has. Make the code deterministic. To change the message on "
+             (is_function ? " other arguments" : " another message") +
+             " than its history has. Make the code deterministic. To change " +
+             (is_function ? "them" : "the message") +
+             " on "
              "purpose, use `w.version`, or give the workflow `.revision(\"" +
              revision_name(spec) + "\", " + std::to_string(spec.revision + 1) + ")`",
          /*may_stop=*/true, "step " + std::to_string(start.step));

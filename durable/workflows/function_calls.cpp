@@ -1,5 +1,7 @@
 #include "durable/workflows/function_calls.hpp"
 
+#include "base/readable_text.hpp"
+#include "broker/node_context.hpp"
 #include "durable/activities/running_call.hpp"
 #include "durable/encoding/known_types.hpp"
 #include "durable/turns/turn.hpp"
@@ -43,6 +45,12 @@ std::shared_ptr<const function_table> functions_of(execution& code, std::vector<
   }
   if (!has_function()) code.stop("its code has no function at step " + std::to_string(step));
   return code.functions();
+}
+
+void log_failed_step(const node_context& node, std::string_view run, std::string_view step,
+                     std::string_view reason) {
+  node.log(log_severity::warning, one_line("an attempt of the step " + in_quotes(step) + " of " +
+                                           in_quotes(run) + " failed: " + std::string{reason}));
 }
 
 value_ptr call_function(const local_function& function, running_call& call, const value_ptr& undone) {

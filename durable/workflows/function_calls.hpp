@@ -6,6 +6,10 @@
 #include "durable/workflows/execution.hpp"
 #include "durable/workflows/step_states.hpp"
 
+namespace posthorn {
+struct node_context;
+}
+
 namespace posthorn::workflows {
 
 // With fewer parallel steps or compensations, each reads the history for itself.
@@ -22,6 +26,9 @@ inline constexpr std::size_t sharing_min = 8;
 [[nodiscard]] std::shared_ptr<const function_table> functions_of(execution& code,
                                                                  std::vector<history_entry> history,
                                                                  std::uint32_t step, std::int64_t now);
+// Only a node calls it.
+void log_failed_step(const node_context& node, std::string_view run, std::string_view step,
+                     std::string_view reason);
 // Runs one attempt on this thread. Throws what the function throws.
 [[nodiscard]] value_ptr call_function(const local_function& function, running_call& call,
                                       const value_ptr& undone);

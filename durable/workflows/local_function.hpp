@@ -20,6 +20,10 @@ namespace posthorn::workflows {
 using local_function = std::function<value_ptr(running_call& call, const value_ptr& undone)>;
 using function_ptr = std::shared_ptr<const local_function>;
 
+// These two make the digest of a function's arguments. `message` is a Cap'n Proto struct.
+[[nodiscard]] std::uint64_t hash_with_bytes(std::uint64_t hash, std::string_view bytes);
+[[nodiscard]] std::uint64_t content_hash(const value& message);
+
 // The functions that the code of one execution has given, by their steps.
 class function_table {
 public:

@@ -1,5 +1,6 @@
 #include "durable/workflows/local_functions.hpp"
 
+#include "broker/interfaces/actor_directory.hpp"
 #include "broker/node_context.hpp"
 #include "durable/activities/activity_threads.hpp"
 #include "durable/activities/stored_calls.hpp"
@@ -289,8 +290,9 @@ private:
     const auto* const end = own.last ? own.last->end() : nullptr;
     if (end == nullptr) return;
     if (own.last->code() != calls::attempt::code_state::running) own.last->let_sleep();
-    if (!std::exchange(own.is_end_counted, true) && end->what == calls::attempt_end::type::failed)
-      count_failed_steps(node_.system, own.last->activity, 1);
+    if (std::exchange(own.is_end_counted, true) || end->what != calls::attempt_end::type::failed) return;
+    count_failed_steps(node_.system, own.last->activity, 1);
+    log_failed_step(node_, actor_directory::name_of(port_.path), own.last->type, end->reason);
   }
 
   void forget(const std::string& id) {

@@ -1,6 +1,7 @@
 #include "durable/workflows/value_digest.hpp"
 
 #include "durable/encoding/flat_records.hpp"
+#include "durable/workflows/local_function.hpp"
 
 #define XXH_INLINE_ALL
 #include <xxhash.h>
@@ -59,14 +60,21 @@ std::uint64_t content_hash(const capnp::AnyPointer::Reader& value) {
   }
 }
 
+std::uint64_t content_hash(const value& message) {
+  auto reader = record_reader(message.body);
+  return content_hash(reader.getRoot<capnp::AnyStruct>());
+}
+
+std::uint64_t hash_with_bytes(std::uint64_t hash, std::string_view bytes) {
+  return XXH3_64bits_withSeed(bytes.data(), bytes.size(), hash);
+}
+
 std::uint32_t digest_of(const step_spec& spec) {
-  // The words of a refusal may change.
-  if (!spec.input) return spec.kind == step_kind::answer ? UINT32_MAX : 0;
+  // The words of a refusal may change. A function comes with the digest of its arguments.
+  if (!spec.input) return spec.kind == step_kind::answer ? UINT32_MAX : spec.digest;
   if (records_value(spec.kind)) return 0;
-  auto message = record_reader(spec.input->body);
-  auto hash = content_hash(message.getRoot<capnp::AnyStruct>());
-  if (!spec.routing_key.empty())
-    hash = XXH3_64bits_withSeed(spec.routing_key.data(), spec.routing_key.size(), hash);
+  auto hash = content_hash(*spec.input);
+  if (!spec.routing_key.empty()) hash = hash_with_bytes(hash, spec.routing_key);
   return std::max(static_cast<std::uint32_t>(hash), std::uint32_t{1});
 }
 

@@ -212,8 +212,10 @@ public:
   template <class Function, class... Arguments>
   requires(!detail::names_receiver<Function>) step undo(Function function, Arguments&&... arguments)
   const {
-    detail::set_undo(*wait_, {{workflows::step_kind::on_failure, wait_->spec.name},
-                              detail::undo_function<T>(function, std::forward<Arguments>(arguments)...)});
+    auto bound = detail::undo_function<T>(function, std::forward<Arguments>(arguments)...);
+    detail::set_undo(
+        *wait_, {{.kind = workflows::step_kind::on_failure, .name = wait_->spec.name, .digest = bound.digest},
+                 std::move(bound.function)});
     return *this;
   }
   // Returns what `co_await` gives: a `step_result<T>` for a struct. The step must have ended.

@@ -10,6 +10,9 @@
 #include "posthorn/slim/activity_call.hpp"
 #include "posthorn/slim/step_result.hpp"
 
+#include <array>
+#include <charconv>
+#include <chrono>
 #include <functional>
 #include <optional>
 #include <ranges>
@@ -67,6 +70,29 @@ struct owned_message {
   workflows::value_ptr value;
 };
 
+template <class T>
+inline constexpr bool is_owned_message = false;
+template <class Message>
+inline constexpr bool is_owned_message<owned_message<Message>> = true;
+template <class T>
+inline constexpr bool is_optional = false;
+template <class T>
+inline constexpr bool is_optional<std::optional<T>> = true;
+template <class T>
+inline constexpr bool is_duration = false;
+template <class Count, class Period>
+inline constexpr bool is_duration<std::chrono::duration<Count, Period>> = true;
+template <class T>
+inline constexpr bool is_tuple = false;
+template <class... T>
+inline constexpr bool is_tuple<std::tuple<T...>> = true;
+template <class First, class Second>
+inline constexpr bool is_tuple<std::pair<First, Second>> = true;
+// A path or a JSON value is a range of itself, so its recursion might not end.
+template <class T>
+concept is_plain_range =
+    std::ranges::range<const T> && !std::is_same_v<std::ranges::range_value_t<const T>, T>;
+
 // Texts become strings, and structs are copied.
 template <class Given>
 auto own_argument(Given&& given) {
@@ -84,6 +110,42 @@ auto own_argument(Given&& given) {
         "an argument of a step must own its data: pass a copy or a std::shared_ptr, not a pointer, a view or "
         "a step's result");
     return type(std::forward<Given>(given));
+  }
+}
+
+// Adds the plain data of an argument to a hash. Other types are left out, such as pointers and the user's structs.
+// Histories store these hashes, so they must never change.
+template <class Owned>
+std::uint64_t hash_argument(std::uint64_t hash, const Owned& owned) {
+  using workflows::hash_with_bytes;
+  if constexpr (std::is_same_v<Owned, std::string>) {
+    return hash_with_bytes(hash, owned);
+  } else if constexpr (std::is_arithmetic_v<Owned>) {
+    std::array<char, 64> text{};
+    return hash_with_bytes(hash, {text.data(), std::to_chars(text.begin(), text.end(), +owned).ptr});
+  } else if constexpr (std::is_enum_v<Owned>) {
+    return hash_argument(hash, static_cast<std::underlying_type_t<Owned>>(owned));
+  } else if constexpr (requires { owned.time_since_epoch().count(); }) {
+    return hash_argument(hash, owned.time_since_epoch());
+  } else if constexpr (is_duration<Owned>) {
+    return hash_argument(hash, owned.count());
+  } else if constexpr (is_optional<Owned>) {
+    return owned ? hash_argument(hash, *owned) : hash_with_bytes(hash, "none");
+  } else if constexpr (requires { typename Owned::hasher; }) {
+    // The order of an unordered container may change with the standard library.
+    std::uint64_t sum = 0;
+    for (const auto& one : owned) sum += hash_argument(0, one);
+    return hash_argument(hash, sum);
+  } else if constexpr (is_plain_range<Owned>) {
+    for (const auto& one : owned) hash = hash_argument(hash, one);
+    return hash_with_bytes(hash, "end");
+  } else if constexpr (is_tuple<Owned>) {
+    std::apply([&hash](const auto&... one) { ((hash = hash_argument(hash, one)), ...); }, owned);
+    return hash;
+  } else if constexpr (is_owned_message<Owned>) {
+    return hash_argument(hash, workflows::content_hash(*owned.value));
+  } else {
+    return hash;
   }
 }
 
@@ -125,19 +187,26 @@ constexpr void check_captures() {
                 "the function of a step must not capture anything: pass the values as arguments after it");
 }
 
+struct bound_function {
+  workflows::function_ptr function;
+  std::uint32_t digest;  // of the arguments; never 0
+};
+
 // `run` gets the call, the result of the undone step, and the arguments.
 template <class Run, class... Given>
-workflows::function_ptr bind_function(Run run, Given&&... given) {
-  return std::make_shared<const workflows::local_function>(
-      [run, owned = std::make_tuple(own_argument(std::forward<Given>(given))...)](
-          running_call& running, const workflows::value_ptr& undone) {
-        activity_call call{running};
-        return std::apply(
-            [&]<class... Owned>(const Owned&... one) {
-              return run(call, undone, lent_argument<Owned>{one}.get()...);
-            },
-            owned);
-      });
+bound_function bind_function(Run run, Given&&... given) {
+  auto arguments = std::make_tuple(own_argument(std::forward<Given>(given))...);
+  const auto digest = static_cast<std::uint32_t>(hash_argument(0, arguments));
+  auto function = [run, owned = std::move(arguments)](running_call& running,
+                                                      const workflows::value_ptr& undone) {
+    activity_call call{running};
+    return std::apply(
+        [&]<class... Owned>(const Owned&... one) {
+          return run(call, undone, lent_argument<Owned>{one}.get()...);
+        },
+        owned);
+  };
+  return {std::make_shared<const workflows::local_function>(std::move(function)), digest != 0 ? digest : 1};
 }
 
 template <class Given>
@@ -156,7 +225,7 @@ struct step_value<void, Function, Given...> {
 };
 
 template <class Value, class Function, class... Given>
-workflows::function_ptr step_function(Function function, Given&&... given) {
+bound_function step_function(Function function, Given&&... given) {
   check_captures<Function>();
   static_assert(capnp_struct<Value> || std::is_void_v<Value> || std::is_arithmetic_v<Value> ||
                     std::is_same_v<Value, std::string>,
@@ -195,14 +264,27 @@ auto undone_result([[maybe_unused]] const workflows::value_ptr& result) {
   }
 }
 
+// It converts only to the optional of this very type.
+template <class Value>
+struct exact_optional {
+  operator std::optional<Value>() const;
+};
+
 template <class Value, class Function, class... Given>
-workflows::function_ptr undo_function(Function function, Given&&... given) {
+bound_function undo_function(Function function, Given&&... given) {
   check_captures<Function>();
   const auto run = [function]<class... Arguments>(activity_call& call, const workflows::value_ptr& undone,
                                                   const Arguments&... arguments) -> workflows::value_ptr {
     if constexpr (std::is_void_v<Value> || is_callable<Function, const Arguments&...>) {
       (void)call_with(function, call, arguments...);
     } else {
+      // A generic function cannot be probed, and gets the exact type anyway.
+      if constexpr (std::is_arithmetic_v<Value> &&
+                    (std::is_pointer_v<Function> || requires { &Function::operator(); })) {
+        static_assert(is_callable<Function, const Arguments&..., exact_optional<Value>>,
+                      "an undo takes its arguments, and then a std::optional of exactly the type that its "
+                      "step returns");
+      }
       (void)call_with(function, call, arguments..., undone_result<Value>(undone));
     }
     return nullptr;

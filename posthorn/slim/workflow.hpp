@@ -156,8 +156,10 @@ public:
     using value = typename detail::step_value<Result, Function, Arguments...>::type;
     workflows::step_spec spec{kind::function, detail::checked_step_name(name.text)};
     if constexpr (detail::capnp_struct<value>) spec.result_type = capnp::typeId<value>();
+    auto bound = detail::step_function<value>(function, std::forward<Arguments>(arguments)...);
+    spec.digest = bound.digest;
     const posthorn::step<value> out{std::move(spec), name.line};
-    out.raw()->function = detail::step_function<value>(function, std::forward<Arguments>(arguments)...);
+    out.raw()->function = std::move(bound.function);
     return out;
   }
   // Waits for this time, which may be years.

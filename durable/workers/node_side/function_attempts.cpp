@@ -223,8 +223,12 @@ bool function_attempts::on_event(task_event& event) {
   }
   using type = calls::attempt_end::type;
   if (const auto* const how = was_open ? found->end() : nullptr;
-      how != nullptr && (how->what == type::failed || how->what == type::unstorable))
+      how != nullptr && (how->what == type::failed || how->what == type::unstorable)) {
     count_failed_steps(channel_.actor.node.system, channel_.actor.kind->name, 1);
+    // The workers of the other SDKs log it themselves.
+    if (channel_.kind().manifest.is_capnp)
+      workflows::log_failed_step(channel_.actor.node, channel_.actor.name, own.name, how->reason);
+  }
   own.attempts.update();
   if (was_open && own.attempts.pending().is_poison) tasks_.report_poison(channel_.actor.name, own.name);
   own.had_overdue = own.had_overdue || own.attempts.state.so_far().overdue != 0;

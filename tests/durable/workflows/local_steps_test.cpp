@@ -1,7 +1,9 @@
 // Local steps, undos, typed handles and the lifetime of results. tests/scenarios/ has the rules that all languages share.
+#include "durable/activities/activity_threads.hpp"
 #include "durable/actor_registry.hpp"
 #include "durable/scheduler/shared_scheduler.hpp"
 #include "posthorn/node.hpp"
+#include "posthorn/slim/deploy_check.hpp"
 #include "tests/durable/workflows/saga.hpp"
 #include "tests/persist/scratch.hpp"
 
@@ -10,6 +12,7 @@
 #include <condition_variable>
 #include <mutex>
 #include <set>
+#include <unordered_set>
 
 namespace local_steps_test {
 
@@ -173,6 +176,68 @@ TEST_CASE_METHOD(stepping, "changed code stops a run with local steps until it i
   CHECK(outside->all() == "undone");
 }
 
+TEST_CASE("the digest of arguments has their plain data", "[workflow]") {
+  const auto hash = [](const auto&... given) {
+    return posthorn::detail::hash_argument(0, std::tuple{given...});
+  };
+  using texts = std::vector<std::string>;
+  const std::set all{hash(),
+                     hash(1),
+                     hash(2),
+                     hash(1.5),
+                     hash(1, 2),
+                     hash(2, 1),
+                     hash(12),
+                     hash(texts{"a", "b"}),
+                     hash(texts{"b", "a"}),
+                     hash(texts{"ab"}),
+                     hash(texts{"a"}, texts{"b"}),
+                     hash(std::optional<int>{}),
+                     hash(std::map<int, int>{{1, 2}}),
+                     hash(std::unordered_set{1, 2}),
+                     hash(std::unordered_set{1, 3}),
+                     hash(3s),
+                     hash(std::chrono::sys_seconds{4s})};
+  CHECK(all.size() == 17);
+  CHECK(hash(1) == hash(std::int64_t{1}, std::make_shared<int>(5), std::filesystem::path{"a/b"}));
+}
+
+auto booking(const outside_ptr& outside, const char* booked, const char* undone) {
+  return [=](workflow& w, Deposit::Reader in) -> flow<Balance> {
+    const auto book = [](const std::string& item, Deposit::Reader) { return "B-" + item; };
+    const auto cancel = [](const outside_ptr& to, const std::string& item) {
+      to->note(item);
+      throw std::runtime_error{"down"};
+    };
+    co_await w.step("book", book, booked, in).undo(cancel, outside, undone);
+    co_await w.sleep(1h);
+    co_return w.fail("no");
+  };
+}
+
+TEST_CASE_METHOD(stepping, "the check compares the arguments of local steps, and looks for needed undos",
+                 "[workflow]") {
+  add(booking(outside, "lamp", "lamp"));
+  start();
+  const auto check = [&](const char* booked, const char* undone, std::uint16_t revision = 0) {
+    auto kind = workflow_kind<Deposit, Balance>("run", booking(outside, booked, undone));
+    if (revision != 0) std::move(kind).revision("book", revision);
+    return posthorn::check_exported_runs(node.export_run("run/1").value(),
+                                         service("shop").strict().with(std::move(kind)))
+        .text();
+  };
+  for (const auto* const state : {"running", "compensating"}) {
+    REQUIRE(field("state") == state);
+    CHECK(check("lamp", "lamp") == "1 passed, 0 would stop, 0 not checked\n");
+    CHECK_THAT(check("sofa", "lamp"),
+               ContainsSubstring("other arguments") && ContainsSubstring("1 would stop"));
+    CHECK_THAT(check("lamp", "sofa"),
+               ContainsSubstring("other arguments") && ContainsSubstring("1 would stop"));
+    CHECK(check("sofa", "sofa", 1) == "1 passed, 0 would stop, 0 not checked\n");
+    if (state == std::string_view{"running"}) node.advance(1h + 1s);
+  }
+}
+
 TEST_CASE_METHOD(stepping, "an undo that comes too late stops the run", "[workflow]") {
   add([](workflow& w, Deposit::Reader) -> flow<Balance> {
     const auto paid = w.call(card, amount(5));
@@ -329,6 +394,28 @@ TEST_CASE("a cancellation stops a local step on its thread, and undoes it withou
   REQUIRE(with.running->cancel_run("run/1").get().has_value());
   REQUIRE(outside->wait_for("-"));
   CHECK(outside->all() == "start stop0 -?");
+}
+
+TEST_CASE("local steps that hold all threads for a minute are a problem, if others wait", "[threads]") {
+  const auto outside = std::make_shared<outside_system>();
+  threaded with{[&](workflow& w, Deposit::Reader) -> flow<Balance> {
+                  co_return amount(co_await w.step("block", block, outside));
+                },
+                /*steps_at_once=*/1};
+  const auto& context = with.running->broker().context();
+  const auto after = [&](std::int64_t delay) {
+    return context.actors->activities().at(0)->overdue(context.now() + delay);
+  };
+  auto first = with.running->ask_later<Deposit>(threaded::run[1].name(), 60s);
+  REQUIRE(outside->wait_for("start"));
+  CHECK(after(61'000).empty());
+  auto second = with.running->ask_later<Deposit>(threaded::run[2].name(), 60s);
+  for (int n = 0; n < 3000 && after(61'000).empty(); ++n) (void)second.wait_for(5ms);
+  CHECK(after(0).empty());
+  CHECK_THAT(after(61'000).at(0).reason, ContainsSubstring("'block' have held all 1 threads"));
+  outside->note("stop0");
+  CHECK(first.get().has_value());
+  CHECK(second.get().has_value());
 }
 
 TEST_CASE("runs whose steps wait for a thread sleep, and each step runs once", "[threads]") {

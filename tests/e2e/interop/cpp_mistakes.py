@@ -35,6 +35,7 @@ MISTAKES = {
     'co_await w.step("mail", [](auto&) {}, std::vector<std::string_view>{});': "an argument of a step must own its data",
     'co_await w.step("mail", [](int, int) {}, cents);': "the function of a step does not take these arguments",
     'co_await w.step("mail", [] { return std::vector<int>{}; });': "the function of a step returns nothing, a number or a std::string",
+    'co_await w.step("add", [] { return 1L; }).undo([](std::optional<int>) {});': "a std::optional of exactly the type",
     'posthorn::service_client::connect()->run(order["1"]).signal<Pay>();': "the receiver does not accept this message",
     "posthorn::activity(charge, [](posthorn::activity_call&, Take::Reader, Receipt::Builder) {});": "does not match its handle",
     "posthorn::workflow_kind(order, [](posthorn::workflow&, Pay::Reader) -> posthorn::flow<> { co_return; });": "does not match its handle",

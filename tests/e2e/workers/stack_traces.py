@@ -39,6 +39,7 @@ def test_only_readers_get_the_frames(t):
         contains(reason, "Error: no price / at all üü", "ü | at findPrice (", ") | at ...")
         require(len(reason.encode()) <= size_max, reason)
         equal(get(path, "watcher:secret")[0], 401, path)
+    contains(command(t, node, "workflows", "show", "order/1"), "STEP FAILED LAST REASON", "Error: no price")
     contains(command(t, node, "services", "show", "shop"), "order/0 (stopped)", "ü at findPrice (")
     for path in ("services/shop", "problems", "workflows", "actors/show?path=/actors/cart/1"):
         shown = str(get(path, "watcher:secret"))
