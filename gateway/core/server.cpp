@@ -321,8 +321,9 @@ struct server::impl {
 
   void start_connection(worker& w, accepted_client& client) {
     if (w.is_closed) return;
-    auto made =
-        std::make_shared<connection>(context, w.shared, client, [&w](connection& c) { on_gone(w, c); });
+    // With make_shared, it would have 1,032 bytes, which jemalloc rounds up to 1,280.
+    const std::shared_ptr<connection> made{
+        new connection{context, w.shared, client, [&w](connection& c) { on_gone(w, c); }}};
     w.connections.emplace(made.get(), made);
     made->start(client);
   }
