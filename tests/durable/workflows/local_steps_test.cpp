@@ -219,11 +219,11 @@ TEST_CASE_METHOD(stepping, "the check compares the arguments of local steps, and
                  "[workflow]") {
   add(booking(outside, "lamp", "lamp"));
   start();
-  const auto check = [&](const char* booked, const char* undone, std::uint16_t revision = 0) {
-    auto kind = workflow_kind<Deposit, Balance>("run", booking(outside, booked, undone));
-    if (revision != 0) std::move(kind).revision("book", revision);
+  const auto check = [&](const char* booked, const char* undone, const char* revised = "other") {
+    const auto kind =
+        workflow_kind<Deposit, Balance>("run", booking(outside, booked, undone)).revision(revised, 1);
     return posthorn::check_exported_runs(node.export_run("run/1").value(),
-                                         service("shop").strict().with(std::move(kind)))
+                                         service("shop").strict().with(kind))
         .text();
   };
   for (const auto* const state : {"running", "compensating"}) {
@@ -233,7 +233,7 @@ TEST_CASE_METHOD(stepping, "the check compares the arguments of local steps, and
                ContainsSubstring("other arguments") && ContainsSubstring("1 would stop"));
     CHECK_THAT(check("lamp", "sofa"),
                ContainsSubstring("other arguments") && ContainsSubstring("1 would stop"));
-    CHECK(check("sofa", "sofa", 1) == "1 passed, 0 would stop, 0 not checked\n");
+    CHECK(check("sofa", "sofa", "book") == "1 passed, 0 would stop, 0 not checked\n");
     if (state == std::string_view{"running"}) node.advance(1h + 1s);
   }
 }
