@@ -11,7 +11,7 @@
 
 namespace posthorn {
 
-// What does not fit into `size` bytes comes from the heap.
+// Values that do not fit into `size` bytes come from the heap.
 [[nodiscard]] boost::json::storage_ptr make_json_arena(std::size_t size);
 
 }  // namespace posthorn

@@ -40,7 +40,7 @@ std::shared_ptr<const function_table> functions_of(execution& code, std::vector<
     // An exception in the code is the better reason.
     if (!has_function()) (void)code.ending();
   } catch (const run_stopped&) {
-    // What follows the function does not matter.
+    // A stop after the function was reached does not matter.
     if (!has_function()) throw;
   }
   if (!has_function()) code.stop("its code has no function at step " + std::to_string(step));

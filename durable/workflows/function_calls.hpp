@@ -1,4 +1,4 @@
-// What a node and a worker both need to run the function of a step.
+// Finds and runs the function of a step, in a node or in a worker.
 //
 // Threads   any.
 #pragma once

@@ -1,4 +1,4 @@
-// What a step of a workflow gives, and how its values are recorded.
+// The result of a workflow step, and the recording of its values.
 //
 // Ownership   a result is cheap to copy, and copies refer to the same message.
 // Threads     the handler's.

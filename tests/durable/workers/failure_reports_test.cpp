@@ -1,4 +1,4 @@
-// What a failure of C++ code reports, in the node and in a worker.
+// Tests the reports of failing C++ code, in the node and in a worker.
 #include "bank.capnp.h"
 #include "broker/broker.hpp"
 #include "posthorn/testing.hpp"

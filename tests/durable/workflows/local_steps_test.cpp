@@ -18,7 +18,7 @@ namespace local_steps_test {
 
 using namespace saga;
 
-// What the functions have done, on any thread.
+// Records the effects of the functions, from any thread.
 struct outside_system {
   void note(const std::string& what) {
     const std::lock_guard guard{mutex};
